@@ -9,19 +9,19 @@ import (
 	"time"
 )
 
-// LeaseID names a lease. Whoever opens it makes the id, at random.
+// LeaseID identifies a lease. The client that opens the lease generates the id at random.
 type LeaseID [16]byte
 
 // NewLeaseID returns 16 random bytes.
 func NewLeaseID() LeaseID { return LeaseID(NewNonce()) }
 
-// IsZero reports whether l names nothing.
+// IsZero reports whether l is the zero value.
 func (l LeaseID) IsZero() bool { return l == LeaseID{} }
 
 // String returns the id in hex.
 func (l LeaseID) String() string { return hex.EncodeToString(l[:]) }
 
-// ResourceKind says what a resource is. Values are stored: append only.
+// ResourceKind is the type of a [Resource]. Values are stored: append only.
 type ResourceKind uint8
 
 const (
@@ -42,8 +42,8 @@ func (k ResourceKind) String() string {
 	return fmt.Sprintf("resource kind %d", uint8(k))
 }
 
-// Resource is what can be held under a lease: an agent, or a lock. The names of
-// locks follow the rules of those of agents, and have nothing to do with them.
+// Resource is an agent or a lock that can be held under a lease. Lock names follow the same rules
+// as agent names, but a lock and an agent with the same name are unrelated.
 type Resource struct {
 	Kind ResourceKind
 	Name AgentID
@@ -52,40 +52,40 @@ type Resource struct {
 // String returns "claim:namespace/name" or "lock:namespace/name".
 func (r Resource) String() string { return r.Kind.String() + ":" + r.Name.String() }
 
-// Holding describes a resource with those who hold it and wait for it.
+// Holding describes a resource, its holders and its waiters.
 type Holding struct {
 	Resource Resource
-	// Capacity is how many may hold it at once: 1 but for semaphores.
+	// Capacity is the maximum number of simultaneous holders. It is 1 except for semaphores.
 	Capacity uint32
 	Holders  []Holder
-	// Waiters are the first of those that wait, in the order in which they are
-	// served; Waiting is how many there are.
+	// Waiters is the front of the wait queue, in grant order. Waiting is the length of the whole
+	// queue.
 	Waiters []Waiter
 	Waiting int
-	// Epoch is the agent's, or the number of grants of the lock.
+	// Epoch is the agent's epoch, or the number of times that the lock has been granted.
 	Epoch uint64
-	// Fenced is set when the agent takes no write without a fence.
+	// Fenced is set if the agent rejects writes that carry no fence.
 	Fenced bool
 }
 
-// Holder is who holds a resource.
+// Holder describes a holder of a resource.
 type Holder struct {
 	Lease    LeaseID
 	Instance string
-	// Token is what [Fence.Token] is for this holder.
+	// Token is the holder's [Fence.Token].
 	Token uint64
 	TTL   time.Duration
-	// Since is the cluster's clock at the grant.
+	// Since is the cluster time of the grant.
 	Since time.Time
-	// Ending is set once somebody else has ended the hold, for Reason, and the
-	// holder has not acknowledged that yet. Its fence is void already.
+	// Ending is set if another caller has ended the hold and the holder has not acknowledged that
+	// yet. The holder's fence is already invalid. Reason explains why the hold was ended.
 	Ending bool
 	Reason string
-	// Health is how the owner of an agent did when a leader last told the log.
+	// Health is the health of the agent's owner, as the leader last recorded it in the log.
 	Health HealthState
 }
 
-// Waiter is who waits for a resource.
+// Waiter describes a lease that is waiting for a resource.
 type Waiter struct {
 	Lease    LeaseID
 	Instance string
@@ -93,33 +93,32 @@ type Waiter struct {
 	Since    time.Time
 }
 
-// Limits of leases and what is held under them.
+// Limits of leases, claims and locks.
 const (
-	// DefaultTTL is how long a lease lives without a sign of life when its
-	// opener says nothing else.
+	// DefaultTTL is the default time after which a lease expires unless it is renewed.
 	DefaultTTL = 3 * time.Second
-	// MinTTL and MaxTTL bound it.
+	// MinTTL and MaxTTL bound the TTL of a lease.
 	MinTTL = 500 * time.Millisecond
 	MaxTTL = time.Hour
-	// MaxLeases is the most open leases of a cluster.
+	// MaxLeases is the maximum number of open leases in a cluster.
 	MaxLeases = 200_000
-	// MaxHolds is the most resources that one lease may hold or wait for.
+	// MaxHolds is the maximum number of resources that one lease may hold or wait for.
 	MaxHolds = 10_000
-	// MaxWaiters is the most leases that wait for one resource.
+	// MaxWaiters is the maximum number of leases that may wait for one resource.
 	MaxWaiters = 10_000
-	// MaxCapacity is the largest capacity of a semaphore.
+	// MaxCapacity is the maximum capacity of a semaphore.
 	MaxCapacity = 1_000
-	// MaxReason is the longest reason for ending something, in bytes.
+	// MaxReason is the maximum length in bytes of a reason, such as the reason for ending a claim.
 	MaxReason = 256
 )
 
-// NewToken returns the fencing token of an epoch or a grant number. It grows
-// with the number even beyond 32 bits.
+// NewToken returns the fencing token for an epoch or a grant number. The token keeps increasing
+// with number, even if number exceeds 32 bits.
 func NewToken(generation Generation, number uint64) uint64 {
 	return uint64(generation)<<32 + number
 }
 
-// SplitToken is the reverse of [NewToken].
+// SplitToken is the inverse of [NewToken].
 func SplitToken(token uint64) (generation Generation, number uint64) {
 	return Generation(token >> 32), token & (1<<32 - 1)
 }

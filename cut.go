@@ -5,107 +5,107 @@ package hawser
 
 import "time"
 
-// Cut is the versions of several agents that were current at one revision: a
-// point to which a crew can be rolled back together. While there is the cut,
-// retention removes none of its versions.
+// Cut records the versions of several agents that were current at one revision, so that the agents
+// can be rolled back together. Retention does not remove these versions while the cut exists.
 type Cut struct {
-	// Name follows the rules of the names of agents, and has nothing to do with
-	// them.
+	// Name follows the same rules as agent names, but a cut and an agent with the same name are
+	// unrelated.
 	Name AgentID
-	// Label is what whoever made it says of it.
+	// Label is a description that the cut's creator supplied.
 	Label string
-	// ByPrefix is set when it is of the agents of a prefix, Prefix, that had a
-	// version then.
+	// ByPrefix is set if the cut contains the agents under Prefix that had a version when the cut
+	// was created.
 	ByPrefix bool
 	Prefix   string
-	// CreatedAt is the cluster's clock, Revision the one at which all the
-	// versions were current.
+	// CreatedAt is the cluster time at creation. Revision is the revision at which all the versions
+	// were current.
 	CreatedAt time.Time
 	Revision  Revision
-	// Size is how many agents there are in it.
+	// Size is the number of agents in the cut.
 	Size int
-	// Agents are in the order of their names; a list of cuts leaves them out.
+	// Agents is sorted by name. It is empty in a list of cuts.
 	Agents []CutAgent
-	// RolledBack is how often agents were rolled back to it, Rollbacks the
-	// newest of these, oldest first, at most [MaxCutRollbacks].
+	// RolledBack counts the rollbacks to the cut. Rollbacks holds up to [MaxCutRollbacks] of the
+	// most recent ones, oldest first.
 	RolledBack uint64
 	Rollbacks  []CutRollback
 }
 
-// CutAgent is an agent of a cut.
+// CutAgent is one agent's entry in a cut.
 type CutAgent struct {
 	Agent AgentID
-	// Number is the version that was current.
+	// Number is the version that was current when the cut was created.
 	Number uint64
-	// Problem is why it cannot be restored any more, empty when it can.
+	// Problem explains why the version can no longer be restored. It is empty if the version can be
+	// restored.
 	Problem string
 }
 
-// CutRollback is one time that agents were rolled back to a cut.
+// CutRollback records one rollback to a cut.
 type CutRollback struct {
 	Nonce    Nonce
 	Revision Revision
-	// Time is the cluster's clock.
+	// Time is the cluster time of the rollback.
 	Time time.Time
-	// Instance did it, for Reason.
+	// Instance is the process that requested the rollback, and Reason is the reason that it gave.
 	Instance, Reason string
-	// Size is how many agents were rolled back, LeftOut how many were not
-	// because they could not be.
+	// Size is the number of agents that were rolled back. LeftOut is the number that were skipped
+	// because they could not be rolled back.
 	Size, LeftOut int
 }
 
-// RollbackReport says what a rollback to a cut has done, or would do.
+// RollbackReport describes the result of a rollback to a cut, or of its dry run.
 type RollbackReport struct {
 	Cut AgentID
-	// DryRun is set when nothing was done.
+	// DryRun is set if nothing was changed.
 	DryRun bool
-	// Repeated is set when an earlier attempt had done it; who owned the agents
-	// then, and which transactions were aborted, is not known any more.
+	// Repeated is set if an earlier attempt performed the rollback. The report then lacks the
+	// previous owners and the aborted transactions.
 	Repeated bool
-	// Revision is the one at which all was done; of a dry run the one that it
-	// looked at. Time is the cluster's clock then.
+	// Revision is the revision of the rollback, or the revision that a dry run examined. Time is
+	// the cluster time at that revision.
 	Revision Revision
 	Time     time.Time
-	// Agents are in the order of their names.
+	// Agents is sorted by name.
 	Agents []AgentRollback
-	// Problem is why a dry run says that all would be refused, beside the
-	// problems of agents.
+	// Problem is set by a dry run if the whole rollback would be rejected for a reason other than
+	// the problems of individual agents.
 	Problem string
 }
 
-// AgentRollback is what is done to one agent.
+// AgentRollback describes how a rollback affects one agent.
 type AgentRollback struct {
 	Agent AgentID
-	// Number is the version in the cut, Head the newest one before.
+	// Number is the version in the cut. Head is the newest version before the rollback.
 	Number, Head uint64
-	// Made is the version that was made, equal to Number; 0 in a dry run, and
-	// for an agent that was left out.
+	// Made is the new version, which has the same content as version Number. It is 0 in a dry run
+	// and for a skipped agent.
 	Made uint64
-	// Epoch is the agent's after it.
+	// Epoch is the agent's epoch after the rollback.
 	Epoch uint64
-	// Owner is the instance whose claim is ended, empty for none.
+	// Owner is the instance whose claim the rollback ends, if any.
 	Owner string
-	// Txns are the ids of undecided transactions that are aborted.
+	// Txns holds the ids of the undecided transactions that the rollback aborts.
 	Txns []string
-	// Problem is why the agent cannot be rolled back.
+	// Problem explains why the agent cannot be rolled back.
 	Problem string
 }
 
 // Limits of cuts.
 const (
-	// MaxCutAgents is the most agents of one cut. All that is done to them by
-	// one rollback is one command, which may make 1,000 events.
+	// MaxCutAgents is the maximum number of agents in a cut. A rollback is a single command, and a
+	// command may produce at most 1,000 events.
 	MaxCutAgents = 250
-	// MaxCuts is the most cuts of one namespace.
+	// MaxCuts is the maximum number of cuts in a namespace.
 	MaxCuts = 1_000
-	// MaxCutRollbacks is how many rollbacks to a cut are known of it. A repeat of
-	// an older one is refused with [ErrRequestExpired].
+	// MaxCutRollbacks is the number of rollbacks that a cut remembers. A retry of an older rollback
+	// fails with [ErrRequestExpired].
 	MaxCutRollbacks = 16
-	// MaxCutLabel is the longest label of a cut in bytes.
+	// MaxCutLabel is the maximum length of a cut's label in bytes.
 	MaxCutLabel = 256
-	// MaxSaves is the most agents that are saved at once.
+	// MaxSaves is the maximum number of agents in one atomic save.
 	MaxSaves = 64
-	// MaxSavesSize is the most that the states of all of them may have together
-	// as they are sent: packed, or as differences.
+	// MaxSavesSize is the maximum total size in bytes of the states in one atomic save, after
+	// compression or delta encoding.
 	MaxSavesSize = 192 << 10
 )

@@ -5,13 +5,13 @@ package hawser
 
 import "time"
 
-// DeletedAgent sums up the deleted agents of one name that an undelete can bring back.
+// DeletedAgent summarizes the deleted agents with one name that can still be undeleted.
 type DeletedAgent struct {
 	ID AgentID
-	// Versions counts their versions. StoredSize is the bytes stored for these versions.
+	// Versions counts their versions. StoredSize is the number of bytes stored for these versions.
 	Versions   uint64
 	StoredSize int64
-	// DeletedAt is the time of the newest delete.
+	// DeletedAt is the time of the most recent delete.
 	DeletedAt time.Time
 	// Recreated is set if a new agent has the name.
 	Recreated bool

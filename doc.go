@@ -1,29 +1,29 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package hawser is the vocabulary of Hawser, a Raft-replicated store for the
-// state of AI agents: the names, numbers, limits and errors that servers,
-// clients and tools share. It holds no behaviour and imports none of Hawser's
-// other packages.
+// Package hawser defines the types, limits and errors that are shared by the servers, clients and
+// tools of Hawser, a Raft-replicated store for the state of AI agents. It imports no other Hawser
+// package.
 //
-// # Words
+// # Terms
 //
-//   - An agent is a named identity, namespace/name, whoever runs it ([AgentID]).
+//   - An agent is a named identity, namespace/name, independent of the process that runs it
+//     ([AgentID]).
 //   - An instance is one running process of an agent.
-//   - A version is one immutable saved state of an agent ([Version]), numbered
-//     from 1 and never renumbered; the newest is the head.
+//   - A version is one immutable saved state of an agent ([Version]). Versions are numbered from 1
+//     and never renumbered. The newest version is the head.
 //   - A revision counts the commands that changed the cluster ([Revision]).
-//   - A generation is one lifetime of the cluster ([Generation]); version and revision numbers are
+//   - A generation is one lifetime of the cluster ([Generation]). Version and revision numbers are
 //     unique within a generation.
-//   - A request id makes a mutating call safe to repeat ([RequestID]).
+//   - A request id makes a mutating call safe to retry ([RequestID]).
 //   - A fence proves ownership of an agent or a lock ([Fence]).
-//   - A voter is a node that votes; a standby replicates without a vote.
+//   - A voter is a node that votes. A standby replicates the log without voting.
 //
 // # Errors
 //
-// Every error of Hawser carries a [Code]. Test for a code with errors.Is and the sentinels
-// (errors.Is(err, hawser.ErrConflict)). Get the details with errors.As and the typed errors
-// ([ConflictError], [UnknownOutcomeError]). [Code.Retry] says whether a retry can help.
+// Every Hawser error carries a [Code]. To test for a code, use errors.Is with a sentinel, as in
+// errors.Is(err, hawser.ErrConflict). To get details, use errors.As with a typed error such as
+// [ConflictError] or [UnknownOutcomeError]. [Code.Retry] reports whether a retry can help.
 //
 // [Client programs] import the client package, which returns these types.
 //

@@ -10,20 +10,21 @@ import (
 	"unicode/utf8"
 )
 
-// EffectState says what is known of an effect. Values are stored and cross the
-// network: append only.
+// EffectState is the recorded state of an [Effect]. Values are stored and sent over the network:
+// append only.
 type EffectState uint8
 
 const (
-	// EffectOpen was begun, and nobody has said how it ended: the call runs,
-	// has run, or never did. To anybody but the one that runs it, it is unknown.
+	// EffectOpen means that the effect has begun and no outcome is recorded. The call may be
+	// running, may have finished, or may never have started. Only the process that runs the effect
+	// can know which.
 	EffectOpen EffectState = iota + 1
-	// EffectDone has run, and its result is recorded.
+	// EffectDone means that the effect has run and its result is recorded.
 	EffectDone
-	// EffectFailed is known not to have happened.
+	// EffectFailed means that the effect is known not to have happened.
 	EffectFailed
-	// EffectRetry was open, and somebody found out that it did not happen: the
-	// next one that begins it runs it.
+	// EffectRetry means that an open effect was resolved as not having happened. The next caller
+	// that begins the effect runs it.
 	EffectRetry
 )
 
@@ -37,21 +38,20 @@ func (s EffectState) String() string {
 	return fmt.Sprintf("effect state %d", uint8(s))
 }
 
-// Finished reports whether it is known how the effect ended.
+// Finished reports whether the effect's outcome is known.
 func (s EffectState) Finished() bool { return s == EffectDone || s == EffectFailed }
 
-// EffectPolicy says what is to become of an effect of which nobody knows whether
-// it has run. Values are stored and cross the network: append only.
+// EffectPolicy specifies how to handle an effect whose outcome is unknown. Values are stored and
+// sent over the network: append only.
 type EffectPolicy uint8
 
 const (
-	// OnUnknownAsk runs nothing and leaves it to the caller, or to people: an
-	// [UnknownEffectError].
+	// OnUnknownAsk does not run the effect. It returns an [UnknownEffectError], so that the caller
+	// or a person can decide.
 	OnUnknownAsk EffectPolicy = iota + 1
-	// OnUnknownRetry runs it again, with the idempotency key of the first time.
+	// OnUnknownRetry runs the effect again with its original idempotency key.
 	OnUnknownRetry
-	// OnUnknownSkip runs nothing and goes on without it: an error that matches
-	// [ErrEffectSkipped].
+	// OnUnknownSkip skips the effect and returns an error that matches [ErrEffectSkipped].
 	OnUnknownSkip
 )
 
@@ -65,76 +65,75 @@ func (p EffectPolicy) String() string {
 	return fmt.Sprintf("effect policy %d", uint8(p))
 }
 
-// Valid reports whether p is one of the policies.
+// Valid reports whether p is a defined policy.
 func (p EffectPolicy) Valid() bool { return p > 0 && int(p) < len(effectPolicyNames) }
 
-// Effect is an entry of an agent's journal: a call to the world outside, begun
-// once and never rolled back.
+// Effect is an entry in an agent's journal. It records a call to an external system, and is never
+// rolled back.
 type Effect struct {
-	// Agent is whose journal was asked.
+	// Agent is the agent whose journal was queried.
 	Agent AgentID
-	// ID names the effect within the agent. Whoever begins it makes the id.
+	// ID identifies the effect within the agent. The caller that begins the effect chooses the id.
 	ID    string
 	State EffectState
-	// Policy is that of whoever began it last.
+	// Policy is the policy of the caller that last began the effect.
 	Policy EffectPolicy
-	// Key is what the other side is to recognise a second call by. It stays the
-	// same however often the effect is begun, also for forks that inherit it.
+	// Key is the idempotency key with which the external system can detect a duplicate call. It is
+	// the same for every attempt, and for forks that inherit the effect.
 	Key string
-	// Description says what it is, to people; Input is the SHA-256 of what the
-	// call was made with, zero if that was not said.
+	// Description is a human-readable description. Input is the SHA-256 of the call's input, or
+	// zero if the caller supplied none.
 	Description string
 	Input       Hash
-	// Attempts counts how often somebody was let run it.
+	// Attempts counts how many times a caller was allowed to run the effect.
 	Attempts uint32
-	// Instance began it last, at BegunAt, under Epoch (0 for none), when the
-	// agent's newest version was Head.
+	// Instance is the process that last began the effect. Epoch (0 without a claim), Head and
+	// BegunAt are the agent's epoch, its newest version and the time at that point.
 	Instance string
 	Epoch    uint64
 	Head     uint64
 	BegunAt  time.Time
-	// Version was saved together with the end of the effect; 0 when that was
-	// recorded on its own.
+	// Version is the version that was saved together with the effect's outcome, or 0 if the outcome
+	// was recorded separately.
 	Version    uint64
 	FinishedAt time.Time
-	// Reason says why it failed, or why somebody resolved it by hand, which
-	// Resolved says.
+	// Reason explains why the effect failed or, if Resolved is set, why it was resolved manually.
 	Reason   string
 	Resolved bool
-	// Result is what was recorded; nil where it was not asked for, and in a
-	// long list of a [Version]'s effects from where they exceed
-	// [MaxEffectResults]. ResultSize is its length in any case.
+	// Result is the recorded result. It is nil if it was not requested. In the list of a
+	// [Version]'s effects, it is also nil once the results exceed [MaxEffectResults] in total.
+	// ResultSize is always the result's length.
 	Result     []byte
 	ResultSize int64
-	// ResultGone is set for an effect that is done and whose result the journal does not
-	// have: the result was dropped as old, or could not be kept.
+	// ResultGone is set if the effect is done but the journal lacks its result, because the result
+	// was evicted or could not be stored.
 	ResultGone bool
-	// Revision of the last change.
+	// Revision is the revision of the last change.
 	Revision Revision
-	// Inherited is set for one that a fork has of its source.
+	// Inherited is set if a fork inherited the effect from its source.
 	Inherited bool
 }
 
 // Limits of effects.
 const (
-	// MaxEffectID is the longest id of an effect in bytes.
+	// MaxEffectID is the maximum length of an effect id in bytes.
 	MaxEffectID = 128
-	// MaxEffectDescription is the longest description in bytes.
+	// MaxEffectDescription is the maximum length of a description in bytes.
 	MaxEffectDescription = 256
-	// MaxEffectResult bounds the results that one save records together, and a result
-	// that is recorded by hand, in bytes.
+	// MaxEffectResult is the maximum total size in bytes of the results that one save records. It
+	// also limits a result that is recorded manually.
 	MaxEffectResult = 64 << 10
-	// MaxLongEffectResult is the longest result that a journal keeps, in bytes.
+	// MaxLongEffectResult is the maximum size in bytes of a result that a journal stores.
 	MaxLongEffectResult = 1_000_000
-	// MaxEffectsPerSave is the most effects that one save records the end of.
+	// MaxEffectsPerSave is the maximum number of effect outcomes that one save records.
 	MaxEffectsPerSave = 16
-	// MaxEffects is how many of its newest effects a journal always remembers, and the
-	// most effects that a restore lists. Older effects stay while a rollback can reach them.
+	// MaxEffects is the number of recent effects that a journal always retains, and the maximum
+	// number that a restore lists. Older effects are retained while a rollback can reach them.
 	MaxEffects = 10_000
-	// MaxEffectResults is how many bytes of results a journal keeps. Beyond that it drops
-	// the oldest results.
+	// MaxEffectResults is the total size in bytes of the results that a journal retains. Beyond
+	// this size, the journal evicts the oldest results.
 	MaxEffectResults = 16 << 20
-	// MaxForkDepth is how many forks of forks inherit effects of each other.
+	// MaxForkDepth is the maximum length of a chain of forks through which effects are inherited.
 	MaxForkDepth = 64
 )
 
@@ -142,8 +141,8 @@ const (
 // The journal then reports the effect as done, with [Effect].ResultGone.
 const EffectResultNotKept = "hawser: this effect has happened, and its result is not kept"
 
-// EffectResultGoneError returns the error for an effect that is done and whose result the
-// journal does not have. It matches [ErrEffectResultGone].
+// EffectResultGoneError returns the error for a completed effect whose result is missing from the
+// journal. The error matches [ErrEffectResultGone].
 func EffectResultGoneError(agent AgentID, id string) error {
 	flags := []string{"--done", "-f", "FILE", "--reason", "TEXT"}
 	if agent.Namespace != DefaultNamespace {
@@ -156,8 +155,8 @@ func EffectResultGoneError(agent AgentID, id string) error {
 	}
 }
 
-// CheckEffectID returns an error that matches [ErrInvalid] unless id can name an
-// effect: 1 to 128 bytes of UTF-8 without control characters.
+// CheckEffectID returns an error that matches [ErrInvalid] unless id is 1 to 128 bytes of UTF-8
+// without control characters.
 func CheckEffectID(id string) error {
 	if id == "" || len(id) > MaxEffectID {
 		return invalid("effect id", shorten(id), fmt.Sprintf("has %d bytes; 1 to %d are possible", len(id), MaxEffectID))
@@ -173,9 +172,8 @@ func CheckEffectID(id string) error {
 	return nil
 }
 
-// UnknownEffectError is an effect that somebody has begun, of which nobody knows
-// whether it has run. It matches [ErrEffectUnknown], or [ErrEffectSkipped] if
-// the caller had said to go on without it.
+// UnknownEffectError reports that an effect has begun and its outcome is unknown. It matches
+// [ErrEffectUnknown], or [ErrEffectSkipped] if the caller's policy is to skip such effects.
 type UnknownEffectError struct {
 	Effect Effect
 	// Skipped is set when the caller's policy is [OnUnknownSkip].
@@ -199,8 +197,7 @@ func (e *UnknownEffectError) HawserCode() Code {
 	return CodeEffectUnknown
 }
 
-// Is reports whether target is [ErrEffectUnknown], or [ErrEffectSkipped] of one
-// that is skipped.
+// Is reports whether target is [ErrEffectUnknown] or, if e.Skipped is set, [ErrEffectSkipped].
 func (e *UnknownEffectError) Is(target error) bool {
 	if e.Skipped {
 		return target == ErrEffectSkipped
@@ -208,9 +205,9 @@ func (e *UnknownEffectError) Is(target error) bool {
 	return target == ErrEffectUnknown
 }
 
-// FailedEffectError is an effect that is known not to have happened. It matches
-// [ErrEffectFailed]. It is not run again under this id, unless somebody resolves
-// it to be.
+// FailedEffectError reports that an effect is known not to have happened. It matches
+// [ErrEffectFailed]. The effect does not run again under the same id unless it is resolved for a
+// retry.
 type FailedEffectError struct{ Effect Effect }
 
 // Error implements error.

@@ -10,113 +10,111 @@ import (
 	"time"
 )
 
-// Code classifies an error. Codes cross the network and are therefore only
-// ever appended: never renumber, reuse or remove one.
+// Code classifies an error. Codes are sent over the network, so never renumber, reuse or remove
+// one.
 type Code uint16
 
-// The codes. The comment of each says what happened and what to do next.
+// The codes. Each comment describes what happened and what to do next.
 const (
-	// CodeOK is no error.
+	// CodeOK is the code of a nil error.
 	CodeOK Code = iota
-	// CodeInternal is a defect of Hawser. Report it.
+	// CodeInternal is a bug in Hawser. Report it.
 	CodeInternal
-	// CodeInvalid is an argument that is not valid. Correct it.
+	// CodeInvalid is an invalid argument. Correct it.
 	CodeInvalid
 	// CodeNotFound is an agent or version that does not exist, or a deleted agent.
 	CodeNotFound
-	// CodeVersionGone is a version that was removed, mostly by retention.
+	// CodeVersionGone is a request for a version that was removed, usually by retention.
 	CodeVersionGone
-	// CodeConflict is a write whose condition does not hold, mostly because somebody
-	// else has saved since. Restore the newest version, then decide.
+	// CodeConflict is a write whose condition failed, usually because another writer saved first.
+	// Restore the newest version, then decide what to save.
 	CodeConflict
-	// CodeFenced is a write by a process that does not own the agent. Claim it, or
-	// open it to writes without a claim ("hawser agent unclaim").
+	// CodeFenced is a write by a process that does not own the agent. Claim the agent, or allow
+	// writes without a claim ("hawser agent unclaim").
 	CodeFenced
-	// CodeTooLarge is a state or message above its limit.
+	// CodeTooLarge is a state or message that exceeds its size limit.
 	CodeTooLarge
-	// CodeOverloaded is a full queue, or a caller that has used up its limit for a
-	// moment. Repeat after a while.
+	// CodeOverloaded is a call that was rejected because a queue is full or the caller has reached
+	// a rate limit. Retry after a delay.
 	CodeOverloaded
-	// CodeStorageFull is a cluster without enough free disk to grow, or a namespace that
-	// has reached a limit. Delete something, add space or raise the limit; reads and
-	// deletes still work.
+	// CodeStorageFull is a write that was rejected because the cluster is low on disk space or the
+	// namespace has reached a quota. Delete data, add space or raise the quota. Reads and deletes
+	// still work.
 	CodeStorageFull
-	// CodeUnavailable is a node that cannot serve now, mostly because it
-	// knows no leader. Nothing was executed. Repeat, elsewhere if possible.
+	// CodeUnavailable is a call that the node cannot serve now, usually because it has no leader.
+	// Nothing was executed. Retry, on another node if possible.
 	CodeUnavailable
-	// CodeNotLeader is a call that only the leader can take. Nodes forward,
-	// so users do not see it.
+	// CodeNotLeader is a call that only the leader can serve. Nodes forward such calls, so users do
+	// not see this code.
 	CodeNotLeader
-	// CodeOutcomeUnknown is a write that was sent and whose answer was lost:
-	// it may have been executed or still be. Repeat with the same request id: in Go,
-	// client.WithRequestID(e.RequestID) with e, a hawser.UnknownOutcomeError.
+	// CodeOutcomeUnknown is a write whose response was lost. The write may have been executed, or
+	// may still be executed. Retry with the same request id: in Go, pass
+	// client.WithRequestID(e.RequestID), where e is the hawser.UnknownOutcomeError.
 	CodeOutcomeUnknown
-	// CodeRequestExpired is a repeat that comes too late to tell whether the
-	// first attempt was executed. Nothing was executed now.
+	// CodeRequestExpired is a retry that arrived too late to determine whether the first attempt
+	// was executed. The retry was not executed.
 	CodeRequestExpired
-	// CodeRequestMismatch is a request id that was used for another request.
+	// CodeRequestMismatch is a request id that was already used for a different request.
 	CodeRequestMismatch
-	// CodeWrongGeneration is a number from before the cluster was restored from an
+	// CodeWrongGeneration is a request with a number that predates the cluster's restore from an
 	// archive. Read the state again.
 	CodeWrongGeneration
 	// CodeCorrupt is content that does not match its checksum.
 	CodeCorrupt
 	// CodeUnauthenticated is a caller that did not prove its identity.
 	CodeUnauthenticated
-	// CodePermissionDenied is a caller that may not do this.
+	// CodePermissionDenied is a call that the caller is not authorized to make.
 	CodePermissionDenied
-	// CodeUnimplemented is a call that this server does not know.
+	// CodeUnimplemented is a call that this server does not support.
 	CodeUnimplemented
-	// CodeDeadline is a call that ran out of time before it was executed.
+	// CodeDeadline is a call that timed out before it was executed.
 	CodeDeadline
-	// CodeCanceled is a call that its caller gave up.
+	// CodeCanceled is a call that the caller canceled.
 	CodeCanceled
-	// CodeRefused is a change of the cluster that its state does not allow,
-	// such as removing the last voter.
+	// CodeRefused is a change that the cluster's current state does not allow, such as removing the
+	// last voter.
 	CodeRefused
-	// CodeKeyframeNeeded is a save by delta that cannot follow the head: the
-	// head is another version than its base, or the chain of deltas is full.
-	// Nothing was executed; save the whole state. The client does that itself.
+	// CodeKeyframeNeeded is a delta save that was rejected because its base is not the head or the
+	// delta chain is full. Nothing was executed. Save the full state, as the client does
+	// automatically.
 	CodeKeyframeNeeded
-	// CodeCompacted is a watch from a point that is no longer kept. Read the
-	// state, then watch from now.
+	// CodeCompacted is a watch from a position whose events are no longer retained. Read the state,
+	// then watch from the current revision.
 	CodeCompacted
-	// CodeLeaseExpired is a lease that has ended. All claims and locks under it are
-	// lost; open another one.
+	// CodeLeaseExpired is a call under a lease that has ended. All claims and locks under the lease
+	// are lost. Open a new lease.
 	CodeLeaseExpired
-	// CodeOwnershipLost is a claim or lock that this process held and can no
-	// longer count on. Stop what was done under it.
+	// CodeOwnershipLost is a claim or lock that this process can no longer rely on. Stop the work
+	// that it protected.
 	CodeOwnershipLost
-	// CodeBusy is an agent or lock that somebody else holds, when the caller does
-	// not want to wait.
+	// CodeBusy is an agent or lock that another instance holds, when the caller chose not to wait.
 	CodeBusy
-	// CodeTxnLocked is a write to an agent that has voted in an undecided
-	// transaction, or a vote out of turn. Repeat it after the decision.
+	// CodeTxnLocked is a write to an agent that has voted in an undecided transaction, or a vote
+	// while an earlier transaction is queued. Retry after the decision.
 	CodeTxnLocked
-	// CodeTxnAborted is a transaction that was aborted: nothing of it remains.
+	// CodeTxnAborted is a transaction that was aborted. None of its changes were applied.
 	CodeTxnAborted
-	// CodeMessageGone is a save that consumes a message which is consumed already.
-	// Restore, and decide by what is in the inbox.
+	// CodeMessageGone is a save that tries to consume an already consumed message. Restore the
+	// agent and read its inbox again.
 	CodeMessageGone
-	// CodeEffectUnknown is an effect that began, and nobody knows whether it has run.
-	// Find out, then resolve it.
+	// CodeEffectUnknown is an effect that has begun and whose outcome is unknown. Check the
+	// external system, then resolve the effect.
 	CodeEffectUnknown
-	// CodeEffectSkipped is an effect that nobody knows the outcome of, when its
-	// policy is to go on without it.
+	// CodeEffectSkipped is an effect that was skipped, as its policy specifies, because its outcome
+	// is unknown.
 	CodeEffectSkipped
-	// CodeEffectFailed is an effect that did not happen. It does not run again under
-	// its id.
+	// CodeEffectFailed is an effect that did not happen. It does not run again under the same id.
 	CodeEffectFailed
-	// CodeWrongCluster is a node of another cluster than the caller's. Nothing was
-	// executed. Take its address out of the list of endpoints; if the caller is to
-	// work with that cluster from now on, start it again.
+	// CodeWrongCluster is a call to a node that belongs to a different cluster. Nothing was
+	// executed. Remove the node's address from the endpoints, or restart the caller if it should
+	// switch to that cluster.
 	CodeWrongCluster
-	// CodeEffectResultGone is an effect that has happened, and whose result the journal
-	// does not have. It does not run again. Go on without the result, or resolve the
-	// effect with one.
+	// CodeEffectResultGone is an effect that has happened but whose result is missing from the
+	// journal. It does not run again. Continue without the result, or resolve the effect with a
+	// result.
 	CodeEffectResultGone
 
-	codeEnd = iota // keep last; untyped, so that no switch has to name it
+	codeEnd = iota // keep last; untyped, so that exhaustive switches need not list it
 )
 
 var codeNames = [...]string{
@@ -135,7 +133,7 @@ var codeNames = [...]string{
 	CodeWrongCluster: "wrong cluster", CodeEffectResultGone: "effect result gone",
 }
 
-// Codes returns every code but [CodeOK], in order.
+// Codes returns every code except [CodeOK], in order.
 func Codes() []Code {
 	codes := make([]Code, 0, codeEnd-1)
 	for c := CodeOK + 1; c < codeEnd; c++ {
@@ -144,7 +142,7 @@ func Codes() []Code {
 	return codes
 }
 
-// String returns the code in words.
+// String returns a short description of the code.
 func (c Code) String() string {
 	if int(c) < len(codeNames) {
 		return codeNames[c]
@@ -152,29 +150,29 @@ func (c Code) String() string {
 	return fmt.Sprintf("code %d", uint16(c))
 }
 
-// Retry says whether repeating a call helps.
+// Retry indicates whether and how a failed call can be retried.
 type Retry uint8
 
 const (
-	// RetryNever means that the same call meets the same answer.
+	// RetryNever means that a retry would fail in the same way.
 	RetryNever Retry = iota
-	// RetryElsewhere means at once, at the leader or another node. Nothing was
-	// executed.
+	// RetryElsewhere means that the call can be retried immediately on the leader or another node.
+	// Nothing was executed.
 	RetryElsewhere
-	// RetryBackoff means after a while, with the same request id. Nothing was
-	// executed.
+	// RetryBackoff means that the call can be retried after a delay, with the same request id.
+	// Nothing was executed.
 	RetryBackoff
-	// RetrySameID means with the same request id only; the call may have been
-	// executed.
+	// RetrySameID means that the call may have been executed, and must be retried only with the
+	// same request id.
 	RetrySameID
 )
 
-// String returns the advice in words.
+// String returns a short description of r.
 func (r Retry) String() string {
 	return [...]string{"never", "elsewhere", "after backoff", "with the same request id"}[r&3]
 }
 
-// Retry returns the advice for errors of this code.
+// Retry returns the retry advice for errors with this code.
 func (c Code) Retry() Retry {
 	switch c {
 	case CodeNotLeader:
@@ -190,10 +188,10 @@ func (c Code) Retry() Retry {
 		CodeMessageGone, CodeEffectUnknown, CodeEffectSkipped, CodeEffectFailed, CodeEffectResultGone:
 		return RetryNever
 	}
-	return RetryNever // a code of a newer server
+	return RetryNever // a code from a newer server
 }
 
-// Sentinels, one a code, for errors.Is.
+// Sentinel errors for errors.Is, one per code.
 var (
 	ErrInternal         error = &Error{Code: CodeInternal}
 	ErrInvalid          error = &Error{Code: CodeInvalid}
@@ -232,15 +230,15 @@ var (
 	ErrEffectResultGone error = &Error{Code: CodeEffectResultGone}
 )
 
-// Error is the error of every Hawser operation. All fields but Code may be
-// zero. It prints as "op key: code: msg: cause", leaving out what is empty.
+// Error is the general error type of Hawser operations. Every field except Code is optional. It
+// prints as "op key: code: msg: cause" and omits the empty parts.
 type Error struct {
 	Code Code
-	// Op is what was being done, such as "save".
+	// Op is the operation that failed, such as "save".
 	Op string
-	// Key is what it was done to, such as an agent.
+	// Key is the object of the operation, such as an agent.
 	Key string
-	// Msg says what was wrong and, where it is not obvious, what to do next.
+	// Msg describes the problem and, unless it is obvious, the remedy.
 	Msg string
 	// Err is the cause, for errors.Is and errors.As.
 	Err error
@@ -282,8 +280,8 @@ func (e *Error) Is(target error) bool {
 	return ok && t.Code == e.Code && t.Op == "" && t.Key == "" && t.Msg == "" && t.Err == nil
 }
 
-// CodeOf returns the code of the first Hawser error in err's chain, CodeOK
-// for nil and CodeInternal for an error of another kind.
+// CodeOf returns the code of the first Hawser error in err's chain. It returns CodeOK for nil and
+// CodeInternal for any other error.
 func CodeOf(err error) Code {
 	if err == nil {
 		return CodeOK
@@ -300,15 +298,13 @@ func CodeOf(err error) Code {
 // HawserCode returns e.Code.
 func (e *Error) HawserCode() Code { return e.Code }
 
-// ConflictError is a condition on the head that does not hold. It matches
-// [ErrConflict].
+// ConflictError reports that a condition on the agent's head failed. It matches [ErrConflict].
 type ConflictError struct {
 	Agent AgentID
-	// Expected is the number that the call expected; nil when it came with
-	// another condition.
+	// Expected is the version number that the call expected, or nil if the call had a different
+	// kind of condition.
 	Expected *uint64
-	// Head is the version that was found; its Number is 0 when the agent has
-	// none.
+	// Head is the actual head. Its Number is 0 if the agent has no version.
 	Head Version
 }
 
@@ -327,10 +323,10 @@ func (e *ConflictError) Error() string {
 	return fmt.Sprintf("agent %q: conflict: %s%s; restore it, then decide what to save", e.Agent, found, want)
 }
 
-// Permanent reports whether no later state of the agent can meet the condition
-// that failed, so that an earlier attempt of the same request cannot be
-// executed any more either. Numbers never come back, but an agent that must
-// not exist may be deleted, and a number that was not reached yet may be.
+// Permanent reports whether the failed condition can never hold again, in which case an earlier
+// attempt of the same request can no longer be executed either. Version numbers are never reused,
+// so a conflict with a past number is permanent. Other conflicts are not: an agent that must not
+// exist may be deleted, and a future number may be reached.
 func (e *ConflictError) Permanent() bool {
 	return e.Expected != nil && *e.Expected != 0 && (e.Head.Number == 0 || e.Head.Number > *e.Expected)
 }
@@ -341,8 +337,8 @@ func (e *ConflictError) HawserCode() Code { return CodeConflict }
 // Is reports whether target is [ErrConflict].
 func (e *ConflictError) Is(target error) bool { return target == ErrConflict }
 
-// UnknownOutcomeError is a write whose answer was lost. It matches
-// [ErrOutcomeUnknown] and its cause, mostly context.DeadlineExceeded.
+// UnknownOutcomeError reports that the response to a write was lost. It matches [ErrOutcomeUnknown]
+// and its cause, which is usually context.DeadlineExceeded.
 type UnknownOutcomeError struct {
 	RequestID RequestID
 	Err       error
@@ -367,12 +363,10 @@ func (e *UnknownOutcomeError) Is(target error) bool { return target == ErrOutcom
 // Unwrap returns the cause.
 func (e *UnknownOutcomeError) Unwrap() error { return e.Err }
 
-// FencedError is a write by somebody who does not own the agent, or not any
-// more. It matches [ErrFenced].
+// FencedError reports a write by a process that does not own the agent. It matches [ErrFenced].
 type FencedError struct {
 	Agent AgentID
-	// Epoch is the agent's; Owner is the instance that owns it, empty when
-	// nobody does.
+	// Epoch is the agent's current epoch. Owner is the instance that owns the agent, if any.
 	Epoch uint64
 	Owner string
 }
@@ -392,11 +386,11 @@ func (e *FencedError) HawserCode() Code { return CodeFenced }
 // Is reports whether target is [ErrFenced].
 func (e *FencedError) Is(target error) bool { return target == ErrFenced }
 
-// CompactedError is a watch from a point that is no longer kept. It matches
-// [ErrCompacted]. Read the state of what is watched, then watch from now: what
-// happened in between is in the state.
+// CompactedError reports that the events after a watch's cursor are no longer retained. It matches
+// [ErrCompacted]. Read the watched state, which reflects the missed events, then watch from the
+// current revision.
 type CompactedError struct {
-	// Oldest is the earliest point from which a watch is possible.
+	// Oldest is the earliest cursor from which a watch can start.
 	Oldest Cursor
 }
 
@@ -411,11 +405,11 @@ func (e *CompactedError) HawserCode() Code { return CodeCompacted }
 // Is reports whether target is [ErrCompacted].
 func (e *CompactedError) Is(target error) bool { return target == ErrCompacted }
 
-// TxnLockedError is a write to an agent that has voted yes in a transaction, or
-// a vote while it is another transaction's turn. It matches [ErrTxnLocked].
+// TxnLockedError reports a write to an agent that has voted yes in an undecided transaction, or a
+// vote while an earlier transaction is queued for the agent. It matches [ErrTxnLocked].
 type TxnLockedError struct {
 	Agent AgentID
-	// Txn is what it waits for, until Deadline at most.
+	// Txn is the blocking transaction. It is decided by Deadline at the latest.
 	Txn      TxnID
 	Deadline time.Time
 }
@@ -432,9 +426,9 @@ func (e *TxnLockedError) HawserCode() Code { return CodeTxnLocked }
 // Is reports whether target is [ErrTxnLocked].
 func (e *TxnLockedError) Is(target error) bool { return target == ErrTxnLocked }
 
-// UnknownTxnError is a transaction of which the initiator cannot tell what
-// became. It matches [ErrOutcomeUnknown] and its cause. Whatever it was, it is
-// decided at its deadline at the latest: ask for it by its id.
+// UnknownTxnError reports that the initiator could not determine a transaction's outcome. It
+// matches [ErrOutcomeUnknown] and its cause. The transaction is decided by its deadline at the
+// latest; query it by its id.
 type UnknownTxnError struct {
 	ID  TxnID
 	Err error
@@ -458,10 +452,9 @@ func (e *UnknownTxnError) Is(target error) bool { return target == ErrOutcomeUnk
 // Unwrap returns the cause.
 func (e *UnknownTxnError) Unwrap() error { return e.Err }
 
-// TxnAbortedError is a transaction that was aborted. It matches
-// [ErrTxnAborted].
+// TxnAbortedError reports that a transaction was aborted. It matches [ErrTxnAborted].
 type TxnAbortedError struct {
-	// Txn says who voted what, and why it was aborted.
+	// Txn contains the votes and the reason for the abort.
 	Txn TxnInfo
 }
 

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// sentinels lists every code with its sentinel and its number. Numbers cross
-// the network: a change of this table breaks old clients.
+// sentinels lists every code with its sentinel and its number. The numbers are sent over the
+// network, so changing them breaks old clients.
 var sentinels = []struct {
 	number   uint16
 	code     hawser.Code
@@ -60,8 +60,8 @@ var sentinels = []struct {
 	{35, hawser.CodeEffectResultGone, hawser.ErrEffectResultGone, hawser.RetryNever},
 }
 
-// Claim: every code has its own fixed number, words, sentinel and advice, and
-// a sentinel matches its own code only, however deep it is wrapped.
+// Claim: every code has its own fixed number, description, sentinel and retry advice. A sentinel
+// matches only its own code, however deeply it is wrapped.
 func TestCodes_Table(t *testing.T) {
 	codes := hawser.Codes()
 	if len(codes) != len(sentinels) {
@@ -94,7 +94,7 @@ func TestCodes_Table(t *testing.T) {
 	}
 }
 
-// Claim: CodeOf takes nil for fine and what is not ours for a defect.
+// Claim: CodeOf returns CodeOK for nil and CodeInternal for foreign errors.
 func TestCodeOf_OtherErrors(t *testing.T) {
 	if got := hawser.CodeOf(nil); got != hawser.CodeOK {
 		t.Errorf("CodeOf(nil) = %s", got)
@@ -108,8 +108,8 @@ func TestCodeOf_OtherErrors(t *testing.T) {
 	}
 }
 
-// Claim: only a bare code matches every error of the code; an error that says
-// more matches itself alone.
+// Claim: only a bare sentinel matches every error with its code. An error with more detail matches
+// only itself.
 func TestError_IsNeedsABareSentinel(t *testing.T) {
 	specific := &hawser.Error{Code: hawser.CodeNotFound, Key: "a"}
 	other := &hawser.Error{Code: hawser.CodeNotFound, Key: "b"}
@@ -121,8 +121,7 @@ func TestError_IsNeedsABareSentinel(t *testing.T) {
 	}
 }
 
-// Claim: errors print what was done, to what, what was wrong and why, and
-// leave out what is not known.
+// Claim: errors print the operation, key, problem and cause, and omit empty parts.
 func TestErrors_Print(t *testing.T) {
 	agent := hawser.AgentID{Namespace: "default", Name: "a"}
 	zero, twelve := uint64(0), uint64(12)
@@ -154,9 +153,9 @@ func TestErrors_Print(t *testing.T) {
 	}
 }
 
-// Claim: the typed errors match their sentinel, carry their code and can be
-// taken out of a chain; after a timeout both the cause and the unknown
-// outcome match (G8), and the message holds the request id to repeat with.
+// Claim: typed errors match their sentinel, carry their code and work with errors.As. After a
+// timeout, both the cause and ErrOutcomeUnknown match (G8), and the message contains the request id
+// for a retry.
 func TestErrors_Typed(t *testing.T) {
 	conflict := fmt.Errorf("save: %w", &hawser.ConflictError{Head: hawser.Version{Number: 3}})
 	if !errors.Is(conflict, hawser.ErrConflict) || errors.Is(conflict, hawser.ErrNotFound) || hawser.CodeOf(conflict) != hawser.CodeConflict {
@@ -176,7 +175,7 @@ func TestErrors_Typed(t *testing.T) {
 	}
 }
 
-// Claim: advice prints as words for every value.
+// Claim: every Retry value has a description.
 func TestRetry_String(t *testing.T) {
 	for _, row := range sentinels {
 		if row.retry.String() == "" {
@@ -185,7 +184,7 @@ func TestRetry_String(t *testing.T) {
 	}
 }
 
-// Claim: the error of a transaction that ran out of time names who has not voted.
+// Claim: the error of a timed-out transaction names a participant that has not voted.
 func TestTxnAbortedError_NamesWhoHasNotVoted(t *testing.T) {
 	deadline := time.Unix(100, 0)
 	of := func(decided time.Time, votes ...hawser.Vote) string {

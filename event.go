@@ -10,69 +10,67 @@ import (
 	"time"
 )
 
-// EventKind says what happened. Values are stored and cross the network: append
-// only.
+// EventKind is the type of an [Event]. Values are stored and sent over the network: append only.
 type EventKind uint8
 
 const (
-	// EventVersionSaved is a version that was made: by a save, rollback, fork.
+	// EventVersionSaved means that a save, rollback or fork created a version.
 	EventVersionSaved EventKind = iota + 1
-	// EventVersionPruned is a range of versions that retention or somebody removed.
+	// EventVersionPruned means that retention or a caller removed a range of versions.
 	EventVersionPruned
-	// EventVersionBad is a version that was found corrupt.
+	// EventVersionBad means that a version was found to be corrupt.
 	EventVersionBad
-	// EventAgentDeleted is an agent that was deleted.
+	// EventAgentDeleted means that an agent was deleted.
 	EventAgentDeleted
-	// EventClaimGranted is an agent that was given to an instance.
+	// EventClaimGranted means that an instance became the owner of an agent.
 	EventClaimGranted
-	// EventClaimEnded is the end of that, for Reason.
+	// EventClaimEnded means that a claim ended. Reason explains why.
 	EventClaimEnded
-	// EventLockGranted is a lock that was given to an instance.
+	// EventLockGranted means that an instance acquired a lock.
 	EventLockGranted
-	// EventLockEnded is the end of that, for Reason.
+	// EventLockEnded means that an instance stopped holding a lock. Reason explains why.
 	EventLockEnded
-	// EventTxnBegun is a transaction that an agent takes part in.
+	// EventTxnBegun means that a transaction began with the agent as a participant.
 	EventTxnBegun
-	// EventTxnPrepared is one that has all votes and that its initiator is to
-	// decide; it is told of its first participant only.
+	// EventTxnPrepared means that a transaction has all its votes and awaits its initiator's
+	// decision. The event is emitted for the first participant only.
 	EventTxnPrepared
-	// EventTxnCommitted is one that an agent takes part in and that was committed.
+	// EventTxnCommitted means that a transaction with the agent as a participant was committed.
 	EventTxnCommitted
-	// EventTxnAborted is one that was aborted, for Reason.
+	// EventTxnAborted means that a transaction was aborted. Reason explains why.
 	EventTxnAborted
-	// EventTxnResolved is a decision that somebody acknowledged in the place of
-	// the agent, for Reason.
+	// EventTxnResolved means that a caller acknowledged a decision on the agent's behalf. Reason
+	// explains why.
 	EventTxnResolved
-	// EventMessageSent is a message that an agent got, by its Number in the
-	// inbox.
+	// EventMessageSent means that a message arrived in the agent's inbox. Number is its position
+	// there.
 	EventMessageSent
-	// EventMessageConsumed is a range of messages that a save of the agent has
-	// consumed.
+	// EventMessageConsumed means that a save of the agent consumed a range of messages.
 	EventMessageConsumed
-	// EventCutMade is a cut of Number agents that was made.
+	// EventCutMade means that a cut of Number agents was created.
 	EventCutMade
-	// EventCutRolledBack is Number agents that were rolled back to a cut, for
-	// Reason. What happened to each of them is told too.
+	// EventCutRolledBack means that Number agents were rolled back to a cut. Reason explains why.
+	// Each agent also gets its own events.
 	EventCutRolledBack
-	// EventEffectBegun is an effect that somebody was let run.
+	// EventEffectBegun means that a caller was allowed to run an effect.
 	EventEffectBegun
-	// EventEffectDone is an effect of which it is recorded how it ended: Reason is
-	// "failed" if it did not happen.
+	// EventEffectDone means that an effect's outcome was recorded. Reason is "failed" if the effect
+	// did not happen.
 	EventEffectDone
-	// EventEffectResolved is an effect that somebody resolved by hand, for Reason.
+	// EventEffectResolved means that an effect was resolved manually. Reason explains why.
 	EventEffectResolved
-	// EventHealthChanged is the owner of an agent that does otherwise than before, as
-	// the leader judges it: Number is the [HealthState], Reason why.
+	// EventHealthChanged means that the leader detected a change in the health of an agent's owner.
+	// Number is the new [HealthState], and Reason explains it.
 	EventHealthChanged
-	// EventRuntimeStateBad is a version, Number, that the agent's program cannot go on
-	// with, for Reason.
+	// EventRuntimeStateBad means that the agent's program cannot resume from version Number. Reason
+	// explains why.
 	EventRuntimeStateBad
-	// EventRuntimeRecovery is a decision of what supervises an agent: Reason says what
-	// is done and on which evidence.
+	// EventRuntimeRecovery records a decision by an agent's supervisor. Reason describes the action
+	// and the evidence for it.
 	EventRuntimeRecovery
-	// EventSignal says that a person is needed. Reason has the name of the signal, a colon and a
-	// text. Number is the version or message concerned. The signal of a token is in the default
-	// namespace, with an empty name.
+	// EventSignal means that a person must act. Reason consists of the signal's name, a colon and a
+	// description. Number is the affected version or message. A signal about a token is in the
+	// default namespace and has an empty name.
 	EventSignal
 )
 
@@ -107,53 +105,56 @@ func (k EventKind) String() string {
 	return fmt.Sprintf("EVENT_%d", uint8(k))
 }
 
-// Event is one thing that happened, without content.
+// Event describes one change in the cluster. It carries no state or message content.
 type Event struct {
 	Kind     EventKind
 	Revision Revision
-	// Time is the cluster's clock.
+	// Time is the cluster time of the change.
 	Time time.Time
 	// Name is the agent, lock or cut.
 	Name AgentID
-	// Number is the version that was saved, that a transaction made or that is
-	// bad, or the first one pruned; Last is the last one pruned. Of messages they
-	// are numbers of the inbox, of a cut it is how many agents,
-	// of an effect the version with which it was finished, of an owner whose health
-	// has changed the [HealthState].
+	// The meaning of Number depends on Kind:
+	//   - for versions, the version that was saved, committed or found bad, or the first one pruned
+	//   - for messages, the position in the inbox
+	//   - for cuts, the number of agents
+	//   - for effects, the version with which the effect was finished
+	//   - for health changes, the [HealthState]
+	//
+	// Last is the end of a range of pruned versions or consumed messages.
 	Number, Last uint64
-	// Size is the length of the state that was saved or of the message, in bytes.
+	// Size is the length in bytes of the saved state or of the message.
 	Size int64
-	// Token is the fence of the claim or lock; of a save or vote that of the
-	// claim under which it was made, 0 for none.
+	// Token is the fencing token of the claim or lock. For a save or vote, it is the token of the
+	// writer's claim, or 0 without a claim.
 	Token uint64
-	// Instance saved, was granted, held, or sent.
+	// Instance is the process that saved the version, held the resource or sent the message.
 	Instance string
-	// Reason says why a hold ended, why a transaction was aborted or
-	// resolved, what a cut is for, or why an owner does as it does.
+	// Reason explains why a hold ended, why a transaction was aborted or resolved, what a cut is
+	// for, or why an owner's health changed.
 	Reason string
-	// Lease is the holder's, of grants and ends.
+	// Lease is the holder's lease, in claim and lock events.
 	Lease LeaseID
-	// Txn is the id of the transaction, in the agent's namespace: of what
-	// happened to one, and of a version that it made.
+	// Txn is the id of a transaction in the agent's namespace. It is set in transaction events, and
+	// for versions that a transaction created.
 	Txn string
-	// Effect is the id of the effect, of what happened to one.
+	// Effect is the id of the effect, in effect events.
 	Effect string
 }
 
-// Cursor is a place between the events of a cluster: after all of Revision. The
-// zero value is no place.
+// Cursor is a position in a cluster's event stream, just after the last event of Revision. The zero
+// value means no position.
 type Cursor struct {
 	Generation Generation
 	Revision   Revision
 }
 
-// IsZero reports whether c is no place.
+// IsZero reports whether c is the zero value.
 func (c Cursor) IsZero() bool { return c == Cursor{} }
 
 const cursorFormat = 1
 
-// String returns the printed form, which [ParseCursor] reads. It is opaque:
-// only Hawser knows what is in it. The zero value is "".
+// String returns an opaque encoding of c, which [ParseCursor] accepts. The zero value encodes as
+// "".
 func (c Cursor) String() string {
 	if c.IsZero() {
 		return ""
@@ -164,8 +165,8 @@ func (c Cursor) String() string {
 	return requestIDEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)))
 }
 
-// ParseCursor reads the printed form of a cursor; "" is the zero value. Errors
-// match [ErrInvalid].
+// ParseCursor parses the result of [Cursor.String]. It returns the zero value for "". Errors match
+// [ErrInvalid].
 func ParseCursor(s string) (Cursor, error) {
 	if s == "" {
 		return Cursor{}, nil
@@ -193,7 +194,7 @@ func ParseCursor(s string) (Cursor, error) {
 		return bad("is cut short")
 	}
 	c := Cursor{Generation: Generation(generation), Revision: Revision(revision)}
-	if c.String() != s { // a line break in the middle, or a longer form of a number
+	if c.String() != s { // rejects embedded newlines and non-minimal varints
 		return bad("is not as it was printed")
 	}
 	return c, nil

@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a cursor comes back from its printed form; one that was changed
-// anywhere is refused.
+// Claim: a cursor round-trips through its string form, and any corruption of the string is
+// rejected.
 func TestCursor_PrintedForm(t *testing.T) {
 	for _, c := range []hawser.Cursor{{}, {Revision: 1}, {Generation: 1 << 40, Revision: 1 << 63}} {
 		s := c.String()

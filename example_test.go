@@ -21,8 +21,8 @@ func ExampleNewAgentID() {
 	// agent name "crew/../admin": has a segment "." or ".."
 }
 
-// A program that lost the answer to a save finds the request id in the error,
-// keeps its printed form, and can ask or repeat after a restart.
+// If the response to a save is lost, the error contains the request id. A program can store the id
+// as a string, and query or retry the save after a restart.
 func ExampleParseRequestID() {
 	lost := &hawser.UnknownOutcomeError{RequestID: hawser.RequestID{
 		Kind:  hawser.RequestSave,

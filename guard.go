@@ -8,20 +8,20 @@ import (
 	"sync"
 )
 
-// Guard keeps those who hold something no longer away from a resource of one's
-// own, such as a file, a device or another system: whoever writes there shows its
-// [Fence], and the guard refuses all that are older than the newest that it has
-// seen of the same resource. See docs/ownership.md, and "How to do distributed
-// locking" by Martin Kleppmann (2016).
+// Guard protects an external resource, such as a file, a device or another system, from former
+// holders of a claim or lock. Each writer presents its [Fence], and the guard rejects any fence
+// that is older than the newest one that it has seen for the same resource. See docs/ownership.md,
+// and "How to do distributed locking" by Martin Kleppmann (2016).
 //
-// It must stand where the writes arrive, at the resource: a process that asks a
-// guard of its own can stand still after it was told yes. The zero value is
-// ready. It is safe for concurrent use, and remembers one number a resource.
+// The guard must run at the resource, where the writes arrive. A writer that checks its own guard
+// could be paused between the check and the write.
+//
+// The zero value is ready to use. A Guard is safe for concurrent use, and stores one token per
+// resource.
 type Guard struct {
-	// Load and Store keep the newest token of a resource where the guard's
-	// process cannot lose it; 0 is none. Without them a guard that begins anew
-	// lets one old fence through, until it sees a newer one. Check calls them one
-	// at a time; Store returns when the token is durable.
+	// Load and Store persist the newest token of a resource; 0 means none. Without them, a
+	// restarted guard accepts a stale fence until it sees a newer one. Check never calls them
+	// concurrently. Store must not return before the token is durable.
 	Load  func(resource string) (uint64, error)
 	Store func(resource string, token uint64) error
 
@@ -29,9 +29,9 @@ type Guard struct {
 	newest map[string]uint64
 }
 
-// Check returns nil if no newer fence of the resource was seen. Else the error
-// matches [ErrFenced], and the writer has lost what it held: do nothing for it.
-// Other errors are those of Load and Store.
+// Check returns nil unless the guard has seen a newer fence for the resource. If it has, the error
+// matches [ErrFenced]: the writer has lost its claim or lock, so reject the write. Check also
+// returns errors from Load and Store.
 func (g *Guard) Check(f Fence) error {
 	if f.Resource == "" || f.Token == 0 {
 		return &Error{Code: CodeInvalid, Op: "guard", Key: f.Resource, Msg: "a fence has a resource and a token"}

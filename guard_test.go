@@ -11,8 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// A guard lets equal and newer fences of a resource through, refuses older
-// ones, and keeps resources apart.
+// A guard accepts equal and newer fences, rejects older ones, and tracks each resource separately.
 func TestGuard_Check(t *testing.T) {
 	var g hawser.Guard
 	for i, step := range []struct {
@@ -35,8 +34,7 @@ func TestGuard_Check(t *testing.T) {
 	}
 }
 
-// A guard that begins anew knows what the one before has stored; one that
-// cannot store or load lets nobody through.
+// A restarted guard loads the stored tokens. A guard that cannot store or load rejects every fence.
 func TestGuard_Durable(t *testing.T) {
 	kept := map[string]uint64{}
 	broken := errors.New("disk")
@@ -70,8 +68,8 @@ func TestGuard_Durable(t *testing.T) {
 	}
 }
 
-// The system that is written to asks the guard: a writer that stood still while
-// somebody else was granted the lock comes too late.
+// The system that receives the writes checks the guard. It rejects a writer that was paused while
+// another writer acquired the lock.
 func ExampleGuard() {
 	var guard hawser.Guard // beside the resource, not in the writer
 	write := func(f hawser.Fence, what string) {

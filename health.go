@@ -8,22 +8,23 @@ import (
 	"time"
 )
 
-// HealthState is how an instance of an agent does. Values are stored and cross the
-// network: append only.
+// HealthState is the health of an agent's instance. Values are stored and sent over the network:
+// append only.
 type HealthState uint8
 
 const (
-	// HealthUnknown is when nobody can tell, since too little is known of it.
+	// HealthUnknown means that there is too little data to evaluate the instance.
 	HealthUnknown HealthState = iota
-	// HealthUnhealthy is one that fails, or has failed more often than not of late.
+	// HealthUnhealthy means that the instance is failing, or has failed frequently in the recent
+	// past.
 	HealthUnhealthy
-	// HealthDegrading is one that has failed now and then.
+	// HealthDegrading means that the instance has failed occasionally.
 	HealthDegrading
-	// HealthHealthy is one that does well.
+	// HealthHealthy means that the instance is working normally.
 	HealthHealthy
 )
 
-// String returns the state in words.
+// String returns the name of the state, such as "healthy".
 func (s HealthState) String() string {
 	switch s {
 	case HealthUnknown:
@@ -52,8 +53,7 @@ func (s *HealthState) UnmarshalText(text []byte) error {
 	return &Error{Code: CodeInvalid, Op: "health state", Key: shorten(string(text)), Msg: "is unknown, unhealthy, degrading or healthy"}
 }
 
-// Worse returns the worse of two states; one that is not known is better than
-// degrading and worse than healthy.
+// Worse returns the worse of two states. Unknown ranks between degrading and healthy.
 func (s HealthState) Worse(other HealthState) HealthState {
 	rank := [...]int{HealthUnknown: 2, HealthUnhealthy: 0, HealthDegrading: 1, HealthHealthy: 3}
 	if s <= HealthHealthy && other <= HealthHealthy && rank[other] < rank[s] {
@@ -62,38 +62,37 @@ func (s HealthState) Worse(other HealthState) HealthState {
 	return s
 }
 
-// Limits of what an instance reports.
+// Limits of health reports.
 const (
-	// MaxProblem is the longest text of a problem, of an odd metric, or of what is waited
-	// for, in bytes.
+	// MaxProblem is the maximum length in bytes of a report's Problem, LastOdd and WaitsFor.
 	MaxProblem = 256
-	// MaxMetrics is the most metrics of a report, MaxMetricName the longest name of one,
-	// in bytes.
+	// MaxMetrics is the maximum number of metrics in a report. MaxMetricName is the maximum length
+	// of a metric name in bytes.
 	MaxMetrics    = 16
 	MaxMetricName = 64
 )
 
-// HealthReport is what an instance tells of itself with its signs of life.
+// HealthReport is the status that an instance sends with its lease renewals.
 type HealthReport struct {
-	// Steps counts the steps that the agent has done. Waiting says that none is to be
-	// expected now, Limit how long there may be none otherwise; 0 is for ever.
+	// Steps counts the steps that the agent has completed. Waiting is set while no step is
+	// expected. Otherwise, Limit is the maximum time without a step; 0 means no limit.
 	Steps   uint64
 	Waiting bool
 	Limit   time.Duration
-	// WaitsFor is what the step waits for, "" for nothing: "a message", or the error of a
-	// service that is away. It is no problem of the instance.
+	// WaitsFor describes what the step is waiting for, if anything: "a message", or the error of an
+	// unavailable service. Waiting does not count against the instance's health.
 	WaitsFor string
-	// Problem is what is wrong, "" for nothing, and Took how long the slowest check took.
+	// Problem describes what is wrong, if anything. Took is the duration of the slowest check.
 	Problem string
 	Took    time.Duration
-	// Metrics are shown, and judged by nobody but the instance.
+	// Metrics are for display. Only the instance itself evaluates them.
 	Metrics []Metric
-	// Observed counts the vectors of metrics that the instance has judged of late, Odd
-	// those of them that were anomalies; LastOdd says what made the last one odd.
+	// Observed counts the metric vectors that the instance evaluated recently, and Odd counts the
+	// anomalies among them. LastOdd describes the last anomaly.
 	Observed, Odd uint64
 	LastOdd       string
-	// Yield asks for the agent to be handed over to a healthy instance that waits for it
-	// while this one is unhealthy. A fresh sign of life vetoes it.
+	// Yield requests that the agent be handed over to a healthy waiting instance while this
+	// instance is unhealthy. A fresh sign of life vetoes the handover.
 	Yield bool
 }
 
@@ -103,52 +102,53 @@ type Metric struct {
 	Value float64
 }
 
-// HealthTrend is what part of the results was good, within a window.
+// HealthTrend summarizes the share of good results within a window.
 type HealthTrend struct {
-	// State is HealthHealthy from a share of 0.95 on, HealthDegrading from 0.7 on, and
-	// HealthUnhealthy below; HealthUnknown of too few results.
+	// State is HealthHealthy if Share is at least 0.95, HealthDegrading if it is at least 0.7, and
+	// HealthUnhealthy otherwise. It is HealthUnknown if there are too few results.
 	State HealthState `json:"state"`
-	// Sample is the number of results, Share the part of them that was good, 0 of none.
+	// Sample is the number of results. Share is the fraction that was good, or 0 if there are no
+	// results.
 	Sample int     `json:"sample"`
 	Share  float64 `json:"share"`
-	// AtLeast is what the share would be at least if there were many more results like
-	// these, with 95 % confidence: the lower end of Wilson's interval. It is far below
-	// Share when the sample is small; 0 of none. It takes results to be independent of
-	// each other, which failures that last are not.
+	// AtLeast is the lower bound of the 95% Wilson confidence interval for Share, or 0 if there are
+	// no results. It is far below Share if the sample is small. It assumes independent results,
+	// which is not true of sustained failures.
 	AtLeast float64 `json:"at_least"`
 }
 
-// InstanceHealth is how the leader sees an instance that owns an agent or waits for it.
+// InstanceHealth is the leader's view of an instance that owns an agent or waits for it.
 type InstanceHealth struct {
 	Agent    AgentID
 	Lease    LeaseID
 	Instance string
-	// Token is that of the claim, 0 of an instance that waits.
+	// Token is the claim's fencing token, or 0 for a waiting instance.
 	Token uint64
-	// State is HealthUnknown until this leader has seen enough; Reasons say why it is not
-	// healthy.
+	// State is HealthUnknown until the current leader has received enough reports. Reasons explains
+	// a state other than healthy.
 	State   HealthState
 	Reasons []string
 	Trend   HealthTrend
-	// Age is how long ago the newest report came, Idle for how long there was no step,
-	// declared waits left out.
+	// Age is the time since the latest report. Idle is the time since the last step, excluding
+	// declared waits.
 	Age, Idle time.Duration
-	// Report is the newest one.
+	// Report is the latest report.
 	Report HealthReport
-	// Results are the newest, the oldest first. They are told of a single agent only.
+	// Results holds the most recent results, oldest first. It is set only if a single agent was
+	// queried.
 	Results []HealthResult
 }
 
-// HealthResult is what came of one report.
+// HealthResult is the evaluation of one report.
 type HealthResult struct {
-	// Age is how long ago it came.
+	// Age is the time since the report arrived.
 	Age time.Duration
-	// Problem is what was wrong, "" for nothing.
+	// Problem describes what was wrong, if anything.
 	Problem string
 	Took    time.Duration
 }
 
-// The detectors.
+// Names of the anomaly detectors.
 const (
 	DetectorCadence = "cadence"
 	DetectorGrowth  = "growth"
@@ -157,32 +157,35 @@ const (
 	DetectorMetrics = "metrics"
 )
 
-// Limits of the sets of metrics that the cluster judges. A name has [MaxMetricName] bytes at most.
+// Limits of the metric sets that the cluster evaluates. A metric name has at most [MaxMetricName]
+// bytes.
 const (
-	// MaxSetMetrics is the most metrics of a set, MaxMetricSets the most sets of a call.
+	// MaxSetMetrics is the maximum number of metrics in a set. MaxMetricSets is the maximum number
+	// of sets in a call.
 	MaxSetMetrics = 64
 	MaxMetricSets = 50
 )
 
-// MetricVerdict is what the cluster has found of a set of metrics.
+// MetricVerdict is the cluster's evaluation of a set of metrics.
 type MetricVerdict struct {
-	// Judged is false while the agent has too few earlier sets.
+	// Judged is false while the agent has too few earlier sets to compare with.
 	Judged bool `json:"judged"`
-	// Odd says what is odd, such as "latency is 4000, its median 210"; "" for nothing.
+	// Odd describes the anomaly, such as "latency is 4000, its median 210". It is empty if there is
+	// none.
 	Odd string `json:"odd"`
 }
 
-// Finding is something odd about an agent that the store has noticed by itself. It is a
-// hint for people: nothing is done about it.
+// Finding is an anomaly that the cluster detected in an agent's behavior. It is informational: the
+// cluster takes no action.
 type Finding struct {
-	// Detector is one of the above.
+	// Detector is one of the Detector constants, such as [DetectorLoop].
 	Detector string
-	// What is odd, in a sentence, and since when at least.
+	// What describes the anomaly in one sentence. The anomaly began at Since or earlier.
 	What  string
 	Since time.Time
 }
 
-// AgentFindings are those about one agent.
+// AgentFindings holds the findings for one agent.
 type AgentFindings struct {
 	Agent    AgentID
 	Findings []Finding

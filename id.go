@@ -11,24 +11,24 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// DefaultNamespace is the namespace of agents that name none.
+// DefaultNamespace is the namespace that is used if none is specified.
 const DefaultNamespace = "default"
 
-// AgentID names an agent: who it is, not which process runs it. Make one with
-// [NewAgentID]; the zero value names nothing. Values are
-// comparable, and equal values name the same agent.
+// AgentID identifies an agent, independently of the process that runs it. Create one with
+// [NewAgentID]; the zero value is not a valid id. Values are comparable, and equal values identify
+// the same agent.
 type AgentID struct {
 	// Namespace isolates agents of different teams or purposes.
 	Namespace string
-	// Name is 1 to 512 bytes of UTF-8 in normal form C, segments separated
-	// by slashes. It holds no control or formatting characters but the
-	// zero-width joiner and non-joiner, where a script or an emoji needs them.
+	// Name is 1 to 512 bytes of UTF-8 in normal form C, with segments separated by slashes. It
+	// contains no control or format characters, except for the zero-width joiner and non-joiner
+	// where a script or an emoji needs them.
 	Name string
 }
 
-// NewAgentID returns the agent namespace/name. An empty namespace means
-// [DefaultNamespace]; the name is brought to Unicode normal form C, so that
-// one name has one spelling. Errors match [ErrInvalid].
+// NewAgentID returns the id of the agent namespace/name. An empty namespace means
+// [DefaultNamespace]. The name is converted to Unicode normal form C, so that each name has one
+// spelling. Errors match [ErrInvalid].
 func NewAgentID(namespace, name string) (AgentID, error) {
 	if namespace == "" {
 		namespace = DefaultNamespace
@@ -45,11 +45,10 @@ func NewAgentID(namespace, name string) (AgentID, error) {
 	return AgentID{Namespace: namespace, Name: name}, nil
 }
 
-// String returns "namespace/name". It is for people; programs keep the two
-// fields.
+// String returns "namespace/name" for display. Programs should use the two fields.
 func (a AgentID) String() string { return a.Namespace + "/" + a.Name }
 
-// IsZero reports whether a names nothing.
+// IsZero reports whether a is the zero value.
 func (a AgentID) IsZero() bool { return a == AgentID{} }
 
 // CheckNamespace returns an error that matches [ErrInvalid] unless ns is 1 to
@@ -72,9 +71,9 @@ func CheckNamespace(ns string) error {
 	return nil
 }
 
-// NewPrefix returns prefix in Unicode normal form C, as names are, or an error
-// that matches [ErrInvalid] if it cannot start an agent name at a segment
-// boundary. Empty is every agent.
+// NewPrefix returns prefix in Unicode normal form C, like agent names. It returns an error that
+// matches [ErrInvalid] unless prefix consists of whole segments of a valid name. The empty prefix
+// matches every agent.
 func NewPrefix(prefix string) (string, error) {
 	if prefix == "" {
 		return "", nil
@@ -116,9 +115,9 @@ func checkName(name string) error {
 // isJoiner reports whether r is the zero-width non-joiner or joiner.
 func isJoiner(r rune) bool { return r == '\u200c' || r == '\u200d' }
 
-// joins reports whether a joiner does something between two texts: it needs a character on
-// each side, and one of them from beyond the Latin letters. Elsewhere nobody sees it, and two
-// names would look the same.
+// joins reports whether a joiner between before and after has a visible effect. That requires a
+// character on each side, at least one of them non-Latin. Anywhere else the joiner is invisible,
+// and two different names would look the same.
 func joins(before, after string) bool {
 	const beyondLatin = 0x300
 	left, _ := utf8.DecodeLastRuneInString(before)

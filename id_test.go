@@ -11,11 +11,11 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: an agent name is 1 to 512 bytes of clean UTF-8 segments, and every
-// refusal is ErrInvalid and says which rule was broken.
+// Claim: an agent name is 1 to 512 bytes of valid UTF-8 segments. Every rejection matches
+// ErrInvalid and names the violated rule.
 func TestNewAgentID_Names(t *testing.T) {
 	for _, tc := range []struct {
-		what, name, refusal string // refusal "": accepted
+		what, name, refusal string // an empty refusal means that the name is accepted
 	}{
 		{"plain", "researcher-7", ""},
 		{"segments", "crew/a/b", ""},
@@ -69,8 +69,8 @@ func TestNewAgentID_Names(t *testing.T) {
 	}
 }
 
-// Claim: one name has one spelling: a name in decomposed form is the agent of
-// the composed form, and making an id again changes nothing.
+// Claim: the composed and decomposed forms of a name identify the same agent, and NewAgentID is
+// idempotent.
 func TestNewAgentID_CanonicalForm(t *testing.T) {
 	composed, err := hawser.NewAgentID("n", "caf\u00e9")
 	if err != nil {
@@ -111,7 +111,7 @@ func TestCheckNamespace(t *testing.T) {
 	}
 }
 
-// Claim: a prefix is what can stand before a segment boundary.
+// Claim: a valid prefix ends at a segment boundary.
 func TestNewPrefix(t *testing.T) {
 	for prefix, refusal := range map[string]string{
 		"": "", "crew": "", "crew/": "", "crew/a": "",

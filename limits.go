@@ -5,22 +5,21 @@ package hawser
 
 import "time"
 
-// Limits. Each is checked at the edge (client and node) and again where a
-// violation could cost memory or disk. Lowering one breaks programs. Raising one
-// breaks none, and has an effect only as far as the state machine allows: its own
-// limits, in package fsm, are rules that all replicas share, and rise with a new
-// feature level.
+// Limits. Each limit is checked on entry (in the client and in the node), and again wherever a
+// violation could cost memory or disk space. Lowering a limit breaks programs. Raising one is
+// compatible, but takes effect only up to the state machine's own limits in package fsm. All
+// replicas must share those limits, so they rise only with a new feature level.
 const (
-	// MaxAgentName is the longest agent name in bytes. Names become part of
-	// every key of the agent, so they are bounded well below a disk block.
+	// MaxAgentName is the maximum length of an agent name in bytes. The name is part of every key
+	// of the agent, so it must be much smaller than a disk block.
 	MaxAgentName = 512
-	// MaxNamespace is the longest namespace in bytes.
+	// MaxNamespace is the maximum length of a namespace in bytes.
 	MaxNamespace = 64
-	// MaxStateSize is the largest state in bytes, unpacked. Large states are
-	// streamed and stored in parts; whoever saves or restores one holds it in
-	// memory whole, a node does not.
+	// MaxStateSize is the maximum uncompressed size of a state in bytes. Large states are streamed
+	// and stored in parts. A client that saves or restores a state holds all of it in memory, but a
+	// node does not.
 	MaxStateSize = 256 << 20
-	// MaxLabels is the number of labels of one version.
+	// MaxLabels is the maximum number of labels on a version.
 	MaxLabels = 32
 	// MaxLabelKey and MaxLabelValue bound one label in bytes.
 	MaxLabelKey   = 128
@@ -29,38 +28,37 @@ const (
 	MaxContentType = 128
 	MaxSchema      = 256
 	MaxInstance    = 128
-	// MaxDerivedFrom is the most versions that one version may name as what it
-	// was computed from.
+	// MaxDerivedFrom is the maximum number of source versions that a version may declare.
 	MaxDerivedFrom = 16
-	// MaxPins is the most pinned versions of one agent.
+	// MaxPins is the maximum number of pinned versions per agent.
 	MaxPins = 1000
-	// MaxRemoved is the most versions that one call removes by number.
+	// MaxRemoved is the maximum number of versions that one call removes by number.
 	MaxRemoved = 512
-	// MaxPolicies is the most retention policies of a cluster.
+	// MaxPolicies is the maximum number of retention policies in a cluster.
 	MaxPolicies = 1000
-	// MaxPage is the most items of one page of a list; DefaultPage is used
-	// where the caller names no limit.
+	// MaxPage is the maximum number of items in one page of a list. DefaultPage applies if the
+	// caller sets no limit.
 	MaxPage     = 1000
 	DefaultPage = 100
-	// IdempotencyWindow is how many of an agent's newest numbers are searched
-	// for a repeated request. A repeat that is older is refused with
-	// [ErrRequestExpired], never executed again.
+	// IdempotencyWindow is the number of an agent's most recent version numbers that are searched
+	// to detect a retried request. An older retry fails with [ErrRequestExpired] and is never
+	// executed again.
 	IdempotencyWindow = 64
-	// MaxMessage is the longest payload of a message in bytes. What is longer
-	// belongs into a state, of which the message names the version.
+	// MaxMessage is the maximum size of a message payload in bytes. Save larger data as a state,
+	// and refer to its version in the message.
 	MaxMessage = 64 << 10
-	// MaxConsumed and MaxEmitted are the most messages that one save consumes and
-	// sends, MaxEmittedBytes what those that it sends have together with their
-	// labels and addresses: they go into the save's log entry.
+	// MaxConsumed and MaxEmitted are the maximum numbers of messages that one save consumes and
+	// sends. MaxEmittedBytes limits the total size of the sent messages, including labels and
+	// addresses, because they are part of the save's log entry.
 	MaxConsumed     = 100
 	MaxEmitted      = 100
 	MaxEmittedBytes = 96 << 10
-	// MaxInbox and MaxInboxBytes bound what waits for one agent. Who sends more is
-	// refused with [ErrOverloaded] until the agent has caught up.
+	// MaxInbox and MaxInboxBytes limit the unconsumed messages of one agent. Further sends fail
+	// with [ErrOverloaded] until the agent catches up.
 	MaxInbox      = 10_000
 	MaxInboxBytes = 64 << 20
-	// MaxSessions is the most sessions of a namespace. One that nobody has used
-	// for SessionTime is forgotten.
+	// MaxSessions is the maximum number of sessions in a namespace. A session expires after it has
+	// been unused for SessionTime.
 	MaxSessions = 10_000
 	SessionTime = 24 * time.Hour
 )

@@ -11,31 +11,31 @@ import (
 	"time"
 )
 
-// SessionID names a session, in which one sender numbers its messages. Whoever
-// opens it makes the id, at random.
+// SessionID identifies a session, within which one sender numbers its messages. The sender
+// generates the id at random.
 type SessionID [16]byte
 
 // NewSessionID returns 16 random bytes.
 func NewSessionID() SessionID { return SessionID(NewNonce()) }
 
-// IsZero reports whether s names no session.
+// IsZero reports whether s is the zero value.
 func (s SessionID) IsZero() bool { return s == SessionID{} }
 
 // String returns the id in hexadecimal.
 func (s SessionID) String() string { return hex.EncodeToString(s[:]) }
 
-// MessageID is the identity that a sender gives to a message, by which a repeat
-// of it is recognised. What an agent's save sends needs none: it has the save's.
+// MessageID is the id that a sender assigns to a message, so that the cluster can detect
+// duplicates. A message sent with a save needs no id, because the save's request id covers it.
 type MessageID struct {
 	Session SessionID
 	// Sequence counts the messages of the session, from 1.
 	Sequence uint64
 }
 
-// IsZero reports whether m is none.
+// IsZero reports whether m is the zero value.
 func (m MessageID) IsZero() bool { return m == MessageID{} }
 
-// String returns the printed form, which [ParseMessageID] reads; "" for none.
+// String returns an encoding of m that [ParseMessageID] accepts, or "" for the zero value.
 func (m MessageID) String() string {
 	if m.IsZero() {
 		return ""
@@ -43,7 +43,7 @@ func (m MessageID) String() string {
 	return m.Session.String() + "-" + strconv.FormatUint(m.Sequence, 10)
 }
 
-// ParseMessageID reads the printed form of an id. Errors match [ErrInvalid].
+// ParseMessageID parses the result of [MessageID.String]. Errors match [ErrInvalid].
 func ParseMessageID(s string) (MessageID, error) {
 	session, sequence, _ := strings.Cut(s, "-")
 	b, err := hex.DecodeString(session)
@@ -61,26 +61,26 @@ func ParseMessageID(s string) (MessageID, error) {
 // Message is a durable input of an agent. It stays in the agent's inbox until a
 // save of the agent consumes it.
 type Message struct {
-	// Agent is whose inbox it is in.
+	// Agent is the recipient.
 	Agent AgentID
-	// Number is its place there: consecutive, never given again, also when the
-	// agent is deleted and made anew.
+	// Number is the message's position in the inbox. Numbers are consecutive and never reused, even
+	// if the agent is deleted and recreated.
 	Number uint64
-	// From is the version with whose save it was sent; zero for one that was sent in a
-	// session, which has an ID instead. A question of an agent has both: it is from the
-	// newest version that the agent had.
+	// From is the version whose save sent the message. It is zero for a message sent in a session,
+	// which has an ID instead. A question from an agent has both, and From is the agent's head at
+	// the time.
 	From VersionRef
 	ID   MessageID
-	// Instance is the process that sent it.
+	// Instance is the process that sent the message.
 	Instance string
 	Labels   map[string]string
 	Payload  []byte
-	// SentAt is the cluster's clock.
+	// SentAt is the cluster time of the send.
 	SentAt   time.Time
 	Revision Revision
 }
 
-// Sender names who sent it: an agent, or a process.
+// Sender returns the name of the sending agent, or else of the sending process.
 func (m Message) Sender() string {
 	if !m.From.IsZero() {
 		return m.From.Agent.Name
@@ -88,16 +88,16 @@ func (m Message) Sender() string {
 	return m.Instance
 }
 
-// UnknownMessageError is a message of which the sender cannot tell whether it
-// was sent. It matches [ErrOutcomeUnknown] and its cause. The same message sent
-// again under its id is sent once.
+// UnknownMessageError reports that the sender could not determine whether a message was sent. It
+// matches [ErrOutcomeUnknown] and its cause. Resending the message with the same id does not create
+// a duplicate.
 type UnknownMessageError struct {
 	Agent AgentID
 	ID    MessageID
 	Err   error
 }
 
-// Error says to whom, and why it is unknown.
+// Error implements error.
 func (e *UnknownMessageError) Error() string {
 	msg := fmt.Sprintf("send to %q: outcome unknown: it may have been sent", e.Agent)
 	if e.Err != nil {

@@ -5,46 +5,48 @@ package hawser
 
 import "fmt"
 
-// MomentKind says what happened in the history of a cluster. Values are stored and cross the
+// MomentKind is the type of an entry in a cluster's history. Values are stored and sent over the
 // network: append only.
 type MomentKind uint8
 
 const (
-	// MomentLeaderElected is a node that began to lead.
+	// MomentLeaderElected means that a node became the leader.
 	MomentLeaderElected MomentKind = iota + 1
-	// MomentNodeStarted is the start of a node's process.
+	// MomentNodeStarted means that a node's process started.
 	MomentNodeStarted
-	// MomentNodeJoined is a node that became a member, as a standby.
+	// MomentNodeJoined means that a node joined the cluster as a standby.
 	MomentNodeJoined
-	// MomentNodePromoted is a standby that became a voter.
+	// MomentNodePromoted means that a standby became a voter.
 	MomentNodePromoted
-	// MomentNodeRemoved is a node that is no longer a member.
+	// MomentNodeRemoved means that a node was removed from the cluster.
 	MomentNodeRemoved
-	// MomentNodeSilent is a member that stopped to answer the leader.
+	// MomentNodeSilent means that a member stopped responding to the leader.
 	MomentNodeSilent
-	// MomentNodeBack is a silent member that answers again.
+	// MomentNodeBack means that an unresponsive member responded again.
 	MomentNodeBack
-	// MomentConditionBegan is a condition, such as "disk-slow", that began to hold.
+	// MomentConditionBegan means that a condition, such as "disk-slow", began.
 	MomentConditionBegan
-	// MomentConditionEnded is the end of that.
+	// MomentConditionEnded means that a condition ended.
 	MomentConditionEnded
-	// MomentLevelRaised is a feature level that all nodes know.
+	// MomentLevelRaised means that the feature level was raised, because all nodes support the new
+	// level.
 	MomentLevelRaised
-	// MomentArchiveRestored is an archive that became the state of the cluster.
+	// MomentArchiveRestored means that the cluster's state was restored from an archive.
 	MomentArchiveRestored
-	// MomentClaimLost is an instance that lost an agent without giving it back.
+	// MomentClaimLost means that an instance lost an agent without releasing it.
 	MomentClaimLost
-	// MomentTakenOver is an instance that got such an agent.
+	// MomentTakenOver means that an instance claimed an agent after its previous owner lost it.
 	MomentTakenOver
-	// MomentWriteRefused is a write that came from somebody who did not own the agent.
+	// MomentWriteRefused means that a write was rejected because the writer did not own the agent.
 	MomentWriteRefused
-	// MomentUnhealthy is an owner that became unhealthy.
+	// MomentUnhealthy means that an owner became unhealthy.
 	MomentUnhealthy
-	// MomentHealthy is the end of that.
+	// MomentHealthy means that an unhealthy owner recovered.
 	MomentHealthy
-	// MomentDecision is a decision of what supervises an agent, such as a restart or a quarantine.
+	// MomentDecision records a decision by an agent's supervisor, such as a restart or a
+	// quarantine.
 	MomentDecision
-	// MomentStateBad is a version that is corrupt, or that the agent's program cannot use.
+	// MomentStateBad means that a version is corrupt, or that the agent's program cannot use it.
 	MomentStateBad
 )
 
@@ -56,7 +58,7 @@ var momentNames = [...]string{
 	MomentDecision: "DECISION", MomentStateBad: "STATE_BAD",
 }
 
-// String returns the kind as JSON has it, such as "LEADER_ELECTED".
+// String returns the kind as it appears in JSON, such as "LEADER_ELECTED".
 func (k MomentKind) String() string {
 	if k > 0 && int(k) < len(momentNames) {
 		return momentNames[k]
@@ -64,5 +66,5 @@ func (k MomentKind) String() string {
 	return fmt.Sprintf("MOMENT_%d", uint8(k))
 }
 
-// IsOfAgent reports whether such a moment is about an agent, and not about nodes.
+// IsOfAgent reports whether moments of this kind concern an agent rather than nodes.
 func (k MomentKind) IsOfAgent() bool { return k >= MomentClaimLost && k <= MomentStateBad }

@@ -10,24 +10,22 @@ import (
 	"strings"
 )
 
-// PreparedID is the name under which a participant prepares its part of a
-// transaction in a resource that does two-phase commit itself, such as
-// PostgreSQL's PREPARE TRANSACTION. It says all that is needed to find out later
-// what became of it, by whoever finds it: which cluster, which life of it, which
-// transaction, which agent, and under which ownership.
+// PreparedID is the name under which a participant prepares its part of a transaction in an
+// external resource that supports two-phase commit, such as PostgreSQL's PREPARE TRANSACTION. It
+// identifies the cluster, generation, transaction, agent and epoch, so any process that finds it
+// can look up the outcome.
 //
-// What is prepared under the epoch that the decision counts is committed or
-// rolled back as decided; under every other epoch it is void and is rolled
-// back.
+// Work prepared under the epoch of the recorded vote is committed or rolled back according to the
+// decision. Work prepared under any other epoch is invalid and is rolled back.
 type PreparedID struct {
-	// Cluster is the beginning of the cluster's id, 8 hex digits.
+	// Cluster is the first 8 hex digits of the cluster id.
 	Cluster    string
 	Generation Generation
-	// Txn is the transaction's id without the namespace, which Agent covers.
+	// Txn is the transaction id without the namespace, which is part of the hash in Agent.
 	Txn string
-	// Agent is the beginning of the SHA-256 of namespace/name, 16 hex digits.
+	// Agent is the first 16 hex digits of the SHA-256 of namespace/name.
 	Agent string
-	// Epoch under which the participant owns its agent, 0 for none.
+	// Epoch is the epoch of the participant's claim, or 0 without a claim.
 	Epoch uint64
 }
 
@@ -51,8 +49,8 @@ func (p PreparedID) String() string {
 	}, ":")
 }
 
-// ParsePreparedID reads what [PreparedID.String] wrote. Errors match
-// [ErrInvalid]: it is somebody else's, and none of Hawser's business.
+// ParsePreparedID parses the result of [PreparedID.String]. An error matches [ErrInvalid] and means
+// that s belongs to another system.
 func ParsePreparedID(s string) (PreparedID, error) {
 	fields := strings.Split(s, ":")
 	if len(fields) != 6 || fields[0] != preparedPrefix {
@@ -72,7 +70,7 @@ func isHex(s string, n int) bool {
 	return err == nil && len(s) == n && hex.EncodeToString(b) == s
 }
 
-// Of reports whether it is for an agent of a cluster.
+// Of reports whether p belongs to the given cluster and agent.
 func (p PreparedID) Of(cluster [16]byte, agent AgentID) bool {
 	return p.Cluster == hex.EncodeToString(cluster[:4]) && p.Agent == agentMark(agent)
 }

@@ -11,9 +11,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a prepared id comes back from its printed form, which has under 200
-// bytes, PostgreSQL's limit, whatever the names are; nothing else is taken for
-// one.
+// Claim: a prepared id round-trips through its string form, which stays below PostgreSQL's limit of
+// 200 bytes for any names. No other string parses as one.
 func TestPreparedID_RoundTrips(t *testing.T) {
 	cluster := [16]byte{0xab, 1, 2, 3, 4}
 	agent := hawser.AgentID{Namespace: strings.Repeat("n", 64), Name: strings.Repeat("a", 512)}

@@ -3,22 +3,23 @@
 
 package hawser
 
-// MaxLimited is how many identities and namespaces may have limits.
+// MaxLimited is the maximum number of identities and namespaces that may have limits.
 const MaxLimited = 1_000
 
-// Limits bound what an identity or the callers of a namespace may use. 0 is no limit.
+// Limits restricts the resources that an identity, or the callers of a namespace, may use. A zero
+// field means no limit.
 type Limits struct {
-	// Bytes, Agents and Versions bound what is stored: the bytes of versions as Agent.StoredSize
-	// counts them, how many agents there are, and how many versions they have together. Only a
-	// namespace has such limits.
+	// Bytes, Agents and Versions are storage quotas: the total size of all versions, as
+	// Agent.StoredSize counts it, the number of agents, and the total number of versions. They
+	// apply only to namespaces.
 	Bytes, Agents, Versions uint64
-	// Requests and Traffic are how many calls, and bytes in both directions, each node takes
-	// in a second. Streams is how many streams each node has open.
+	// Requests and Traffic limit the calls and the bytes (in both directions) per second on each
+	// node. Streams limits the open streams on each node.
 	Requests, Traffic, Streams uint64
-	// Saves is how many saves a second each agent may make, in the whole cluster. Votes in
-	// transactions do not count. The limit needs feature level 3.
+	// Saves limits each agent's saves per second across the cluster. Votes in transactions do not
+	// count. This limit requires feature level 3.
 	Saves uint64
 }
 
-// StoresLess reports whether l bounds what is stored.
+// StoresLess reports whether l sets a storage quota.
 func (l Limits) StoresLess() bool { return l.Bytes|l.Agents|l.Versions != 0 }

@@ -22,17 +22,17 @@ const (
 	RequestDelete
 	// RequestRollback appends a version equal to an older one.
 	RequestRollback
-	// RequestFork makes an agent from a version of another one.
+	// RequestFork creates an agent from a version of another agent.
 	RequestFork
-	// RequestTxn is the vote that staged what a transaction then committed.
+	// RequestTxn is the vote that staged the state that a transaction committed.
 	RequestTxn
-	// RequestCutRollback rolls several agents back to a cut: Agent is the name of
-	// the cut, Expect the revision at which it was made, and Seen how often agents
-	// had been rolled back to it.
+	// RequestCutRollback rolls several agents back to a cut. In its [RequestID], Agent is the cut's
+	// name, Expect is the revision at which the cut was created, and Seen is the number of earlier
+	// rollbacks to the cut.
 	RequestCutRollback
 )
 
-// String returns the kind in words.
+// String returns the name of the kind, such as "save".
 func (k RequestKind) String() string {
 	switch k {
 	case RequestSave:
@@ -51,26 +51,26 @@ func (k RequestKind) String() string {
 	return fmt.Sprintf("request kind %d", uint8(k))
 }
 
-// MakesVersion reports whether such a call appends a version when it is
-// executed; a delete takes a number and makes none.
+// MakesVersion reports whether a call of this kind appends a version. A delete uses up a version
+// number but creates no version.
 func (k RequestKind) MakesVersion() bool { return k != RequestDelete }
 
 // Nonce is the random part of a request id.
 type Nonce [16]byte
 
-// RequestID identifies one mutating call, however often it is sent. It holds
-// all that is needed to repeat the call or to ask for its outcome; its
-// printed form holds it all too. Fixed at the first attempt.
+// RequestID identifies one mutating call across all of its attempts. It is fixed at the first
+// attempt. Both the value and its string form contain everything needed to retry the call or query
+// its outcome.
 type RequestID struct {
 	Nonce Nonce
 	Kind  RequestKind
-	// Agent is what the call changes.
+	// Agent is the agent that the call changes.
 	Agent AgentID
-	// Generation that the client knew, 0 when it knew none.
+	// Generation is the generation known to the client, or 0 if it knew none.
 	Generation Generation
-	// Seen is the newest number of the agent's chain that the client had seen.
+	// Seen is the agent's highest version number known to the client.
 	Seen uint64
-	// Expect is the version condition; nil for none.
+	// Expect is the expected head version, or nil if the call has no such condition.
 	Expect *uint64
 }
 
@@ -85,7 +85,7 @@ const requestIDFormat = 1
 
 var requestIDEncoding = base64.RawURLEncoding.Strict()
 
-// String returns the printed form, which [ParseRequestID] reads.
+// String returns an encoding of r that [ParseRequestID] accepts.
 func (r RequestID) String() string {
 	b := []byte{requestIDFormat, byte(r.Kind)}
 	b = append(b, r.Nonce[:]...)
@@ -105,8 +105,7 @@ func (r RequestID) String() string {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ParseRequestID reads the printed form of a request id. Errors match
-// [ErrInvalid].
+// ParseRequestID parses the result of [RequestID.String]. Errors match [ErrInvalid].
 func ParseRequestID(s string) (RequestID, error) {
 	bad := func(why string) (RequestID, error) {
 		return RequestID{}, &Error{Code: CodeInvalid, Op: "request id", Key: shorten(s), Msg: why + "; copy it whole"}

@@ -60,7 +60,7 @@ func TestParseRequestID_RefusesEveryMangledCharacter(t *testing.T) {
 	}
 }
 
-// Claim: well-checksummed nonsense is refused with the reason.
+// Claim: malformed content with a valid checksum is rejected with a reason.
 func TestParseRequestID_Refusals(t *testing.T) {
 	head := func(format, kind byte) []byte { return append([]byte{format, kind}, make([]byte, 16)...) }
 	tail := []byte("\x00\x00\x00\x07defaulta")
@@ -92,9 +92,8 @@ func TestParseRequestID_Refusals(t *testing.T) {
 	}
 }
 
-// Claim: nothing makes the parser panic, and what it accepts prints and reads
-// back as the same request. The input is given the right checksum half of the
-// time, so that the fields behind it are reached.
+// Claim: the parser never panics, and every accepted id round-trips. Half of the inputs get a valid
+// checksum, so that field parsing is reached.
 func FuzzParseRequestID(f *testing.F) {
 	for _, id := range requestIDs() {
 		body, err := base64.RawURLEncoding.DecodeString(id.String())
@@ -122,7 +121,7 @@ func FuzzParseRequestID(f *testing.F) {
 	})
 }
 
-// Claim: two nonces differ, and kinds have words.
+// Claim: nonces differ, and every kind has a name.
 func TestRequestID_Parts(t *testing.T) {
 	if first, second := hawser.NewNonce(), hawser.NewNonce(); first == second {
 		t.Error("the same nonce twice")
@@ -134,7 +133,7 @@ func TestRequestID_Parts(t *testing.T) {
 	}
 }
 
-// seal adds the checksum and prints.
+// seal appends the checksum to body and encodes the result.
 func seal(body []byte) string {
 	sum := crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli))
 	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(append([]byte(nil), body...), sum))

@@ -5,37 +5,33 @@ package hawser
 
 import "time"
 
-// Retention says which versions of an agent are kept. A version is kept when
-// any of its rules keeps it; the head, pinned versions and those in cuts always
-// are. The zero value keeps everything.
+// Retention specifies which versions of an agent are kept. A version is kept if any rule keeps it.
+// The head, pinned versions and versions in cuts are always kept. The zero value keeps everything.
 type Retention struct {
-	// KeepLast keeps the newest versions, so many of them.
+	// KeepLast is the number of most recent versions to keep.
 	KeepLast uint64
-	// KeepWithin keeps what was saved within this time before now, by the
-	// cluster's clock.
+	// KeepWithin keeps versions that are younger than this duration, by the cluster's clock.
 	KeepWithin time.Duration
-	// KeepHourly, KeepDaily and KeepWeekly keep the newest version of each of
-	// the last so many hours, days and weeks (UTC, weeks from Monday) that
-	// have one.
+	// KeepHourly, KeepDaily and KeepWeekly each keep the newest version in each of the last n
+	// hours, days or weeks that have a version. Periods are in UTC, and weeks start on Monday.
 	KeepHourly, KeepDaily, KeepWeekly uint64
-	// ExpireAfter deletes agents that nobody has changed for so long, by the cluster's
-	// clock; 0 deletes none. Agents stay that somebody owns or waits for, that have
-	// messages, pinned versions, versions in cuts, or effects that are open or newer than the
-	// head, or that are in an open transaction.
-	// It needs nodes newer than 4d792ae.
+	// ExpireAfter deletes agents that have not changed for this duration, by the cluster's clock; 0
+	// disables expiry. An agent does not expire while it has an owner or waiter, messages, pinned
+	// versions, versions in cuts, effects that are open or newer than the head, or an open
+	// transaction. Expiry requires nodes newer than 0.0.1.
 	ExpireAfter time.Duration
 }
 
-// DefaultRetention is that of agents for which no policy was set.
+// DefaultRetention returns the retention of agents that no policy covers.
 func DefaultRetention() Retention {
 	return Retention{KeepLast: 1000, KeepWithin: 30 * 24 * time.Hour}
 }
 
-// KeepsAll reports whether r removes no version of an agent that stays.
+// KeepsAll reports whether r keeps every version of an agent that has not expired.
 func (r Retention) KeepsAll() bool { return r == Retention{ExpireAfter: r.ExpireAfter} }
 
-// Policy is the retention of all agents of a namespace whose names start with
-// the segments of Prefix; the policy with the longest prefix counts.
+// Policy sets the retention of all agents in a namespace whose names start with the segments of
+// Prefix. If several policies match, the one with the longest prefix applies.
 type Policy struct {
 	Namespace string
 	// Prefix is empty for the whole namespace.

@@ -15,12 +15,12 @@ import (
 // UTF-8. Print it unchanged: escaping it again breaks its quotes.
 type Suggestion string
 
-// Suggest builds a command, such as "hawser agent show", with arguments and flags. Every command that
-// Hawser suggests with a name in it comes from here, because anybody may have chosen that name.
+// Suggest builds a command, such as "hawser agent show", with arguments and flags. Hawser builds
+// every suggested command that contains a name with Suggest, because names are untrusted input.
 //
 // Suggest quotes whatever a shell would interpret, except in command. Flags follow the arguments.
-// If an argument begins with a dash, the flags and "--" come first, so that no argument counts as a flag.
-// Control characters, format characters and invalid UTF-8 are written as "$(printf '\ooo')".
+// If an argument begins with a dash, the flags and "--" come first, so that no argument counts as a
+// flag. Control characters, format characters and invalid UTF-8 are written as "$(printf '\ooo')".
 // A shell drops NUL bytes, because no argument can contain one.
 func Suggest(command string, arguments []string, flags ...string) Suggestion {
 	words := slices.Concat(arguments, flags)

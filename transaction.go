@@ -10,19 +10,18 @@ import (
 	"time"
 )
 
-// TxnState says how far a transaction has come. Values are stored and cross the
-// network: append only.
+// TxnState is the state of a transaction. Values are stored and sent over the network: append only.
 type TxnState uint8
 
 const (
-	// TxnPending waits for votes.
+	// TxnPending means that the transaction is waiting for votes.
 	TxnPending TxnState = iota + 1
-	// TxnPrepared has all votes and waits for its initiator, who asked to
-	// decide itself.
+	// TxnPrepared means that a manual transaction has all its votes and is waiting for its
+	// initiator's decision.
 	TxnPrepared
-	// TxnCommitted is decided: every staged state is a version.
+	// TxnCommitted means that every staged state has become a version.
 	TxnCommitted
-	// TxnAborted is decided: nothing of it remains.
+	// TxnAborted means that every staged state has been discarded.
 	TxnAborted
 )
 
@@ -36,18 +35,17 @@ func (s TxnState) String() string {
 	return fmt.Sprintf("TXN_STATE_%d", uint8(s))
 }
 
-// Decided reports whether the transaction is committed or aborted, which never
-// changes.
+// Decided reports whether the transaction is committed or aborted. Both states are final.
 func (s TxnState) Decided() bool { return s == TxnCommitted || s == TxnAborted }
 
-// Vote is what a participant has said of a transaction. Values are stored and
-// cross the network: append only.
+// Vote is a participant's vote in a transaction. Values are stored and sent over the network:
+// append only.
 type Vote uint8
 
 const (
-	// VoteNone has not been cast.
+	// VoteNone means that the participant has not voted.
 	VoteNone Vote = iota
-	// VoteYes is a promise to do what the decision says.
+	// VoteYes is a promise to follow the decision.
 	VoteYes
 	// VoteNo aborts the transaction.
 	VoteNo
@@ -66,15 +64,14 @@ func (v Vote) String() string {
 	return fmt.Sprintf("vote %d", uint8(v))
 }
 
-// TxnID names a transaction. Whoever begins it makes the id: 1 to 64 bytes of
-// letters, digits, '-', '_' and '.', unique in its namespace.
+// TxnID identifies a transaction. The initiator chooses the id, which must be unique in its
+// namespace and consist of 1 to 64 letters, digits, '-', '_' and '.'.
 type TxnID struct{ Namespace, ID string }
 
-// NewTxnID returns a new id in a namespace, [DefaultNamespace] if that is empty:
-// 32 hexadecimal digits, of which the first 12 are the milliseconds of the local
-// clock and the others random, as version 7 of RFC 9562 begins. So lists are in the
-// order of the beginnings, as far as clocks agree, and what is stored of new
-// transactions lies together.
+// NewTxnID returns a new id in namespace, or in [DefaultNamespace] if namespace is empty. The id
+// has 32 hex digits. As in version 7 of RFC 9562, the first 12 are the local time in milliseconds;
+// the rest are random. Transactions therefore sort by start time, as far as clocks agree, and new
+// transactions are stored close together.
 func NewTxnID(namespace string) TxnID {
 	if namespace == "" {
 		namespace = DefaultNamespace
@@ -89,7 +86,7 @@ func NewTxnID(namespace string) TxnID {
 // String returns "namespace/id".
 func (t TxnID) String() string { return t.Namespace + "/" + t.ID }
 
-// IsZero reports whether t names nothing.
+// IsZero reports whether t is the zero value.
 func (t TxnID) IsZero() bool { return t == TxnID{} }
 
 // Check returns an error that matches [ErrInvalid] unless t is well formed.
@@ -112,24 +109,24 @@ func (t TxnID) Check() error {
 
 // Limits of transactions.
 const (
-	// MaxTxnID is the longest id of a transaction in bytes.
+	// MaxTxnID is the maximum length of a transaction id in bytes.
 	MaxTxnID = 64
-	// MaxParticipants is the most agents of one transaction.
+	// MaxParticipants is the maximum number of agents in a transaction.
 	MaxParticipants = 64
-	// MaxTxnPayload bounds what a transaction tells its participants, all of it
-	// together, in bytes.
+	// MaxTxnPayload is the maximum total size in bytes of the payloads that a transaction sends to
+	// its participants.
 	MaxTxnPayload = 128 << 10
-	// DefaultTxnTimeout is how long a transaction may stay undecided when its
-	// initiator says nothing else; MaxTxnTimeout is the most.
+	// DefaultTxnTimeout is the default time for which a transaction may stay undecided.
+	// MaxTxnTimeout is the maximum.
 	DefaultTxnTimeout = 10 * time.Second
 	MaxTxnTimeout     = 10 * time.Minute
-	// MaxOpenTxns is the most transactions of a namespace that are undecided or
-	// wait for an acknowledgement.
+	// MaxOpenTxns is the maximum number of transactions in a namespace that are undecided or
+	// awaiting an acknowledgement.
 	MaxOpenTxns = 10_000
-	// MaxQueuedTxns is the most undecided transactions of one agent.
+	// MaxQueuedTxns is the maximum number of undecided transactions per agent.
 	MaxQueuedTxns = 1_000
-	// MaxStagedVotes bounds the states that votes have staged in a namespace, in
-	// bytes as stored.
+	// MaxStagedVotes is the maximum stored size in bytes of all states that votes have staged in a
+	// namespace.
 	MaxStagedVotes = 1 << 30
 )
 
@@ -141,36 +138,35 @@ type TxnInfo struct {
 	Done bool
 	// Manual is set when the initiator decides.
 	Manual bool
-	// BegunAt, DeadlineAt and DecidedAt are on the cluster's clock; at the
-	// deadline an undecided transaction is aborted.
+	// BegunAt, DeadlineAt and DecidedAt are cluster times. A transaction that is undecided at its
+	// deadline is aborted.
 	BegunAt, DeadlineAt, DecidedAt time.Time
-	// Reason says why it was aborted.
+	// Reason explains why the transaction was aborted.
 	Reason string
-	// Revision at which it was decided, 0 before.
+	// Revision is the revision of the decision, or 0 while the transaction is undecided.
 	Revision     Revision
 	Participants []TxnParticipant
-	// Kept is set for one that was resolved by hand: it stays until somebody
-	// forgets it.
+	// Kept is set if the transaction was resolved manually. It is then retained until a caller
+	// forgets it explicitly.
 	Kept bool
 }
 
-// TxnParticipant is one agent of a transaction.
+// TxnParticipant describes one agent in a transaction.
 type TxnParticipant struct {
 	Agent AgentID
 	Vote  Vote
-	// Reason says why it voted no, or why it was resolved.
+	// Reason explains a no vote or a manual resolution.
 	Reason string
-	// Epoch is that under which it voted, 0 for none: the one that counts. What
-	// an external resource has prepared under another one is void; see
-	// [PreparedID].
+	// Epoch is the epoch under which the participant voted, or 0 without a claim. Work that an
+	// external resource prepared under any other epoch is invalid; see [PreparedID].
 	Epoch uint64
-	// Version that it became, 0 before the commit and for a participant whose
-	// state did not change.
+	// Version is the version that the commit created. It is 0 before the commit, and if the
+	// participant's state did not change.
 	Version uint64
-	// Acknowledged is set once the participant has done what the decision
-	// says; Resolved when somebody else said so.
+	// Acknowledged is set once the participant has applied the decision. Resolved is set if another
+	// caller acknowledged on its behalf.
 	Acknowledged, Resolved bool
-	// Waiting names the transaction that its agent decides first, zero when it
-	// is this one's turn or it has voted.
+	// Waiting is the transaction that is ahead of this one in the agent's queue. It is zero if this
+	// transaction is first or the participant has voted.
 	Waiting TxnID
 }

@@ -13,17 +13,17 @@ import (
 // that happened within one generation and serves as a read-your-writes token.
 type Revision uint64
 
-// Generation is the number of the cluster's life: unix seconds at bootstrap,
-// raised by a full restore. Zero means unknown.
+// Generation identifies one lifetime of a cluster. It starts as the Unix time of the bootstrap in
+// seconds, and increases with each full restore. Zero means unknown.
 type Generation uint64
 
-// Hash is a SHA-256.
+// Hash is a SHA-256 digest.
 type Hash [32]byte
 
 // String returns the hash in hex.
 func (h Hash) String() string { return hex.EncodeToString(h[:]) }
 
-// VersionState says whether the content of a version can be restored.
+// VersionState indicates whether the content of a version can be restored.
 type VersionState uint8
 
 const (
@@ -52,52 +52,52 @@ func (s VersionState) String() string {
 // content.
 type Version struct {
 	Agent AgentID
-	// Number counts the agent's chain from 1. It never changes and is never
-	// given again, not even after the agent was deleted and made anew.
+	// Number is the version's position in the agent's history, starting at 1. It never changes and
+	// is never reused, even if the agent is deleted and recreated.
 	Number uint64
 	// Size is the length of the content in bytes.
 	Size int64
 	// SHA256 is the hash of the content.
 	SHA256 Hash
-	// Parent is the number that this version followed, 0 for the first.
+	// Parent is the number of the preceding version, or 0 for the first version.
 	Parent uint64
-	// Epoch is the ownership under which it was saved, 0 for none.
+	// Epoch is the epoch of the claim under which the version was saved, or 0 without a claim.
 	Epoch uint64
-	// Instance is the process that saved it.
+	// Instance is the process that saved the version.
 	Instance string
-	// Labels are the caller's own; nil when there are none.
+	// Labels holds the caller's labels. It is nil if there are none.
 	Labels      map[string]string
 	ContentType string
 	Schema      string
-	// CreatedAt is the cluster's clock, not the clock of a machine.
+	// CreatedAt is taken from the cluster's clock, not from a machine's clock.
 	CreatedAt time.Time
 	Revision  Revision
 	State     VersionState
-	// StoredSize is the number of bytes that were stored for the version; 0 for
-	// one that shares another version's.
+	// StoredSize is the number of bytes stored for the version. It is 0 if the version shares
+	// another version's content.
 	StoredSize int64
-	// Origin is the version whose content this one repeats, zero for a save:
-	// of the same agent after a rollback, of another one after a fork.
+	// Origin is the version whose content this version copies: a version of the same agent after a
+	// rollback, or of another agent after a fork. It is zero for a save.
 	Origin VersionRef
-	// DerivedFrom are the versions that the saver computed this one from: those that it
-	// named, and those that sent the messages which the version consumed.
+	// DerivedFrom lists the versions from which this version was computed: those that the writer
+	// declared, and those that sent the messages that it consumed.
 	DerivedFrom []VersionRef
 	// Pinned versions are not removed by retention.
 	Pinned bool
-	// Txn is the id of the transaction that made it, empty for none.
+	// Txn is the id of the transaction that created the version, if any.
 	Txn string
-	// MovedMessages is set if its save consumed messages of the agent's inbox, or sent some.
-	// An archive keeps neither this nor Txn.
+	// MovedMessages is set if the save consumed or sent messages. Archives preserve neither this
+	// field nor Txn.
 	MovedMessages bool
 }
 
-// VersionRef names a version of an agent.
+// VersionRef identifies a version of an agent.
 type VersionRef struct {
 	Agent  AgentID
 	Number uint64
 }
 
-// IsZero reports whether r names nothing.
+// IsZero reports whether r is the zero value.
 func (r VersionRef) IsZero() bool { return r == VersionRef{} }
 
 // String returns "namespace/name@number".
@@ -106,25 +106,25 @@ func (r VersionRef) String() string { return fmt.Sprintf("%s@%d", r.Agent, r.Num
 // Agent describes an agent.
 type Agent struct {
 	ID AgentID
-	// Head is the newest number of the agent's chain.
+	// Head is the agent's highest version number.
 	Head uint64
 	// Version is the head version; nil when no live version is left.
 	Version *Version
-	// Versions counts the live versions, StoredSize their bytes in the store.
+	// Versions counts the live versions. StoredSize is their stored size in bytes.
 	Versions   uint64
 	StoredSize int64
 	CreatedAt  time.Time
 	// Epoch is the ownership counter.
 	Epoch uint64
-	// Owner is the instance that owns the agent, empty for none.
+	// Owner is the instance that owns the agent, if any.
 	Owner string
-	// Fenced is set when writes without a fence are refused: the agent is
-	// claimed, or was and nobody has opened it since.
+	// Fenced is set if the agent rejects writes without a fence. A claim sets it, and it stays set
+	// until the agent is explicitly unclaimed.
 	Fenced bool
 }
 
-// Fence is what the holder of a claim or a lock shows to prove that it still
-// holds it. Compare tokens of one resource only; the higher one is newer.
+// Fence is the proof with which a holder shows that it still has a claim or a lock. Tokens are
+// comparable only within one resource, where the higher token is newer.
 type Fence struct {
 	Resource string
 	// Token is generation<<32 | epoch for a claim, generation<<32 | grant

@@ -18,7 +18,7 @@ func TestHash_String(t *testing.T) {
 	}
 }
 
-// Claim: the states of a version have the words that lists show.
+// Claim: version states have the names that lists show.
 func TestVersionState_String(t *testing.T) {
 	for state, want := range map[hawser.VersionState]string{
 		hawser.VersionLive: "live", hawser.VersionGone: "gone", hawser.VersionBad: "bad", 0: "unknown", 9: "unknown",

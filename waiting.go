@@ -8,26 +8,27 @@ import (
 	"time"
 )
 
-// LabelAnswerTo is the label of a message that is a question: the agent that waits for the answer.
+// LabelAnswerTo marks a message as a question. Its value is the agent that waits for the answer.
 const LabelAnswerTo = "hawser.answer-to"
 
-// LabelAsks is the label of a version whose agent goes on when a person has answered. Its value is the question,
-// as far as a line can say it.
+// LabelAsks marks a version whose agent is paused until a person answers. Its value is the
+// question, shortened to one line.
 const LabelAsks = "hawser.asks"
 
-// WaitingKind says what waits for a person. Values cross the network: append only.
+// WaitingKind is the type of a [Waiting] item. Values are sent over the network: append only.
 type WaitingKind uint8
 
 const (
-	// WaitingQuestion is an agent that asks something: a durable run, or one with [LabelAsks].
+	// WaitingQuestion is an agent that has asked a question, either as a durable run or with
+	// [LabelAsks].
 	WaitingQuestion WaitingKind = iota + 1
-	// WaitingMessage is a question to an agent that nobody runs.
+	// WaitingMessage is a question sent to an agent that no process runs.
 	WaitingMessage
-	// WaitingEffect is an effect of which nobody knows whether it ran, and that must not run twice.
+	// WaitingEffect is an effect that must not run twice and whose outcome is unknown.
 	WaitingEffect
 	// WaitingTransaction is a decided transaction that an agent without an owner has not acknowledged.
 	WaitingTransaction
-	// WaitingQuarantine is an agent that nobody is to run.
+	// WaitingQuarantine is a quarantined agent, which no process may run.
 	WaitingQuarantine
 )
 
@@ -35,7 +36,7 @@ var waitingNames = [...]string{
 	WaitingQuestion: "question", WaitingMessage: "message", WaitingEffect: "effect", WaitingTransaction: "transaction", WaitingQuarantine: "quarantine",
 }
 
-// String returns the kind in a word.
+// String returns the name of the kind, such as "question".
 func (k WaitingKind) String() string {
 	if k > 0 && int(k) < len(waitingNames) {
 		return waitingNames[k]
@@ -43,19 +44,19 @@ func (k WaitingKind) String() string {
 	return fmt.Sprintf("waiting %d", uint8(k))
 }
 
-// Waiting is something that goes on only when a person has done something.
+// Waiting describes work that is blocked until a person acts.
 type Waiting struct {
 	Kind  WaitingKind
 	Agent AgentID
-	// ID is that of an effect or a transaction.
+	// ID is the id of the effect or transaction.
 	ID string
-	// Number is that of a message, or of the version that asks.
+	// Number is the number of the message, or of the version that asks the question.
 	Number uint64
 	Since  time.Time
-	// Text says what it is, as far as a line can.
+	// Text is a one-line description.
 	Text string
-	// Key is that by which the other side of an effect recognises the call.
+	// Key is the effect's idempotency key.
 	Key string
-	// Instance sent the message, or began the effect.
+	// Instance is the process that sent the message or began the effect.
 	Instance string
 }

@@ -16,20 +16,21 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// Access shows and changes who may do what. Make one with [Client.Access]. Once access control is
-// on, all but questions about the own identity needs the role admin.
+// Access manages access control: tokens, rules and enforcement. Create one with [Client.Access].
+// Once access control is on, every call requires the admin role, except queries about the caller's
+// own identity.
 //
-// Roles are "read", "write", "operate" and "admin"; each includes those before it.
+// The roles are "read", "write", "operate" and "admin". Each role includes the preceding ones.
 //
-// Errors of changes: hawser.ErrRefused, and hawser.ErrOutcomeUnknown, after which repeating the call
-// is harmless.
+// Changes can fail with hawser.ErrRefused, or with hawser.ErrOutcomeUnknown, after which it is safe
+// to retry.
 type Access struct{ client *Client }
 
-// AccessRule gives an identity a role for some agents.
+// AccessRule grants an identity a role for a set of agents.
 type AccessRule struct {
 	Identity, Role string
-	// Namespace is empty for the whole cluster. Prefix has the first segments of the agents' names,
-	// and is empty for all of the namespace.
+	// Namespace is empty if the rule covers the whole cluster. Prefix holds the leading segments of
+	// the agent names, and is empty if the rule covers the whole namespace.
 	Namespace, Prefix string
 }
 
@@ -37,49 +38,50 @@ type AccessRule struct {
 type AccessToken struct {
 	ID, Identity string
 	CreatedAt    time.Time
-	// ExpiresAt is on the cluster's clock, zero for never.
+	// ExpiresAt is a cluster time, or zero if the token never expires.
 	ExpiresAt time.Time
 }
 
-// AccessState is who may do what.
+// AccessState is the access control configuration of a cluster.
 type AccessState struct {
-	// Enforced says that callers need a rule for what they do.
+	// Enforced is set if access control is on, so that every call needs a matching rule.
 	Enforced bool
 	Tokens   []AccessToken
 	Rules    []AccessRule
 }
 
-// AccessExplanation says whether an identity may do something.
+// AccessExplanation reports whether an identity may perform an action, and why.
 type AccessExplanation struct {
 	Identity string
 	Allowed  bool
-	// Needed is the role that it takes, for the whole cluster if WholeCluster is set.
+	// Needed is the required role. If WholeCluster is set, the role must cover the whole cluster.
 	Needed       string
 	WholeCluster bool
-	// Rule allows it, nil for none.
+	// Rule is the rule that allows the action, or nil if there is none.
 	Rule *AccessRule
-	// Enforced says that access control is on: until then everybody may do everything.
+	// Enforced is set if access control is on. While it is off, every call is allowed.
 	Enforced bool
 }
 
-// Stranger is a caller that the rules would refuse.
+// Stranger describes a caller that the rules would reject.
 type Stranger struct {
 	Address, Instance string
-	// Identity is empty for a caller that has not proved who it is.
+	// Identity is empty for an unauthenticated caller.
 	Identity string
-	// Action is the newest call that would be refused, and Needed the role that it takes.
+	// Action is the most recent call that would be rejected, and Needed is the role that it
+	// requires.
 	Action, Needed string
 	At             time.Time
 	// Node is the id of the node that was called.
 	Node string
 }
 
-// Access returns a handle to see and change who may do what.
+// Access returns a handle for managing access control.
 func (c *Client) Access() *Access { return &Access{client: c} }
 
 func (a *Access) change(op, key string) hawserv1.AccessClient {
 	cl := a.client.change(op, key)
-	cl.presumes.creates = true // in the wrong cluster there is nothing to revoke, and nobody to trust
+	cl.presumes.creates = true // in the wrong cluster, a grant is unsafe and a revocation has no effect
 	return hawserv1.NewAccessClient(cl)
 }
 
@@ -87,14 +89,14 @@ func (a *Access) read(op, key string) hawserv1.AccessClient {
 	return hawserv1.NewAccessClient(a.client.read(op, key, readOptions{}))
 }
 
-// CreateToken makes a token for an identity. The cluster stores only its hash: nobody can show it
-// again. An identity may have several, so that one can take the place of another. It expires
-// after ttl, never for 0.
+// CreateToken creates a token for an identity. The cluster stores only the token's hash, so the
+// secret cannot be retrieved later. An identity may have several tokens, which allows rotation. The
+// token expires after ttl, or never if ttl is 0.
 func (a *Access) CreateToken(ctx context.Context, identity string, ttl time.Duration) (secret string, token AccessToken, err error) {
 	return a.createToken(ctx, identity, ttl, false)
 }
 
-// CreateAdminToken is [Access.CreateToken] for an identity that becomes an administrator.
+// CreateAdminToken is like [Access.CreateToken], but also makes the identity an administrator.
 func (a *Access) CreateAdminToken(ctx context.Context, identity string, ttl time.Duration) (secret string, token AccessToken, err error) {
 	return a.createToken(ctx, identity, ttl, true)
 }
@@ -119,7 +121,8 @@ func (a *Access) createToken(ctx context.Context, identity string, ttl time.Dura
 	return secret, token, nil
 }
 
-// RevokeToken ends the token with an id. The error matches hawser.ErrNotFound if there is none.
+// RevokeToken revokes the token with the given id. The error matches hawser.ErrNotFound if there is
+// no such token.
 func (a *Access) RevokeToken(ctx context.Context, id string) error {
 	raw, err := hex.DecodeString(id)
 	if err != nil || len(raw) != 8 {
@@ -128,7 +131,8 @@ func (a *Access) RevokeToken(ctx context.Context, id string) error {
 	return a.revoke(ctx, id, &hawserv1.RevokeTokensRequest{Id: raw})
 }
 
-// RevokeTokens ends all tokens of an identity. The error matches hawser.ErrNotFound if it has none.
+// RevokeTokens revokes all tokens of an identity. The error matches hawser.ErrNotFound if it has
+// none.
 func (a *Access) RevokeTokens(ctx context.Context, identity string) error {
 	return a.revoke(ctx, identity, &hawserv1.RevokeTokensRequest{Identity: identity})
 }
@@ -141,8 +145,8 @@ func (a *Access) revoke(ctx context.Context, key string, req *hawserv1.RevokeTok
 	return err
 }
 
-// Grant gives an identity a role for some agents, in the place of the one that it had for exactly
-// these. The role admin is for the whole cluster.
+// Grant adds a rule. It replaces any rule with the same identity, namespace and prefix. The admin
+// role always covers the whole cluster.
 func (a *Access) Grant(ctx context.Context, rule AccessRule) error {
 	role, err := auth.ParseRole(rule.Role)
 	if err != nil {
@@ -152,8 +156,8 @@ func (a *Access) Grant(ctx context.Context, rule AccessRule) error {
 	return err
 }
 
-// Revoke takes away the role that an identity has for exactly these agents; rule.Role does not
-// count. The error matches hawser.ErrNotFound if it has none.
+// Revoke removes the rule with the same identity, namespace and prefix as rule. It ignores
+// rule.Role. The error matches hawser.ErrNotFound if there is no such rule.
 func (a *Access) Revoke(ctx context.Context, rule AccessRule) error {
 	had, err := a.setRule(ctx, "revoke", rule, auth.None)
 	if err == nil && !had {
@@ -169,21 +173,23 @@ func (a *Access) setRule(ctx context.Context, op string, rule AccessRule, role a
 	return resp.GetReplaced(), err
 }
 
-// Enforce switches access control on, so that callers need a rule for what they do, or off. The client
-// that switches it on must prove to be an administrator, so that somebody can switch it off again.
+// Enforce turns access control on or off. While it is on, every call needs a matching rule. To turn
+// it on, the client must authenticate as an administrator, which ensures that it can be turned off
+// again.
 func (a *Access) Enforce(ctx context.Context, on bool) error {
 	_, err := a.change("enforce rules", "").Enforce(ctx, &hawserv1.EnforceRequest{On: on})
 	return err
 }
 
-// EnforceRestored switches access control on in a cluster that was filled by [Client.Import], with the
-// administrators of the archive. Unlike [Access.Enforce] it may shut this client out.
+// EnforceRestored turns access control on in a cluster that was restored with [Client.Import],
+// relying on the administrators in the archive. Unlike [Access.Enforce], it may lock this client
+// out.
 func (a *Access) EnforceRestored(ctx context.Context) error {
 	_, err := a.change("enforce rules", "").Enforce(ctx, &hawserv1.EnforceRequest{On: true, Restored: true})
 	return err
 }
 
-// Show returns tokens and rules, of one identity or, if that is empty, of all.
+// Show returns the tokens and rules of an identity, or of all identities if identity is empty.
 func (a *Access) Show(ctx context.Context, identity string) (AccessState, error) {
 	resp, err := a.read("access", identity).ShowAccess(ctx, &hawserv1.ShowAccessRequest{Identity: identity})
 	if err != nil {
@@ -205,9 +211,9 @@ func ruleFromProto(m *hawserv1.AccessRule) AccessRule {
 	return AccessRule{Identity: m.GetIdentity(), Role: auth.Role(m.GetRole()).String(), Namespace: m.GetNamespace(), Prefix: m.GetPrefix()}
 }
 
-// Explain says whether an identity, or the caller if it is empty, may do something to an agent of the
-// client's namespace, and by which rule. Actions are named as the calls of a node are: "save",
-// "restore", "rollback-to".
+// Explain reports whether an identity may perform an action on an agent in the client's namespace,
+// and which rule allows it. An empty identity means the caller. Actions are named after the node's
+// calls, such as "save", "restore" and "rollback-to".
 func (a *Access) Explain(ctx context.Context, identity, action, agent string) (AccessExplanation, error) {
 	resp, err := a.read("explain", action).Explain(ctx, &hawserv1.ExplainRequest{Identity: identity, Action: action, Namespace: a.client.cfg.Namespace, Name: agent})
 	if err != nil {
@@ -224,8 +230,9 @@ func (a *Access) Explain(ctx context.Context, identity, action, agent string) (A
 	return x, nil
 }
 
-// Strangers lists callers of the last hour that the rules would refuse, the newest first and each
-// once. It asks every node. Silent has the ids of those that did not answer: who called only them is missing.
+// Strangers lists the callers of the last hour that the rules would reject, most recent first and
+// without duplicates. It queries every node. The result silent holds the ids of the nodes that did
+// not respond; callers that used only those nodes are missing from the list.
 func (a *Access) Strangers(ctx context.Context) (found []Stranger, silent []string, err error) {
 	resp, err := a.read("strangers", "").ListStrangers(ctx, &hawserv1.ListStrangersRequest{})
 	return convert(resp.GetStrangers(), func(m *hawserv1.Stranger) Stranger {

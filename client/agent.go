@@ -12,68 +12,71 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Agent is a handle for one agent, made with [Client.Agent]. It remembers the
-// head that it last restored or saved, on which its next save is conditional.
+// Agent is a handle for one agent. Create one with [Client.Agent]. The handle remembers the head
+// that it last restored or saved, and makes its next save conditional on that head.
 //
-// It is safe for concurrent use, but stands for one line of work: its saves,
-// deletes and restores of the head take turns, in no particular order, and a
-// call that waits for its turn gives up when its context ends. Goroutines that
-// derive states independently of each other use a handle each, or
-// [ExpectVersion].
+// An Agent is safe for concurrent use, but tracks a single sequence of versions. Its saves, deletes
+// and restores of the head run one at a time, in no particular order, and a waiting call returns
+// when its context ends. Goroutines that compute states independently should each use their own
+// handle, or [ExpectVersion].
 type Agent struct {
 	client *Client
 	id     hawser.AgentID
-	err    error // the name is invalid
-	// token is that of [Config.Fence] if it is this agent's, else 0.
+	err    error // set if the name is invalid
+	// token is the token of [Config.Fence] if that fence is for this agent, and otherwise 0.
 	token uint64
-	// isInherited says that the handle was made with the value of HAWSER_AGENT.
+	// isInherited is set if the handle was created with the value of HAWSER_AGENT.
 	isInherited bool
 
-	// turn holds one token while a call that moves the position runs.
+	// turn is the handle's lock, held by any call that moves pos. It is a channel so that waiting
+	// can be canceled.
 	turn chan struct{}
 
 	mu  sync.Mutex
-	pos position // guarded by mu; written only by the holder of the turn
+	pos position // guarded by mu; written only while turn is held
 }
 
-// position holds what a handle knows of its agent's chain.
+// position is a handle's view of its agent's version history.
 type position struct {
-	// head is the number of the last restored or saved head, 0 when the agent
-	// was seen not to exist, or was never seen.
+	// head is the number of the head that was last restored or saved. It is 0 if the agent does not
+	// exist or has not been read.
 	head uint64
-	// seen is the newest number of the chain that was seen; it exceeds head
-	// after a delete, which takes a number too.
+	// seen is the highest version number observed. It exceeds head after a delete, which also uses
+	// up a number.
 	seen uint64
-	// byTxns is by how many numbers transactions have moved head since the agent's own last save.
+	// byTxns is the number of versions by which transactions have advanced head since the agent's
+	// own last save.
 	byTxns uint64
-	// generation is that of both numbers, 0 when nothing was seen.
+	// generation is the generation of head and seen, or 0 if nothing has been observed.
 	generation hawser.Generation
-	// size is that of the last restored or saved state, which tells how long
-	// the next restore may take.
+	// size is the size of the state that was last restored or saved. It determines the timeout of
+	// the next restore.
 	size int64
-	// open is the last write whose outcome is unknown; nil for none.
+	// open is the last write whose outcome is unknown, or nil.
 	open *hawser.RequestID
 }
 
-// fence returns the token of a write: the one given, else that of the client's configuration.
+// fence returns the fencing token for a write: given if it is nonzero, and otherwise the token from
+// the client's configuration.
 func (a *Agent) fence(given uint64) uint64 { return cmp.Or(given, a.token) }
 
-// ID returns whom the handle is for; the zero value if its name is invalid.
+// ID returns the agent's id, or the zero value if the name is invalid.
 func (a *Agent) ID() hawser.AgentID { return a.id }
 
-// Head returns the number of the head that the handle last restored or saved,
-// 0 for none.
+// Head returns the number of the head that the handle last restored or saved, or 0 if there is
+// none.
 func (a *Agent) Head() uint64 { return a.position().head }
 
-// Seen returns the newest number of the agent's chain that the handle has seen, a delete's too,
-// and its generation: what a [hawser.RequestID] of its next write holds. 0 before the first.
+// Seen returns the highest version number that the handle has observed, including that of a delete,
+// and its generation. These values go into the [hawser.RequestID] of the next write. Both are 0
+// until the handle has observed a version.
 func (a *Agent) Seen() (generation hawser.Generation, number uint64) {
 	p := a.position()
 	return p.generation, p.seen
 }
 
-// Copied returns the number of the version that the client has a copy of, 0 for none. A save
-// on top of that version sends only what differs.
+// Copied returns the number of the version that the client has cached, or 0 if there is none. A
+// save on top of that version sends only a delta.
 func (a *Agent) Copied() uint64 { return a.client.cache.newest(a.id) }
 
 func (a *Agent) position() position {
@@ -88,7 +91,7 @@ func (a *Agent) setPosition(p position) {
 	a.pos = p
 }
 
-// take waits for the handle's turn; give ends it.
+// take acquires the handle's lock, or fails when ctx ends.
 func (a *Agent) take(ctx context.Context, op string) error {
 	if a.err != nil {
 		return a.err
@@ -97,7 +100,7 @@ func (a *Agent) take(ctx context.Context, op string) error {
 		return notStarted(op, a.id.String(), err)
 	}
 	select {
-	case a.turn <- struct{}{}: // at once, so that the budget needs no timer
+	case a.turn <- struct{}{}: // fast path: ctx.Done would start the budget's timer
 		return nil
 	default:
 	}
@@ -111,9 +114,8 @@ func (a *Agent) take(ctx context.Context, op string) error {
 
 func (a *Agent) give() { <-a.turn }
 
-// adopt moves the position to a version that this handle saved or found to be
-// its own. Numbers rise within a generation; a late repeat of an old request
-// does not move it back.
+// adopt moves the position to a version that this handle saved. Within a generation it never moves
+// backward, so a late retry of an old request has no effect.
 func (a *Agent) adopt(v hawser.Version, generation hawser.Generation) {
 	p := a.position()
 	if generation == p.generation && v.Number < p.seen {
@@ -133,20 +135,21 @@ func positionAt(v hawser.Version, generation hawser.Generation) position {
 	return p
 }
 
-// labelLastSave is the label of versions that an owner has voted for: [position.lastSave] of then.
+// labelLastSave labels the versions that an owner voted for. Its value is [position.lastSave] at
+// the time of the vote.
 const labelLastSave = "hawser.last-save"
 
-// lastSave returns the newest number of the chain that no transaction has made. A step that is
-// done again begins with the same number, whatever transactions came between.
+// lastSave returns the highest version number that was not created by a transaction. A re-executed
+// step therefore starts from the same number, whatever transactions committed in between.
 func (p position) lastSave() uint64 { return p.seen - p.byTxns }
 
-// mint returns the id of a new request under this condition.
+// mint returns the id of a new request with the condition in o.
 func (a *Agent) mint(kind hawser.RequestKind, o *writeOptions) hawser.RequestID {
 	p := a.position()
 	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: kind, Agent: a.id, Generation: p.generation, Seen: p.seen}
 	latest := hawser.Generation(a.client.generation.Load())
 	if p.generation == 0 || o.condition != conditionHandle && latest != p.generation {
-		// What the handle saw, if anything, is of another life of the cluster.
+		// The handle has observed nothing, or only numbers from another generation.
 		id.Generation, id.Seen = latest, 0
 	}
 	switch o.condition {

@@ -19,47 +19,52 @@ import (
 
 // ExportStart describes an export. The node sends it before the items.
 type ExportStart struct {
-	// Generation and Revision are what the export reflects, Time is the
-	// cluster's clock then.
+	// Generation and Revision identify the exported state. Time is the cluster time at that
+	// revision.
 	Generation hawser.Generation
 	Revision   hawser.Revision
 	Time       time.Time
 	// Cluster is the id of the cluster.
 	Cluster []byte
-	// Agents is how many follow.
+	// Agents is the number of agents in the export.
 	Agents uint64
-	// Last is the last entry of the node's log that the export reflects, Committed the newest
-	// one that the node knows to have been acknowledged. Both are 0 without [LastCopy], and of
-	// nodes of older versions.
+	// Last is the index of the last log entry that the export reflects. Committed is the highest
+	// index that the node knows to be committed. Both are 0 without [LastCopy], and from nodes of
+	// older releases.
 	Committed, Last uint64
-	// Work says that after the agents comes their work: see [Client.ExportAll]. An archive of such
-	// items needs the same in its header.
+	// Work is set if the agents are followed by their pending work; see [Client.ExportAll]. An
+	// archive of these items must set the same flag in its header.
 	Work bool
-	// Access says that the items begin with tokens and rules: see [WithAccess]. The header needs the
-	// same. AccessWithheld says that they are missing because the caller is no administrator.
+	// Access is set if the items begin with tokens and rules; see [WithAccess]. The archive's
+	// header must set the same flag. AccessWithheld is set if they were omitted because the caller
+	// is not an administrator.
 	Access, AccessWithheld bool
-	// Continues is the id of the cluster whose place this cluster has taken, empty for none.
+	// Continues is the id of the cluster that this cluster replaced, if any.
 	Continues []byte
 }
 
-// Export streams whole histories out of the cluster, as of one revision: those
-// of all namespaces for "", else of the agents of one below prefix. It calls
-// start once and then items with encoded items of an archive, in order, which
-// are the callee's own; an error of either ends it and is returned. It is a
-// part of archives, not an archive, and is incomplete unless it returns nil.
-// Until start is called other nodes are tried; from then on only ctx bounds it,
-// and an error is final.
+// Export streams the full histories of agents as of one revision. It exports the agents under
+// prefix in namespace, or all namespaces if namespace is empty.
+//
+// Export calls start once, and then calls items with encoded archive items in order. The callback
+// may retain the items. If either callback returns an error, Export stops and returns that error.
+// The items are only the body of an archive, and are complete only if Export returns nil.
+//
+// Export retries on other nodes until it calls start. After that, only ctx limits its duration, and
+// any error is final.
 func (c *Client) Export(ctx context.Context, namespace, prefix string, start func(ExportStart) error, items func([][]byte) error, opts ...ReadOption) error {
 	return c.export(ctx, &hawserv1.ExportRequest{Namespace: namespace, Prefix: prefix}, start, items, opts)
 }
 
-// ExportAll is [Client.Export], but also streams the work of the agents, if the node can: messages
-// that wait, effects and, of whole namespaces, sessions of senders, transactions and cuts.
+// ExportAll is like [Client.Export], but also streams the agents' pending work if the node supports
+// that: unconsumed messages and effects and, for whole namespaces, sender sessions, transactions
+// and cuts.
 func (c *Client) ExportAll(ctx context.Context, namespace, prefix string, start func(ExportStart) error, items func([][]byte) error, opts ...ReadOption) error {
 	return c.export(ctx, &hawserv1.ExportRequest{Namespace: namespace, Prefix: prefix, Work: true}, start, items, opts)
 }
 
-// countTime is the time in which a node under load counts a million agents, which it does first.
+// countTime is the time that a loaded node needs to count a million agents, which is the first step
+// of an export.
 const countTime = 5 * time.Second
 
 func (c *Client) export(ctx context.Context, req *hawserv1.ExportRequest, start func(ExportStart) error, items func([][]byte) error, opts []ReadOption) error {
@@ -98,34 +103,36 @@ func exportStart(m *hawserv1.ExportResponse) ExportStart {
 	}
 }
 
-// ImportStart names an archive and says what is in it.
+// ImportStart identifies an archive and describes its contents.
 type ImportStart struct {
-	// Archive is the SHA-256 of the archive, which names the import.
+	// Archive is the SHA-256 of the archive. It identifies the import.
 	Archive hawser.Hash
-	// Generation and Revision are the archive's; the cluster goes on above them.
+	// Generation and Revision are those of the archive. The cluster continues with higher values.
 	Generation hawser.Generation
 	Revision   hawser.Revision
-	// Agents and Versions are how many the items hold.
+	// Agents and Versions are the numbers of agents and versions in the items.
 	Agents, Versions uint64
-	// Work says that the items hold the work of agents, too.
+	// Work is set if the items include the agents' pending work.
 	Work bool
 }
 
-// Imported counts what an import made.
+// Imported counts the agents and versions that an import created.
 type Imported struct {
 	Agents, Versions uint64
 }
 
-// Import fills an empty cluster with the encoded items of an archive, in
-// order, which may not be changed after they were yielded. Until it is complete, the cluster refuses all other reads and writes.
-// An error of items ends it and is returned. Nothing is repeated once items
-// were taken, and only ctx bounds it: after any other error call it again with
-// the same archive; it goes on. It is hawser.ErrOutcomeUnknown when the import
-// may be complete, which the same call tells too, whatever was written since.
+// Import fills an empty cluster with the encoded items of an archive, in order. An item must not be
+// modified after it is yielded. Until the import is complete, the cluster rejects all other reads
+// and writes. Only ctx limits its duration.
+//
+// If items yields an error, Import stops and returns that error. Import does not retry once it has
+// started to read items. After any other error, call it again with the same archive to resume. The
+// error matches hawser.ErrOutcomeUnknown if the import may be complete. Repeating the call resolves
+// that too, even if the cluster has been written to since.
 func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[[]byte, error]) (Imported, error) {
 	var resp *hawserv1.ImportResponse
-	var broken, refused error // by the node, by items
-	var ended bool            // the node may have all
+	var broken, refused error // from the node, and from items
+	var ended bool            // the node may have received everything
 	cl := c.change("import", "")
 	cl.presumes.creates, cl.shape = true, listens
 	err := cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
@@ -133,7 +140,7 @@ func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[
 		if err != nil {
 			return nil, err
 		}
-		cl.listening() //nolint:contextcheck // one goroutine asks the node for all streams
+		cl.listening() //nolint:contextcheck // one goroutine probes the node for all streams
 		i := importing{stream: stream}
 		resp, broken = i.run(start, items)
 		if broken != nil && !i.taken {
@@ -153,7 +160,7 @@ func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[
 			Msg: "it may be complete; repeat it with the same archive to find out", Err: joinCause(ctx.Err(), wire.FromStatus(broken)),
 		}
 	case errors.Is(wire.FromStatus(broken), hawser.ErrRefused):
-		return Imported{}, wire.FromStatus(broken) // repeating it is refused again
+		return Imported{}, wire.FromStatus(broken) // a retry would be rejected too
 	case broken != nil:
 		return Imported{}, &hawser.Error{
 			Code: hawser.CodeOf(wire.FromStatus(broken)), Op: "import",
@@ -163,11 +170,11 @@ func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[
 	return Imported{Agents: resp.GetAgents(), Versions: resp.GetVersions()}, nil
 }
 
-// Continue makes this cluster take the place of another one, whose id is given in 32 hex
-// digits as [Status].ClusterID has it. Clients that know the other cluster, and would stay
-// away from this one, go over to it from then on, and not back. This cluster must have been
-// filled by [Client.Import], and can continue one only: hawser.ErrRefused otherwise. Saying
-// it again changes nothing.
+// Continue declares this cluster the replacement of another cluster, whose id is given as 32 hex
+// digits, as in [Status].ClusterID. Clients of the other cluster, which would otherwise avoid this
+// one, then switch to it permanently. Continue fails with hawser.ErrRefused unless this cluster was
+// restored with [Client.Import], or if it already replaces a different cluster. Continue is
+// idempotent.
 func (c *Client) Continue(ctx context.Context, cluster string) error {
 	id, err := wire.ParseCluster(cluster)
 	if err != nil {
@@ -177,19 +184,19 @@ func (c *Client) Continue(ctx context.Context, cluster string) error {
 	return err
 }
 
-// importing is the stream of an import.
+// importing is the client side of an import stream.
 type importing struct {
 	stream grpc.ClientStreamingClient[hawserv1.ImportRequest, hawserv1.ImportResponse]
-	// taken: items were asked for one, and cannot begin again.
+	// taken is set once iteration over the items has begun. It cannot be restarted.
 	taken bool
-	// ended: the end was sent, or may have been.
+	// ended is set once the final message may have been sent.
 	ended bool
-	// refused is the error of items.
+	// refused is the error that the items yielded.
 	refused error
 }
 
 const (
-	// batchBytes and batchItems close a message of items.
+	// A message is sent when it reaches batchBytes or batchItems.
 	batchBytes = 128 << 10
 	batchItems = 1000
 )
@@ -226,7 +233,7 @@ func (i *importing) run(start ImportStart, items iter.Seq2[[]byte, error]) (*haw
 	return i.stream.CloseAndRecv()
 }
 
-// send sends one message. When the stream has ended, the error is the answer.
+// send sends one message. If the node has closed the stream, send returns the node's error.
 func (i *importing) send(m *hawserv1.ImportRequest) error {
 	err := i.stream.Send(m)
 	if errors.Is(err, io.EOF) {

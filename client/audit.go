@@ -16,63 +16,64 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// followPause is the time between two looks for new entries.
+// followPause is the interval at which a following query polls for new entries.
 const followPause = time.Second
 
-// AuditEntry says who did what.
+// AuditEntry is an entry of the audit log. It records who did what.
 type AuditEntry struct {
-	// Sequence orders the entries. Some may be gone.
+	// Sequence orders the entries. The sequence may have gaps.
 	Sequence uint64
 	Time     time.Time
 	Revision hawser.Revision
-	// Identity is a name that was proved, by Proof: "token" or "certificate". Both are empty
-	// where access control is off.
+	// Identity is the caller's authenticated name, and Proof is the method: "token" or
+	// "certificate". Both are empty if access control is off.
 	Identity, Proof string
-	// Address is where the call came from, empty for what the cluster did by itself.
-	// Instance is what the caller calls itself, and proves nothing.
+	// Address is the caller's network address, or empty for an action of the cluster itself.
+	// Instance is the name that the caller claimed; it is not verified.
 	Address, Instance string
-	// Node is the id of the node that noted it, where there was no command for it.
+	// Node is the id of the node that recorded the entry. It is set if the call produced no
+	// replicated command.
 	Node string
-	// Action says what was asked for: "delete agent".
+	// Action is the requested operation, such as "delete agent".
 	Action string
-	// Agent is the agent or other name that it concerns; its Name is empty for a namespace,
-	// and both are for the cluster.
+	// Agent is the affected agent or other named object. Its Name is empty if the entry concerns a
+	// namespace, and it is zero if the entry concerns the cluster.
 	Agent hawser.AgentID
-	// Versions are the versions of the agent that it concerns, Number is the one that it
-	// has made, 0 for none.
+	// Versions are the affected versions of the agent. Number is the version that the call created,
+	// or 0.
 	Versions []VersionRange
 	Number   uint64
 	Detail   string
-	// Code is why it was refused, hawser.CodeOK if it was done.
+	// Code is the reason for a rejection, or hawser.CodeOK if the call succeeded.
 	Code hawser.Code
-	// Count is how many calls the entry stands for.
+	// Count is the number of calls that the entry represents.
 	Count uint64
 }
 
-// VersionRange is the versions First to Last.
+// VersionRange is the range of versions from First to Last, inclusive.
 type VersionRange struct{ First, Last uint64 }
 
-// AuditQuery selects entries of the audit trail; the zero value selects all.
+// AuditQuery selects entries of the audit log. The zero value selects all entries.
 type AuditQuery struct {
-	// After is the Sequence of the entry after which to begin.
+	// After selects entries with a higher Sequence.
 	After uint64
 	// Since and Before bound the time.
 	Since, Before time.Time
 	Identity      string
-	// Namespace selects what concerns a namespace, Agent what concerns an agent or another
-	// name in it; one that ends with a slash selects all below it. With an Agent alone the
-	// namespace is the client's.
+	// Namespace selects the entries of a namespace. Agent selects those of an agent or other named
+	// object or, if it ends with a slash, of all names under that prefix. If only Agent is set, the
+	// client's namespace is used.
 	Namespace, Agent string
-	// Version selects what concerns a version of the agent.
+	// Version selects the entries that affect this version of the agent.
 	Version uint64
-	// Refused selects calls that were refused.
+	// Refused selects rejected calls.
 	Refused bool
 	// Follow waits for further entries until the context ends.
 	Follow bool
 }
 
-// Audit lists who did what in the cluster, the oldest first, whichever nodes were called. An error
-// ends it. Errors: hawser.ErrUnimplemented from nodes of 4d792ae.
+// Audit lists the audit log of the whole cluster, oldest first. The iteration stops at the first
+// error. Nodes of 0.0.1 return hawser.ErrUnimplemented.
 func (c *Cluster) Audit(ctx context.Context, q AuditQuery) iter.Seq2[AuditEntry, error] {
 	req := &hawserv1.AuditRequest{
 		After: q.After, Identity: q.Identity, Namespace: q.Namespace, Name: q.Agent, Version: q.Version, Refused: q.Refused,
@@ -115,25 +116,25 @@ func auditFromProto(m *hawserv1.AuditEntry) AuditEntry {
 	}
 }
 
-// AuditSettings say what the audit trail keeps.
+// AuditSettings specifies what the audit log retains.
 type AuditSettings struct {
-	// MaxAge is the age at which entries go, an hour or more, and MaxBytes what they may
-	// take, 1 MiB or more.
+	// MaxAge is the age at which entries are removed, at least one hour. MaxBytes limits their
+	// total size, and is at least 1 MiB.
 	MaxAge   time.Duration
 	MaxBytes uint64
-	// Reads has restores noted too, of each caller and agent together.
+	// Reads also records restores, aggregated by caller and agent.
 	Reads bool
 }
 
-// AuditSettings returns what the audit trail keeps.
+// AuditSettings returns the settings of the audit log.
 func (c *Cluster) AuditSettings(ctx context.Context) (AuditSettings, error) {
 	resp, err := hawserv1.NewClusterClient(c.client.read("audit settings", "", readOptions{})).Audit(ctx, &hawserv1.AuditRequest{Limit: 1})
 	s := resp.GetSettings()
 	return AuditSettings{MaxAge: s.GetMaxAge().AsDuration(), MaxBytes: s.GetMaxBytes(), Reads: s.GetReads()}, err
 }
 
-// SetAuditSettings changes what the audit trail keeps. Errors match hawser.ErrInvalid for
-// settings that are too small.
+// SetAuditSettings changes the settings of the audit log. The error matches hawser.ErrInvalid if a
+// setting is below its minimum.
 func (c *Cluster) SetAuditSettings(ctx context.Context, s AuditSettings) error {
 	_, err := hawserv1.NewClusterClient(c.client.change("set audit", "")).SetAudit(ctx, &hawserv1.SetAuditRequest{
 		Settings: &hawserv1.AuditSettings{MaxAge: durationpb.New(s.MaxAge), MaxBytes: s.MaxBytes, Reads: s.Reads},

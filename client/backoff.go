@@ -19,13 +19,14 @@ const (
 	maxWorkBackoff = time.Second
 )
 
-// backOff makes the pause that follows so many earlier pauses, with a jitter of a quarter.
+// backOff sleeps before a retry. The delay doubles with each earlier pause, up to longest, and has
+// a jitter of 25%.
 func backOff(ctx context.Context, earlier int, longest time.Duration) {
 	d := min(firstBackoff<<min(earlier, 10), longest)
 	async.Sleep(ctx, d*3/4+rand.N(d/2))
 }
 
-// insist calls f until it succeeds, ctx ends, or an error is not worth another attempt.
+// insist calls f with backoff until f succeeds, ctx ends, or worth returns false for f's error.
 func insist(ctx context.Context, worth func(error) bool, f func() error) error {
 	for pauses := 0; ctx.Err() == nil; pauses++ {
 		if err := f(); err == nil || ctx.Err() == nil && !worth(err) {

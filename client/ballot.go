@@ -20,18 +20,19 @@ type ballot struct {
 	id         hawser.TxnID
 	req        TxnRequest
 	generation hawser.Generation
-	// asked is the revision of the news that asked for it.
+	// asked is the revision of the update that requested the vote.
 	asked uint64
-	// prepared: Prepare has succeeded once.
+	// prepared is set once Prepare has succeeded.
 	prepared bool
 }
 
-// cast prepares and votes, again and again until a vote is taken. It is false
-// when ctx ended before, or with the error that says why there can be none. A
-// vote that is sent is waited for beyond ctx, until voting ends: the decision
-// that makes preparing futile is often that vote's own, and overtakes its answer.
+// cast prepares and votes, and retries until the cluster accepts a vote. It returns false and an
+// error if ctx ends first or no vote is possible.
+//
+// Once a vote is sent, cast waits for the response until voting ends, even if ctx has ended. The
+// decision that cancels ctx is often caused by this very vote, and can arrive before the response.
 func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
-	b.req.Head = max(b.req.Head, b.w.agent.Head()) // saved by this process since the news
+	b.req.Head = max(b.req.Head, b.w.agent.Head()) // this process may have saved since the update
 	for failures, pauses := 0, 0; ctx.Err() == nil; {
 		state, err := b.w.participant.Prepare(ctx, b.req)
 		if no, ok := errors.AsType[*voteNoError](err); ok {
@@ -58,12 +59,12 @@ func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
 	return false, context.Cause(ctx)
 }
 
-// mayPass is for refusals of a vote that may be taken later, before the deadline.
+// mayPass reports whether a vote that failed with err may still be accepted before the deadline.
 func mayPass(err error) bool {
 	return isPassing(err) || errors.Is(err, hawser.ErrTxnLocked) || errors.Is(err, hawser.ErrOverloaded) || errors.Is(err, hawser.ErrStorageFull)
 }
 
-// no votes no, after what was prepared before has been undone.
+// no rolls back any earlier successful Prepare, and then votes no.
 func (b *ballot) no(ctx context.Context, reason string) error {
 	if b.prepared {
 		if err := b.w.insist(ctx, b.id, func() error { return b.w.rollback(ctx, b.id) }); err != nil {
@@ -73,12 +74,13 @@ func (b *ballot) no(ctx context.Context, reason string) error {
 	return insist(ctx, isPassing, func() error { return b.send(ctx, false, reasonOf(errors.New(reason))) })
 }
 
-// quiet reports whether a decision leaves nothing to do.
+// quiet reports whether the participant has nothing to do after the decision.
 func (b *ballot) quiet() bool {
 	return b.w.participant.Commit == nil && b.w.participant.Rollback == nil
 }
 
-// yes votes for what the agent's state becomes, nil for what it is.
+// yes votes yes and stages next as the agent's new state. If next is nil, the state stays
+// unchanged.
 func (b *ballot) yes(ctx context.Context, next []byte) error {
 	if next == nil {
 		return insist(ctx, isPassing, func() error { return b.send(ctx, true, "") })
@@ -96,7 +98,7 @@ func (b *ballot) yes(ctx context.Context, next []byte) error {
 	req.Vote = &hawserv1.StagedVote{Txn: b.id.ID, Quiet: b.quiet()}
 	head := b.req.Head
 	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestTxn, Agent: a.id, Generation: b.generation, Seen: head, Expect: &head}
-	// The decision may be told before the vote's answer comes.
+	// The decision may arrive before the response to the vote.
 	b.w.staged = &stagedState{txn: b.id.ID, asked: b.asked, state: bytes.Clone(next), at: versionAt{agent: a.id, generation: b.generation, sha: out.hash, marks: out.marks}}
 	repeat := false
 	var resp *hawserv1.SaveResponse

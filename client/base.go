@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	// leastDelta is the least size of a state, in bytes, for which the version before is read: a
-	// shorter one is sent whole.
+	// leastDelta is the minimum state size in bytes for which a save reads the base version. A
+	// smaller state is sent in full.
 	leastDelta = 1 << 10
-	// baseTime bounds that read.
+	// baseTime is the timeout for reading the base version.
 	baseTime = 2 * time.Second
 )
 
-// ReadBase has a save read the version that it follows first, unless the client has a copy of
-// it. Then the cluster gets and keeps only what differs. Of a short state it reads only which
-// version that is, so that the save can be repeated safely. It is for a client that has not
-// restored the agent, such as a command that saves one state and ends.
+// ReadBase makes a save first read the preceding version, unless the client has it cached, so that
+// only a delta is sent and stored. For a small state it reads only the version number, which makes
+// the save safe to retry. Use it in a client that has not restored the agent, such as a command
+// that saves one state and exits.
 func ReadBase() SaveOption {
 	return saveOption(func(o *saveOptions) { o.readBase = true })
 }
 
-// base returns the number of the version that a write follows, and whether that is known
-// before the write is made.
+// base returns the number of the version that a write follows, and whether that number is known
+// before the write.
 func (a *Agent) base(o *writeOptions) (number uint64, known bool) {
 	switch {
 	case o.id != nil && o.id.Expect != nil:
@@ -41,9 +41,9 @@ func (a *Agent) base(o *writeOptions) (number uint64, known bool) {
 	return 0, false
 }
 
-// copyBase gets a copy of the version that a save follows, where [ReadBase] asks for it.
-// Without one the state is sent whole. For a short state it finds out only the newest number, if
-// that is not known. The caller has the turn.
+// copyBase implements [ReadBase]: it caches the version that a save follows. If that fails, the
+// save sends the full state. For a small state, it only reads the highest version number, unless
+// that is known. The caller holds the handle's lock.
 func (a *Agent) copyBase(ctx context.Context, o *saveOptions, size int) {
 	number, known := a.base(&o.writeOptions)
 	if !o.readBase || known && (size < leastDelta || number <= a.Copied()) {
@@ -53,13 +53,13 @@ func (a *Agent) copyBase(ctx context.Context, o *saveOptions, size int) {
 	defer cancel()
 	if size < leastDelta {
 		if o.id == nil {
-			_ = a.look(ctx) // without the newest number, repeats are not recognised in a long history
+			_ = a.look(ctx) // without the highest number, a retry is not detected in a long history
 		}
 		return
 	}
 	read := readOptions{version: number, stale: known, noMessages: true, isForCache: true}
 	cp, generation, err := a.restore(ctx, read)
-	if read.stale && errors.Is(err, hawser.ErrNotFound) { // that node has not heard of it yet
+	if read.stale && errors.Is(err, hawser.ErrNotFound) { // the node has not applied that version yet
 		read.stale = false
 		_, _, err = a.restore(ctx, read)
 	}

@@ -11,8 +11,7 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// bootNow is a clock that nobody sets and that goes on while the machine
-// sleeps.
+// bootNow reads a monotonic clock that keeps running while the machine is suspended.
 func bootNow() time.Duration {
 	var t unix.Timespec
 	if async.VirtualTime || unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) != nil {

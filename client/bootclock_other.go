@@ -7,7 +7,6 @@ package client
 
 import "time"
 
-// bootNow is a clock that nobody sets. It may stand still while the machine
-// sleeps: a claim is then found lost only with the next answer of the cluster,
-// and its fence protects what is saved.
+// bootNow reads a monotonic clock that may stop while the machine is suspended. The client then
+// detects a lost claim only with the cluster's next response. The fence still protects saves.
 func bootNow() time.Duration { return monotonicNow() }

@@ -23,13 +23,14 @@ const (
 	forever time.Duration = math.MaxInt64 / 4
 )
 
-// transferTime returns how long so many bytes may take while no progress is visible.
+// transferTime returns how long processing the given number of bytes may take without visible
+// progress.
 func transferTime(bytes int) time.Duration {
 	return time.Duration(bytes) * time.Second / bytesPerSecond
 }
 
-// budget returns the context of an operation on so many bytes. All calls and attempts of the
-// operation share its time limit.
+// budget returns the context for an operation on the given number of bytes. All calls and attempts
+// of the operation share its time limit.
 func (c *conn) budget(ctx context.Context, bytes int) (context.Context, context.CancelFunc) {
 	return budgetOf(ctx, c.timeout(bytes))
 }
@@ -88,8 +89,8 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 	}
 }
 
-// receiving notes that a state of this size has begun to arrive, and extends the attempt for it.
-// The call gives up its place in the window now, because the rest may take long.
+// receiving records that a state of the given size has begun to arrive, and extends the attempt for
+// it. The call releases its permit now, because the rest of the transfer may take long.
 func (cl *call) receiving(size int64) {
 	cl.place.answered = true
 	cl.place.end()
@@ -97,8 +98,8 @@ func (cl *call) receiving(size int64) {
 	c.extend(min(transferTime(max(int(size)-cl.bytes, 0)), c.spare))
 }
 
-// listening notes that a stream without a time limit has begun. The attempt then ends with the
-// caller's context. It also ends if the node falls silent and the client has another endpoint.
+// listening records that a stream without a time limit has begun. The attempt then ends with the
+// caller's context. It also ends if the node stops responding and the client has another endpoint.
 func (cl *call) listening() {
 	at := cl.at
 	at.countdown.extend(forever)
@@ -127,7 +128,7 @@ type countdown struct {
 	stepped time.Duration
 	err     error
 	// The first call of Done sets the fields below. inner ends when the parent ends or cancel is called.
-	inner  context.Context //nolint:containedctx // it is the countdown's own end
+	inner  context.Context //nolint:containedctx // signals the end of the countdown
 	cancel context.CancelFunc
 	timer  *time.Timer
 }
@@ -223,14 +224,14 @@ func (c *countdown) leftLocked() time.Duration {
 	return c.limit - time.Since(c.began) + moved + min(moved/2, maxSilence) // a slow connection also has longer pauses
 }
 
-// step notes that a message of a state was sent or received.
+// step records that a message of a state was sent or received.
 func (c *countdown) step() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stepped = 1 + time.Since(c.began)
 }
 
-// moved returns the time from the beginning of an attempt to its newest progress.
+// moved returns the time from the start of an attempt to its latest progress.
 func (c *countdown) moved() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,49 +11,48 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// versionAt is a version as far as a save by delta or a restore from a base
-// needs to know it.
+// versionAt holds the metadata of a version that a delta save or an incremental restore needs.
 type versionAt struct {
 	agent      hawser.AgentID
 	number     uint64
 	generation hawser.Generation
 	sha        hawser.Hash
 	chain      record.Chain
-	marks      *marks // of its hash; nil for none
-	crc        uint32 // CRC-32C of the state when the client hashed it; 0 for none
+	marks      *marks // intermediate hash states; may be nil
+	crc        uint32 // CRC-32C of the state when the client hashed it; 0 if unknown
 }
 
-// before reports whether v is an older version than w, or of an older life of
-// the cluster.
+// before reports whether v is older than w, comparing generations first.
 func (v versionAt) before(w versionAt) bool {
 	return v.generation < w.generation || v.generation == w.generation && v.number < w.number
 }
 
-// stateCopy is the content of a version. Nobody writes to it while it has users or
-// is in the cache.
+// stateCopy is the cached content of a version. It is immutable while it has users or is in the
+// cache.
 type stateCopy struct {
 	versionAt
 	state []byte
 	users int // guarded by the cache's mutex
 }
 
-// vouchesFor reports whether a copy of h's state has the SHA-256 sha, without hashing it again.
+// vouchesFor reports whether state, which was copied from h, has the SHA-256 sha. It checks only
+// the CRC, to avoid hashing again.
 func (h *stateCopy) vouchesFor(state []byte, sha hawser.Hash) bool {
 	return h.crc != 0 && h.sha == sha && h.crc == record.Checksum(state)
 }
 
-// cost returns the memory of a copy and what is around it.
+// cost returns the memory that h uses, including overhead.
 func (h *stateCopy) cost() int64 { return int64(cap(h.state)) + 512 }
 
-// cache keeps the content of the newest version that the client saved or
-// restored of each agent, within a bound; what was not used for longest goes
-// first.
+// cache is a size-limited LRU cache. For each agent, it holds the newest version that the client
+// saved or restored.
 type cache struct {
-	max int64 // 0 keeps nothing
-	// copying is held while a large state is copied: copies count only when they are complete.
+	max int64 // in bytes; 0 disables the cache
+	// copying serializes the copying of large states, because a copy counts toward size only when
+	// it is complete.
 	copying sync.Mutex
 
-	mu      sync.Mutex // guards all below and the users of the copies
+	mu      sync.Mutex // guards the fields below and each entry's users
 	size    int64
 	entries map[hawser.AgentID]*lru.Element // of *stateCopy
 	order   *lru.List                       // most recently used first
@@ -63,8 +62,8 @@ func newCache(limit int64) *cache {
 	return &cache{max: max(limit, 0), entries: map[hawser.AgentID]*lru.Element{}, order: lru.New()}
 }
 
-// borrow returns the copy of an agent's state, or nil. The caller does not change
-// the copy, and returns it with giveBack.
+// borrow returns the cached state of an agent, or nil. The caller must not modify it, and must pass
+// it to [cache.giveBack].
 func (c *cache) borrow(agent hawser.AgentID) *stateCopy {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,7 +77,7 @@ func (c *cache) borrow(agent hawser.AgentID) *stateCopy {
 	return h
 }
 
-// newest returns the number of the version that is kept of an agent, 0 for none.
+// newest returns the number of the agent's cached version, or 0 if there is none.
 func (c *cache) newest(agent hawser.AgentID) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -97,7 +96,7 @@ func (c *cache) giveBack(h *stateCopy) {
 	h.users--
 }
 
-// keep keeps a copy of a version's content, unless a newer one is kept.
+// keep caches a copy of state, unless a newer version is cached.
 func (c *cache) keep(v versionAt, state []byte) {
 	if int64(len(state)) > c.max/16 {
 		c.copying.Lock()
@@ -110,7 +109,7 @@ func (c *cache) keep(v versionAt, state []byte) {
 	h := &stateCopy{versionAt: v, state: append(buf, state...)}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e := c.entries[v.agent]; e != nil { // kept by another handle meanwhile
+	if e := c.entries[v.agent]; e != nil { // another handle added it concurrently
 		if v.before(e.Value.(*stateCopy).versionAt) {
 			return
 		}
@@ -123,8 +122,8 @@ func (c *cache) keep(v versionAt, state []byte) {
 	}
 }
 
-// make returns an empty buffer for n bytes of v's content, that of the version
-// before if it fits. It reports false if v is not to be kept, or is.
+// make returns an empty buffer for n bytes of v's content, reusing the previous version's buffer if
+// it fits. It returns false if v should not be cached or is already cached.
 func (c *cache) make(v versionAt, n int) ([]byte, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -151,16 +150,16 @@ func (c *cache) make(v versionAt, n int) ([]byte, bool) {
 	case need > c.max/4:
 		return make([]byte, 0, n), true
 	default:
-		return make([]byte, 0, n+n/16), true // histories grow
+		return make([]byte, 0, n+n/16), true // states tend to grow
 	}
 }
 
-// fork keeps the copy of source for v, if v is equal to it.
+// fork caches the state of source as version v, if their content is equal.
 func (c *cache) fork(source hawser.AgentID, v versionAt) {
 	h := c.borrow(source)
 	defer c.giveBack(h)
 	if h != nil && h.sha == v.sha && h.generation == v.generation {
-		v.chain = h.chain // they share it
+		v.chain = h.chain // a fork shares its source's delta chain
 		c.keep(v, h.state)
 	}
 }
@@ -171,7 +170,7 @@ func (c *cache) removeLocked(e *lru.Element) {
 	delete(c.entries, h.agent)
 }
 
-// drop forgets h, unless something else is kept in its place.
+// drop evicts h, unless it has already been replaced.
 func (c *cache) drop(h *stateCopy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -18,33 +18,36 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// call describes one request to the cluster, and is the connection over which the generated API
-// sends it. life.go has the states that a call goes through. A call is for one goroutine.
+// call describes one request to the cluster. It also implements the connection through which the
+// generated gRPC client sends the request. See [callState] for its life cycle. A call is not safe
+// for concurrent use.
 type call struct {
 	conn    *conn
 	op, key string
 	kind    callKind
 	shape   callShape
-	// id is the request id of a call of the kind deduplicated.
+	// id is the request id of a deduplicated call.
 	id hawser.RequestID
-	// repeat says that the request was sent before this call, by any process.
+	// repeat is set if any process sent the request before this call.
 	repeat bool
-	// settledBy is a refusal which proves that no attempt was executed, or nil.
+	// settledBy is an error that proves that no attempt was executed. It may be nil.
 	settledBy error
-	// amend changes the request after a refusal, and reports whether it did. It may be nil.
+	// amend modifies the request after a rejection, and reports whether it did. It may be nil.
 	amend func(err error) bool
 
-	// tour is the way through the endpoints.
+	// tour tracks the endpoints that the call has tried.
 	tour tour
-	// aboutNode says that the call asks about the answering node, which need not belong to a cluster.
+	// aboutNode is set if the call queries the responding node itself, which need not belong to a
+	// cluster.
 	aboutNode bool
-	// presumes says what the call must not do while the client doubts its cluster.
+	// presumes describes how the call could do harm while the client's cluster is unconfirmed.
 	presumes presumption
-	// queues says that many agents make this call at once, so a short one waits for the window.
+	// queues is set for calls that many agents make at once. Unless they are large, such calls wait
+	// for a permit from the window.
 	queues bool
-	// bytes is the size of the request or of the expected answer.
+	// bytes is the size of the request or of the expected response.
 	bytes int
-	// slow is the time that the node works on the call. Each attempt gets it on top.
+	// slow is the expected processing time on the node. It is added to the timeout of each attempt.
 	slow time.Duration
 	// fromCopy is [Call.FromCopy].
 	fromCopy bool
@@ -52,47 +55,47 @@ type call struct {
 	progress
 }
 
-// callKind says what a second execution of a call would do.
+// callKind classifies a call by the effect of executing it twice.
 type callKind uint8
 
 const (
-	readOnly     callKind = iota // nothing
-	idempotent                   // no harm
-	deduplicated                 // the cluster recognises the request id, and executes it once
-	reconfigures                 // no harm at once, but the members may have changed since
-	onlyOnce                     // harm, so the call ends as soon as it may have been executed
+	readOnly     callKind = iota // no effect
+	idempotent                   // harmless
+	deduplicated                 // the cluster detects the request id and executes the call once
+	reconfigures                 // harmless right away, but the membership may change in between
+	onlyOnce                     // harmful, so the call ends as soon as it may have been executed
 )
 
-// callShape says which messages an attempt has, and thereby what limits its time.
+// callShape describes the messages of an attempt, which determines how its time is limited.
 type callShape uint8
 
 const (
-	unary     callShape = iota // one request and one answer, within a deadline
-	transfers                  // a state in several messages; the time limit stands still while it moves
+	unary     callShape = iota // one request and one response, within a deadline
+	transfers                  // a state in several messages; the timer pauses during progress
 	listens                    // a stream without a time limit once it has begun
 )
 
-// read returns a call that changes nothing. Unless a stale answer will do it goes to the leader.
+// read returns a read-only call. It prefers the leader unless a stale response is acceptable.
 func (c *conn) read(op, key string, o readOptions) *call {
 	return &call{conn: c, op: op, key: key, tour: tour{leader: !o.stale && !c.cfg.Stale}}
 }
 
-// readAnywhere returns a call that changes nothing, for any node.
+// readAnywhere returns a read-only call that any node can serve.
 func (c *conn) readAnywhere(op, key string) *call { return &call{conn: c, op: op, key: key} }
 
-// change returns a write that may be executed twice.
+// change returns an idempotent write.
 func (c *conn) change(op, key string) *call {
 	return &call{conn: c, op: op, key: key, kind: idempotent, tour: tour{leader: true}}
 }
 
-// request returns a write that the cluster recognises by its id and executes once. repeat says
-// that the id was sent before.
+// request returns a write that the cluster deduplicates by id. repeat indicates that the id was
+// sent before.
 func (c *conn) request(op string, id hawser.RequestID, repeat bool) *call {
 	return &call{conn: c, op: op, key: id.Agent.String(), kind: deduplicated, id: id, repeat: repeat, tour: tour{leader: true}}
 }
 
-// Invoke implements grpc.ClientConnInterface: it sends the request until it is answered, or
-// once within [call.do]. The error is a Hawser error.
+// Invoke implements grpc.ClientConnInterface. It retries the request until it gets a response, and
+// returns a Hawser error. Within [call.do], it sends the request only once.
 func (cl *call) Invoke(ctx context.Context, method string, req, resp any, opts ...grpc.CallOption) error {
 	if cl.at != nil {
 		cl.mark(req)
@@ -103,13 +106,14 @@ func (cl *call) Invoke(ctx context.Context, method string, req, resp any, opts .
 	}
 	return cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 		err := cl.Invoke(ctx, method, req, resp, opts...)
-		answer, _ := resp.(interface{ GetHeader() *hawserv1.Header }) // all have one
+		answer, _ := resp.(interface{ GetHeader() *hawserv1.Header }) // every response has a header
 		return answer.GetHeader(), err
 	})
 }
 
-// explainUnsent turns the error of a request that cannot be encoded into a refusal. gRPC reports such a request
-// as an internal error, which the client would repeat until the deadline and then call an unknown outcome.
+// explainUnsent turns the error of a request that cannot be encoded into a rejection. gRPC reports
+// it as an internal error, which the client would retry until the deadline and then report as an
+// unknown outcome.
 func (cl *call) explainUnsent(req any, err error) error {
 	if m, ok := req.(proto.Message); ok && status.Code(err) == codes.Internal {
 		if _, why := proto.Marshal(m); why != nil {
@@ -121,8 +125,8 @@ func (cl *call) explainUnsent(req any, err error) error {
 	return err
 }
 
-// NewStream implements grpc.ClientConnInterface: it opens a stream at the node of the attempt
-// under way, and is for use within [call.do].
+// NewStream implements grpc.ClientConnInterface. It opens a stream to the node of the current
+// attempt, so it may be called only within [call.do].
 func (cl *call) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	stream, err := cl.at.to.conn.NewStream(ctx, desc, method, append(opts, grpc.Peer(&cl.at.peer))...)
 	if err == nil && cl.conn.cfg.Stale {
@@ -131,7 +135,7 @@ func (cl *call) NewStream(ctx context.Context, desc *grpc.StreamDesc, method str
 	return stream, err
 }
 
-// mark writes the number of the attempt, from 0, into the id or ids of a write.
+// mark writes the zero-based attempt number into each request id of a write.
 func (cl *call) mark(req any) {
 	if all, ok := req.(*hawserv1.SaveAllRequest); ok {
 		for _, save := range all.GetSaves() {

@@ -12,9 +12,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Claim is the ownership of an agent. While it lasts nobody else can write to
-// the agent: its writes carry the fence of the claim, and the cluster refuses
-// all others. Safe for concurrent use. Make one with [Agent.Claim].
+// Claim is the exclusive ownership of an agent. Its writes carry the claim's fence, and the cluster
+// rejects all other writes to the agent while the claim lasts. Create one with [Agent.Claim]. A
+// Claim is safe for concurrent use.
 type Claim struct {
 	*hold
 
@@ -22,16 +22,16 @@ type Claim struct {
 	head  *hawser.Version
 }
 
-// Claim waits until the agent is this process's, or ctx ends. The agent need
-// not exist. The handle a then stands at the head as it was at the grant, as
-// after a Restore, so that the first save follows what the owner before has
-// saved last; restore it if you need its state.
+// Claim blocks until this process owns the agent, or ctx ends. The agent need not exist. Claim
+// moves the handle to the head at the time of the grant, as Restore would, so the first save
+// follows the previous owner's last save. Call Restore if you need the state.
 //
-// Writes to an agent that was ever claimed need a claim from then on, until
-// somebody calls [Agent.Unclaim].
+// Once an agent has been claimed, every write to it requires a claim, until [Agent.Unclaim] is
+// called.
 //
-// Under "hawser agent run", a handle made with the value of HAWSER_AGENT gets the claim of
-// that command at once. The options do not count then, and Release leaves the claim to the command.
+// Under "hawser agent run", a handle created with the value of HAWSER_AGENT immediately inherits
+// that command's claim. The options are then ignored, and Release leaves the claim with the
+// command.
 func (a *Agent) Claim(ctx context.Context, opts ...HoldOption) (*Claim, error) {
 	if a.err != nil {
 		return nil, a.err
@@ -55,8 +55,8 @@ func (a *Agent) Claim(ctx context.Context, opts ...HoldOption) (*Claim, error) {
 	return a.granted(h), nil
 }
 
-// granted is a claim of an agent that this process was given. The caller has the
-// handle's turn.
+// granted returns the Claim for the granted hold h, and moves the handle to the grant's head. The
+// caller holds the handle's lock.
 func (a *Agent) granted(h *hold) *Claim {
 	c := &Claim{hold: h, agent: a}
 	generation := hawser.Generation(h.grant.GetHeader().GetGeneration())
@@ -74,15 +74,15 @@ func claimOf(id hawser.AgentID) hawser.Resource {
 	return hawser.Resource{Kind: hawser.ResourceClaim, Name: id}
 }
 
-// Agent returns the handle that the claim was made with.
+// Agent returns the handle from which the claim was created.
 func (c *Claim) Agent() *Agent { return c.agent }
 
-// Head describes the agent's newest version at the grant; nil when it had none.
+// Head returns the agent's newest version at the time of the grant, or nil if it had none.
 func (c *Claim) Head() *hawser.Version { return c.head }
 
-// Save saves under the claim, as [Agent.Save] does. It does not start once the
-// claim can no longer be counted on; one that was on its way is executed only
-// while the claim is live, else the error matches hawser.ErrFenced.
+// Save is [Agent.Save] under the claim. It sends nothing once the claim is lost. A save that is
+// already in flight is executed only if the claim is still valid; otherwise the error matches
+// hawser.ErrFenced.
 func (c *Claim) Save(ctx context.Context, state []byte, opts ...SaveOption) (hawser.Version, error) {
 	if err := c.check(); err != nil {
 		return hawser.Version{}, err
@@ -103,7 +103,7 @@ func (c *Claim) Rollback(ctx context.Context, number uint64, opts ...WriteOption
 	return c.agent.Rollback(ctx, number, append(slices.Clip(opts), WithFence(c.grant.GetToken()))...)
 }
 
-// Delete is [Agent.Delete] under the claim, which stays.
+// Delete is [Agent.Delete] under the claim. The claim remains valid.
 func (c *Claim) Delete(ctx context.Context, opts ...DeleteOption) error {
 	if err := c.check(); err != nil {
 		return err
@@ -118,9 +118,9 @@ func (c *Claim) check() error {
 	return c.Err()
 }
 
-// Handover takes the agent from its owner and gives it to another instance,
-// which must wait for it. The owner's writes are refused from then on; the
-// other one gets the agent when the owner has stopped, or its TTL is over.
+// Handover transfers the agent from its owner to the instance to, which must be waiting for it. The
+// owner's writes are rejected immediately. The new instance gets the agent when the owner has
+// stopped or its TTL has elapsed.
 func (a *Agent) Handover(ctx context.Context, to, reason string) error {
 	found, err := a.Owner(ctx)
 	if err != nil {
@@ -131,8 +131,8 @@ func (a *Agent) Handover(ctx context.Context, to, reason string) error {
 	return err
 }
 
-// Unclaim takes the agent from its owner, if it has one, and opens it to writes
-// without a claim until it is claimed again. Who waits for it still gets it.
+// Unclaim revokes the current claim, if any, and allows writes without a claim until the agent is
+// claimed again. A waiting instance still gets the agent.
 func (a *Agent) Unclaim(ctx context.Context, reason string) error {
 	found, err := a.Owner(ctx)
 	if err != nil {
@@ -143,7 +143,7 @@ func (a *Agent) Unclaim(ctx context.Context, reason string) error {
 	return err
 }
 
-// Owner describes who owns the agent and who waits for it.
+// Owner returns the agent's owner and waiters.
 func (a *Agent) Owner(ctx context.Context) (hawser.Holding, error) {
 	if a.err != nil {
 		return hawser.Holding{}, a.err

@@ -15,31 +15,30 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// Client reaches one cluster. Make one a process with [Dial] and share it.
+// Client is a client of one cluster. Create one per process with [Dial] and share it.
 type Client struct {
 	cfg Config
 	*shared
 
-	// senders are those of [Client.Send].
+	// senders is the pool that [Client.Send] uses.
 	senders *senders
-	// borrowed: what is shared belongs to the client that [Client.As] was called on.
+	// borrowed is set for a client from [Client.As], which does not own shared.
 	borrowed bool
 }
 
-// shared belongs to a client and to those that [Client.As] has made of it.
+// shared is the state that a client shares with the clients that [Client.As] derives from it.
 type shared struct {
 	*conn
 
 	cache   *cache
 	renewer *renewer
 	effects effectGate
-	// receipts outlive claims: the next owner may be this client again.
+	// receipts outlive claims, because this client may own the agent again.
 	receipts receipts
 }
 
-// Dial returns a client for the cluster at cfg.Endpoints. It does not wait:
-// connections are made when they are needed, and [Client.Ready] tells whether
-// the cluster answers. Errors match hawser.ErrInvalid.
+// Dial returns a client for the cluster at cfg.Endpoints. It does not block: connections are opened
+// on demand. Use [Client.Ready] to wait for the cluster. Errors match hawser.ErrInvalid.
 func Dial(cfg Config) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -67,10 +66,9 @@ func Dial(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// As returns a client for agents of another namespace, which saves under another instance;
-// empty means those of c. It shares all else with c: connections, copies of states, leases.
-// Closing it ends only the sessions of its messages, and it is of no use once c is closed.
-// Errors match hawser.ErrInvalid.
+// As returns a client with a different namespace and instance. An empty argument keeps the value of
+// c. The new client shares its connections, cached states and leases with c, and stops working when
+// c is closed. Closing it ends only its message sessions. Errors match hawser.ErrInvalid.
 func (c *Client) As(namespace, instance string) (*Client, error) {
 	cfg := c.cfg
 	cfg.Namespace, cfg.Instance = cmp.Or(namespace, cfg.Namespace), cmp.Or(instance, cfg.Instance)
@@ -82,10 +80,9 @@ func (c *Client) As(namespace, instance string) (*Client, error) {
 	return other, nil
 }
 
-// Close gives back what the client holds, for which it waits a moment, and closes all
-// connections. Calls that are under way end: with an unknown
-// outcome if they had sent a write, as canceled otherwise, and so do all later
-// ones. Closing again does nothing. It returns nil.
+// Close releases the client's claims and locks, waits briefly for the cluster to confirm that, and
+// closes all connections. In-flight calls that have sent a write fail with an unknown outcome. All
+// other calls, including later ones, fail as canceled. Close is idempotent and always returns nil.
 func (c *Client) Close() error {
 	c.senders.close()
 	if c.borrowed {
@@ -96,11 +93,10 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Agent returns a new handle for an agent of the client's namespace. Nothing
-// is sent; an invalid name makes every call of the handle fail with
-// hawser.ErrInvalid. Handles are independent of each other: each has its own
-// idea of the head. Under "hawser agent run" the value of HAWSER_AGENT names the
-// command's agent, although it begins with the namespace.
+// Agent returns a new handle for an agent in the client's namespace. It does not contact the
+// cluster. If the name is invalid, every call on the handle fails with hawser.ErrInvalid. Each
+// handle tracks the head independently. Under "hawser agent run", name may be the value of
+// HAWSER_AGENT, even though that includes the namespace.
 func (c *Client) Agent(name string) *Agent {
 	local := c.local(name)
 	id, err := hawser.NewAgentID(c.cfg.Namespace, local)
@@ -120,17 +116,18 @@ func (c *Client) Namespace() string { return c.cfg.Namespace }
 // Instance returns the id under which the client saves.
 func (c *Client) Instance() string { return c.cfg.Instance }
 
-// Generation returns that of the newest answer, 0 before the first.
+// Generation returns the cluster's generation as of the latest response, or 0 before the first
+// response.
 func (c *Client) Generation() hawser.Generation { return hawser.Generation(c.generation.Load()) }
 
-// Cluster returns a handle to see and change the set of nodes.
+// Cluster returns a handle for inspecting and changing the cluster's membership.
 func (c *Client) Cluster() *Cluster { return &Cluster{client: c} }
 
 const readyPoll = 50 * time.Millisecond
 
-// Ready waits until a node answers that it can serve: it knows a leader and
-// has caught up. Only ctx bounds it. Its error matches hawser.ErrUnavailable
-// and ctx's error, and says what the nodes answered last.
+// Ready blocks until a node reports that it knows a leader and has caught up. Only ctx limits the
+// wait. The error matches hawser.ErrUnavailable and ctx's error, and includes the last response
+// from a node.
 func (c *Client) Ready(ctx context.Context) error {
 	var last string
 	ticker := time.NewTicker(readyPoll)
@@ -146,7 +143,7 @@ func (c *Client) Ready(ctx context.Context) error {
 			last = fmt.Sprintf("%s is not ready: %s", cmp.Or(status.GetSelf().GetId(), "the node"), status.GetReason())
 		case errors.Is(err, errClosed):
 			return err
-		case last == "" || ctx.Err() == nil: // what ctx has cut short knows less than the answer before
+		case last == "" || ctx.Err() == nil: // an attempt that ctx cut short is less informative than the previous one
 			last = err.Error()
 		}
 		select {

@@ -10,23 +10,23 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// clock knows the cluster's clock, as far as answers have told it: the leader
-// knows it, a node that does not lead may know an old time only. Safe for
-// concurrent use.
+// clock estimates the cluster's clock from the times in responses. The leader's time is
+// authoritative; another node's time may be stale. It is safe for concurrent use.
 type clock struct {
 	mu sync.Mutex
-	// ahead is how far the cluster's clock is ahead of bootNow's, 0 before the
-	// first answer.
+	// ahead is the offset of the cluster's clock from bootNow, or 0 before the first response.
 	ahead time.Duration // guarded by mu
-	// learned is when monotonicNow's clock read an answer of the leader of term for that.
+	// learned is the value of monotonicNow when ahead was last set from a leader's response, and
+	// term is that leader's term.
 	learned time.Duration // guarded by mu
 	term    uint64        // guarded by mu
 }
 
-// learnEvery is how often the time in a leader's answers is compared with bootNow, a system call.
+// learnEvery is the minimum interval between updates from the same leader. Each update calls
+// bootNow, which is a system call.
 const learnEvery = 20 * time.Millisecond
 
-// learn takes note of the time in an answer.
+// learn updates the estimate from a response header.
 func (c *clock) learn(h *hawserv1.Header) {
 	t := h.GetMachineTime()
 	if t.GetSeconds() <= 0 {
@@ -46,7 +46,7 @@ func (c *clock) learn(h *hawserv1.Header) {
 	c.ahead, c.learned, c.term = ahead, now, h.GetTerm()
 }
 
-// now returns the cluster's clock, the zero time before the first answer.
+// now returns the cluster time, or the zero time before the first response.
 func (c *clock) now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,15 +11,15 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// changeTime is added to each attempt to change the cluster: catching up and
-// handing over take longer than a save.
+// changeTime is added to the timeout of each attempt to change the membership. Catching up and
+// transferring leadership take longer than a save.
 const changeTime = 5 * time.Second
 
-// Cluster shows and changes the set of nodes. Make one with [Client.Cluster].
+// Cluster inspects and administers a cluster. Create one with [Client.Cluster].
 type Cluster struct{ client *Client }
 
-// Status describes the node that answers, one of the configured endpoints, and
-// what it knows of the cluster. A node answers without a leader, too.
+// Status returns the status of one of the configured endpoints, and that node's view of the
+// cluster. It works even if there is no leader.
 func (c *Cluster) Status(ctx context.Context) (Status, error) {
 	resp, err := c.client.status(ctx)
 	if err != nil {
@@ -28,7 +28,7 @@ func (c *Cluster) Status(ctx context.Context) (Status, error) {
 	return statusFromProto(resp), nil
 }
 
-// Members lists the nodes of the configuration.
+// Members lists the nodes in the cluster's configuration.
 func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 	pages := list(readOptions{}, func(limit uint32, token string) ([]Member, string, error) {
 		cl := &call{conn: c.client.conn, op: "members", aboutNode: true}
@@ -45,46 +45,44 @@ func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 	return members, nil
 }
 
-// Promote makes a standby a voter. node is its id or, where only one node has
-// it, its name. Promoting a voter changes nothing. Errors: hawser.ErrNotFound,
-// hawser.ErrRefused, and hawser.ErrOutcomeUnknown as a *hawser.Error.
+// Promote makes a standby a voter. node is the node's id, or its name if that is unique. Promoting
+// a voter has no effect. Errors: hawser.ErrNotFound, hawser.ErrRefused, and
+// hawser.ErrOutcomeUnknown as a *hawser.Error.
 func (c *Cluster) Promote(ctx context.Context, node string) error {
 	api, id := c.change("promote", node)
 	_, err := api.Promote(ctx, &hawserv1.PromoteRequest{Node: node, Request: id})
 	return err
 }
 
-// Remove takes a node out of the configuration, even if too few live voters
-// would be left with force. Removing a node that is not there changes nothing.
-// Errors as of [Cluster.Promote].
+// Remove removes a node from the configuration. With force, it does so even if too few live voters
+// would remain. Removing an unknown node has no effect. The errors are those of [Cluster.Promote].
 func (c *Cluster) Remove(ctx context.Context, node string, force bool) error {
 	api, id := c.change("remove", node)
 	_, err := api.Remove(ctx, &hawserv1.RemoveRequest{Node: node, Request: id, Force: force})
 	return err
 }
 
-// TransferLeadership hands the leadership to a voter, to the one that follows
-// best if node is empty. Errors as of [Cluster.Promote]; without a node it is
-// not repeated once it may have been executed, since that would move the
-// leadership on.
+// TransferLeadership transfers leadership to the given voter, or to the most up-to-date voter if
+// node is empty. In that case the call is not retried once it may have been executed, because a
+// retry would move leadership again. The errors are those of [Cluster.Promote].
 func (c *Cluster) TransferLeadership(ctx context.Context, node string) error {
 	api, id := c.change("transfer leadership", node)
 	_, err := api.TransferLeadership(ctx, &hawserv1.TransferLeadershipRequest{Node: node, Request: id})
 	return err
 }
 
-// FinishUpgrade makes an upgrade final that nodes hold with --hold-upgrade, and returns the feature
-// level. New features work from then on, and no node can go back to the earlier version. A repetition
-// is harmless.
+// FinishUpgrade finalizes an upgrade that nodes are holding back with --hold-upgrade, and returns
+// the feature level. Afterward, new features are available and no node can be downgraded.
+// FinishUpgrade is idempotent.
 //
 // Errors: hawser.ErrRefused while a member runs an earlier version, hawser.ErrUnavailable while a
-// member does not answer, hawser.ErrUnimplemented from nodes of bc06c10a and earlier.
+// member does not respond, hawser.ErrUnimplemented from nodes of 0.1.0 and earlier.
 func (c *Cluster) FinishUpgrade(ctx context.Context) (level uint32, err error) {
 	resp, err := hawserv1.NewClusterClient(c.client.change("finish upgrade", "")).FinishUpgrade(ctx, &hawserv1.FinishUpgradeRequest{})
 	return resp.GetFeatureLevel(), err
 }
 
-// change returns the connection for a change of the nodes, and a new id for it.
+// change returns a gRPC client and a new request id for a membership change.
 func (c *Cluster) change(op, node string) (hawserv1.ClusterClient, *hawserv1.RequestID) {
 	nonce := hawser.NewNonce()
 	cl := c.client.change(op, node)

@@ -10,21 +10,20 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// compactTime is added to an attempt: compacting a large store takes long.
+// compactTime is added to the timeout of an attempt, because compacting a large store is slow.
 const compactTime = 2 * time.Minute
 
-// Disk tells how many bytes a node has on disk.
+// Disk reports a node's disk usage in bytes.
 type Disk struct {
-	// Engine is the state machine's store, Log the Raft log.
+	// Engine is the size of the state machine's store, and Log is the size of the Raft log.
 	Engine, Log int64
-	// LogAppended counts what was ever appended to the log, from its first
-	// entry when the node started.
+	// LogAppended is the size of the log when the node started, plus everything appended since.
 	LogAppended int64
 }
 
-// Compact makes the node that answers, one of the configured endpoints, free
-// the space of what was removed at once, and returns what it then has on disk.
-// Nodes do that by themselves in the background; it is meant for measurements.
+// Compact makes one of the configured endpoints reclaim the space of removed data immediately, and
+// returns that node's disk usage afterward. It is meant for measurements, because nodes compact
+// automatically in the background.
 func (c *Cluster) Compact(ctx context.Context) (Disk, error) {
 	cl := &call{conn: c.client.conn, op: "compact", slow: compactTime}
 	resp, err := hawserv1.NewClusterClient(cl).Compact(ctx, &hawserv1.CompactRequest{})

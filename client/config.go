@@ -23,85 +23,84 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// DefaultEndpoint is where a node listens unless it is told otherwise.
+// DefaultEndpoint is the default client address of a node.
 const DefaultEndpoint = "127.0.0.1:7420"
 
-// DefaultRequestTimeout is the budget of one call.
+// DefaultRequestTimeout is the default of [Config.RequestTimeout].
 const DefaultRequestTimeout = 10 * time.Second
 
-// DefaultCachedBytes bounds the copies of states that a client keeps.
+// DefaultCachedBytes is the default of [Config.MaxCachedBytes].
 const DefaultCachedBytes = 256 << 20
 
-// Config says how to reach a cluster. The zero value reaches a node on this
-// machine.
+// Config configures a [Client]. The zero value connects to a node on the local machine.
 type Config struct {
-	// Endpoints are client addresses of nodes, host:port. Name all nodes: a program that
-	// knows only one cannot start while that one is down. Default: [DefaultEndpoint].
+	// Endpoints are the client addresses of nodes, as host:port. List all nodes: a program that
+	// knows only one node cannot start while that node is down. Default: [DefaultEndpoint].
 	Endpoints []string
-	// OnlyEndpoints keeps the client to its endpoints. It then sends nothing to the addresses
-	// that nodes tell of each other, and reaches the leader through a node that forwards.
+	// OnlyEndpoints restricts the client to Endpoints. The client then ignores the addresses that
+	// nodes advertise, and reaches the leader through a node that forwards.
 	OnlyEndpoints bool
-	// Cluster is the id of the cluster that the client belongs to, 32 hex digits as in
-	// [Status].ClusterID. The client never uses a node of another one, except of one that
-	// continues it. Default: the cluster of most endpoints at the first call. Name it where new
-	// agents are to be made while half of the endpoints, or more, are gone.
+	// Cluster is the id of the expected cluster, as 32 hex digits like [Status].ClusterID. The
+	// client never uses a node of another cluster, unless that cluster replaces this one (see
+	// [Client.Continue]). Set it if the client must create agents while half or more of the
+	// endpoints are down. Default: the cluster to which most endpoints belong at the first call.
 	Cluster string
-	// Namespace of the agents. Default: hawser.DefaultNamespace.
+	// Namespace is the namespace of the client's agents. Default: hawser.DefaultNamespace.
 	Namespace string
-	// RequestTimeout is the budget of one call including its repetitions, for
-	// contexts that do not end earlier. Time in which a state is being sent or received
-	// does not count: see the package comment. Default: [DefaultRequestTimeout].
+	// RequestTimeout is the time limit of one call, including its retries, unless the context ends
+	// earlier. Time spent transferring a state does not count; see the package comment. Default:
+	// [DefaultRequestTimeout].
 	RequestTimeout time.Duration
-	// Instance is recorded in every version that the client saves: the
-	// process that wrote it. At most hawser.MaxInstance bytes. Default: host
-	// name, process id and a random part.
+	// Instance identifies this process, and is recorded in every version that the client saves. It
+	// has at most hawser.MaxInstance bytes. Default: the host name, the process id and a random
+	// suffix.
 	Instance string
-	// Fence is that of a claim which somebody else holds for this process, as "hawser agent run"
-	// does for its command. Writes to that agent carry it, unless they name another one.
+	// Fence is the fence of a claim that another process holds on behalf of this one, as "hawser
+	// agent run" does for its command. Writes to that agent carry this fence unless they specify
+	// another.
 	Fence hawser.Fence
-	// Stale has every read take what the answering node has, as the option [Stale] does, also
-	// those that take no options. It is for looking at a cluster without a leader, not for
-	// programs that write.
+	// Stale applies the [Stale] option to every read, including reads that take no options. It is
+	// meant for inspecting a cluster that has no leader, not for programs that write.
 	Stale bool
-	// TLS secures the connections; nil means plain text, unless Files has a CA.
+	// TLS secures the connections. If it is nil and Files.CA is empty, connections are in plain
+	// text.
 	TLS *tls.Config
-	// Token proves who calls, as "hawser token create" prints it. Default: that in Files.
+	// Token is the bearer token that "hawser token create" prints. Default: the content of
+	// Files.Token.
 	Token string
-	// Files secure the connections and prove who calls.
+	// Files names the files that hold certificates and the token.
 	Files Files
-	// Logger gets what went wrong and was repeated, at debug level, errors of a
-	// [Participant]'s functions as warnings, and as an error an endpoint that belongs to
-	// another cluster. Default: nothing is logged.
+	// Logger receives retried failures at debug level, errors from a [Participant]'s functions as
+	// warnings, and endpoints that belong to another cluster as errors. Default: no logging.
 	Logger *slog.Logger
-	// OnCall is told of every call when it has ended: for metrics of repetitions, of how long
-	// calls take, and of how often the copies of states help. It may be called from several
-	// goroutines at once, and what it does adds to the time of the call. Nil: nothing is told.
+	// OnCall, if set, is called after every call. Use it for metrics on retries, latency and cache
+	// hits. It may be called concurrently, and its run time adds to the latency of the call.
 	OnCall func(Call)
-	// MaxCachedBytes bounds the copies of states that the client keeps: of each
-	// agent the newest that it saved or restored, so that the next save is sent
-	// as the difference to it. What was not used for longest goes first; agents
-	// without a copy, and states that do not fit, are saved whole. Default:
-	// [DefaultCachedBytes]; negative: none is kept.
+	// MaxCachedBytes limits the size of the state cache. For each agent, the client caches the
+	// newest state that it saved or restored, so that it can send the next save as a delta. The
+	// least recently used states are evicted first. If an agent's state is not cached or does not
+	// fit, saves send the full state. A negative value disables the cache. Default:
+	// [DefaultCachedBytes].
 	MaxCachedBytes int64
-	// DialOptions are added to those of the client.
+	// DialOptions are appended to the client's own gRPC dial options.
 	DialOptions []grpc.DialOption
 
-	// trusted is what [ConfigFromEnv] has made of Files.CA. A program that has replaced TLS since
-	// wants that.
+	// trusted is the TLS configuration that [ConfigFromEnv] built from Files.CA. If the program has
+	// replaced TLS since, its value takes precedence over Files.CA.
 	trusted *tls.Config
-	// inherited is the fence that "hawser agent run" has given to this process.
+	// inherited is the fence that "hawser agent run" passed to this process.
 	inherited hawser.Fence
 }
 
-// Files name what secures connections and proves who calls. Each is read again once it has
-// changed, so that it can be renewed while the program runs. Empty ones are not used.
+// Files names the files that hold a client's credentials. The client reloads a file when it
+// changes, so credentials can be rotated while the program runs. Empty fields are ignored.
 type Files struct {
-	// CA has the certificates to trust, or is "system". It asks for TLS, and takes the place of
-	// RootCAs in [Config].TLS.
+	// CA is a file with the certificates to trust, or "system". Setting it enables TLS and
+	// overrides RootCAs in [Config].TLS.
 	CA string
-	// Certificate and Key are those of the client, for TLS.
+	// Certificate and Key are the files of the client's TLS certificate.
 	Certificate, Key string
-	// Token has a token.
+	// Token is a file that contains a bearer token.
 	Token string
 }
 
@@ -134,8 +133,7 @@ func (cfg Config) withDefaults() Config {
 	return cfg
 }
 
-// Validate reports everything that is wrong with cfg. Errors match
-// hawser.ErrInvalid.
+// Validate returns an error that lists every problem in cfg. Errors match hawser.ErrInvalid.
 func (cfg Config) Validate() error {
 	var errs []error
 	for i, endpoint := range cfg.Endpoints {
@@ -166,7 +164,7 @@ func configError(field, why string) error {
 	return &hawser.Error{Code: hawser.CodeInvalid, Op: "client config", Key: field, Msg: why}
 }
 
-// checkEndpoint takes host:port with neither part empty.
+// checkEndpoint returns an error unless endpoint is host:port and neither part is empty.
 func checkEndpoint(endpoint string) error {
 	host, port, err := net.SplitHostPort(endpoint)
 	switch {

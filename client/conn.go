@@ -13,26 +13,27 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// conn is a client's connection to its cluster, over which each [call] goes. Its router chooses
-// the nodes; contact.go, identity.go and doubt.go see to it that they belong to one cluster.
+// conn is a client's connection to its cluster, which every [call] uses. Its router chooses the
+// nodes. [conn.contact], [conn.meet] and [doubt] ensure that they all belong to one cluster.
 type conn struct {
 	cfg    Config
 	router *router
-	// contacting holds a token during [conn.contact], which guards contacted: when that
-	// first began.
+	// contacting is a lock that is held during [conn.contact]. It guards contacted, the time of the
+	// first contact attempt.
 	contacting chan struct{}
 	contacted  time.Time
-	// generation is the one in the newest response, 0 before the first.
+	// generation is the generation in the latest response, or 0 before the first.
 	generation atomic.Uint64
-	// clock is the cluster's.
+	// clock estimates the cluster time.
 	clock clock
-	// window bounds what is under way of the calls that many agents make at a time.
+	// window limits the in-flight calls of the kinds that many agents make at once.
 	window *window
-	// moved is told why the client has gone over to another cluster.
+	// moved is called with the reason when the client switches to another cluster.
 	moved func(why string)
 
-	// ctx ends with the connection, which joins what goSome has started.
-	ctx    context.Context //nolint:containedctx // ends what the connection has started
+	// ctx is canceled when the connection is closed. Closing then waits for the goroutines of
+	// [conn.goSome].
+	ctx    context.Context //nolint:containedctx // stops the connection's goroutines
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	mu     sync.Mutex
@@ -45,7 +46,7 @@ func newConn(cfg Config) (*conn, error) {
 		return nil, err
 	}
 	r.only = cfg.OnlyEndpoints
-	if id, err := wire.ParseCluster(cfg.Cluster); err == nil { // it was validated; none is an error here
+	if id, err := wire.ParseCluster(cfg.Cluster); err == nil { // already validated; fails only if it is empty
 		r.settle(id, nil)
 	}
 	c := &conn{cfg: cfg, router: r, contacting: make(chan struct{}, 1), window: newWindow()}
@@ -53,7 +54,7 @@ func newConn(cfg Config) (*conn, error) {
 	return c, nil
 }
 
-// goSome runs f unless the connection is closed; disconnect waits for it.
+// goSome runs f in a goroutine, unless the connection is closed. disconnect waits for it.
 func (c *conn) goSome(f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -62,7 +63,8 @@ func (c *conn) goSome(f func()) {
 	}
 }
 
-// background runs f, for which only disconnect waits, within bounds.
+// background runs the cleanup function f in a goroutine, with a timeout. disconnect waits for f but
+// does not cancel it.
 func (c *conn) background(f func(context.Context) error) {
 	c.goSome(func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), endTimeout)
@@ -73,17 +75,17 @@ func (c *conn) background(f func(context.Context) error) {
 	})
 }
 
-// learn takes note of the generation in an answer. It only rises in a cluster.
+// learn records the generation in a response. Within a cluster, the generation only increases.
 func (c *conn) learn(h *hawserv1.Header) {
 	c.router.mu.Lock()
 	defer c.router.mu.Unlock()
 	if id := wire.ClusterFromProto(h.GetClusterId()); !id.IsZero() && id != c.router.own {
-		return // the client has gone over to another one meanwhile
+		return // the client has switched clusters since the request
 	}
 	c.generation.Store(max(c.generation.Load(), h.GetGeneration()))
 }
 
-// disconnect joins what the connection has started, and closes it. It is idempotent.
+// disconnect waits for the connection's goroutines, and closes it. It is idempotent.
 func (c *conn) disconnect() {
 	c.mu.Lock()
 	c.closed = true

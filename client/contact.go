@@ -16,14 +16,14 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// contactPatience is how long the first calls wait for endpoints that do not answer, while
-// fewer than half do.
+// contactPatience is how long the first calls wait for more endpoints while fewer than half have
+// responded.
 const contactPatience = 2 * time.Second
 
-// contact settles which cluster the client belongs to, before its first call. With several
-// endpoints it is the cluster of most of them, not of the one that answers first. hasty is
-// for calls about the nodes, which people make while most nodes are down. round counts the
-// calls to contact before this one.
+// contact determines the client's cluster before its first call. With several endpoints, it chooses
+// the cluster of the majority rather than that of the first responder. round is the number of
+// earlier attempts. If hasty is set, contact does not wait for more endpoints; calls about nodes
+// set it, because operators make them while most nodes are down.
 func (c *conn) contact(ctx context.Context, round int, hasty bool) error {
 	if !c.router.cluster().IsZero() {
 		return nil
@@ -35,7 +35,7 @@ func (c *conn) contact(ctx context.Context, round int, hasty bool) error {
 		return ctx.Err()
 	}
 	endpoints := c.router.configured()
-	if !c.router.cluster().IsZero() || len(endpoints) == 1 { // then the first answer says it
+	if !c.router.cluster().IsZero() || len(endpoints) == 1 { // with one endpoint, the first response decides
 		return nil
 	}
 	if c.contacted.IsZero() {
@@ -46,7 +46,7 @@ func (c *conn) contact(ctx context.Context, round int, hasty bool) error {
 	b := askAll(ctx, endpoints)
 	first, votes, second := b.count()
 	switch {
-	case votes == 0 && b.answered: // by nodes that wait to found or to join a cluster
+	case votes == 0 && b.answered: // the nodes have yet to bootstrap or join a cluster
 		return nil
 	case votes == 0 && !slices.ContainsFunc(b.errs, func(err error) bool { return !isLasting(err) }):
 		return &lastingError{b.silence}
@@ -62,10 +62,10 @@ func (c *conn) contact(ctx context.Context, round int, hasty bool) error {
 	}
 	d := b.doubt(first, votes)
 	if !c.router.settle(first, d) {
-		return nil // an answer has said it meanwhile
+		return nil // a concurrent response has already decided
 	}
 	for _, a := range b.answers {
-		_ = c.admit(a.endpoint, a.header) // which logs those of another cluster
+		_ = c.admit(a.endpoint, a.header) // logs the endpoints of other clusters
 	}
 	if d != nil {
 		c.cfg.Logger.Warn("few endpoints answer; until more do, or Config.Cluster names the cluster, the client makes nothing new in theirs",
@@ -75,15 +75,15 @@ func (c *conn) contact(ctx context.Context, round int, hasty bool) error {
 	return nil
 }
 
-// census holds the endpoints' answers to the question which cluster they belong to.
+// census holds the results of asking every endpoint for its cluster id.
 type census struct {
 	asked int
-	// names: they have more than one address or name between them.
+	// names is set if the endpoints do not all share one address or host name.
 	names bool
-	// answers are those of nodes that belong to a cluster.
+	// answers holds the responses of the nodes that belong to a cluster.
 	answers []answer
-	// silent are the endpoints without an answer; answered says that some node has answered,
-	// silence why the last of the others has not, and errs why each.
+	// silent lists the endpoints that did not respond, errs holds their errors, and silence is the
+	// last of those errors. answered is set if any node responded.
 	silent   []*endpoint
 	answered bool
 	silence  error
@@ -98,7 +98,8 @@ type answer struct {
 
 func (a answer) cluster() wire.ClusterID { return wire.ClusterFromProto(a.header.GetClusterId()) }
 
-// askAll asks all endpoints until most of them belong to one cluster, or ctx ends.
+// askAll queries all endpoints concurrently. It returns when a majority belongs to one cluster, all
+// queries have finished, or ctx ends.
 func askAll(ctx context.Context, endpoints []*endpoint) *census {
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
@@ -134,8 +135,7 @@ func askAll(ctx context.Context, endpoints []*endpoint) *census {
 	return b
 }
 
-// count returns the cluster with the most votes, how many it has, and the most that another
-// one has.
+// count returns the cluster with the most votes, its votes, and the votes of the runner-up.
 func (b *census) count() (first wire.ClusterID, votes, second int) {
 	for id, n := range b.tally() {
 		if n > votes {
@@ -149,8 +149,9 @@ func (b *census) count() (first wire.ClusterID, votes, second int) {
 
 func (b *census) votes(id wire.ClusterID) int { return b.tally()[id] }
 
-// tally counts the votes of each cluster: its nodes that answer, and silent endpoints that
-// it alone has for members. A cluster gets the votes of the one that it continues.
+// tally counts the votes for each cluster. A cluster gets one vote for each of its responding
+// nodes, and for each silent endpoint that no other cluster lists as a member. It also gets the
+// votes of a cluster that it replaces.
 func (b *census) tally() map[wire.ClusterID]int {
 	successor := map[wire.ClusterID]wire.ClusterID{}
 	for _, a := range b.answers {
@@ -182,8 +183,8 @@ func (b *census) tally() map[wire.ClusterID]int {
 	return all
 }
 
-// doubt returns why the client may be wrong to take a cluster with so many votes for its own;
-// nil if it has most of them, or one name stands for all endpoints.
+// doubt returns the details of an unconfirmed choice of cluster id. It returns nil if votes is a
+// majority, or if all endpoints share one name.
 func (b *census) doubt(id wire.ClusterID, votes int) *doubt {
 	if 2*votes > b.asked || !b.names {
 		return nil
@@ -202,7 +203,7 @@ func (b *census) doubt(id wire.ClusterID, votes int) *doubt {
 	return d
 }
 
-// generation returns that of a cluster.
+// generation returns the highest generation that the nodes of cluster id reported.
 func (b *census) generation(id wire.ClusterID) (generation uint64) {
 	for _, a := range b.answers {
 		if a.cluster() == id {
@@ -212,7 +213,7 @@ func (b *census) generation(id wire.ClusterID) (generation uint64) {
 	return generation
 }
 
-// tie returns the error for a draw: as many endpoints belong to one cluster as to another.
+// tie returns the error for a tie between two clusters.
 func (b *census) tie() error {
 	var belong []string
 	for _, a := range b.answers {

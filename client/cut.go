@@ -14,25 +14,25 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Cut records the versions of several agents that are current at one revision,
-// while they work: a point to which all of them can be rolled back together.
-// [CutAgents] or [CutPrefix] says which. Retention removes none of the versions
-// until the cut is deleted.
+// Cut records the current versions of several running agents at one revision, so that they can
+// later be rolled back together. Select the agents with [CutAgents] or [CutPrefix]. Retention does
+// not remove the versions until the cut is deleted.
 //
-// A cut has one name for one purpose: made again of the same agents, or prefix,
-// and with the same label, it is the one that there is, of then and not of now;
-// of others it is refused with hawser.ErrRequestMismatch.
+// If a cut with this name exists and has the same agents (or prefix) and label, Cut returns the
+// existing cut with its original versions. If the existing cut differs, Cut fails with
+// hawser.ErrRequestMismatch.
 //
-// Errors: hawser.ErrNotFound names the agents that have no version, or says that
-// the prefix has none; hawser.ErrTooLarge for more than hawser.MaxCutAgents;
-// hawser.ErrRefused when the namespace has hawser.MaxCuts already;
-// hawser.ErrOutcomeUnknown, after which to repeat it does no harm.
+// Errors:
+//   - hawser.ErrNotFound if an agent has no version, or the prefix matches no agent
+//   - hawser.ErrTooLarge for more than hawser.MaxCutAgents agents
+//   - hawser.ErrRefused if the namespace already has hawser.MaxCuts cuts
+//   - hawser.ErrOutcomeUnknown, after which it is safe to retry
 func (c *Client) Cut(ctx context.Context, name string, opts ...CutOption) (hawser.Cut, error) {
 	cut, _, err := c.EnsureCut(ctx, name, opts...)
 	return cut, err
 }
 
-// EnsureCut is [Client.Cut] and tells whether the cut was there before.
+// EnsureCut is like [Client.Cut], but also reports whether the cut already existed.
 func (c *Client) EnsureCut(ctx context.Context, name string, opts ...CutOption) (cut hawser.Cut, existed bool, err error) {
 	id, err := c.cutName(name)
 	if err != nil {
@@ -58,7 +58,7 @@ func (c *Client) EnsureCut(ctx context.Context, name string, opts ...CutOption) 
 	if err != nil {
 		return cut, false, err
 	}
-	// One that an earlier attempt made is this call's own.
+	// A cut that an earlier attempt of this call created does not count as existing.
 	return wire.CutFromProto(resp.GetCut()), resp.GetRepeated() && cl.attempts == 1, nil
 }
 
@@ -74,8 +74,8 @@ func cutError(code hawser.Code, op string, name hawser.AgentID, format string, a
 	return &hawser.Error{Code: code, Op: op, Key: name.String(), Msg: fmt.Sprintf(format, args...)}
 }
 
-// Cuts lists the cuts of the namespace in the order of their names, without
-// their agents. It ends with the first error.
+// Cuts lists the cuts of the namespace by name, without their agents. The iteration stops at the
+// first error.
 func (c *Client) Cuts(ctx context.Context, opts ...ListOption) iter.Seq2[hawser.Cut, error] {
 	o := listOptions(opts)
 	return list(o, func(limit uint32, token string) ([]hawser.Cut, string, error) {
@@ -85,8 +85,8 @@ func (c *Client) Cuts(ctx context.Context, opts ...ListOption) iter.Seq2[hawser.
 	})
 }
 
-// ShowCut describes a cut with its agents. If an agent can no longer be restored,
-// it says why.
+// ShowCut returns a cut with its agents. For an agent that can no longer be restored, the result
+// includes the reason.
 func (c *Client) ShowCut(ctx context.Context, name string) (hawser.Cut, error) {
 	id, err := c.cutName(name)
 	if err != nil {
@@ -103,21 +103,21 @@ func (c *Client) showCut(ctx context.Context, id hawser.AgentID) (cut hawser.Cut
 	return cut, generation, err
 }
 
-// RollbackTo rolls the agents of a cut back to it, at one revision: their
-// undecided transactions are aborted, their claims end, the epoch of each that
-// was ever claimed rises, and each gets a new version equal to the one in the cut, also one that is at
-// that version already. From then on no save, vote or release counts that was
-// made under a claim of before, and no save that was made from a head of before,
-// unless it says [Overwrite]. Who waited for an agent gets it next, and finds it
-// as it was. Agents that were made since the cut are not in it, and stay.
+// RollbackTo atomically rolls the agents of a cut back to it. For each agent, it aborts undecided
+// transactions, ends the claim, increments the epoch if the agent was ever claimed, and appends a
+// version with the content of the one in the cut, even if the agent is already at that version.
 //
-// If an agent cannot be rolled back, nothing is done, and hawser.ErrRefused
-// names all of those; [LeaveOut] rolls the others back. With [DryRun] nothing is
-// done, and the report tells what would be.
+// Afterward, the cluster rejects saves, votes and releases under the earlier claims, and saves
+// based on the earlier heads unless they use [Overwrite]. An instance that was waiting for an agent
+// gets it next, in the rolled-back state. Agents created after the cut are not affected.
 //
-// Errors: hawser.ErrNotFound for a cut that is not there;
-// *hawser.UnknownOutcomeError when it may or may not have been done: [RepeatOf]
-// with its id finds out, and never does it twice.
+// If any agent cannot be rolled back, nothing changes, and the error matches hawser.ErrRefused and
+// lists those agents. Use [LeaveOut] to roll back the others anyway. With [DryRun], nothing
+// changes, and the report shows what would happen.
+//
+// The error matches hawser.ErrNotFound if the cut does not exist. After a
+// *hawser.UnknownOutcomeError, retry with [RepeatOf] and the error's id; the rollback is never
+// executed twice.
 func (c *Client) RollbackTo(ctx context.Context, name string, opts ...RollbackOption) (hawser.RollbackReport, error) {
 	id, err := c.cutName(name)
 	if err != nil {
@@ -139,7 +139,7 @@ func (c *Client) RollbackTo(ctx context.Context, name string, opts ...RollbackOp
 	return c.sendRollbackTo(ctx, request, repeat, &o)
 }
 
-// rollbackID returns the id of the options, or one for the cut as it is now.
+// rollbackID returns the request id from the options, or a new id for the cut's current state.
 func (c *Client) rollbackID(ctx context.Context, name hawser.AgentID, o *rollbackOptions) (id hawser.RequestID, repeat bool, err error) {
 	if o.id != nil {
 		if o.id.Kind != hawser.RequestCutRollback || o.id.Agent != name || o.id.Expect == nil {
@@ -181,8 +181,8 @@ func (c *Client) planRollback(ctx context.Context, name hawser.AgentID) (hawser.
 	}, nil
 }
 
-// DeleteCut removes a cut; its versions are retention's again. One that is not
-// there is hawser.ErrNotFound.
+// DeleteCut deletes a cut, which makes its versions subject to retention again. The error matches
+// hawser.ErrNotFound if the cut does not exist.
 func (c *Client) DeleteCut(ctx context.Context, name string) error {
 	id, err := c.cutName(name)
 	if err != nil {
@@ -194,13 +194,13 @@ func (c *Client) DeleteCut(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	// With its revision, so that a late attempt does not delete another one.
+	// Include the revision, so that a delayed attempt cannot delete a newer cut with the same name.
 	req := &hawserv1.DeleteCutRequest{Name: wire.AgentToProto(id), Revision: uint64(cut.Revision), Generation: uint64(generation)}
 	_, err = hawserv1.NewCutsClient(c.change("delete cut", id.String())).DeleteCut(ctx, req)
 	return err
 }
 
-// CutOption adjusts one [Client.Cut].
+// CutOption is an option of [Client.Cut].
 type CutOption interface{ applyCut(o *cutOptions) }
 
 type cutOptions struct {
@@ -214,25 +214,24 @@ type cutOption func(o *cutOptions)
 
 func (f cutOption) applyCut(o *cutOptions) { f(o) }
 
-// CutAgents makes the cut of these agents. Each must have a version.
-// Given more than once, they add up.
+// CutAgents selects the agents of a cut by name. Each agent must have a version. Repeated options
+// accumulate.
 func CutAgents(names ...string) CutOption {
 	return cutOption(func(o *cutOptions) { o.agents = append(o.agents, names...) })
 }
 
-// CutPrefix makes the cut of all agents that have a version and whose names
-// start with the segments of prefix, as [Client.Agents] lists them; empty for
-// all of the namespace.
+// CutPrefix selects all agents that have a version and whose names start with the segments of
+// prefix, as in [Client.Agents]. An empty prefix selects the whole namespace.
 func CutPrefix(prefix string) CutOption {
 	return cutOption(func(o *cutOptions) { o.byPrefix, o.prefix = true, prefix })
 }
 
-// CutLabel says what the cut is for, in at most hawser.MaxCutLabel bytes.
+// CutLabel sets the cut's description, of at most hawser.MaxCutLabel bytes.
 func CutLabel(label string) CutOption {
 	return cutOption(func(o *cutOptions) { o.label = label })
 }
 
-// RollbackOption adjusts one [Client.RollbackTo].
+// RollbackOption is an option of [Client.RollbackTo].
 type RollbackOption interface{ applyRollback(o *rollbackOptions) }
 
 type rollbackOptions struct {
@@ -246,19 +245,18 @@ type rollbackOption func(o *rollbackOptions)
 
 func (f rollbackOption) applyRollback(o *rollbackOptions) { f(o) }
 
-// LeaveOut leaves agents that cannot be rolled back as they are, instead of
-// refusing it all.
+// LeaveOut skips agents that cannot be rolled back, instead of rejecting the whole rollback.
 func LeaveOut() RollbackOption { return rollbackOption(func(o *rollbackOptions) { o.leaveOut = true }) }
 
-// BecauseOf tells those who are rolled back why, in at most hawser.MaxReason
+// BecauseOf sets the reason that is reported to the rolled-back agents, of at most hawser.MaxReason
 // bytes.
 func BecauseOf(reason string) RollbackOption {
 	return rollbackOption(func(o *rollbackOptions) { o.reason = reason })
 }
 
-// RepeatOf repeats an earlier rollback whose outcome was unknown, under the id
-// in its *hawser.UnknownOutcomeError and with the same options. If it was done,
-// the report is of then; it is never done twice.
+// RepeatOf retries a rollback whose outcome is unknown. Pass the id from its
+// *hawser.UnknownOutcomeError, and the same options. If the rollback was already executed, the
+// report describes that execution; it is never executed twice.
 func RepeatOf(id hawser.RequestID) RollbackOption {
 	return rollbackOption(func(o *rollbackOptions) { o.id = &id })
 }

@@ -13,17 +13,18 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Delete removes the agent and every version of it. [Agent.Undelete] can bring them back for 7
-// days, unless [Purge] is given or the nodes need the space. It is conditional on the
-// head that the handle last restored or saved; a handle that has seen nothing
-// deletes the head that it finds. A save that comes afterwards makes the agent
-// anew and goes on counting.
+// Delete removes the agent and all its versions. [Agent.Undelete] can restore them for 7 days,
+// unless [Purge] is given or the nodes need the space. Delete is conditional on the head that the
+// handle last restored or saved; a handle that has seen no version deletes the current head. A
+// later save recreates the agent and continues its version numbers.
 //
-// It ends whatever claim there is on the agent, and its owner loses it. [Claim.Delete] is for
-// the owner: the cluster executes it only under the live claim, which stays.
+// Delete ends any claim on the agent. An owner should use [Claim.Delete] instead, which succeeds
+// only while the claim is valid and keeps the claim.
 //
-// Errors: hawser.ErrNotFound when there is no agent, unless [Purge] is given, *hawser.ConflictError when
-// the head is another, *hawser.UnknownOutcomeError as for [Agent.Save].
+// Errors:
+//   - hawser.ErrNotFound if the agent does not exist, unless [Purge] is given
+//   - *hawser.ConflictError if the head has changed
+//   - *hawser.UnknownOutcomeError, as for [Agent.Save]
 func (a *Agent) Delete(ctx context.Context, opts ...DeleteOption) error {
 	var o writeOptions
 	for _, opt := range opts {
@@ -47,7 +48,7 @@ func (a *Agent) Delete(ctx context.Context, opts ...DeleteOption) error {
 	return a.delete(ctx, &o)
 }
 
-// delete sends a delete of the head that the condition names.
+// delete deletes the head that the condition in o specifies.
 func (a *Agent) delete(ctx context.Context, o *writeOptions) error {
 	if o.condition == conditionHandle {
 		if err := a.settle(ctx, "delete"); err != nil {
@@ -73,8 +74,8 @@ func (a *Agent) delete(ctx context.Context, o *writeOptions) error {
 	}
 }
 
-// mintDelete returns the id of a delete of the head that the condition names;
-// without a condition, of the head that it reads.
+// mintDelete returns the request id for deleting the head that the condition in o specifies.
+// Without a condition, it reads the current head.
 func (a *Agent) mintDelete(ctx context.Context, o *writeOptions) (hawser.RequestID, error) {
 	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestDelete, Agent: a.id}
 	switch o.condition {
@@ -89,7 +90,7 @@ func (a *Agent) mintDelete(ctx context.Context, o *writeOptions) (hawser.Request
 		switch {
 		case err == nil && found.Version != nil:
 			id.Seen = found.Version.Number
-		case o.purge && (err == nil || errors.Is(err, hawser.ErrNotFound)): // archives may have it
+		case o.purge && (err == nil || errors.Is(err, hawser.ErrNotFound)): // archives may still contain the agent
 		case err != nil:
 			return id, err
 		default:
@@ -99,8 +100,8 @@ func (a *Agent) mintDelete(ctx context.Context, o *writeOptions) (hawser.Request
 	return id, nil
 }
 
-// describeExpired turns the refusal of a first delete, whose head lies far
-// behind, into the conflict that it is.
+// describeExpired converts ErrRequestExpired into a ConflictError. On a first attempt, that error
+// means that the expected head is far behind the actual one.
 func (a *Agent) describeExpired(ctx context.Context, id hawser.RequestID, err error) error {
 	if !errors.Is(err, hawser.ErrRequestExpired) {
 		return err
@@ -126,16 +127,17 @@ func (a *Agent) sendDelete(ctx context.Context, id hawser.RequestID, o *writeOpt
 	return nil
 }
 
-// Undelete brings the agent back with all its versions, pins and effects, if it was deleted within
-// the last 7 days. It returns the newest version, also of an agent that is there. Messages that
-// waited for it are gone.
+// Undelete restores an agent that was deleted within the last 7 days, with all its versions, pins
+// and effects. Its unconsumed messages are not restored. Undelete returns the newest version, even
+// if the agent was not deleted.
 //
-// If a new agent has the name, the deleted versions come back before the new ones, and the newest
-// version stays the newest. [Agent.Rollback] and [Agent.Fork] continue from a deleted version.
+// If a new agent has the same name, the deleted versions are restored before the new ones, and the
+// head does not change. Use [Agent.Rollback] or [Agent.Fork] to continue from a deleted version.
 //
-// Errors: hawser.ErrNotFound when there is nothing to bring back, hawser.ErrRefused when a new agent
-// has the name and the delete was below feature level 3, hawser.ErrOutcomeUnknown; a repetition is
-// harmless.
+// Errors:
+//   - hawser.ErrNotFound if there is nothing to restore
+//   - hawser.ErrRefused if a new agent has the name and the delete happened below feature level 3
+//   - hawser.ErrOutcomeUnknown, after which it is safe to retry
 func (a *Agent) Undelete(ctx context.Context) (hawser.Version, error) {
 	if a.err != nil {
 		return hawser.Version{}, a.err
@@ -150,8 +152,8 @@ func (a *Agent) Undelete(ctx context.Context) (hawser.Version, error) {
 	return v, nil
 }
 
-// DeletedAgents lists the agents that [Agent.Undelete] can bring back. It selects and pages as
-// [Client.Agents] does. Nodes of older releases answer with hawser.ErrUnimplemented.
+// DeletedAgents lists the agents that [Agent.Undelete] can restore. It filters and pages like
+// [Client.Agents]. Nodes of older releases return hawser.ErrUnimplemented.
 func (c *Client) DeletedAgents(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.DeletedAgent, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {

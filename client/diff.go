@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// ChangeKind says what happened to a path.
+// ChangeKind is the type of a [Change].
 type ChangeKind uint8
 
 const (
@@ -28,7 +28,7 @@ const (
 	ChangeReplaced
 )
 
-// String returns the kind in words.
+// String returns "added", "removed" or "changed".
 func (k ChangeKind) String() string {
 	switch k {
 	case ChangeAdded:
@@ -44,17 +44,16 @@ func (k ChangeKind) String() string {
 // Change is one difference between two JSON documents.
 type Change struct {
 	Kind ChangeKind
-	// Path is a JSON Pointer (RFC 6901), empty for the whole document. An index
-	// counts in the second version, that of a removed element in the first.
+	// Path is a JSON Pointer (RFC 6901), empty for the whole document. Array indexes refer to the
+	// second version, except that the index of a removed element refers to the first.
 	Path string
-	// Old and New are the values as JSON, shortened to some 80 bytes; empty
-	// where there is none.
+	// Old and New are the values as JSON, shortened to about 80 bytes. They are empty for an absent
+	// value.
 	Old, New string
 }
 
-// Range is one difference between two versions that are not JSON: the bytes
-// from OldStart up to OldEnd were replaced by those from NewStart up to NewEnd.
-// Either may be none.
+// Range is one difference between two versions that are not JSON: the bytes from OldStart up to
+// OldEnd were replaced by those from NewStart up to NewEnd. Either range may be empty.
 type Range struct {
 	OldStart, OldEnd int64
 	NewStart, NewEnd int64
@@ -63,26 +62,25 @@ type Range struct {
 // Diff describes how two versions differ.
 type Diff struct {
 	From, To hawser.Version
-	// JSON says that both were compared as JSON: Changes tells what differs,
-	// nothing if only the spelling does. Otherwise Ranges does.
+	// JSON is set if both versions were compared as JSON. Changes then holds the differences, and
+	// is empty if only the formatting differs. Otherwise Ranges holds the differences.
 	JSON    bool
 	Changes []Change
 	Ranges  []Range
-	// NotJSON says why states that begin like JSON were compared as bytes, such as
-	// "version 2: line 4: invalid character 'N' looking for beginning of value". It is
-	// empty if they were not, or begin otherwise.
+	// NotJSON explains why states that begin like JSON were compared as bytes, such as "version 2:
+	// line 4: invalid character 'N' looking for beginning of value". It is empty in all other
+	// cases.
 	NotJSON string
-	// Truncated says that more may differ than is told: a thousand differences
-	// are, and 64 levels of a document.
+	// Truncated is set if there may be more differences. A diff reports at most 1,000 differences
+	// and descends at most 64 levels.
 	Truncated bool
 }
 
-// Diff restores two versions of the agent, 0 for the head, and returns what
-// differs between them. Numbers are compared by their digits, objects without
-// regard to order, arrays as histories that mostly grow at the end. JSON may be
-// in UTF-16 or begin with a byte order mark, as programs of Windows write it. It holds
-// both states in memory, and does not move the handle's position. Errors are
-// those of [Agent.Restore].
+// Diff restores two versions of the agent and returns their differences. Version 0 means the head.
+// Numbers are compared by their digits, objects regardless of key order, and arrays as lists that
+// mostly grow at the end. JSON may be in UTF-16 or begin with a byte order mark, as Windows
+// programs write it. Diff holds both states in memory, and does not move the handle's position. The
+// errors are those of [Agent.Restore].
 func (a *Agent) Diff(ctx context.Context, from, to uint64, opts ...ReadOption) (Diff, error) {
 	o := showOptions(opts)
 	read := func(number uint64) (Checkpoint, error) {
@@ -119,8 +117,8 @@ func (a *Agent) Diff(ctx context.Context, from, to uint64, opts ...ReadOption) (
 	}, nil
 }
 
-// whyNotJSON says why the text of a version that begins like JSON is none, "" if it begins
-// otherwise or is.
+// whyNotJSON returns the syntax error in a text that begins like JSON. It returns "" if the text is
+// valid or does not begin like JSON.
 func whyNotJSON(version uint64, text []byte) string {
 	if begin := bytes.TrimLeft(text, " \t\r\n"); len(begin) == 0 || begin[0] != '{' && begin[0] != '[' {
 		return ""

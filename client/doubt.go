@@ -18,27 +18,30 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// doubt records that the client may be in the wrong cluster: at most half of its endpoints are known
-// to belong to the cluster that it chose. While in doubt, the client reads, and works with existing
-// agents. It creates nothing, because an agent that is missing here may exist in the right cluster.
+// doubt records that the client may be using the wrong cluster, because at most half of its
+// endpoints are known to belong to the cluster that it chose. In this state, the client reads and
+// works with existing agents. It creates nothing, because an agent that is missing here may exist
+// in the right cluster.
 type doubt struct {
 	cluster          wire.ClusterID
 	votes, endpoints int
-	// silent lists the addresses that do not answer, and foreign the addresses of other clusters.
+	// silent lists the addresses that do not respond, and foreign lists those that belong to other
+	// clusters.
 	silent, foreign []string
 }
 
 // presumption describes how a call could do harm in the wrong cluster.
 type presumption struct {
-	// creates says that the call always creates something. needs lists the agents that the call
+	// creates is set if the call always creates something. needs lists the agents that the call
 	// creates if they are missing.
 	creates bool
 	needs   []hawser.AgentID
-	// missingIsNew says that the caller creates the agent if the call answers "not found".
+	// missingIsNew is set if the caller creates the agent when the call returns "not found".
 	missingIsNew bool
 }
 
-// doubtFor returns the client's doubt. It returns nil if the client is sure, or if ctx marks the call as harmless.
+// doubtFor returns the details of the client's unconfirmed cluster. It returns nil if the cluster
+// is confirmed, or if ctx marks the call as harmless.
 func (c *conn) doubtFor(ctx context.Context) *doubt {
 	if d := c.router.doubt.Load(); d != nil && !harmless.Is(ctx) {
 		return d
@@ -46,7 +49,8 @@ func (c *conn) doubtFor(ctx context.Context) *doubt {
 	return nil
 }
 
-// doubt returns an error that explains why the call must wait, and keeps it as the last error of the call.
+// doubt returns an error that explains why the call must wait, and records it as the call's last
+// error.
 func (cl *call) doubt(d *doubt) error {
 	var others []string
 	if len(d.silent) > 0 {
@@ -65,7 +69,7 @@ func (cl *call) doubt(d *doubt) error {
 	return cl.last
 }
 
-// checkNew refuses a call that would create something while the client doubts its cluster.
+// checkNew rejects a call that would create something while the client's cluster is unconfirmed.
 func (cl *call) checkNew(ctx context.Context) error {
 	d := cl.conn.doubtFor(ctx)
 	if d == nil {
@@ -87,8 +91,8 @@ func (cl *call) checkNew(ctx context.Context) error {
 	return nil
 }
 
-// acquires notes that the call acquires a claim or a lock. Acquiring a lock counts as creating it,
-// because a lock exists only while it is held.
+// acquires records that the call acquires a claim or a lock. Acquiring a lock counts as creating
+// it, because a lock exists only while it is held.
 func (cl *call) acquires(of hawser.Resource) {
 	cl.key = of.String()
 	if of.Kind == hawser.ResourceClaim {
@@ -106,13 +110,13 @@ func mayCreate(id hawser.RequestID) []hawser.AgentID {
 	return []hawser.AgentID{id.Agent}
 }
 
-// Pauses between two attempts to settle a doubt.
+// Bounds of the pause between attempts to confirm the cluster.
 const (
 	firstDoubtPause = 250 * time.Millisecond
 	maxDoubtPause   = 3 * time.Second
 )
 
-// settleDoubt polls all endpoints until the client is sure of a cluster, or is closed.
+// settleDoubt polls all endpoints until the client's cluster is confirmed or the client is closed.
 func (c *conn) settleDoubt() {
 	for pause := firstDoubtPause; c.router.doubt.Load() != nil; pause = min(2*pause, maxDoubtPause) {
 		if !async.Sleep(c.ctx, pause) {
@@ -126,8 +130,9 @@ func (c *conn) settleDoubt() {
 	}
 }
 
-// review updates the doubt from the newest answers of all endpoints. The client switches to another
-// cluster only if that cluster has more endpoints than the current cluster was known to have.
+// review updates the confirmation state from the latest responses of all endpoints. The client
+// switches to another cluster only if that cluster has more endpoints than the current cluster was
+// known to have.
 func (c *conn) review(b *census) {
 	before, own := c.router.doubt.Load(), c.router.cluster()
 	first, votes, second := b.count()
@@ -144,8 +149,9 @@ func (c *conn) review(b *census) {
 	}
 }
 
-// move switches the client to another cluster. The client loses its claims and locks, and its streams
-// end. Existing handles still carry the old cluster's generation, so the new cluster refuses their writes.
+// move switches the client to another cluster. The client loses its claims and locks, and its
+// streams end. Existing handles still carry the old cluster's generation, so the new cluster
+// rejects their writes.
 func (c *conn) move(to wire.ClusterID, b *census) {
 	r := c.router
 	r.mu.Lock()

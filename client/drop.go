@@ -10,20 +10,20 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Drop says why and how [Agent.DropMessage] removes a message.
+// Drop holds the options of [Agent.DropMessage].
 type Drop struct {
-	// Reason goes into the audit trail. It may have 256 bytes.
+	// Reason is recorded in the audit log. It has at most 256 bytes.
 	Reason string
-	// Force drops the message although the agent has an owner. A save that consumes the message then
+	// Force drops the message even if the agent has an owner. A save that consumes the message then
 	// fails with hawser.ErrMessageGone.
 	Force bool
 }
 
-// DropMessage removes a message from the agent's inbox without a save. The cluster keeps no copy, so read
-// the message first with [Agent.Messages].
+// DropMessage removes a message from the agent's inbox without a save. The cluster keeps no copy,
+// so read the message first with [Agent.Messages]. The call requires feature level 3.
 //
-// Errors: hawser.ErrMessageGone if the message is not in the inbox, hawser.ErrBusy while the agent has an
-// owner, hawser.ErrOutcomeUnknown; a repetition is harmless. The call needs feature level 3.
+// Errors: hawser.ErrMessageGone if the message is not in the inbox, hawser.ErrBusy while the agent
+// has an owner, and hawser.ErrOutcomeUnknown, after which it is safe to retry.
 func (a *Agent) DropMessage(ctx context.Context, number uint64, d Drop) error {
 	if a.err != nil {
 		return a.err

@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// EffectOption adjusts one [Agent.Effect] or [Agent.BeginEffect].
+// EffectOption is an option of [Agent.Effect] and [Agent.BeginEffect].
 type EffectOption interface{ applyEffect(o *effectOptions) }
 
 type effectOptions struct {
@@ -31,30 +31,29 @@ type effectOption func(o *effectOptions)
 
 func (f effectOption) applyEffect(o *effectOptions) { f(o) }
 
-// EffectDescription says what the effect is, to people who look at the journal.
+// EffectDescription sets a human-readable description, which is shown in the journal.
 func EffectDescription(text string) EffectOption {
 	return effectOption(func(o *effectOptions) { o.description = text })
 }
 
-// EffectInput says what the call is made with. The journal keeps its SHA-256, and
-// refuses the id with hawser.ErrRequestMismatch when it comes with another input:
-// a result that belongs to another call is then not taken for this one's.
+// EffectInput declares the input of the call. The journal stores its SHA-256. Reusing the effect id
+// with a different input fails with hawser.ErrRequestMismatch, so that the result of a different
+// call is never returned.
 func EffectInput(input []byte) EffectOption {
 	return effectOption(func(o *effectOptions) { o.input = sha256.Sum256(input) })
 }
 
-// EffectNonce is for those who pass on the calls of others: [Agent.BeginEffect] with the same
-// nonce is a repetition, and is told to run the effect if the first call was told so.
-// [Agent.FinishEffect] and [Agent.FailEffect] with that nonce succeed after the claim has ended,
-// unless the agent was claimed again.
+// EffectNonce is for proxies that forward the calls of other processes. A second
+// [Agent.BeginEffect] with the same nonce is a retry, and is allowed to run the effect if the first
+// call was. [Agent.FinishEffect] and [Agent.FailEffect] with that nonce succeed even after the
+// claim has ended, unless the agent was claimed again.
 func EffectNonce(nonce hawser.Nonce) EffectOption {
 	return effectOption(func(o *effectOptions) { o.nonce = nonce })
 }
 
-// EffectDone records with a save that an effect has run, and its result: both
-// are there or neither. The save is refused with hawser.ErrNotFound if nobody has
-// begun it, and with hawser.ErrRequestMismatch if it ended otherwise. The results
-// of one save may have hawser.MaxEffectResult bytes together.
+// EffectDone records an effect's success and result atomically with a save. The save fails with
+// hawser.ErrNotFound if the effect was never begun, and with hawser.ErrRequestMismatch if it has a
+// different outcome. The results in one save are limited to hawser.MaxEffectResult bytes in total.
 func EffectDone(id string, result []byte) SaveOption {
 	end := &hawserv1.EffectEnd{Id: id, Result: slices.Clone(result)}
 	return saveOption(func(o *saveOptions) { o.effects = append(o.effects, end) })
@@ -66,14 +65,13 @@ func EffectFailed(id, reason string) SaveOption {
 	return saveOption(func(o *saveOptions) { o.effects = append(o.effects, end) })
 }
 
-// notDoneError is an error of a call that is known not to have happened.
+// notDoneError wraps the error of a call that is known not to have happened.
 type notDoneError struct{ error }
 
 func (n notDoneError) Unwrap() error { return n.error }
 
-// NotDone marks the error of a function under [Agent.Effect] as one that is known
-// to have changed nothing outside: the effect is then recorded as failed. Nil
-// stays nil.
+// NotDone wraps an error from the run function of [Agent.Effect], to declare that the call had no
+// external effect. The effect is then recorded as failed. NotDone returns nil if err is nil.
 func NotDone(err error) error {
 	if err == nil {
 		return nil
@@ -81,33 +79,31 @@ func NotDone(err error) error {
 	return notDoneError{err}
 }
 
-// Effect runs a call to the world outside as an effect of the agent: what is
-// begun under this id is run by one who is told so, and its result is recorded.
-// Called again, by whomever and after whatever rollback, it returns the recorded
-// result and runs nothing. Run gets the effect's key, which the other side is to
-// recognise a second call by, for there may be one: see docs/effects.md for what
-// is promised, and what is not.
+// Effect calls run as an effect of the agent, and records its result in the agent's journal under
+// id. A later call with the same id returns the recorded result without calling run, even from
+// another process or after a rollback. The run function receives an idempotency key. Pass it to the
+// external system, because a second call is still possible; see docs/effects.md for the exact
+// guarantees.
 //
-// If an effect was begun and nobody knows whether it has run, policy decides:
-// hawser.OnUnknownRetry runs it again, with the same key;
-// hawser.OnUnknownAsk returns a *hawser.UnknownEffectError; hawser.OnUnknownSkip
-// one that matches hawser.ErrEffectSkipped. One that failed is a
-// *hawser.FailedEffectError.
+// If the effect was begun earlier and its outcome is unknown, policy decides:
+//   - hawser.OnUnknownRetry calls run again with the same key.
+//   - hawser.OnUnknownAsk returns a *hawser.UnknownEffectError.
+//   - hawser.OnUnknownSkip returns an error that matches hawser.ErrEffectSkipped.
 //
-// When run returns an error, the effect stays open, because nobody can tell
-// whether it has happened, unless the error is marked by [NotDone].
+// If the effect is recorded as failed, Effect returns a *hawser.FailedEffectError. If run returns
+// an error, the effect stays open because it may have happened, unless the error is wrapped with
+// [NotDone].
 //
-// While the cluster is away, Effect tries to record the outcome for up to five
-// minutes, even if ctx has ended; closing the client ends the wait. If it does not
-// succeed, it returns the result with an error. The client then keeps the outcome
-// in memory, and its next Effect with this id records the outcome and runs nothing.
+// While the cluster is unavailable, Effect tries to record the outcome for up to five minutes, even
+// if ctx has ended; closing the client ends the wait. If that fails, Effect returns the result
+// together with an error. The client then keeps the outcome in memory, and its next Effect with
+// this id records the outcome without calling run.
 //
-// A result of more than hawser.MaxLongEffectResult bytes is returned, and the journal
-// records only that the effect has happened. A journal also drops old results. For
-// such an effect the error matches hawser.ErrEffectResultGone, unless this client
-// still has the result in memory.
+// If a result exceeds hawser.MaxLongEffectResult bytes, Effect returns it, but the journal records
+// only that the effect has happened. A journal also evicts old results. In both cases a later call
+// fails with hawser.ErrEffectResultGone, unless this client still has the result in memory.
 //
-// In one client, calls for the same effect wait for each other.
+// Within one client, calls for the same effect run one at a time.
 func (a *Agent) Effect(
 	ctx context.Context, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) ([]byte, error), opts ...EffectOption,
 ) ([]byte, error) {
@@ -146,7 +142,8 @@ func (a *Agent) Effect(
 	return result, nil
 }
 
-// known returns the result of an effect that is not run, or the error that says why.
+// known returns the recorded result of an effect that must not run, or an error that describes its
+// state.
 func known(e hawser.Effect, policy hawser.EffectPolicy) ([]byte, error) {
 	switch e.State {
 	case hawser.EffectDone:
@@ -158,11 +155,10 @@ func known(e hawser.Effect, policy hawser.EffectPolicy) ([]byte, error) {
 	return nil, &hawser.UnknownEffectError{Effect: e, Skipped: policy == hawser.OnUnknownSkip}
 }
 
-// BeginEffect is the first half of [Agent.Effect], for those who record the end
-// together with a save: see [EffectDone]. If it returns true the caller may run
-// the effect, with its key, and nobody else was told so. Else the effect says what
-// is known: its result, or that it is unknown. The error matches
-// hawser.ErrEffectResultGone if the effect is done and the journal lacks its result.
+// BeginEffect is the first half of [Agent.Effect], for callers that record the outcome with a save;
+// see [EffectDone]. If run is true, this caller alone is allowed to run the effect, with the key in
+// e. Otherwise e holds the recorded outcome, or shows that the outcome is unknown. The error
+// matches hawser.ErrEffectResultGone if the effect is done and the journal lacks its result.
 func (a *Agent) BeginEffect(ctx context.Context, id string, policy hawser.EffectPolicy, opts ...EffectOption) (e hawser.Effect, run bool, err error) {
 	if err := a.checkEffect(id); err != nil {
 		return e, false, err
@@ -186,7 +182,7 @@ func (a *Agent) beginEffect(ctx context.Context, id string, policy hawser.Effect
 		req.Input = o.input[:]
 	}
 	cl := a.effectCall("begin effect", id)
-	cl.bytes, cl.queues = len(o.description), true // few answers bring a long result
+	cl.bytes, cl.queues = len(o.description), true // few responses carry a large result
 	if a.position().head == 0 {
 		cl.presumes.needs = []hawser.AgentID{a.id}
 	}
@@ -194,16 +190,15 @@ func (a *Agent) beginEffect(ctx context.Context, id string, policy hawser.Effect
 	if err != nil {
 		return e, false, err
 	}
-	if e = wire.EffectFromProto(resp.GetEffect()); e.ResultGone { // an upgraded cluster refuses by itself
+	if e = wire.EffectFromProto(resp.GetEffect()); e.ResultGone { // an upgraded cluster returns this error itself
 		return hawser.Effect{}, false, hawser.EffectResultGoneError(a.id, id)
 	}
 	return e, resp.GetRun(), nil
 }
 
-// FinishEffect records that an effect has run, on its own. Repeating it is
-// harmless. The result may have hawser.MaxEffectResult bytes, or with [EffectNonce]
-// hawser.MaxLongEffectResult; a longer one is refused with hawser.ErrTooLarge. Record
-// hawser.EffectResultNotKept in its place then.
+// FinishEffect records an effect's success and result without a save. It is idempotent. The result
+// is limited to hawser.MaxEffectResult bytes, or to hawser.MaxLongEffectResult with [EffectNonce].
+// A larger result fails with hawser.ErrTooLarge; record hawser.EffectResultNotKept instead.
 func (a *Agent) FinishEffect(ctx context.Context, id string, result []byte, opts ...EffectOption) (hawser.Effect, error) {
 	return a.finishEffect(ctx, &hawserv1.EffectEnd{Id: id, Result: result}, effectOptionsOf(opts))
 }
@@ -231,11 +226,11 @@ func (a *Agent) finishEffect(ctx context.Context, end *hawserv1.EffectEnd, o eff
 	return wire.EffectFromProto(resp.GetEffect()), err
 }
 
-// effectPiece is the bytes of a long result that one call carries. Nodes that know no pieces
-// refuse the first one, because it is longer than hawser.MaxEffectResult.
+// effectPiece is the number of bytes of a large result that one call carries. Nodes that do not
+// support pieces reject the first one, because it exceeds hawser.MaxEffectResult.
 const effectPiece = 256 << 10
 
-// finishInPieces sends a request with a long result.
+// finishInPieces sends a request with a large result as several calls.
 func (a *Agent) finishInPieces(ctx context.Context, req *hawserv1.FinishEffectRequest) (e hawser.Effect, err error) {
 	id, result := req.GetEnd().GetId(), req.GetEnd().GetResult()
 	if len(result) > hawser.MaxLongEffectResult {
@@ -265,23 +260,23 @@ func (a *Agent) finishInPieces(ctx context.Context, req *hawserv1.FinishEffectRe
 	return e, nil
 }
 
-// Resolution tells how an unknown effect has ended.
+// Resolution is the manually determined outcome of an effect.
 type Resolution struct {
-	// State is hawser.EffectDone, hawser.EffectFailed, or hawser.EffectRetry: it
-	// did not happen, and the next one that begins it runs it.
+	// State is hawser.EffectDone, hawser.EffectFailed or hawser.EffectRetry. EffectRetry means that
+	// the effect did not happen, and that the next caller that begins it should run it.
 	State hawser.EffectState
-	// Result is that of the call, if the effect is done.
+	// Result is the call's result, if the effect is done.
 	Result []byte
-	// Reason says how it was found out; it is kept, and told in an event.
+	// Reason describes how the outcome was determined. It is stored, and included in an event.
 	Reason string
-	// Force does it although the one that began it still owns the agent, and
-	// may be running it.
+	// Force resolves the effect even if the instance that began it still owns the agent and may be
+	// running it.
 	Force bool
 }
 
-// ResolveEffect records how an unknown effect ended. It needs no claim. It fails
-// with hawser.ErrRefused if the effect is done and has its result, or if the instance
-// that began it still owns the agent.
+// ResolveEffect records the outcome of an effect whose outcome was unknown. It needs no claim. It
+// fails with hawser.ErrRefused if the effect is done and has its result, or if the instance that
+// began it still owns the agent.
 func (a *Agent) ResolveEffect(ctx context.Context, id string, r Resolution) (e hawser.Effect, err error) {
 	if err := a.checkEffect(id); err != nil {
 		return e, err
@@ -293,10 +288,10 @@ func (a *Agent) ResolveEffect(ctx context.Context, id string, r Resolution) (e h
 	return wire.EffectFromProto(resp.GetEffect()), err
 }
 
-// ForgetEffects removes from the journal what ended up to a version, and returns
-// how many that were. Begun again, they are new: forget what no version that
-// anybody goes back to will ask for. What is open, was rolled back, or is
-// inherited by a fork stays. It needs no claim. A journal also makes room by itself.
+// ForgetEffects removes the effects that finished at or before version from the journal, and
+// returns their number. A forgotten effect runs again if it is begun again, so forget only effects
+// that no rollback target will need. Effects that are open, were rolled back, or are inherited by a
+// fork are kept. ForgetEffects needs no claim. A journal also evicts effects automatically.
 func (a *Agent) ForgetEffects(ctx context.Context, version uint64, opts ...EffectOption) (forgotten uint64, err error) {
 	if a.err != nil {
 		return 0, a.err
@@ -315,8 +310,7 @@ func (a *Agent) ForgetEffects(ctx context.Context, version uint64, opts ...Effec
 	return forgotten, nil
 }
 
-// Effects lists the agent's effects in the order of their ids, without results.
-// It pages as [Agent.Versions] does.
+// Effects lists the agent's effects by id, without results. It pages like [Agent.Versions].
 func (a *Agent) Effects(ctx context.Context, opts ...ListOption) iter.Seq2[hawser.Effect, error] {
 	if a.err != nil {
 		return failed[hawser.Effect](a.err)
@@ -329,8 +323,8 @@ func (a *Agent) Effects(ctx context.Context, opts ...ListOption) iter.Seq2[hawse
 	})
 }
 
-// ShowEffect describes one effect, with its result. hawser.ErrNotFound means that
-// nobody has begun it, or that it was forgotten.
+// ShowEffect returns one effect with its result. The error matches hawser.ErrNotFound if the effect
+// was never begun or was forgotten.
 func (a *Agent) ShowEffect(ctx context.Context, id string) (e hawser.Effect, err error) {
 	if err := a.checkEffect(id); err != nil {
 		return e, err
@@ -357,7 +351,7 @@ func (a *Agent) checkEffect(id string) error {
 	return hawser.CheckEffectID(id)
 }
 
-// checkEnds refuses what no node would take, without a round trip.
+// checkEnds validates effect outcomes locally, to save a round trip.
 func checkEnds(agent hawser.AgentID, ends []*hawserv1.EffectEnd) error {
 	size := 0
 	for _, end := range ends {
@@ -386,9 +380,9 @@ func effectOptionsOf(opts []EffectOption) (o effectOptions) {
 	return o
 }
 
-// Effect is [Agent.Effect] under the claim. The context of run ends when the claim
-// can no longer be counted on. A result that comes after that is still recorded,
-// unless the agent was claimed again: then the effect is unknown to the new owner.
+// Effect is [Agent.Effect] under the claim. The context of run is canceled when the claim is lost.
+// A result that arrives later is still recorded, unless the agent was claimed again; in that case
+// the new owner sees an unknown outcome.
 func (c *Claim) Effect(
 	ctx context.Context, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) ([]byte, error), opts ...EffectOption,
 ) (result []byte, err error) {
@@ -400,8 +394,7 @@ func (c *Claim) Effect(
 	return result, doErr
 }
 
-// BeginEffect is [Agent.BeginEffect] under the claim. It does not start once the
-// claim can no longer be counted on.
+// BeginEffect is [Agent.BeginEffect] under the claim. It sends nothing once the claim is lost.
 func (c *Claim) BeginEffect(ctx context.Context, id string, policy hawser.EffectPolicy, opts ...EffectOption) (hawser.Effect, bool, error) {
 	if err := c.check(); err != nil {
 		return hawser.Effect{}, false, err

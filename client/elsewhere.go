@@ -9,9 +9,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// fetchElsewhere asks the other nodes, one after the other, for a version whose content is
-// damaged where t has been: each node has its own copy. If none is sound, the error is that
-// of the first.
+// fetchElsewhere fetches a version from the other nodes in turn, after the last endpoint in t
+// returned corrupt content. Each node has its own copy. If no copy is intact, it returns damage,
+// the first node's error.
 func (a *Agent) fetchElsewhere(ctx context.Context, o readOptions, t *tour, damage error) (cp Checkpoint, at versionAt, err error) {
 	c := a.client
 	asked := t.last()
@@ -29,7 +29,7 @@ func (a *Agent) fetchElsewhere(ctx context.Context, o readOptions, t *tour, dama
 	return Checkpoint{}, versionAt{}, damage
 }
 
-// last is the endpoint of the newest attempt; nil before the first.
+// last returns the endpoint of the latest attempt, or nil before the first.
 func (t *tour) last() *endpoint {
 	if len(t.tried) == 0 {
 		return nil
@@ -37,8 +37,8 @@ func (t *tour) last() *endpoint {
 	return t.tried[len(t.tried)-1]
 }
 
-// others returns an endpoint of each node but the one at e: of the members, if they can be
-// listed, else those of the configuration.
+// others returns one endpoint for each node except the node at e. It uses the member list if that
+// is available, and otherwise the configured endpoints.
 func (c *Client) others(ctx context.Context, e *endpoint) (others []*endpoint) {
 	members, err := c.Cluster().Members(ctx)
 	r := c.router

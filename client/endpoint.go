@@ -18,38 +18,38 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// endpoint is one address of a node with its connection. All fields but conn,
-// address, patience and traffic are guarded by the router's mutex.
+// endpoint is one address of a node, with its connection. All fields except conn, address, patience
+// and traffic are guarded by the router's mutex.
 type endpoint struct {
 	address string
 	conn    *grpc.ClientConn
-	// index chooses among the addresses of its name.
+	// index selects one of the addresses to which the host name resolves.
 	index int
-	// configured is false for an address that a node told.
+	// configured is false for an address that a node advertised.
 	configured bool
-	// node is the id of the node that last answered there.
+	// node is the id of the node that last responded at this address.
 	node string
-	// failures counts since the last success; behind says until when the
-	// endpoint is tried after the others.
+	// failures counts the failures since the last success. Until the time behind, the endpoint is
+	// tried after the others.
 	failures int
 	behind   time.Time
-	// calls counts attempts under way.
+	// calls counts the attempts in flight.
 	calls int
-	// patience knows how long the endpoint takes to answer.
+	// patience adapts the attempt timeout to the endpoint's latency.
 	patience flowcontrol.Patience
-	// line carries short calls together.
+	// line multiplexes short calls on one stream.
 	line mux.Line
 	traffic
-	// met is the number of handshakes, and one, when the node there was last asked which
-	// cluster it belongs to; 0 for never.
+	// met is 1 plus the handshake count at the last check of the node's cluster id, or 0 if it was
+	// never checked.
 	met uint64
-	// foreign is the other cluster that it belongs to; zero for none.
+	// foreign is the node's cluster if that differs from the client's, and otherwise zero.
 	foreign wire.ClusterID
-	// listeners counts the streams that only listen to the node. heeded ends when the node falls
-	// silent; it is nil while nobody asks the node whether it is there.
+	// listeners counts the receive-only streams to the node. heeded is canceled when the node stops
+	// responding; it is nil while the node is not being probed.
 	listeners int
-	heeded    context.Context //nolint:containedctx // it tells many streams at once
-	// meeting holds a token while the node is being asked.
+	heeded    context.Context //nolint:containedctx // notifies many streams at once
+	// meeting is a lock that is held while the node's cluster id is being checked.
 	meeting chan struct{}
 }
 
@@ -68,18 +68,19 @@ func (r *router) newEndpoint(address string, index int) (*endpoint, error) {
 	return e, err
 }
 
-// close closes the connection, and joins what it has started. It may be called more than once.
+// close closes the connection and waits for its goroutines. It may be called more than once.
 func (e *endpoint) close() {
 	_ = e.conn.Close() // only fails when closed already
 	e.line.Wait()
 }
 
-// dialFunc makes the connection to an address, notes its traffic, and gives line the short calls.
+// dialFunc creates the connection to an address. The connection records its traffic in seen, and
+// sends short calls through line.
 type dialFunc func(address string, seen *traffic, line *mux.Line, own ...grpc.DialOption) (*grpc.ClientConn, error)
 
 func (e *endpoint) ready() bool { return e.conn.GetState() == connectivity.Ready }
 
-// connect begins to connect in the background, so that the connection is there the next time.
+// connect starts connecting in the background, so that the connection is ready for the next call.
 func (e *endpoint) connect() {
 	if e.conn.GetState() == connectivity.Idle {
 		e.conn.Connect()
@@ -91,7 +92,7 @@ const (
 	maxPenalty   = 30 * time.Second
 )
 
-// fail puts e behind the others, longer each time.
+// fail deprioritizes e for a period that doubles with each consecutive failure.
 func (e *endpoint) fail(now time.Time) {
 	penalty := min(firstPenalty<<min(e.failures, 10), maxPenalty)
 	e.failures++
@@ -99,32 +100,30 @@ func (e *endpoint) fail(now time.Time) {
 }
 
 const (
-	// maxMessage is far above what nodes send at a time: states come in parts.
+	// maxMessage is far larger than any message that a node sends, because states arrive in parts.
 	maxMessage = 16 << 20
-	// streamWindow is what a node may send ahead in one stream, connWindow in all of a
-	// connection. They are fixed: to find out how much there should be, gRPC pings the node
-	// with nearly every answer.
+	// streamWindow and connWindow are the flow control windows of a stream and of a connection.
+	// They are fixed because gRPC's dynamic sizing pings the node after nearly every response.
 	streamWindow = 4 << 20
 	connWindow   = 16 << 20
 
 	reconnectBase  = 50 * time.Millisecond
 	reconnectMax   = time.Second
 	connectTimeout = 2 * time.Second
-	// unackedTimeout closes a connection whose peer acknowledges nothing. The interval
-	// of the pings is the shortest that gRPC has.
+	// unackedTimeout is the time after which a connection is closed if its peer acknowledges
+	// nothing. pingInterval is the shortest interval that gRPC allows.
 	unackedTimeout = 5 * time.Second
 	pingInterval   = 10 * time.Second
 )
 
-// dialer returns the function that makes connections. They are not opened
-// before they are needed.
+// dialer returns the function that creates connections. Connections are opened on first use.
 func dialer(cfg Config) dialFunc {
 	creds := insecure.NewCredentials()
 	if cfg.TLS != nil || cfg.Files.CA != "" {
 		creds = newRenewed(cfg)
 	}
 	options := append([]grpc.DialOption{
-		// The client decides what is repeated, not the service config.
+		// The client decides what to retry, not the service config.
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallSendMsgSize(maxMessage), grpc.MaxCallRecvMsgSize(maxMessage)),
@@ -141,7 +140,7 @@ func dialer(cfg Config) dialFunc {
 	}
 	return func(address string, seen *traffic, line *mux.Line, own ...grpc.DialOption) (*grpc.ClientConn, error) {
 		own = append(own, grpc.WithTransportCredentials(recordingCredentials{creds, seen}))
-		own = append(append(own, options...), grpc.WithChainUnaryInterceptor(line.Unary), grpc.WithChainStreamInterceptor(line.Stream)) // behind those of the program
+		own = append(append(own, options...), grpc.WithChainUnaryInterceptor(line.Unary), grpc.WithChainStreamInterceptor(line.Stream)) // after the program's interceptors
 		return grpc.NewClient("passthrough:///"+address, own...)
 	}
 }

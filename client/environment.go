@@ -15,26 +15,26 @@ import (
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
-// ConfigFromEnv returns the configuration that the environment asks for, with the variables of
-// the hawser command:
+// ConfigFromEnv returns a configuration from the environment variables that the hawser command
+// uses:
 //
 //	HAWSER_ENDPOINTS  addresses of nodes, separated by commas
 //	HAWSER_CLUSTER    Config.Cluster
 //	HAWSER_NAMESPACE  Config.Namespace
 //	HAWSER_TIMEOUT    Config.RequestTimeout, such as 10s
 //	HAWSER_TLS_CA     a file with the certificates to trust, or "system"; empty for plain text
-//	HAWSER_TLS_CLIENT_CERT and HAWSER_TLS_CLIENT_KEY  files with a certificate of the client
+//	HAWSER_TLS_CLIENT_CERT and HAWSER_TLS_CLIENT_KEY  the files of a client certificate
 //	HAWSER_TOKEN      Config.Token
-//	HAWSER_TOKEN_FILE a file that has it
-//	HAWSER_CONTEXT    a context of "hawser context", which says all this instead
+//	HAWSER_TOKEN_FILE a file that contains the token
+//	HAWSER_CONTEXT    a context of "hawser context", instead of the variables above
 //	HAWSER_INSTANCE   Config.Instance
 //	HAWSER_AGENT and HAWSER_FENCE  Config.Fence
 //
-// "hawser agent run" sets the last three for its command. What is not set has its default. If
-// neither HAWSER_CONTEXT nor HAWSER_ENDPOINTS is set, the context in use says where the cluster is.
+// "hawser agent run" sets the last three for its command. Unset variables leave the defaults. If
+// neither HAWSER_CONTEXT nor HAWSER_ENDPOINTS is set, the current context determines the cluster.
 // Errors match hawser.ErrInvalid and name the variable.
 func ConfigFromEnv() (Config, error) {
-	return configFrom(os.Getenv) //nolint:forbidigo // as its name says
+	return configFrom(os.Getenv) //nolint:forbidigo // reading the environment is this function's purpose
 }
 
 func configFrom(getenv func(string) string) (Config, error) {
@@ -66,7 +66,7 @@ func configFrom(getenv func(string) string) (Config, error) {
 	return cfg, cfg.Validate()
 }
 
-// fenceFrom returns the fence that "hawser agent run" has given to its command, zero for none.
+// fenceFrom returns the fence that "hawser agent run" passed to its command, or the zero value.
 func fenceFrom(getenv func(string) string) (hawser.Fence, error) {
 	agent, text := getenv("HAWSER_AGENT"), getenv("HAWSER_FENCE")
 	if agent == "" || text == "" {

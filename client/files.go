@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
-// readFiles reports what is wrong with the files before the first call needs them.
+// readFiles validates the credential files, so that problems appear before the first call.
 func (cfg Config) readFiles() error {
 	if (cfg.Files.Certificate == "") != (cfg.Files.Key == "") {
 		return configError("Files", "a certificate and its key are given together; a file that holds both is given twice")
@@ -39,7 +39,7 @@ func (cfg Config) readFiles() error {
 	return nil
 }
 
-// secured returns the configuration of TLS as the files have it now.
+// secured builds the TLS configuration from the current content of the files.
 func (cfg Config) secured() (*tls.Config, error) {
 	secured := &tls.Config{MinVersion: tls.VersionTLS12}
 	if cfg.TLS != nil {
@@ -63,8 +63,8 @@ func (cfg Config) secured() (*tls.Config, error) {
 	return secured, nil
 }
 
-// renewed are credentials that read the files for each connection. While those make no
-// sense, as when somebody is replacing them, the last ones that did are used.
+// renewed implements transport credentials that reload the files for each connection. While the
+// files are invalid, for example during a rotation, it uses the last valid ones.
 type renewed struct {
 	cfg  Config
 	last *lastTLS
@@ -86,7 +86,7 @@ func (r renewed) now() credentials.TransportCredentials {
 	defer r.last.mu.Unlock()
 	if secured, err := r.cfg.secured(); err == nil {
 		r.last.creds = credentials.NewTLS(secured)
-	} else if r.last.creds == nil { // gone since readFiles; nothing else is trusted
+	} else if r.last.creds == nil { // invalid since readFiles; never fall back to other roots
 		r.last.creds = broken{credentials.NewTLS(nil), err}
 	}
 	return r.last.creds
@@ -113,7 +113,7 @@ func (renewed) OverrideServerName(string) error {
 	return errors.New("set Config.TLS.ServerName instead")
 }
 
-// broken are credentials whose files cannot be read.
+// broken implements transport credentials whose files cannot be read. Every handshake fails.
 type broken struct {
 	credentials.TransportCredentials
 	err error
@@ -125,13 +125,13 @@ func (b broken) ClientHandshake(context.Context, string, net.Conn) (net.Conn, cr
 }
 
 const (
-	// tokenEvery is how often the file of a token is looked at.
+	// tokenEvery is the interval at which the token file is reloaded.
 	tokenEvery = time.Second
-	// maxToken is more than any token has.
+	// maxToken is the maximum size of a token file in bytes.
 	maxToken = 16 << 10
 )
 
-// readToken returns the token in a file. Errors never have any of its content.
+// readToken returns the token in a file. Its errors never include the file's content.
 func readToken(file string) (string, error) {
 	file = config.InHome(file)
 	if err := config.CheckPath(file); err != nil {
@@ -156,11 +156,11 @@ func readToken(file string) (string, error) {
 	return token, nil
 }
 
-// bearer gives each call the token. It is for concurrent use.
+// bearer adds the token to each call. It is safe for concurrent use.
 type bearer struct {
 	file string
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	token  string
 	looked time.Time
 }
@@ -184,12 +184,12 @@ func (b *bearer) now() string {
 		return b.token
 	}
 	b.looked = time.Now()
-	if token, err := readToken(b.file); err == nil { // else somebody is replacing it
+	if token, err := readToken(b.file); err == nil { // an error may mean that the file is being replaced
 		b.token = token
 	}
 	return b.token
 }
 
-// RequireTransportSecurity implements credentials.PerRPCCredentials. On this machine, and
-// behind a proxy that adds TLS, connections are in plain text.
+// RequireTransportSecurity implements credentials.PerRPCCredentials. It returns false because
+// connections to the local machine, or through a proxy that adds TLS, are in plain text.
 func (*bearer) RequireTransportSecurity() bool { return false }

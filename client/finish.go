@@ -10,8 +10,8 @@ import (
 // labelFinished is the label of versions that were saved with [Finish].
 const labelFinished = "hawser.finished"
 
-// Finish marks the version as the agent's last one: its work is done. [Finished] reads the
-// mark. It is a label, and left out when the save has hawser.MaxLabels others.
+// Finish marks the version as the agent's last, meaning that its work is done. [Finished] reads the
+// mark. The mark is a label, so it is omitted if the save already has hawser.MaxLabels labels.
 func Finish() SaveOption {
 	return saveOption(func(o *saveOptions) {
 		if len(o.labels) < hawser.MaxLabels {
@@ -20,8 +20,8 @@ func Finish() SaveOption {
 	})
 }
 
-// Finished reports whether a version was saved with [Finish]. A version that a rollback or
-// a fork made is not finished: the agent is to go on from it.
+// Finished reports whether a version was saved with [Finish]. A version created by a rollback or a
+// fork is never finished, because the agent is meant to resume from it.
 func Finished(v hawser.Version) bool {
 	return v.Labels[labelFinished] != "" && v.Origin.IsZero()
 }

@@ -11,21 +11,18 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Follow keeps up with an agent that somebody else owns: it yields the newest
-// state, and again whenever a newer one was saved. A reader that is slower than
-// the saves gets the newest, not each. Who calls Claim at the same time, with the
-// same Client, is served before others of the same priority that are further
-// behind.
+// Follow tracks an agent that another process owns. It yields the newest state, and yields again
+// after each save. A slow reader skips intermediate states. If the same Client is also waiting in
+// Claim, it gets the agent before waiters of equal priority that are further behind.
 //
-// While the agent does not exist nothing is yielded. It ends with ctx, or with an
-// error.
+// Follow yields nothing while the agent does not exist. It stops when ctx ends or an error occurs.
 func (a *Agent) Follow(ctx context.Context) iter.Seq2[Checkpoint, error] {
 	return func(yield func(Checkpoint, error) bool) {
 		if a.err != nil {
 			yield(Checkpoint{}, a.err)
 			return
 		}
-		// A handle of its own: the caller's keeps what it saw.
+		// Use a separate handle, so that the caller's position does not move.
 		f := &follower{agent: a.client.Agent(a.id.Name), yield: yield}
 		for {
 			err := f.follow(ctx)
@@ -33,7 +30,7 @@ func (a *Agent) Follow(ctx context.Context) iter.Seq2[Checkpoint, error] {
 			case f.stopped:
 				return
 			case errors.Is(err, hawser.ErrCompacted), errors.Is(err, hawser.ErrOverloaded), errors.Is(err, hawser.ErrWrongGeneration):
-				continue // the state itself tells what was missed
+				continue // the next restore covers the missed events
 			}
 			yield(Checkpoint{}, err)
 			return

@@ -11,22 +11,21 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Fork makes a new agent of the same namespace whose first version equals the
-// head of this one, or the version named by [AtVersion]; it returns that first
-// version. No content is sent or stored, whatever its size; what is saved later
-// on either side stays apart. The handle does not move; get one of the new
-// agent with [Client.Agent].
+// Fork creates an agent in the same namespace, and returns its first version. That version has the
+// content of this agent's head, or of the version given by [AtVersion]. No content is sent or
+// stored, regardless of its size. Later saves of either agent do not affect the other. The handle
+// does not move; use [Client.Agent] to get a handle for the new agent.
 //
-// Errors: *hawser.ConflictError when the new agent exists already,
-// hawser.ErrNotFound, hawser.ErrVersionGone or hawser.ErrCorrupt of what is
-// forked, *hawser.UnknownOutcomeError as for [Agent.Save], with an id that
-// names the new agent.
+// Errors:
+//   - *hawser.ConflictError if the new agent already exists
+//   - hawser.ErrNotFound, hawser.ErrVersionGone or hawser.ErrCorrupt for the source version
+//   - *hawser.UnknownOutcomeError, as for [Agent.Save], with an id that names the new agent
 func (a *Agent) Fork(ctx context.Context, name string, opts ...ForkOption) (hawser.Version, error) {
 	var o forkOptions
 	for _, opt := range opts {
 		opt.applyFork(&o)
 	}
-	target := a.client.Agent(name) // has seen nothing, so it may only create
+	target := a.client.Agent(name) // a new handle can only create the agent
 	if a.err != nil {
 		return hawser.Version{}, a.err
 	}

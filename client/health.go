@@ -12,10 +12,10 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Health lists how the instances do that own agents, or wait for them, below a prefix
-// ("" for all of the namespace), by the names of the agents, the owner first. Only those
-// that report are there (see [Reports]). The leader has this in memory only: after a change
-// of the leader every state is unknown at first.
+// Health lists the health of the instances that own or wait for agents under prefix ("" for the
+// whole namespace). The list is sorted by agent name, with the owner first. It includes only
+// instances that send reports; see [Reports]. The leader keeps this data only in memory, so every
+// state is initially unknown after a leader change.
 func (c *Client) Health(ctx context.Context, prefix string) iter.Seq2[hawser.InstanceHealth, error] {
 	return list(readOptions{}, func(limit uint32, token string) ([]hawser.InstanceHealth, string, error) {
 		resp, err := c.listHealth(ctx, &hawserv1.ListHealthRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Limit: limit, PageToken: token}, prefix)
@@ -23,8 +23,8 @@ func (c *Client) Health(ctx context.Context, prefix string) iter.Seq2[hawser.Ins
 	})
 }
 
-// Health tells how the instances of the agent do, the owner first, each with its newest
-// results. See [Client.Health].
+// Health returns the health of the agent's instances with their recent results, the owner first.
+// See [Client.Health].
 func (a *Agent) Health(ctx context.Context) ([]hawser.InstanceHealth, error) {
 	if a.err != nil {
 		return nil, a.err
@@ -40,10 +40,9 @@ func (c *Client) listHealth(ctx context.Context, req *hawserv1.ListHealthRequest
 	return hawserv1.NewHealthClient(c.read("health", key, readOptions{})).ListHealth(ctx, req)
 }
 
-// Findings lists what the store has noticed about agents below a prefix ("" for all of
-// the namespace) by itself: from the cadence of their saves, the growth and repetition
-// of their states, their effects, and their metrics. Agents about which there is nothing to tell are
-// left out.
+// Findings lists the anomalies that the cluster has detected in the agents under prefix ("" for the
+// whole namespace). The cluster examines the cadence of saves, the growth and repetition of states,
+// effects and metrics. Agents without findings are omitted.
 func (c *Client) Findings(ctx context.Context, prefix string) iter.Seq2[hawser.AgentFindings, error] {
 	return list(readOptions{}, func(limit uint32, token string) ([]hawser.AgentFindings, string, error) {
 		resp, err := c.listFindings(ctx, &hawserv1.ListFindingsRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Limit: limit, PageToken: token}, prefix)
@@ -51,8 +50,8 @@ func (c *Client) Findings(ctx context.Context, prefix string) iter.Seq2[hawser.A
 	})
 }
 
-// Findings tells what the store has noticed about the agent by itself; none are there
-// mostly. See [Client.Findings].
+// Findings returns the anomalies that the cluster has detected in the agent, usually none. See
+// [Client.Findings].
 func (a *Agent) Findings(ctx context.Context) ([]hawser.Finding, error) {
 	if a.err != nil {
 		return nil, a.err
@@ -68,11 +67,11 @@ func (c *Client) listFindings(ctx context.Context, req *hawserv1.ListFindingsReq
 	return hawserv1.NewHealthClient(c.readAnywhere("findings", key)).ListFindings(ctx, req)
 }
 
-// ObserveMetrics has the cluster judge sets of metrics by the earlier sets of the agent, and keep
-// them. It takes up to hawser.MaxMetricSets sets, the oldest first, and returns a verdict for each.
-// The agent need not exist, and needs no claim. [Client.Findings] lists an odd set for an hour. When
-// an answer is lost the sets may be kept twice. The error matches hawser.ErrUnimplemented while a
-// node is too old.
+// ObserveMetrics sends up to hawser.MaxMetricSets sets of metrics, oldest first, and returns a
+// verdict for each. The cluster compares each set with the agent's earlier sets, and stores it. The
+// agent need not exist, and no claim is needed. [Client.Findings] lists an anomalous set for an
+// hour. If a response is lost, the sets may be stored twice. The error matches
+// hawser.ErrUnimplemented while a node is too old.
 func (a *Agent) ObserveMetrics(ctx context.Context, sets ...map[string]float64) ([]hawser.MetricVerdict, error) {
 	if a.err != nil {
 		return nil, a.err
@@ -90,7 +89,7 @@ func (a *Agent) ObserveMetrics(ctx context.Context, sets ...map[string]float64) 
 	}), err
 }
 
-// UsualMetrics returns the sets of metrics by which the cluster judges the agent's next set, the
+// UsualMetrics returns the sets of metrics with which the cluster compares the agent's next set,
 // oldest first.
 func (a *Agent) UsualMetrics(ctx context.Context) ([]map[string]float64, error) {
 	if a.err != nil {
@@ -101,10 +100,10 @@ func (a *Agent) UsualMetrics(ctx context.Context) ([]map[string]float64, error) 
 	return convert(resp.GetSets(), (*hawserv1.MetricSet).GetValues), err
 }
 
-// Note records an event of the agent that happened outside of the cluster: kind is
-// hawser.EventRuntimeStateBad of a version, or hawser.EventRuntimeRecovery. A reason
-// that is too long is cut off. It is for what runs or supervises agents. When an answer is
-// lost the event may be recorded twice.
+// Note records an event of the agent that happened outside the cluster. It is meant for runtimes
+// and supervisors. kind is hawser.EventRuntimeStateBad, which refers to version, or
+// hawser.EventRuntimeRecovery. A long reason is truncated. If a response is lost, the event may be
+// recorded twice.
 func (a *Agent) Note(ctx context.Context, kind hawser.EventKind, version uint64, reason string) error {
 	if a.err != nil {
 		return a.err

@@ -26,51 +26,49 @@ type holdOptions struct {
 	under    *Lease
 }
 
-// TTL is how long the claim or lock outlives this process, 3 s unless it is
-// said: from 500 ms to an hour. It is renewed six times in that time; what is
-// held is lost for this process a tenth earlier than for the cluster.
+// TTL sets how long the claim or lock outlives this process, from 500 ms to one hour. The default
+// is 3 s. The client renews the lease six times per TTL, and considers it lost a tenth of the TTL
+// earlier than the cluster does.
 func TTL(ttl time.Duration) HoldOption { return func(o *holdOptions) { o.ttl = ttl } }
 
-// Priority puts this one before those of a lower priority who wait; 0 unless it
-// is said.
+// Priority queues the caller ahead of waiters with a lower priority. The default is 0.
 func Priority(n int32) HoldOption { return func(o *holdOptions) { o.priority = n } }
 
-// NoWait has the call fail with hawser.ErrBusy, not wait, when somebody else
-// holds what is asked for.
+// NoWait makes the call fail with hawser.ErrBusy instead of waiting if the resource is held.
 func NoWait() HoldOption { return func(o *holdOptions) { o.noWait = true } }
 
-// Capacity makes a lock a semaphore, which so many may hold at once. All who use
-// it must say the same. It means nothing to a claim.
+// Capacity makes a lock a semaphore with up to n holders. All users of the lock must pass the same
+// n. Claims ignore this option.
 func Capacity(n uint32) HoldOption { return func(o *holdOptions) { o.capacity = n } }
 
 // hold is one claim or one lock of this process. These types own each other:
 //
-//	renewer      one for each client; renews all its leases on one stream
-//	lease        the sign of life that the cluster counts down; when it ends, its holds end
-//	holdTable    the holds of a shared lease, which programs know as a [Lease]
+//	keepAlive    one per client; renews all its leases on one stream
+//	lease        expires unless it is renewed; when it ends, its holds end
+//	holdTable    the holds of a shared lease, which is exported as [Lease]
 //	hold         one resource under a lease, with its fence
-//	Claim, Lock  a hold of an agent, and a hold of a name, as programs see them
+//	Claim, Lock  the exported forms of a hold on an agent and on a lock
 //
-// Without [Under] a hold has a lease of its own, and that lease has no table. An inherited claim has no
-// lease. A hawser.Holding is the cluster's view of a resource: all who hold it or wait for it.
+// Without [Under], a hold has its own lease, and that lease has no table. An inherited claim has no
+// lease. A hawser.Holding is the cluster's view of a resource, with all its holders and waiters.
 type hold struct {
 	lease    *lease
 	resource hawser.Resource
 	grant    *hawserv1.AcquireResponse
-	// ctx ends with the hold; its cause is why. Without others under the lease
-	// both are the lease's.
-	ctx    context.Context //nolint:containedctx // it is the hold's own end
+	// ctx is canceled, with a cause, when the hold ends. Unless the lease is shared, ctx and cancel
+	// are those of the lease.
+	ctx    context.Context //nolint:containedctx // signals the end of the hold
 	cancel context.CancelCauseFunc
 	// gone is closed when the lease no longer holds the resource or waits for it.
 	gone chan struct{}
 
 	mu sync.Mutex
-	// token is the fence once it is granted, 0 before.
+	// token is the fencing token, or 0 before the grant.
 	token uint64
-	// active and ack are as those of a lease, for a hold that is one of many.
+	// active and ack are like the fields of [lease], for a hold under a shared lease.
 	active int
 	ack    bool
-	// unsure: nobody knows whether the last wish was executed, or will be.
+	// unsure is set if the last acquire request may have been executed, or may still be.
 	unsure bool
 }
 
@@ -83,17 +81,17 @@ func (l *lease) newHold(name hawser.Resource) *hold {
 	return h
 }
 
-// acquire waits for a resource, under the lease of the options or one of its own.
+// acquire waits for a resource, under the lease in o or under a new lease.
 func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOptions) (*hold, error) {
 	l, err := c.leaseFor(ctx, name, o)
 	if err != nil {
 		return nil, err
 	}
 	h := l.newHold(name)
-	// Waiting ends with the lease too: the place in the queue went with it.
+	// Stop waiting if the lease ends, because that also removes it from the queue.
 	waiting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(h.ctx, func() { cancel(context.Cause(h.ctx)) })() //nolint:contextcheck // it is the lease that ends
+	defer context.AfterFunc(h.ctx, func() { cancel(context.Cause(h.ctx)) })() //nolint:contextcheck // follows the lease's context
 	if l.holds != nil {
 		if err := l.holds.admit(waiting, h, o.noWait); err != nil {
 			return nil, err
@@ -101,11 +99,11 @@ func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOption
 	}
 	if name.Kind == hawser.ResourceClaim {
 		defer l.await(name.Name)()
-		_ = h.report(o.reporter) // until it ends
+		_ = h.report(o.reporter) // reports until the hold ends
 	}
 	if err := h.wait(waiting, o); err != nil {
 		if h.ctx.Err() != nil && ctx.Err() == nil {
-			err = context.Cause(h.ctx) //nolint:contextcheck // it is the lease that has ended
+			err = context.Cause(h.ctx) //nolint:contextcheck // the cause comes from the lease's context
 		}
 		h.giveUp()
 		return nil, err
@@ -113,7 +111,7 @@ func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOption
 	return h, nil
 }
 
-// leaseFor returns the lease to hold something under.
+// leaseFor returns the shared lease in o, or opens a lease for the resource.
 func (c *Client) leaseFor(ctx context.Context, name hawser.Resource, o holdOptions) (*lease, error) {
 	if o.under == nil {
 		return c.openLease(ctx, o.ttl, &name)
@@ -123,12 +121,12 @@ func (c *Client) leaseFor(ctx context.Context, name hawser.Resource, o holdOptio
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "acquire", Key: l.id.String(), Msg: "the lease is another client's"}
 	}
 	if !l.live() {
-		return nil, context.Cause(l.ctx) //nolint:contextcheck // it is the lease that has ended
+		return nil, context.Cause(l.ctx) //nolint:contextcheck // the cause comes from the lease's context
 	}
 	return l, nil
 }
 
-// giveUp gives back in the background what was, or may be, acquired.
+// giveUp releases, in the background, a resource that was or may have been acquired.
 func (h *hold) giveUp() {
 	h.lose("it was given up")
 	if h.lease.holds == nil {
@@ -138,7 +136,7 @@ func (h *hold) giveUp() {
 	h.lease.holds.giveBack(h)
 }
 
-// wait returns when the resource is granted.
+// wait blocks until the resource is granted.
 func (h *hold) wait(ctx context.Context, o holdOptions) error {
 	for {
 		err := h.ask(ctx, o)
@@ -170,14 +168,15 @@ func waitEnded(op, key string, cause error) error {
 	return notStarted(op, key, cause)
 }
 
-// isPassing is for errors that another node or a moment may heal. That all nodes are of
-// another cluster is for the caller to know.
+// isPassing reports whether err may be resolved by a retry on another node or after a delay.
+// CodeWrongCluster is not transient here, because the caller must learn that all nodes belong to
+// another cluster.
 func isPassing(err error) bool {
 	code := hawser.CodeOf(err)
 	return !errors.Is(err, errClosed) && code != hawser.CodeWrongCluster && (code.Retry() != hawser.RetryNever || code == hawser.CodeDeadline || code == hawser.CodeCanceled || code == hawser.CodeInternal)
 }
 
-// ask sends the wish. Repeating it changes nothing.
+// ask sends the acquire request, which is idempotent.
 func (h *hold) ask(ctx context.Context, o holdOptions) error {
 	req := &hawserv1.AcquireRequest{
 		Resource: wire.ResourceToProto(h.resource), Lease: h.lease.id[:], Priority: o.priority, Capacity: o.capacity, NoWait: o.noWait,
@@ -190,7 +189,7 @@ func (h *hold) ask(ctx context.Context, o holdOptions) error {
 	return err
 }
 
-// observe returns when the lease's place in the queue has become something else.
+// observe blocks until the lease is no longer queued for the resource.
 func (h *hold) observe(ctx context.Context) error {
 	req := &hawserv1.ObserveRequest{
 		Resource: wire.ResourceToProto(h.resource), Lease: h.lease.id[:], Read: &hawserv1.ReadOptions{MinRevision: h.grant.GetHeader().GetRevision()},
@@ -204,17 +203,17 @@ func (h *hold) observe(ctx context.Context) error {
 	return nil
 }
 
-// Fence proves towards others that this is held: see [hawser.Guard].
+// Fence returns the proof of ownership to present to other systems; see [hawser.Guard].
 func (h *hold) Fence() hawser.Fence {
 	return hawser.Fence{Resource: h.resource.String(), Token: h.grant.GetToken()}
 }
 
-// Done is closed when what is held can no longer be counted on: it was
-// released, taken away, or no renewal was confirmed in time.
+// Done returns a channel that is closed when the claim or lock is lost: it was released or revoked,
+// or no renewal was confirmed in time.
 func (h *hold) Done() <-chan struct{} { return h.ctx.Done() }
 
-// Err says why, in an error that matches hawser.ErrOwnershipLost; nil before
-// Done is closed.
+// Err returns nil until Done is closed. After that, it returns an error that matches
+// hawser.ErrOwnershipLost and explains the loss.
 func (h *hold) Err() error {
 	if h.ctx.Err() == nil {
 		return nil
@@ -222,11 +221,11 @@ func (h *hold) Err() error {
 	return h.lost(context.Cause(h.ctx))
 }
 
-// live reports whether what is held can be counted on now.
+// live reports whether the hold is still valid.
 func (h *hold) live() bool { return (h.lease == nil || h.lease.live()) && h.ctx.Err() == nil }
 
-// lose ends the hold on this side. If functions run under it, the cluster learns
-// of that when the last of them returns.
+// lose ends the hold locally. If functions are running under it, the cluster is notified when the
+// last one returns.
 func (h *hold) lose(why string) {
 	if h.lease.holds == nil {
 		h.lease.lose(why)
@@ -240,7 +239,7 @@ func (h *hold) lose(why string) {
 	}
 }
 
-// enter begins a function that runs under the hold; leave ends it.
+// enter registers a function that runs under the hold. The caller must call leave afterward.
 func (h *hold) enter() error {
 	if err := h.lease.enter(); err != nil {
 		return err
@@ -277,12 +276,12 @@ func (h *hold) lost(cause error) error {
 	return lost
 }
 
-// Do runs f with a context that ends when what is held can no longer be counted
-// on; its cause then matches hawser.ErrOwnershipLost. It does not start f after
-// that. The cluster gives what is held to somebody else only after that moment;
-// when it was taken away, not before f has returned, or the TTL is over. That
-// f is not run by two at a time holds as far as f ends with its context: what
-// changes something elsewhere should carry the fence.
+// Do calls f with a context that is canceled when the claim or lock is lost. The context's cause
+// then matches hawser.ErrOwnershipLost. Do does not call f if it is already lost.
+//
+// The cluster grants the resource to another instance only after the cancellation. After a
+// revocation, it also waits until f returns or the TTL elapses. Mutual exclusion therefore holds
+// only if f stops when its context is canceled. Writes to other systems should carry the fence.
 func (h *hold) Do(ctx context.Context, f func(context.Context) error) error {
 	if h.lease != nil {
 		if err := h.enter(); err != nil {
@@ -294,14 +293,13 @@ func (h *hold) Do(ctx context.Context, f func(context.Context) error) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(h.ctx, func() { cancel(h.Err()) })() //nolint:contextcheck // it is the lease that ends
+	defer context.AfterFunc(h.ctx, func() { cancel(h.Err()) })() //nolint:contextcheck // follows the lease's context
 	return f(ctx)
 }
 
-// Release gives back what is held. The next one in the queue gets it at once.
-// To release twice, or what was lost, is no error. What could not be released is
-// released when its lease ends; one of many under a lease is tried again until
-// then.
+// Release releases the claim or lock, and the next waiter gets it immediately. It is not an error
+// to release twice, or after a loss. If the release fails, the resource is freed when its lease
+// ends. Under a shared lease, the client keeps retrying until then.
 func (h *hold) Release(ctx context.Context) error {
 	if h.lease == nil {
 		h.cancel(nil)
@@ -313,21 +311,20 @@ func (h *hold) Release(ctx context.Context) error {
 	return h.lease.holds.release(ctx, h)
 }
 
-// Lock is a lock or a place in a semaphore that this process holds. Safe for
-// concurrent use. Make one with [Client.Lock].
+// Lock is a lock or a semaphore slot that this process holds. Create one with [Client.Lock]. A Lock
+// is safe for concurrent use.
 type Lock struct{ *hold }
 
-// silentWait is how long a wait for a lock without a deadline logs nothing.
+// silentWait is the time after which a wait for a lock without a deadline is logged.
 const silentWait = 5 * time.Second
 
-// Lock waits until the lock of that name is this process's, or ctx ends. Its
-// name follows the rules of those of agents and has nothing to do with them.
-// A caller that holds the lock already waits for itself. If ctx has no deadline,
-// [Config.Logger] names the lock after 5 s.
+// Lock blocks until this process holds the named lock, or ctx ends. Lock names follow the same
+// rules as agent names, but are unrelated to agents. Locks are not reentrant: a caller that already
+// holds the lock waits for itself. If ctx has no deadline, the wait is logged to [Config.Logger]
+// after 5 s.
 //
-// A lock alone protects nothing that does not check its fence: a process that
-// stood still for longer than the TTL goes on where it was, and does not know
-// yet that the lock is somebody else's.
+// A lock protects only systems that check its fence. A process that was paused for longer than the
+// TTL resumes without knowing that it has lost the lock.
 func (c *Client) Lock(ctx context.Context, name string, opts ...HoldOption) (*Lock, error) {
 	id, err := hawser.NewAgentID(c.cfg.Namespace, name)
 	if err != nil {

@@ -15,37 +15,37 @@ import (
 )
 
 const (
-	// returnPause is the pause between two rounds of giving back what could not be
-	// given back.
+	// returnPause is the pause between retries of failed releases.
 	returnPause = time.Second
-	// straggling is how long after it was given up a wish may still be executed:
-	// nodes pass on for 4 s what a client has sent.
+	// straggling is how long an abandoned acquire request may still be executed. Nodes keep
+	// forwarding a client's request for 4 s.
 	straggling = 5 * time.Second
 )
 
-// holdTable lists the holds of a shared lease: granted, waiting, or given back without the
-// cluster's confirmation. A resource has one hold at a time.
+// holdTable lists the holds of a shared lease that are granted, waiting, or released without the
+// cluster's confirmation. A resource has at most one hold at a time.
 type holdTable struct {
 	lease *lease
 
 	mu sync.Mutex
 	of map[hawser.Resource]*hold
-	// returns are to be given back again. One goroutine does that while there are some.
+	// returns holds the pending releases. One goroutine retries them while there are any.
 	returns   []giving
 	returning bool
-	// removed are the fences of what was forgotten since the last ClaimAny began.
+	// removed holds the fencing tokens of the holds that were removed since the last ClaimAny
+	// began.
 	removed map[hawser.Resource]uint64
 }
 
-// giving is a hold that is given back until the cluster says that it has it, and
-// some time has passed.
+// giving is a pending release. It is retried until the cluster confirms it at or after the time
+// until.
 type giving struct {
 	*hold
 
 	until time.Time
 }
 
-// find returns the hold of a resource with that fence, nil for none.
+// find returns the hold with the given resource and token, or nil.
 func (t *holdTable) find(name hawser.Resource, token uint64) *hold {
 	t.mu.Lock()
 	h := t.of[name]
@@ -56,7 +56,7 @@ func (t *holdTable) find(name hawser.Resource, token uint64) *hold {
 	return h
 }
 
-// admit waits until the lease has nothing of the resource, and enters the hold.
+// admit waits until the table has no hold for h's resource, and then adds h.
 func (t *holdTable) admit(ctx context.Context, h *hold, noWait bool) error {
 	for {
 		t.mu.Lock()
@@ -79,7 +79,7 @@ func (t *holdTable) admit(ctx context.Context, h *hold, noWait bool) error {
 	}
 }
 
-// forget notes that the lease no longer holds the resource of h, or waits for it.
+// forget records that the lease no longer holds or waits for h's resource.
 func (t *holdTable) forget(h *hold) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -97,8 +97,7 @@ func (t *holdTable) forget(h *hold) {
 	}
 }
 
-// begin counts the claims of agents below a prefix, and has what is forgotten
-// noted from then on.
+// begin counts the claims under prefix, and starts recording removed holds.
 func (t *holdTable) begin(prefix string) (known int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -111,21 +110,21 @@ func (t *holdTable) begin(prefix string) (known int) {
 	return known
 }
 
-// isBelow reports whether a name is below a prefix, by the rule of the nodes.
+// isBelow reports whether name is under prefix, by the same rule as the nodes use.
 func isBelow(name, prefix string) bool {
 	root := strings.TrimSuffix(prefix, "/")
 	return prefix == "" || name == prefix || strings.HasPrefix(name, root+"/")
 }
 
-// adopt returns the hold of a claim that the cluster says the lease has, nil for
-// one that is known here, or was given back while the cluster answered.
+// adopt adds and returns a hold for a claim that the cluster reported for the lease. It returns nil
+// if the claim is already in the table, or was released while the request was in flight.
 func (t *holdTable) adopt(name hawser.Resource, grant *hawserv1.AcquireResponse) *hold {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	known := t.removed[name]
 	if h := t.of[name]; h != nil {
 		token := h.fence()
-		if token == 0 { // it asks for the agent, and will be told
+		if token == 0 { // a pending acquire will receive the grant
 			return nil
 		}
 		known = max(known, token)
@@ -139,14 +138,14 @@ func (t *holdTable) adopt(name hawser.Resource, grant *hawserv1.AcquireResponse)
 	return h
 }
 
-// release gives a hold back. If that fails it is tried again for as long as the
-// lease lasts.
+// release releases a hold. If that fails, it retries in the background for as long as the lease
+// lasts.
 func (t *holdTable) release(ctx context.Context, h *hold) error {
 	h.lose("it was released")
 	h.mu.Lock()
 	h.ack = false
 	h.mu.Unlock()
-	if !t.lease.live() { // it goes with the lease
+	if !t.lease.live() { // the hold ends with the lease
 		t.forget(h)
 		return nil
 	}
@@ -158,7 +157,7 @@ func (t *holdTable) release(ctx context.Context, h *hold) error {
 	return nil
 }
 
-// giveBack has a hold given back in the background.
+// giveBack queues a hold to be released in the background.
 func (t *holdTable) giveBack(h *hold) {
 	g := giving{hold: h}
 	if h.unsure {
@@ -173,7 +172,7 @@ func (t *holdTable) giveBack(h *hold) {
 	}
 }
 
-// giveAllBack gives back what is to be, until nothing is left or the lease ends.
+// giveAllBack processes pending releases until none is left or the lease ends.
 func (t *holdTable) giveAllBack() {
 	for {
 		t.mu.Lock()
@@ -199,8 +198,7 @@ func (t *holdTable) giveAllBack() {
 	}
 }
 
-// giveRound gives back each hold once, and returns those that are to be given back
-// once more.
+// giveRound attempts each release once, and returns those that need another attempt.
 func (t *holdTable) giveRound(round []giving) (left []giving) {
 	for _, g := range round {
 		ctx, cancel := context.WithTimeout(t.lease.ctx, endTimeout)
@@ -215,14 +213,14 @@ func (t *holdTable) giveRound(round []giving) (left []giving) {
 	return left
 }
 
-// fence returns the token, 0 before it is granted.
+// fence returns the fencing token, or 0 before the grant.
 func (h *hold) fence() uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.token
 }
 
-// tell tells the cluster that a hold is given back, or the place in the queue.
+// tell asks the cluster to release the hold, or to remove it from the wait queue.
 func (h *hold) tell(ctx context.Context) error {
 	req := &hawserv1.ReleaseRequest{
 		Resource: wire.ResourceToProto(h.resource), Lease: h.lease.id[:], Token: h.fence(), Generation: h.lease.generation,

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Holdings lists claims or locks that are held or waited for, by name: those
-// whose names start with the segments of prefix, "" for all of the namespace.
+// Holdings lists the claims or locks that have a holder or waiter, sorted by name. It includes
+// names that start with the segments of prefix, or the whole namespace if prefix is empty.
 func (c *Client) Holdings(ctx context.Context, kind hawser.ResourceKind, prefix string) iter.Seq2[hawser.Holding, error] {
 	return list(readOptions{}, func(limit uint32, token string) ([]hawser.Holding, string, error) {
 		req := &hawserv1.HoldingsRequest{
@@ -25,7 +25,7 @@ func (c *Client) Holdings(ctx context.Context, kind hawser.ResourceKind, prefix 
 	})
 }
 
-// holding describes one resource as it is now.
+// holding returns the current holders and waiters of a resource.
 func (c *Client) holding(ctx context.Context, name hawser.Resource) (hawser.Holding, error) {
 	cl, req := c.observe(name)
 	for m, err := range follow(ctx, cl, hawserv1.NewCoordinationClient(cl).Observe, req) {
@@ -34,19 +34,20 @@ func (c *Client) holding(ctx context.Context, name hawser.Resource) (hawser.Hold
 		}
 		return wire.HoldingFromProto(m.GetHolding()), nil
 	}
-	return hawser.Holding{}, nil // never: follow yields a message or an error
+	return hawser.Holding{}, nil // unreachable: follow yields a message or an error
 }
 
-// observe returns the call and the request to see a resource as it is, and whenever that changes.
+// observe returns the call and the request for streaming a resource's current state and its
+// changes.
 func (c *Client) observe(name hawser.Resource) (*call, *hawserv1.ObserveRequest) {
 	return c.readAnywhere("observe", name.String()), &hawserv1.ObserveRequest{
 		Resource: wire.ResourceToProto(name), Read: &hawserv1.ReadOptions{Consistency: hawserv1.Consistency_CONSISTENCY_LINEARIZABLE},
 	}
 }
 
-// Observe follows who owns the agent and who waits for it: first as it is, then
-// whenever that changes. When the connection breaks it goes on at another node;
-// changes in between are then seen as one. It ends with ctx, or an error.
+// Observe yields the agent's current owner and waiters, and yields again whenever they change. If
+// the connection breaks, it resumes on another node and merges the changes that it missed. It stops
+// when ctx ends or an error occurs.
 func (a *Agent) Observe(ctx context.Context) iter.Seq2[hawser.Holding, error] {
 	if a.err != nil {
 		return failed[hawser.Holding](a.err)

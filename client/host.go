@@ -14,25 +14,24 @@ import (
 	"time"
 )
 
-// maxAddresses bounds the endpoints of one name.
+// maxAddresses is the maximum number of endpoints for one host name.
 const maxAddresses = 8
 
-// host connects an endpoint to one of the addresses that its name has. gRPC alone would
-// stay with the first address that takes a connection, also while the node there stands
-// still.
+// host connects an endpoint to one of the addresses of a host name. By itself, gRPC would stay with
+// the first address that accepts a connection, even if that node is frozen.
 type host struct {
 	name, port string
-	// index chooses among the addresses; each endpoint of the name has its own.
+	// index selects the address. Each endpoint of the name has a different index.
 	index int
-	// found is told how many addresses the name has, at each connection, and says whether
-	// that has made more endpoints.
+	// found is called on each connection with the number of addresses. It reports whether it added
+	// endpoints.
 	found  func(n int) bool
 	lookup func(ctx context.Context, name string) ([]string, error)
 	dial   func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// isNamed reports whether address, host:port, has a name that this process resolves itself:
-// not behind a proxy.
+// isNamed reports whether address has a host name that this process resolves itself, rather than
+// through a proxy.
 func isNamed(address string) bool {
 	name, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -45,8 +44,8 @@ func isNamed(address string) bool {
 	return err == nil && proxy == nil
 }
 
-// errMore fails the connection that has found more addresses: the call that waits for it
-// would wait for this one alone, and goes on at any of them.
+// errMore fails the connection attempt that discovered more addresses. The waiting call can then
+// retry on any of them, instead of waiting for this one.
 var errMore = errors.New("the name has several addresses, and each is an endpoint from now on")
 
 func newHost(address string, index int, found func(int) bool) *host {
@@ -55,8 +54,8 @@ func newHost(address string, index int, found func(int) bool) *host {
 	return &host{name: name, port: port, index: index, found: found, lookup: net.DefaultResolver.LookupHost, dial: dialer.DialContext}
 }
 
-// connect dials the endpoint's address. A node may have one of each family: that is one
-// endpoint, and the second is tried when the first takes no connection in half of the time.
+// connect dials the endpoint's address. A node may have both an IPv4 and an IPv6 address, which
+// count as one endpoint. connect tries IPv6 if IPv4 does not connect within half of the timeout.
 func (h *host) connect(ctx context.Context, _ string) (net.Conn, error) {
 	all, err := h.lookup(ctx, h.name)
 	if err != nil {
@@ -85,7 +84,7 @@ func (h *host) connect(ctx context.Context, _ string) (net.Conn, error) {
 	return h.dial(ctx, "tcp", at(six))
 }
 
-// half returns a context that ends after half of the time that ctx has.
+// half returns a context that ends after half of ctx's remaining time.
 func half(ctx context.Context) (context.Context, context.CancelFunc) {
 	end, limited := ctx.Deadline()
 	if !limited {
@@ -105,7 +104,7 @@ func families(addresses []string) (four, six []string) {
 	return four, six
 }
 
-// found adds endpoints for a name that has so many addresses, and reports whether it did.
+// found adds endpoints for a name that resolves to n addresses, and reports whether it added any.
 func (r *router) found(address string, n int) (more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -17,9 +17,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// meet returns nil when the node at e is known to belong to the client's cluster. On each
-// new connection it asks first: an address can be given to another machine, and a node of
-// an earlier release executes a call that names another cluster.
+// meet returns nil if the node at e belongs to the client's cluster. It queries the node on each
+// new connection, because an address can be reassigned to another machine, and nodes of earlier
+// releases execute calls that name another cluster.
 func (c *conn) meet(ctx context.Context, e *endpoint) error {
 	if c.router.met(e) {
 		return nil
@@ -35,7 +35,7 @@ func (c *conn) meet(ctx context.Context, e *endpoint) error {
 	}
 	resp, err := askStatus(ctx, e)
 	switch {
-	case status.Code(err) == codes.Unimplemented: // a program's own double of a node, which has no cluster
+	case status.Code(err) == codes.Unimplemented: // a program's own fake node, which has no cluster
 		return nil
 	case err != nil:
 		return err
@@ -48,17 +48,17 @@ func (c *conn) meet(ctx context.Context, e *endpoint) error {
 	return c.admit(e, resp.GetHeader())
 }
 
-// askStatus asks the node at e about itself. It answers without a leader, and without the
-// other nodes.
+// askStatus requests the status of the node at e. The node responds without contacting the leader
+// or any other node.
 func askStatus(ctx context.Context, e *endpoint) (*hawserv1.StatusResponse, error) {
 	return hawserv1.NewClusterClient(e.conn).Status(ctx, &hawserv1.StatusRequest{Alone: true})
 }
 
-// admit takes note of the cluster that the node at e says it belongs to, and refuses one
-// that is not the client's.
+// admit records the cluster that the node at e reported, and returns an error if that is not the
+// client's cluster.
 func (c *conn) admit(e *endpoint, h *hawserv1.Header) error {
 	moved, own, news := c.router.admit(e, h)
-	if moved { // generations count on from the cluster that it continues
+	if moved { // the generation continues from that of the replaced cluster
 		c.generation.Store(h.GetGeneration())
 	}
 	if own.IsZero() {
@@ -78,15 +78,15 @@ func foreign(address string, theirs, own wire.ClusterID) error {
 	}
 }
 
-// cluster returns the client's cluster, zero while it knows none.
+// cluster returns the client's cluster id, or zero while it is unknown.
 func (r *router) cluster() wire.ClusterID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.own
 }
 
-// settle makes a cluster the client's, unless it has one, and reports whether it did. d is
-// why that may be wrong, nil for nothing.
+// settle sets the client's cluster unless it already has one, and reports whether it did. d is
+// non-nil if the choice is unconfirmed.
 func (r *router) settle(id wire.ClusterID, d *doubt) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -98,14 +98,14 @@ func (r *router) settle(id wire.ClusterID, d *doubt) bool {
 	return true
 }
 
-// configured returns the endpoints of the configuration.
+// configured returns the configured endpoints.
 func (r *router) configured() []*endpoint {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(r.endpoints), func(e *endpoint) bool { return !e.configured })
 }
 
-// met reports whether the node at e was asked on the connection that stands.
+// met reports whether the cluster id of the node at e was verified on the current connection.
 func (r *router) met(e *endpoint) bool {
 	handshakes := e.handshakes.Load()
 	r.mu.Lock()
@@ -113,9 +113,10 @@ func (r *router) met(e *endpoint) bool {
 	return e.met == handshakes+1 && e.foreign.IsZero() && e.ready()
 }
 
-// admit compares the cluster in an answer of the node at e with the client's. The client
-// stays with the one that it knows, unless another says that it continues that one: then
-// it has moved. For any other it returns the client's own, and whether that is news.
+// admit compares the cluster in a response from e with the client's cluster. If the responding
+// cluster replaces the client's, the client switches to it and moved is true. For any other foreign
+// cluster, own is the client's cluster, and news reports whether the mismatch is new. Otherwise own
+// is zero.
 func (r *router) admit(e *endpoint, h *hawserv1.Header) (moved bool, own wire.ClusterID, news bool) {
 	id := wire.ClusterFromProto(h.GetClusterId())
 	if id.IsZero() {
@@ -142,8 +143,8 @@ func (r *router) admit(e *endpoint, h *hawserv1.Header) (moved bool, own wire.Cl
 	return moved, wire.ClusterID{}, false
 }
 
-// strangers returns the configured endpoints that belong to another cluster, and whether
-// these are all.
+// strangers returns the configured endpoints that belong to another cluster, and whether all
+// configured endpoints do.
 func (r *router) strangers() (addresses []string, all bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

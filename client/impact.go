@@ -12,31 +12,32 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// impactTime is the time in which a node under load reads all that one Impact may read.
+// impactTime is the time that a loaded node needs for the largest Impact query.
 const impactTime = 5 * time.Second
 
-// Impact lists the agents whose versions rest on a given one.
+// Impact lists the agents that have versions derived from a given version.
 type Impact struct {
 	Affected []Affected
-	// Truncated says that there are more agents.
+	// Truncated is set if more agents are affected.
 	Truncated bool
 }
 
-// Affected is an agent with versions that rest on a given one.
+// Affected is an agent that has versions derived from a given version.
 type Affected struct {
 	Agent hawser.AgentID
-	// Versions are their numbers, ascending; at most 1,000.
+	// Versions holds up to 1,000 of their numbers, in ascending order.
 	Versions []uint64
 	// Via is the version from which the first of them was computed.
 	Via hawser.VersionRef
 }
 
-// Impact returns what was computed from a version, directly or not: by
-// [DerivedFrom], by messages that it sent, by a fork or rollback, or by saving on after it.
-// Messages count once all nodes run a version that knows of that. [Limit] bounds
-// the agents, 1,000 by default and 10,000 at most. A version that was removed can still be asked about.
-// The error matches hawser.ErrNotFound if the agent does not exist. It also does if the agent never had
-// the version, unless a save has named that version.
+// Impact returns the versions that were derived from ref, directly or indirectly: through
+// [DerivedFrom], messages that ref sent, forks, rollbacks, or later saves of the same agent.
+// Messages count only once all nodes run a release that tracks them. [Limit] sets the maximum
+// number of agents, 1,000 by default and 10,000 at most. ref may be a removed version.
+//
+// The error matches hawser.ErrNotFound if the agent does not exist, or if the agent never had the
+// version and no save has referred to it.
 func (c *Client) Impact(ctx context.Context, ref hawser.VersionRef, opts ...ListOption) (Impact, error) {
 	if err := checkNumber("impact", ref.Agent, ref.Number); err != nil {
 		return Impact{}, err

@@ -12,21 +12,20 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// InboxOption adjusts one [Agent.Inbox].
+// InboxOption is an option of [Agent.Inbox].
 type InboxOption func(r *hawserv1.InboxRequest)
 
-// AfterMessage has an inbox begin after the message with this number.
+// AfterMessage starts delivery after the message with the given number.
 func AfterMessage(number uint64) InboxOption {
 	return func(r *hawserv1.InboxRequest) { r.After = number }
 }
 
-// Inbox delivers the messages of the agent that are not consumed, oldest first,
-// and then each that it gets, for as long as ctx lasts. It goes on at another node
-// when a connection breaks. It delivers a message once; another Inbox delivers it
-// again until a save has consumed it. A message may have been consumed elsewhere
-// by the time that it is delivered: the save that consumes it then says so.
+// Inbox yields the agent's unconsumed messages, oldest first, and then new messages as they arrive.
+// If the connection breaks, it resumes on another node. Each call yields a message once; other
+// calls yield it again until a save consumes it. A yielded message may already have been consumed
+// elsewhere, in which case a save that consumes it fails.
 //
-// The agent need not be there. It ends with ctx, or with an error.
+// The agent need not exist. Inbox stops when ctx ends or an error occurs.
 func (a *Agent) Inbox(ctx context.Context, opts ...InboxOption) iter.Seq2[hawser.Message, error] {
 	if a.err != nil {
 		return failed[hawser.Message](a.err)
@@ -43,8 +42,8 @@ func (a *Agent) Inbox(ctx context.Context, opts ...InboxOption) iter.Seq2[hawser
 	}
 }
 
-// inbox delivers messages, and moves the request's place. It reports whether the cluster was
-// restored, so that it counts anew and the inbox has to begin again.
+// inbox yields messages and advances req.After. It reports whether the cluster was restored, in
+// which case message numbers may have changed and delivery must start over.
 func (a *Agent) inbox(
 	ctx context.Context, req *hawserv1.InboxRequest, generation *uint64, yield func(hawser.Message, error) bool,
 ) (restored bool) {
@@ -69,8 +68,8 @@ func (a *Agent) inbox(
 	return false
 }
 
-// Messages lists the messages of the agent that are not consumed, oldest first, a
-// page at a time, and waits for none. An error ends it.
+// Messages lists the agent's unconsumed messages, oldest first, one page at a time. It does not
+// wait for new messages. The iteration stops at the first error.
 func (a *Agent) Messages(ctx context.Context, opts ...ListOption) iter.Seq2[hawser.Message, error] {
 	if a.err != nil {
 		return failed[hawser.Message](a.err)

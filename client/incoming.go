@@ -19,18 +19,18 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// firstParts is the size in bytes of the first buffer for a content that arrives in parts.
+// firstParts is the initial buffer size in bytes for content that arrives in parts.
 const firstParts = 8 * record.PartSize
 
-// maxIncomingEffects bounds the effects of one restore. No correct node sends so many.
+// maxIncomingEffects limits the effects in one restore. A correct node never reaches it.
 const maxIncomingEffects = 2 * hawser.MaxEffects
 
-// incoming collects the messages with which a node answers a restore.
+// incoming collects the response messages of a restore.
 type incoming struct {
 	header  *hawserv1.Header
 	version hawser.Version
 	stored  record.Chain
-	// messages wait in the agent's inbox.
+	// messages are the unconsumed messages in the agent's inbox.
 	messages     []hawser.Message
 	moreMessages bool
 	// chain is a keyframe and the deltas after it. If based is set, chain has only the deltas after
@@ -42,9 +42,10 @@ type incoming struct {
 	left uint32
 	// effects are the effects that the node sent with the version.
 	effects []hawser.Effect
-	// damage says that the answer is malformed, or that no memory is free for it. A retry would not help.
+	// damage is set if the response is malformed, or no memory is available for it. A retry would
+	// not help.
 	damage error
-	// room grants memory for the state; nil means no bound. done gives that memory back.
+	// room reserves memory for the state; nil means no limit. done releases the reservation.
 	room flowcontrol.Room
 	done func(keeps bool)
 }
@@ -110,7 +111,8 @@ func (in *incoming) memory() (state, work int) {
 	return state, work + max(int(min(keyframe.Size, hawser.MaxStateSize))-state, 0)
 }
 
-// end gives back the granted memory. If keeps is set, the caller keeps the state's share. in may be nil.
+// end releases the reserved memory. If keeps is set, the caller keeps the state's share. in may be
+// nil.
 func (in *incoming) end(keeps bool) {
 	if in != nil && in.done != nil {
 		in.done(keeps)

@@ -22,9 +22,9 @@ func (c *Client) local(name string) string {
 	return name
 }
 
-// inherit returns the claim that "hawser agent run" holds for this process, nil if that claim has
-// ended. Waiting for the agent would never end. The claim has no lease here: its holder renews
-// it, and stops this process when it is lost.
+// inherit returns the claim that "hawser agent run" holds for this process, or nil if that claim
+// has ended. Queuing for the agent instead would deadlock. The returned claim has no lease: the
+// parent process renews it, and stops this process if it is lost.
 func (a *Agent) inherit(ctx context.Context) (*Claim, error) {
 	found, err := a.Owner(ctx)
 	if err != nil || len(found.Holders) == 0 || found.Holders[0].Token != a.token || found.Holders[0].Ending {

@@ -13,14 +13,14 @@ import (
 // jsonContentType is recorded with versions saved by [SaveJSON].
 const jsonContentType = "application/json"
 
-// SaveJSON saves the JSON form of value, as [Agent.Save] does, with the content
-// type application/json unless an option names another. A value that has no
-// JSON form is hawser.ErrInvalid.
+// SaveJSON encodes value as JSON and saves it like [Agent.Save]. The content type is
+// application/json unless an option overrides it. The error matches hawser.ErrInvalid if value
+// cannot be encoded.
 func SaveJSON[T any](ctx context.Context, a *Agent, value T, opts ...SaveOption) (hawser.Version, error) {
 	return saveJSON(ctx, a.id, a.Save, value, opts)
 }
 
-// SaveJSON saves the JSON form of value under the claim, as [SaveJSON] does without one.
+// SaveJSON is the function [SaveJSON] under the claim.
 func (c *Claim) SaveJSON(ctx context.Context, value any, opts ...SaveOption) (hawser.Version, error) {
 	return saveJSON(ctx, c.agent.id, c.Save, value, opts)
 }
@@ -35,10 +35,10 @@ func saveJSON(
 	return save(ctx, state, append([]SaveOption{ContentType(jsonContentType)}, opts...)...)
 }
 
-// RestoreJSON restores a state, as [Agent.Restore] does, and reads it as JSON.
-// A state that is not JSON of this type is hawser.ErrInvalid; the handle's
-// position moves nevertheless. Who also needs the version, the messages or the open effects
-// calls [Agent.Restore] and then [Checkpoint.DecodeJSON].
+// RestoreJSON restores a state like [Agent.Restore] and decodes it as JSON. If the state cannot be
+// decoded into T, the error matches hawser.ErrInvalid, and the handle's position still moves. To
+// also get the version, messages or open effects, call [Agent.Restore] and then
+// [Checkpoint.DecodeJSON].
 func RestoreJSON[T any](ctx context.Context, a *Agent, opts ...RestoreOption) (T, error) {
 	var value, none T
 	cp, err := a.Restore(ctx, opts...)
@@ -51,8 +51,8 @@ func RestoreJSON[T any](ctx context.Context, a *Agent, opts ...RestoreOption) (T
 	return value, nil
 }
 
-// DecodeJSON reads the state as JSON into the value that it is given a pointer to. A state
-// that is not JSON of this type is hawser.ErrInvalid.
+// DecodeJSON decodes the state as JSON into value, which must be a pointer. The error matches
+// hawser.ErrInvalid if decoding fails.
 func (c Checkpoint) DecodeJSON(value any) error {
 	if err := json.Unmarshal(c.State, value); err != nil {
 		return &hawser.Error{

@@ -19,40 +19,40 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// endTimeout bounds the end of a lease that nobody waits for.
+// endTimeout is the timeout for ending a lease or session in the background.
 const endTimeout = 2 * time.Second
 
-// lease is a lease of this process. It is good until its deadline: the time at
-// which the last renewal that was confirmed was sent, and its TTL less a tenth.
-// The cluster counts the TTL from the receipt, which is later, and in full.
+// lease is a lease of this process. It is valid until its deadline, which is the send time of the
+// last confirmed renewal plus 90% of the TTL. The cluster expires it later, because it counts the
+// full TTL from when it received the renewal.
 type lease struct {
 	client     *Client
 	id         hawser.LeaseID
 	ttl        time.Duration
 	generation uint64
-	// ctx ends with the lease; its cause is why.
-	ctx    context.Context //nolint:containedctx // it is the lease's own end
+	// ctx is canceled, with a cause, when the lease ends.
+	ctx    context.Context //nolint:containedctx // signals the end of the lease
 	cancel context.CancelCauseFunc
 
 	mu       sync.Mutex
 	deadline time.Duration // on bootNow's clock
 	timer    *time.Timer
-	// refusal says why the cluster refused the newest renewals, "" if it did not.
+	// refusal is the reason for which the cluster rejected the latest renewals, if it did.
 	refusal string
-	// active counts the functions that run under it; ack is set when the last of
-	// them has to tell the cluster that the end is known.
+	// active counts the functions that are running under the lease. ack is set if the last of them
+	// must notify the cluster that the lease has ended.
 	active int
 	ack    bool
-	// awaited are the agents that this process waits for under it.
+	// awaited is the set of agents that this process is waiting for under the lease.
 	awaited map[hawser.AgentID]struct{}
 	// holds is the table of a shared lease; nil for a lease of one hold, which ends with that hold.
 	holds *holdTable
-	// reporting are those whose reports go with the renewals.
+	// reporting lists the reporters whose reports are sent with the renewals.
 	reporting []*reporting
 }
 
-// openLease opens a lease, and has it renewed from then on. It is for one resource, or
-// shared by many holds if that is nil.
+// openLease opens a lease and starts renewing it. The lease is dedicated to the resource of, or
+// shared by many holds if of is nil.
 func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Resource) (*lease, error) {
 	if ttl < hawser.MinTTL || ttl > hawser.MaxTTL {
 		return nil, &hawser.Error{
@@ -65,8 +65,8 @@ func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Re
 		l.holds = &holdTable{lease: l, of: make(map[hawser.Resource]*hold)}
 	}
 	req := &hawserv1.OpenLeaseRequest{Lease: l.id[:], Ttl: durationpb.New(ttl), Instance: c.cfg.Instance}
-	// The cluster counts from whichever attempt it executes, and that may be the
-	// first though a later one was answered.
+	// Count the TTL from the first attempt. The cluster may have executed that one, even if a later
+	// attempt got the response.
 	var sent time.Duration
 	cl := c.change("open lease", l.id.String())
 	if of != nil {
@@ -99,7 +99,8 @@ func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Re
 	return l, nil
 }
 
-// confirm notes that a renewal sent at that time was confirmed.
+// confirm extends the deadline after the cluster confirmed a renewal that was sent at the given
+// time.
 func (l *lease) confirm(sent time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,7 +109,7 @@ func (l *lease) confirm(sent time.Duration) {
 	}
 }
 
-// refuse notes why a renewal failed, if the cluster refuses whoever sends it.
+// refuse records the error of a failed renewal, if it is an authentication or authorization error.
 func (l *lease) refuse(err error) {
 	if !isRefusal(err) {
 		return
@@ -118,20 +119,21 @@ func (l *lease) refuse(err error) {
 	l.refusal = ": " + wire.FromStatus(err).Error()
 }
 
-// isRefusal reports whether an error is about who asks.
+// isRefusal reports whether err is an authentication or authorization error.
 func isRefusal(err error) bool {
 	err = wire.FromStatus(err)
 	return errors.Is(err, hawser.ErrUnauthenticated) || errors.Is(err, hawser.ErrPermissionDenied)
 }
 
-// unconfirmed says why the lease ends by the clock.
+// unconfirmed returns the reason to report when the lease's deadline passes.
 func (l *lease) unconfirmed() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return "no renewal was confirmed in time" + l.refusal
 }
 
-// expire is called when the deadline as it was last time has come.
+// expire is the timer callback. It ends the lease, or resets the timer if the deadline was
+// extended.
 func (l *lease) expire() {
 	l.mu.Lock()
 	left := l.deadline - bootNow()
@@ -144,7 +146,7 @@ func (l *lease) expire() {
 	}
 }
 
-// await notes that this process waits for an agent, until done is called.
+// await records that this process is waiting for an agent, until done is called.
 func (l *lease) await(id hawser.AgentID) (done func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -159,8 +161,8 @@ func (l *lease) await(id hawser.AgentID) (done func()) {
 	}
 }
 
-// follows yields the agents that this process waits for, with the version that it has.
-// Agents without one are left out.
+// follows yields each agent that this process is waiting for, with its cached version. It skips
+// agents without a cached version.
 func (l *lease) follows(yield func(id hawser.AgentID, version uint64) bool) {
 	l.mu.Lock()
 	awaited := slices.Collect(maps.Keys(l.awaited))
@@ -172,7 +174,7 @@ func (l *lease) follows(yield func(id hawser.AgentID, version uint64) bool) {
 	}
 }
 
-// ended notes that somebody else has ended a hold.
+// ended records that another caller has revoked a hold.
 func (l *lease) ended(resource hawser.Resource, token uint64, why string) {
 	if l.holds == nil {
 		l.lose(why)
@@ -183,8 +185,8 @@ func (l *lease) ended(resource hawser.Resource, token uint64, why string) {
 	}
 }
 
-// live reports whether the lease can be counted on now. It looks at the clock:
-// after a pause this process may not have been told of anything yet.
+// live reports whether the lease is still valid. It checks the clock, because the timer may not
+// have fired yet after the process was paused.
 func (l *lease) live() bool {
 	l.mu.Lock()
 	over := bootNow() >= l.deadline
@@ -195,9 +197,9 @@ func (l *lease) live() bool {
 	return l.ctx.Err() == nil
 }
 
-// lose ends the lease on this side. If functions run under it, the cluster
-// learns of that when the last of them returns, else when its time is over or
-// the holder releases. It reports whether none runs.
+// lose ends the lease locally, and reports whether no function is running under it. If any are, the
+// cluster is notified when the last one returns. Otherwise the cluster keeps the lease until it
+// expires or is released.
 func (l *lease) lose(why string) (idle bool) {
 	l.mu.Lock()
 	idle = l.active == 0
@@ -211,14 +213,14 @@ func (l *lease) lose(why string) (idle bool) {
 	return idle
 }
 
-// enter begins a function that runs under the lease; leave ends it.
+// enter registers a function that runs under the lease. The caller must call leave afterward.
 func (l *lease) enter() error {
 	if !l.live() {
 		return context.Cause(l.ctx)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ctx.Err() != nil { // lost since, by one who saw nobody active
+	if l.ctx.Err() != nil { // lost since the check, by a goroutine that saw no active function
 		return context.Cause(l.ctx)
 	}
 	l.active++
@@ -238,7 +240,7 @@ func (l *lease) leave() {
 	}
 }
 
-// release ends the lease everywhere, with all that is held under it.
+// release ends the lease and all its holds, both locally and in the cluster.
 func (l *lease) release(ctx context.Context) error {
 	l.mu.Lock()
 	if l.ctx.Err() == nil {
@@ -251,7 +253,7 @@ func (l *lease) release(ctx context.Context) error {
 	return l.end(ctx)
 }
 
-// end tells the cluster that the lease is over.
+// end asks the cluster to end the lease.
 func (l *lease) end(ctx context.Context) error {
 	_, err := hawserv1.NewCoordinationClient(l.client.change("end lease", l.id.String())).EndLease(ctx, &hawserv1.EndLeaseRequest{Lease: l.id[:], Generation: l.generation})
 	return err

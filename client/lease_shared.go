@@ -13,23 +13,20 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Lease is a sign of life of this process, under which it holds many agents and
-// locks: see [Under]. The cluster hears of it once for all of them, and when the
-// process dies all of them are free at once. Safe for concurrent use. Make one
-// with [Client.OpenLease].
+// Lease lets one process hold many claims and locks with a single heartbeat; see [Under]. If the
+// process dies, all of them are released together. Create one with [Client.OpenLease]. A Lease is
+// safe for concurrent use.
 //
-// What is held under it ends one by one: what is released, handed over or taken
-// away leaves the others as they are, each with its own fence and its own Done.
-// When the lease is lost, all of them are.
+// Each claim or lock has its own fence and its own Done channel. Releasing, handing over or
+// revoking one does not affect the others. If the lease is lost, all of them are lost.
 type Lease struct {
 	lease *lease
-	// finding holds a token while a ClaimAny runs.
+	// finding is a lock that is held while ClaimAny runs.
 	finding chan struct{}
 }
 
-// OpenLease opens a lease that outlives this process by ttl, from 500 ms to an
-// hour; 0 is hawser.DefaultTTL. It is renewed six times in that time, until it is
-// released.
+// OpenLease opens a lease that outlives this process by ttl, from 500 ms to one hour; 0 means
+// hawser.DefaultTTL. The client renews the lease six times per TTL until it is released.
 func (c *Client) OpenLease(ctx context.Context, ttl time.Duration) (*Lease, error) {
 	ttl = cmp.Or(ttl, hawser.DefaultTTL)
 	l, err := c.openLease(ctx, ttl, nil)
@@ -39,17 +36,16 @@ func (c *Client) OpenLease(ctx context.Context, ttl time.Duration) (*Lease, erro
 	return &Lease{lease: l, finding: make(chan struct{}, 1)}, nil
 }
 
-// Under has an agent claimed, or a lock taken, under a lease of this client, whose
-// TTL counts then, at most 10,000 under one. Nobody else's turn comes earlier for
-// it: of what the lease holds or waits for already, a second one waits until the
-// first is released.
+// Under acquires the claim or lock under l, which must be a lease of the same client. The lease's
+// TTL applies. A lease can have at most 10,000 holds. Sharing a lease does not share the resource:
+// if the lease already holds or waits for it, the second caller waits until the first releases it.
 func Under(l *Lease) HoldOption { return func(o *holdOptions) { o.under = l } }
 
-// Done is closed when the lease can no longer be counted on.
+// Done returns a channel that is closed when the lease is lost or released.
 func (l *Lease) Done() <-chan struct{} { return l.lease.ctx.Done() }
 
-// Err says why, in an error that matches hawser.ErrOwnershipLost; nil before Done
-// is closed.
+// Err returns nil until Done is closed. After that, it returns an error that matches
+// hawser.ErrOwnershipLost and explains the loss.
 func (l *Lease) Err() error {
 	if l.lease.ctx.Err() == nil {
 		return nil
@@ -57,23 +53,26 @@ func (l *Lease) Err() error {
 	return context.Cause(l.lease.ctx)
 }
 
-// Release ends the lease, and gives back all that is held under it.
+// Release ends the lease and releases all claims and locks under it.
 func (l *Lease) Release(ctx context.Context) error { return l.lease.release(ctx) }
 
-// maxCrew is how many holds a lease has at most.
+// maxCrew is the maximum number of holds under one lease.
 const maxCrew = 10_000
 
-// ClaimAny claims agents below a prefix under the lease, whichever are free: that
-// have a version, no owner and nobody who waits. It does not wait, and claims n at
-// most, and 256 in one call; 0 claims none. Handles and heads of the claims are as
-// those of [Agent.Claim], without the labels of the head and what it was derived
-// from. Agents is how many below the prefix have a version, whoever owns them. With
-// 10,000 or more, that and which are free may be known a few seconds late.
+// ClaimAny claims up to n free agents under prefix, using this lease. An agent is free if it has a
+// version, no owner and no waiter. ClaimAny does not wait, and claims at most 256 agents per call;
+// n = 0 claims none. The claims are like those from [Agent.Claim], except that their heads lack
+// Labels and DerivedFrom.
 //
-// Prefix holds whole segments: "crew" is crew and crew/a, "crew/" is crew/a only.
+// The result agents is the number of agents under prefix that have a version, regardless of their
+// owner. With 10,000 agents or more, this number and the set of free agents may lag by a few
+// seconds.
 //
-// A call that has failed may have claimed some; they are among the claims that the
-// next call returns, which can be more than n then.
+// The prefix consists of whole segments: "crew" matches crew and crew/a, and "crew/" matches only
+// crew/a.
+//
+// A failed call may still have claimed agents. The next call returns those too, so it can return
+// more than n claims.
 func (l *Lease) ClaimAny(ctx context.Context, prefix string, n int) (claims []*Claim, agents int, err error) {
 	if n < 0 {
 		return nil, 0, &hawser.Error{Code: hawser.CodeInvalid, Op: "claim any", Key: prefix, Msg: "a negative number of agents"}

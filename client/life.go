@@ -18,21 +18,22 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// callState is a state in the life of a call. Each state is one method, which returns the next state.
+// callState is a state in the life cycle of a call. Each state is one method, which returns the
+// next state.
 //
 //	state     method  when                                             next
-//	queued    queue   the window has room                              checking
+//	queued    queue   the window has capacity                          checking
 //	                  the budget ends                                  ended
-//	checking  check   the cluster is known, and the call may go there  sending
+//	checking  check   the cluster is known, and the call is allowed    sending
 //	                  otherwise                                        failed
-//	sending   send    the node answers, or the client is closed        ended
-//	                  the node refuses, and the request is amended     queued, for the same node
-//	                  the node refuses, or no answer comes             failed
+//	sending   send    the call succeeds, or the client is closed       ended
+//	                  the node rejects it, and the request is amended  queued, for the same node
+//	                  the node rejects it, or does not respond         failed
 //	failed    decide  another attempt would be useless or harmful      ended
 //	                  this round has an endpoint left to try           queued
 //	                  otherwise                                        paused
 //	paused    pause   the backoff is over, or the budget ends          queued
-//	ended     result  returns nil, a refusal, "outcome unknown" or "not executed"
+//	ended     result  returns nil, a rejection, "outcome unknown" or "not executed"
 type callState uint8
 
 const (
@@ -46,50 +47,53 @@ const (
 
 // progress holds the outcome of a call's attempts so far.
 type progress struct {
-	// place is the call's place in the window, from queued to the end of the attempt.
+	// place is the call's permit from the window. It is held from the queued state to the end of
+	// the attempt.
 	place stay
 	// at is the current attempt. It is nil except in the state sending.
 	at *attempt
 	// attempts counts the attempts that have ended, and pauses the backoffs between them.
 	attempts, pauses uint32
-	// verdict classifies the error of the newest failed attempt.
+	// verdict classifies the error of the latest failed attempt.
 	verdict verdict
-	// open says that an attempt may have been executed.
+	// open is set if an attempt may have been executed.
 	open bool
-	// heard says that a node has answered an attempt.
+	// heard is set if a node has responded to an attempt.
 	heard bool
-	// stalled says that an attempt to upload a state ran out of time.
+	// stalled is set if an attempt to upload a state timed out.
 	stalled bool
-	// done says that the call has succeeded.
+	// done is set if the call has succeeded.
 	done bool
-	// doubted says that last is the error of a client that is unsure of its cluster; see doubt.go.
+	// doubted is set if last reports that the client's cluster is unconfirmed; see [doubt].
 	doubted bool
-	// final is a refusal that ends the call. last is the most informative error so far.
+	// final is a rejection that ends the call. last is the most informative error so far.
 	final, last error
 }
 
 // attempt is one attempt of a call.
 type attempt struct {
 	to *endpoint
-	// alone says that there is no other endpoint to go to.
+	// alone is set if there is no other endpoint to try.
 	alone bool
 	// peer has an address once the attempt has reached a connection. gRPC may write it late.
 	peer peer.Peer
-	// unfinished says that a stream of requests lacks its last message, so the node has executed nothing.
+	// unfinished is set while a request stream lacks its last message, so the node cannot have
+	// executed it.
 	unfinished bool
-	// countdown limits a stream; nil for a unary call. patience is how long the stream may stall.
+	// countdown limits a stream, and is nil for a unary call. patience is how long the stream may
+	// stall.
 	countdown *countdown
 	patience  time.Duration
-	// unlisten ends [conn.listen]; nil unless the attempt listens.
+	// unlisten stops [conn.listen]. It is nil unless the attempt is a receive-only stream.
 	unlisten func() (silenced bool)
 }
 
-// sendFunc makes one attempt, and returns the header of the answer. It sends through the call, which
+// sendFunc makes one attempt, and returns the response header. It sends through the call, which
 // acts as the connection to one node during the attempt.
 type sendFunc func(ctx context.Context) (*hawserv1.Header, error)
 
-// do takes the call through its states. It uses the budget of the operation if ctx is one, and
-// otherwise starts a budget for the call. The error is a Hawser error.
+// do runs the call through its states. It uses ctx as the budget if ctx is the budget of an
+// operation, and otherwise starts a new budget. The error is a Hawser error.
 //
 //nolint:contextcheck // the budget derives from ctx
 func (cl *call) do(ctx context.Context, f sendFunc) error {
@@ -123,7 +127,7 @@ func (cl *call) do(ctx context.Context, f sendFunc) error {
 	return err
 }
 
-// queue waits for a place in the window, if the call needs one.
+// queue waits for a permit from the window, if the call needs one.
 func (cl *call) queue(ctx context.Context) callState {
 	err := ctx.Err()
 	if err == nil && cl.queues && cl.bytes <= record.MaxInline {
@@ -135,8 +139,8 @@ func (cl *call) queue(ctx context.Context) callState {
 	return callChecking
 }
 
-// check finds out which cluster the client belongs to (contact.go). It holds back a call that would
-// create something while the client doubts its cluster (doubt.go).
+// check determines the client's cluster with [conn.contact]. It delays a call that would create
+// something while that cluster is unconfirmed.
 func (cl *call) check(ctx context.Context) callState {
 	err := cl.conn.contact(ctx, int(cl.attempts), cl.aboutNode)
 	if err == nil {
@@ -151,13 +155,13 @@ func (cl *call) check(ctx context.Context) callState {
 	if _, lasts := errors.AsType[*lastingError](err); lasts {
 		cl.verdict.retry = hawser.RetryNever
 	} else if cl.verdict.retry != hawser.RetryNever {
-		cl.verdict.retry = hawser.RetryBackoff // all endpoints were asked
+		cl.verdict.retry = hawser.RetryBackoff // all endpoints were already queried
 	}
 	return callFailed
 }
 
-// send makes one attempt at the endpoint that the router picks. Only send reports the result of an
-// attempt to the window, the router and the endpoint's patience.
+// send makes one attempt on the endpoint that the router picks. Only send reports the result of an
+// attempt to the window, the router and the endpoint's adaptive timeout.
 func (cl *call) send(budget *countdown, f sendFunc) callState {
 	c := cl.conn
 	defer cl.place.end()
@@ -176,7 +180,7 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	silenced := at.unlisten != nil && at.unlisten()
 	if err == nil {
 		cl.done, cl.place.answered = true, true
-		if cl.shape == unary { // the duration of a stream says nothing about the node
+		if cl.shape == unary { // the duration of a stream does not measure the node's latency
 			e.patience.Answered(max(0, took))
 		}
 		c.learn(header)
@@ -218,7 +222,7 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 }
 
 // exchange runs f if the attempt's node belongs to the client's cluster. The request names the
-// cluster, so a node of another cluster refuses it. If met is false, exchange has sent nothing.
+// cluster, so a node of another cluster rejects it. If met is false, nothing was sent.
 func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met bool, err error) {
 	c, e := cl.conn, cl.at.to
 	ctx, cancel := cl.attemptContext(budget)
@@ -229,14 +233,15 @@ func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met
 		}
 	}
 	if cl.kind != readOnly && (cl.kind != deduplicated || cl.id.Kind == hawser.RequestDelete || cl.id.Kind == hawser.RequestRollback) {
-		ctx = wire.WithInstance(ctx, c.cfg.Instance) // for the audit trail
+		ctx = wire.WithInstance(ctx, c.cfg.Instance) // for the audit log
 	}
 	h, err = f(wire.ForCluster(ctx, c.router.cluster()))
 	switch {
 	case err == nil:
 		err = c.admit(e, h)
 	case !cl.aboutNode && wire.Detailed(err) && !c.router.met(e):
-		// The connection is new. If it leads to another cluster, the refusal does not count.
+		// The connection is new. If it leads to another cluster, report that instead of the node's
+		// error.
 		if stranger := c.meet(ctx, e); hawser.CodeOf(wire.FromStatus(stranger)) == hawser.CodeWrongCluster {
 			err = stranger
 		}
@@ -249,7 +254,8 @@ func (cl *call) decide(ctx context.Context) callState {
 	v, router := cl.verdict, cl.conn.router
 	code, isSure := hawser.CodeOf(v.err), router.doubt.Load() == nil
 	cl.heard = cl.heard || v.answered
-	// Keep an earlier answer or a lasting doubt as the last error: both say more than a timeout.
+	// Keep an earlier response or an unconfirmed-cluster error as the last error. Both are more
+	// informative than a timeout.
 	if cl.last == nil || ctx.Err() == nil && (isSure || !cl.doubted) && code != hawser.CodeDeadline && code != hawser.CodeCanceled {
 		cl.last = v.err
 	}
@@ -272,7 +278,7 @@ func (cl *call) pause(ctx context.Context) callState {
 	return callQueued
 }
 
-// result returns how the call has ended. A call that may have been executed is never reported as
+// result returns the call's final error. A call that may have been executed is never reported as
 // failed, and a call that was certainly not executed is never reported as unknown.
 func (cl *call) result(ctx context.Context) error {
 	if cl.done {
@@ -293,11 +299,11 @@ func (cl *call) result(ctx context.Context) error {
 	}
 	code := hawser.CodeOf(cl.last)
 	if code.Retry() == hawser.RetryNever || code == hawser.CodeNotLeader {
-		code = hawser.CodeUnavailable // no node answered, or no leader did
+		code = hawser.CodeUnavailable // no node responded, or no leader did
 	}
 	msg := fmt.Sprintf("not executed in %d attempts", cl.attempts)
 	if strangers, _ := cl.conn.router.strangers(); len(strangers) > 0 {
-		code = hawser.CodeUnavailable // the other endpoints do not answer
+		code = hawser.CodeUnavailable // the other endpoints do not respond
 		msg += "; not asked, because they belong to another cluster: " + strings.Join(strangers, ", ")
 	} else if !cl.heard && code == hawser.CodeUnavailable {
 		msg = "no node answers; is the cluster running? The call was " + msg
@@ -305,7 +311,7 @@ func (cl *call) result(ctx context.Context) error {
 	return &hawser.Error{Code: code, Op: cl.op, Key: cl.key, Msg: msg, Err: cause}
 }
 
-// isSettled reports whether the final refusal also decides the outcome of the earlier attempts.
+// isSettled reports whether the final rejection also decides the outcome of the earlier attempts.
 func (cl *call) isSettled() bool {
 	return cl.kind == deduplicated && wire.Settles(cl.id.Kind, cl.final) || errors.Is(cl.final, cl.settledBy) ||
 		cl.repeat && errors.Is(cl.final, hawser.ErrRequestExpired)

@@ -15,17 +15,17 @@ import (
 
 // Limited is an identity or a namespace with its limits.
 type Limited struct {
-	// One of them is set.
+	// Exactly one of Identity and Namespace is set.
 	Identity, Namespace string
 	Limits              hawser.Limits
-	// Used says what a namespace has stored, where that is limited; its rates are 0.
+	// Used is the storage usage of a namespace that has a storage quota. Its rate fields are 0.
 	Used hawser.Limits
-	// Counting is set while that is being counted, and not limited yet.
+	// Counting is set while the usage is still being counted. The quota is not enforced until then.
 	Counting bool
 }
 
-// Limits lists the limits of identities and namespaces. Errors: hawser.ErrUnimplemented from nodes
-// of 4d792ae.
+// Limits lists the limits of identities and namespaces. Nodes of 0.0.1 return
+// hawser.ErrUnimplemented.
 func (c *Cluster) Limits(ctx context.Context) ([]Limited, error) {
 	resp, err := hawserv1.NewClusterClient(c.client.read("limits", "", readOptions{})).Limits(ctx, &hawserv1.LimitsRequest{})
 	if err != nil {
@@ -39,14 +39,14 @@ func (c *Cluster) Limits(ctx context.Context) ([]Limited, error) {
 	}), nil
 }
 
-// LimitNamespace sets the limits of a namespace; limits without any value remove them. Saves beyond
-// those for what is stored fail with hawser.ErrStorageFull, calls beyond the others with
-// hawser.ErrOverloaded once the client has repeated them for as long as it may.
+// LimitNamespace sets the limits of a namespace. The zero value removes them. Saves that exceed a
+// storage quota fail with hawser.ErrStorageFull. Calls that exceed another limit are retried until
+// they time out, and then fail with hawser.ErrOverloaded.
 func (c *Cluster) LimitNamespace(ctx context.Context, namespace string, limits hawser.Limits) error {
 	return c.setLimits(ctx, &hawserv1.SetLimitsRequest{Namespace: namespace, Limits: wire.LimitsToProto(limits)})
 }
 
-// LimitIdentity sets the limits of an identity, which has none for what is stored.
+// LimitIdentity sets the limits of an identity. Identities have no storage quotas.
 func (c *Cluster) LimitIdentity(ctx context.Context, identity string, limits hawser.Limits) error {
 	return c.setLimits(ctx, &hawserv1.SetLimitsRequest{Identity: identity, Limits: wire.LimitsToProto(limits)})
 }
@@ -68,7 +68,8 @@ func (c *Cluster) setLimits(ctx context.Context, r *hawserv1.SetLimitsRequest) e
 	}
 }
 
-// isAgentsLimit reports whether err refuses only one agent's saves. The client then slows no other agent.
+// isAgentsLimit reports whether err comes from one agent's save rate limit. The client must not
+// slow down other agents because of it.
 func isAgentsLimit(err error) bool {
 	refusal, ok := errors.AsType[*hawser.Error](err)
 	return ok && refusal.Op == wire.OpLimitSaves

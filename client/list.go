@@ -17,9 +17,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Versions lists the agent's versions, newest first, a page at a time; each
-// page is a call of its own and a consistent view, the whole list is not. An
-// error ends it.
+// Versions lists the agent's versions, newest first, one page at a time. Each page is a separate
+// call and is consistent in itself, but the whole list is not a snapshot. The iteration stops at
+// the first error.
 func (a *Agent) Versions(ctx context.Context, opts ...ListOption) iter.Seq2[hawser.Version, error] {
 	if a.err != nil {
 		return failed[hawser.Version](a.err)
@@ -29,13 +29,13 @@ func (a *Agent) Versions(ctx context.Context, opts ...ListOption) iter.Seq2[haws
 		req := &hawserv1.VersionsRequest{Agent: wire.AgentToProto(a.id), Limit: limit, PageToken: token, Read: o.proto(), Labels: o.labels, Before: o.before}
 		resp, err := hawserv1.NewStateClient(a.client.read("versions", a.id.String(), o)).Versions(ctx, req)
 		versions := slices.DeleteFunc(convert(resp.GetVersions(), wire.VersionFromProto), func(v hawser.Version) bool {
-			return !o.wants(v.Labels) || o.before != 0 && v.Number >= o.before // nodes of 4d792ae send all
+			return !o.wants(v.Labels) || o.before != 0 && v.Number >= o.before // nodes of 0.0.1 ignore the filters
 		})
 		return versions, resp.GetNextPageToken(), err
 	})
 }
 
-// wants reports whether labels are what [HasLabel] asks for.
+// wants reports whether labels match every [HasLabel] option.
 func (o readOptions) wants(labels map[string]string) bool {
 	for key, value := range o.labels {
 		if has, ok := labels[key]; !ok || has != value {
@@ -45,11 +45,11 @@ func (o readOptions) wants(labels map[string]string) bool {
 	return true
 }
 
-// Heads returns the numbers of the newest versions of up to 1,000 agents at one revision,
-// in the order of the agents, and 0 for one that has no version. With [AtVersion] their
-// states can be restored as they were then, unless retention has removed one since.
+// Heads returns the head version numbers of up to 1,000 agents at one revision, in the order of
+// agents. The number is 0 for an agent without a version. Pass the numbers to [AtVersion] to
+// restore a consistent set of states, unless retention has removed one since.
 //
-// Errors: hawser.ErrUnimplemented from nodes of 4d792ae.
+// Nodes of 0.0.1 return hawser.ErrUnimplemented.
 func (c *Client) Heads(ctx context.Context, agents []hawser.AgentID, opts ...ReadOption) ([]uint64, hawser.Revision, error) {
 	var o readOptions
 	for _, opt := range opts {
@@ -69,9 +69,9 @@ func (c *Client) Heads(ctx context.Context, agents []hawser.AgentID, opts ...Rea
 	return resp.GetVersions(), hawser.Revision(resp.GetHeader().GetRevision()), nil
 }
 
-// Agents lists the agents of the client's namespace by name: all of them, or
-// those whose names start with the segments of prefix ("crew" finds crew and
-// crew/a, not crewman). It pages as [Agent.Versions] does.
+// Agents lists the agents in the client's namespace whose names start with the segments of prefix,
+// sorted by name. The prefix "crew" matches crew and crew/a, but not crewman. The empty prefix
+// matches all agents. It pages like [Agent.Versions].
 func (c *Client) Agents(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.Agent, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {
@@ -80,8 +80,8 @@ func (c *Client) Agents(ctx context.Context, prefix string, opts ...ListOption) 
 	return c.agentsOf(ctx, c.cfg.Namespace, prefix, listOptions(opts))
 }
 
-// Namespaces lists the namespaces that have agents, by name. It pages as
-// [Agent.Versions] does. Nodes of 4d792ae answer with hawser.ErrUnimplemented.
+// Namespaces lists the namespaces that have agents, sorted by name. It pages like [Agent.Versions].
+// Nodes of 0.0.1 return hawser.ErrUnimplemented.
 func (c *Client) Namespaces(ctx context.Context, opts ...ListOption) iter.Seq2[string, error] {
 	return c.namespaces(ctx, listOptions(opts))
 }
@@ -94,7 +94,7 @@ func (c *Client) namespaces(ctx context.Context, o readOptions) iter.Seq2[string
 	})
 }
 
-// AllAgents is [Client.Agents] for all namespaces, one after the other.
+// AllAgents is like [Client.Agents], but lists each namespace in turn.
 func (c *Client) AllAgents(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.Agent, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {
@@ -135,11 +135,12 @@ func listOptions(opts []ListOption) readOptions {
 	return o
 }
 
-// page fetches up to limit items from token on, and the token of the next.
+// page fetches up to limit items starting at token, and returns them with the token of the next
+// page.
 type page[T any] func(limit uint32, token string) (items []T, next string, err error)
 
-// list yields the items of all pages, at most o.limit of them unless that is 0. Pages after the first are
-// the largest possible: whoever goes on mostly wants all.
+// list yields the items of all pages, up to o.limit items unless that is 0. Pages after the first
+// have the maximum size, because a caller that reads past the first page usually wants everything.
 func list[T any](o readOptions, fetch page[T]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
@@ -179,7 +180,8 @@ func list[T any](o readOptions, fetch page[T]) iter.Seq2[T, error] {
 	}
 }
 
-// advance is for pages that go by sequence numbers. It moves after to last, and returns the token of the next page.
+// advance supports lists that page by sequence number. It moves *after to last, and returns the
+// token of the next page.
 func advance(after *uint64, last uint64, more bool) string {
 	if *after = max(*after, last); !more {
 		return ""
@@ -187,8 +189,8 @@ func advance(after *uint64, last uint64, more bool) string {
 	return strconv.FormatUint(last, 10)
 }
 
-// pageEnd returns the name after which a page token resumes, "" for a token of another format than
-// that in cluster/service/page.go.
+// pageEnd returns the name after which a page token resumes. It returns "" if the token is not in
+// the format that package cluster/service produces.
 func pageEnd(token string) string {
 	b, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil || len(b) < 2 || b[0] != 1 {

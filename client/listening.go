@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// listenEvery is how often the client asks a node whether it is there, while streams only listen
-	// to the node. A frozen node leaves its connections open, and gRPC notices that after 15 s.
+	// listenEvery is the interval at which the client probes a node that has receive-only streams.
+	// A frozen node leaves its connections open, and gRPC takes 15 s to notice.
 	listenEvery = time.Second
-	// maxSilence is how long the node may take to answer.
+	// maxSilence is the timeout of a probe.
 	maxSilence = 2 * time.Second
 )
 
-// listen calls end when the node at e falls silent. The function that it returns stops that, and
-// reports whether the node fell silent. One goroutine asks the node for all streams.
+// listen calls end when the node at e stops responding. The returned function cancels that, and
+// reports whether end was called. One goroutine probes the node for all streams.
 func (c *conn) listen(e *endpoint, end func()) (unlisten func() (silenced bool)) {
 	c.router.mu.Lock()
 	defer c.router.mu.Unlock()
@@ -42,7 +42,7 @@ func (c *conn) listen(e *endpoint, end func()) (unlisten func() (silenced bool))
 	}
 }
 
-// heed asks the node at e whether it is there, until it is silent or no stream listens to it.
+// heed probes the node at e until it stops responding or has no more listeners.
 func (c *conn) heed(e *endpoint, silence context.CancelFunc) {
 	for over := false; !over && async.Sleep(c.ctx, listenEvery); {
 		silent := !c.isThere(e)
@@ -55,8 +55,8 @@ func (c *conn) heed(e *endpoint, silence context.CancelFunc) {
 	}
 }
 
-// isThere reports whether the node at e answers, whatever it says. On a slow line the answer waits
-// behind a stream, so other bytes from the node count too.
+// isThere reports whether the node at e responds at all, even with an error. On a slow connection
+// the response queues behind stream data, so any bytes from the node count too.
 func (c *conn) isThere(e *endpoint) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, maxSilence)
 	defer cancel()

@@ -10,24 +10,24 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// mailbox holds the newest word about an agent's transactions, which replaces
-// those before. One goroutine puts, one takes.
+// mailbox holds the latest update on an agent's transactions. Each update replaces the previous
+// one. It has one producer and one consumer.
 type mailbox struct {
-	// full has capacity 1: there is a word that was not taken.
+	// full has capacity 1, and signals an unread update.
 	full chan struct{}
 
 	mu   sync.Mutex
 	word *hawserv1.ParticipateResponse // guarded by mu
-	// turn is the transaction that is being prepared, and over ends that; both
-	// are guarded by mu.
+	// turn is the transaction that is being prepared, and over cancels the preparation. Both are
+	// guarded by mu.
 	turn string
 	over context.CancelFunc
 }
 
 func newMailbox() *mailbox { return &mailbox{full: make(chan struct{}, 1)} }
 
-// put replaces the word, and ends the preparation of a transaction whose turn
-// is over.
+// put stores an update. It cancels the preparation of a transaction that is no longer first in the
+// agent's queue.
 func (m *mailbox) put(word *hawserv1.ParticipateResponse) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -41,7 +41,7 @@ func (m *mailbox) put(word *hawserv1.ParticipateResponse) {
 	}
 }
 
-// next waits for a word that was not taken.
+// next waits for an unread update and returns it.
 func (m *mailbox) next(ctx context.Context) (*hawserv1.ParticipateResponse, error) {
 	select {
 	case <-m.full:
@@ -53,8 +53,7 @@ func (m *mailbox) next(ctx context.Context) (*hawserv1.ParticipateResponse, erro
 	}
 }
 
-// watch calls over when the transaction's turn has ended, unless stop is called
-// before.
+// watch calls over when txn is no longer first in the agent's queue, unless stop is called first.
 func (m *mailbox) watch(txn string, over context.CancelFunc) (stop func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

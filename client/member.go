@@ -12,13 +12,13 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Role says whether a node votes.
+// Role indicates whether a node votes.
 type Role uint8
 
 const (
-	// RoleVoter votes.
+	// RoleVoter is a node that votes.
 	RoleVoter Role = iota + 1
-	// RoleStandby replicates without a vote.
+	// RoleStandby is a node that replicates the log without voting.
 	RoleStandby
 )
 
@@ -33,21 +33,21 @@ func (r Role) String() string {
 	return fmt.Sprintf("role %d", uint8(r))
 }
 
-// Liveness tells how the other nodes see a node: a hint.
+// Liveness is a node's status as the other nodes observe it. It is only a hint.
 type Liveness uint8
 
 const (
-	// LivenessAlive answers.
+	// LivenessAlive means that the node responds.
 	LivenessAlive Liveness = iota + 1
-	// LivenessSuspect has not answered for a moment.
+	// LivenessSuspect means that the node has not responded recently.
 	LivenessSuspect
-	// LivenessDead does not answer.
+	// LivenessDead means that the node does not respond.
 	LivenessDead
-	// LivenessLeft said good-bye.
+	// LivenessLeft means that the node announced its departure.
 	LivenessLeft
 )
 
-// String returns the liveness in words.
+// String returns the name of the status, such as "alive".
 func (l Liveness) String() string {
 	switch l {
 	case LivenessAlive:
@@ -64,40 +64,41 @@ func (l Liveness) String() string {
 
 // Member is a node of the cluster.
 type Member struct {
-	// ID is the node's own, "name-xxxxxxxx", made with its data directory.
+	// ID has the form "name-xxxxxxxx". It is generated when the node's data directory is created.
 	ID       string
 	Name     string
 	Role     Role
 	Leader   bool
 	Liveness Liveness
-	// The addresses, host:port; empty when they are not known.
+	// The node's addresses, as host:port. Unknown addresses are empty.
 	PeerAddress   string
 	ClientAddress string
 	GossipAddress string
 	HTTPAddress   string
-	// AppliedIndex is how far the node was when it last told.
+	// AppliedIndex is the applied log index that the node last reported.
 	AppliedIndex uint64
 	FeatureLevel uint32
 	FreeBytes    uint64
-	// Version is that of its program.
+	// Version is the node's software version.
 	Version string
 }
 
-// Status describes a node and what it knows of its cluster.
+// Status describes a node and its view of the cluster.
 type Status struct {
 	Self    Member
 	Members []Member
-	// Ready: the node knows a leader and has caught up. Reason says why not.
+	// Ready is set if the node knows a leader and has caught up. Otherwise Reason explains why it
+	// is not ready.
 	Ready  bool
 	Reason string
-	// ClusterID is 32 hex digits, empty before the cluster was made.
+	// ClusterID is 32 hex digits, or empty before the cluster is bootstrapped.
 	ClusterID  string
 	Generation hawser.Generation
 	Revision   hawser.Revision
 	// MachineTime is the cluster's clock.
 	MachineTime time.Time
-	// Leader and LeaderAddress are the leader's id and client address, empty
-	// when the node knows none.
+	// Leader and LeaderAddress are the leader's id and client address. They are empty if the node
+	// knows no leader.
 	Leader        string
 	LeaderAddress string
 	Term          uint64
@@ -106,32 +107,32 @@ type Status struct {
 	FeatureLevel  uint32
 	StartedAt     time.Time
 	Agents        uint64
-	// Notes say what the cluster is about to do about its members, or why not.
+	// Notes describe pending membership changes, or why they are blocked.
 	Notes []string
-	// Conditions are what hurts the nodes that could be asked, or the cluster, and
-	// stops nothing yet. Nodes of older versions tell none.
+	// Conditions lists the current problems of the cluster and of the reachable nodes. Nodes of
+	// older releases report none.
 	Conditions []Condition
-	// LastIndex and LastTerm are of the last entry of the node's log. Of nodes without a
-	// leader, the one with the highest term has most, and among equals the one with the
-	// highest index. 0 for nodes of older versions.
+	// LastIndex and LastTerm identify the last entry of the node's log. Among nodes without a
+	// leader, the most up-to-date one has the highest term, and then the highest index. Nodes of
+	// older releases report 0.
 	LastIndex, LastTerm uint64
-	// Leaderless is for how long the node has known no leader, 0 while it knows one.
+	// Leaderless is how long the node has been without a leader, or 0 if it has one.
 	Leaderless time.Duration
-	// BackupEvery is how often the cluster writes an archive of itself, 0 if it writes none.
-	// BackupKeep is how long it keeps these archives, 0 if it keeps all. Nodes of older
-	// versions tell neither.
+	// BackupEvery is the interval between scheduled backups, or 0 if they are disabled. BackupKeep
+	// is how long backups are retained, or 0 if all are kept. Nodes of older releases report
+	// neither.
 	BackupEvery, BackupKeep time.Duration
 }
 
-// Condition is something that hurts a node or the cluster.
+// Condition is a current problem of a node or of the cluster.
 type Condition struct {
-	// Name is stable: "disk-slow".
+	// Name is a stable identifier, such as "disk-slow".
 	Name string
-	// Critical: writes are refused.
+	// Critical is set if the condition causes writes to be rejected.
 	Critical bool
-	// Node is the id of the node that it is about, empty for the cluster.
+	// Node is the id of the affected node, or empty if the condition affects the cluster.
 	Node string
-	// Text says what is wrong and what to do.
+	// Text describes the problem and its remedy.
 	Text  string
 	Since time.Time
 }

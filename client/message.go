@@ -12,31 +12,31 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// MessageOption adjusts one [Sender.Send], [Client.Send] or [Emit].
+// MessageOption is an option of [Sender.Send], [Client.Send] and [Emit].
 type MessageOption interface{ applyMessage(o *messageOptions) }
 
 type messageOptions struct {
 	labels map[string]string
-	id     *hawser.MessageID // of Send only
-	first  bool              // nothing was sent under id yet
+	id     *hawser.MessageID // used only by Send
+	first  bool              // id has not been sent before
 }
 
 type messageOption func(o *messageOptions)
 
 func (f messageOption) applyMessage(o *messageOptions) { f(o) }
 
-// WithMessageID repeats a Send whose outcome was unknown, under the id in its
-// *hawser.UnknownMessageError, in whichever process; agent, labels and payload
-// must be the same. It is sent once. hawser.ErrRequestExpired means that it is too
-// late to tell, hawser.ErrRequestMismatch that it was not sent and will not be. It
-// means nothing to [Emit].
+// WithMessageID retries a Send whose outcome is unknown, from any process. Pass the id from its
+// *hawser.UnknownMessageError, and the same agent, labels and payload. The message is not
+// duplicated. hawser.ErrRequestExpired means that it is too late to determine the outcome.
+// hawser.ErrRequestMismatch means that the message was not sent and never will be. [Emit] ignores
+// this option.
 func WithMessageID(id hawser.MessageID) MessageOption {
 	return messageOption(func(o *messageOptions) { o.id, o.first = &id, false })
 }
 
-// WithNewMessageID sends a message for the first time under an id that the caller has made, so
-// that whoever knows the id can repeat it with [WithMessageID]. Its session must be open:
-// [Client.OpenSession].
+// WithNewMessageID sends a message for the first time under an id that the caller chose. Any
+// process that knows the id can retry the send with [WithMessageID]. The id's session must be open;
+// see [Client.OpenSession].
 func WithNewMessageID(id hawser.MessageID) MessageOption {
 	return messageOption(func(o *messageOptions) { o.id, o.first = &id, true })
 }
@@ -46,25 +46,24 @@ type emission struct {
 	agent   string
 	labels  map[string]string
 	payload []byte
-	// answers: it is left out if the agent is gone.
+	// answers is set for an answer to a question, which is dropped if the recipient no longer
+	// exists.
 	answers bool
 }
 
-// Consume has a save take messages out of the agent's inbox, by their numbers:
-// they are consumed if and when the version is made. All must be there: one that
-// another save has consumed is hawser.ErrMessageGone, one that never was
-// hawser.ErrInvalid, and nothing is executed. At most hawser.MaxConsumed; given
-// more than once, they add up.
+// Consume removes the messages with the given numbers from the agent's inbox, atomically with the
+// save. The whole save fails with hawser.ErrMessageGone if a message was already consumed, and with
+// hawser.ErrInvalid if it never existed. A save consumes at most hawser.MaxConsumed messages.
+// Repeated options accumulate.
 func Consume(numbers ...uint64) SaveOption {
 	return saveOption(func(o *saveOptions) { o.consume = append(o.consume, numbers...) })
 }
 
-// Emit has a save send a message to an agent of the same namespace, if and when
-// the version is made; a repeat of the save does not send it again. The agent must
-// have a version or be claimed (hawser.ErrNotFound), and its inbox must have room
-// (hawser.ErrOverloaded), or nothing is executed. A save sends hawser.MaxEmitted
-// messages at most, of hawser.MaxEmittedBytes together. Payload is not retained
-// once the save has returned.
+// Emit sends a message to an agent in the same namespace, atomically with the save. A retry of the
+// save does not duplicate the message. The whole save fails with hawser.ErrNotFound if the
+// recipient has neither a version nor an owner, and with hawser.ErrOverloaded if its inbox is full.
+// A save sends at most hawser.MaxEmitted messages, with hawser.MaxEmittedBytes in total. The
+// payload is not retained after the save returns.
 func Emit(agent string, payload []byte, opts ...MessageOption) SaveOption {
 	var m messageOptions
 	for _, opt := range opts {
@@ -75,7 +74,7 @@ func Emit(agent string, payload []byte, opts ...MessageOption) SaveOption {
 	})
 }
 
-// checkMessages refuses what no node would take.
+// checkMessages validates the messages that a save consumes and sends.
 func (o *saveOptions) checkMessages(agent hawser.AgentID) error {
 	refuse := func(code hawser.Code, format string, args ...any) error {
 		return &hawser.Error{Code: code, Op: "save", Key: agent.String(), Msg: fmt.Sprintf(format, args...)}
@@ -109,7 +108,7 @@ func (o *saveOptions) checkMessages(agent hawser.AgentID) error {
 	return nil
 }
 
-// checkMessage refuses what no node would take, without a round trip.
+// checkMessage validates a message locally, to save a round trip.
 func checkMessage(to hawser.AgentID, labels map[string]string, payload []byte) error {
 	refuse := func(code hawser.Code, format string, args ...any) error {
 		return &hawser.Error{Code: code, Op: "send", Key: to.String(), Msg: fmt.Sprintf(format, args...)}
@@ -132,13 +131,13 @@ func checkMessage(to hawser.AgentID, labels map[string]string, payload []byte) e
 func (o *saveOptions) emissions(namespace string) []*hawserv1.Emission {
 	var emissions []*hawserv1.Emission
 	for _, e := range o.emit {
-		to, _ := hawser.NewAgentID(namespace, e.agent) // checked
+		to, _ := hawser.NewAgentID(namespace, e.agent) // validated by checkMessages
 		emissions = append(emissions, &hawserv1.Emission{Agent: wire.AgentToProto(to), Labels: e.labels, Payload: e.payload})
 	}
 	return emissions
 }
 
-// WithoutMessages leaves the inbox out of a restore.
+// WithoutMessages omits the inbox from a restore.
 func WithoutMessages() RestoreOption {
 	return restoreOption(func(o *readOptions) { o.noMessages = true })
 }

@@ -14,49 +14,53 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Moment is something that happened by itself to nodes or agents. Its Kind decides which fields are
-// set.
+// Moment is an entry in the cluster's history: an event of a node or an agent that no caller
+// requested. Kind determines which fields are set.
 type Moment struct {
-	// Sequence orders the moments. Some may be gone.
+	// Sequence orders the moments. The sequence may have gaps.
 	Sequence uint64
-	// Time is the cluster's clock, Revision the state after it.
+	// Time is the cluster time of the event, and Revision is the revision after it.
 	Time     time.Time
 	Revision hawser.Revision
 	Kind     hawser.MomentKind
-	// Text tells people what happened, with the evidence.
+	// Text is a human-readable description, including the evidence.
 	Text string
-	// Node is the id of the node, and Agent the agent, that it is about.
+	// Node and Agent identify the affected node and agent.
 	Node  string
 	Agent hawser.AgentID
-	// Instance owns the agent, has lost it, or was refused. Other is who came before or after it, or
-	// owns the agent instead; of a leader it is the one before.
+	// Instance is the instance that owns the agent, lost it, or had a write rejected. Other is its
+	// predecessor, its successor, or the actual owner. For an election, Other is the previous
+	// leader.
 	Instance, Other string
-	// Name is that of a condition, or the version of a node's program.
+	// Name is the name of a condition, or a node's software version.
 	Name string
 	// Number is a term, a feature level or a version.
 	Number uint64
-	// Since is when it began, zero if it has no length.
+	// Since is the start of an event that has a duration, and otherwise zero.
 	Since  time.Time
 	Reason string
-	// Count is how many times it happened, until the time Until if that is more than once.
+	// Count is the number of occurrences. If it is greater than 1, Until is the time of the last
+	// one.
 	Count uint64
 	Until time.Time
 }
 
 // HistoryQuery selects moments; the zero value selects all.
 type HistoryQuery struct {
-	// After is the Sequence of the moment after which to begin.
+	// After selects moments with a higher Sequence.
 	After uint64
 	// Since and Before bound the time.
 	Since, Before time.Time
-	// Namespace selects what concerns agents of a namespace, Agent what concerns an agent, or all below
-	// a name that ends with a slash. With an Agent alone the namespace is the client's.
+	// Namespace selects the moments of the agents in a namespace. Agent selects those of one agent
+	// or, if it ends with a slash, of all agents under that prefix. If only Agent is set, the
+	// client's namespace is used.
 	Namespace, Agent string
 }
 
-// History lists what happened in the cluster by itself, the oldest first: elections, nodes that came and
-// went, agents that lost their owners, writes that were refused. [Cluster.Audit] lists what people and
-// programs asked for. An error ends it. Errors: hawser.ErrUnimplemented from nodes of 4d792ae.
+// History lists the cluster's own events, oldest first, such as elections, nodes that joined or
+// left, agents that lost their owners, and rejected writes. For the actions of users and programs,
+// see [Cluster.Audit]. The iteration stops at the first error. Nodes of 0.0.1 return
+// hawser.ErrUnimplemented.
 func (c *Cluster) History(ctx context.Context, q HistoryQuery) iter.Seq2[Moment, error] {
 	req := &hawserv1.HistoryRequest{After: q.After, Namespace: q.Namespace, Name: q.Agent}
 	if q.Agent != "" && q.Namespace == "" {

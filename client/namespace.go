@@ -14,10 +14,11 @@ import (
 // NamespaceSize counts the agents, versions and bytes of a namespace.
 type NamespaceSize struct {
 	Namespace string
-	// Agents, Versions and StoredSize sum up the live agents.
+	// Agents, Versions and StoredSize are totals over the live agents.
 	Agents, Versions uint64
 	StoredSize       int64
-	// DeletedSize is the bytes stored for deleted agents that [Agent.Undelete] can bring back.
+	// DeletedSize is the number of bytes stored for deleted agents that [Agent.Undelete] can
+	// restore.
 	DeletedSize int64
 	// CountedAt is up to a minute old in a cluster with more than 10,000 agents. It is zero if the size
 	// is unknown: the caller may not read the whole namespace, or the node is of an older release.

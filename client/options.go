@@ -10,62 +10,62 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// SaveOption adjusts one [Agent.Save].
+// SaveOption is an option of [Agent.Save].
 type SaveOption interface{ applySave(o *saveOptions) }
 
-// DeleteOption adjusts one [Agent.Delete].
+// DeleteOption is an option of [Agent.Delete].
 type DeleteOption interface{ applyDelete(o *writeOptions) }
 
-// WriteOption adjusts one [Agent.Save], [Agent.Delete] or [Agent.Rollback].
+// WriteOption is an option of [Agent.Save], [Agent.Delete] and [Agent.Rollback].
 type WriteOption interface {
 	SaveOption
 	DeleteOption
 }
 
-// LabelOption adjusts what may have labels, [Agent.Save], [Sender.Send] and [Emit].
+// LabelOption sets labels for [Agent.Save], [Sender.Send] and [Emit].
 type LabelOption interface {
 	SaveOption
 	MessageOption
 }
 
-// ForkOption adjusts one [Agent.Fork].
+// ForkOption is an option of [Agent.Fork].
 type ForkOption interface{ applyFork(o *forkOptions) }
 
-// RequestOption adjusts any write that has a request id; [WithFence] adjusts
-// effects too.
+// RequestOption is an option of any write that has a request id. [WithFence] also applies to
+// effects.
 type RequestOption interface {
 	WriteOption
 	ForkOption
 	EffectOption
 }
 
-// VersionOption adjusts what names a version, [Agent.Restore] and [Agent.Fork].
+// VersionOption selects a version for [Agent.Restore] and [Agent.Fork].
 type VersionOption interface {
 	RestoreOption
 	ForkOption
 }
 
-// RetentionOption adjusts one [Client.SetRetention] or
-// [Client.RemoveRetention].
+// RetentionOption is an option of [Client.SetRetention] and [Client.RemoveRetention].
 type RetentionOption interface{ applyRetention(o *retentionOptions) }
 
-// RestoreOption adjusts one [Agent.Restore].
+// RestoreOption is an option of [Agent.Restore].
 type RestoreOption interface{ applyRestore(o *readOptions) }
 
-// ListOption adjusts one [Agent.Versions], [Client.Agents] or [Client.Impact].
+// ListOption is an option of calls that return a list, such as [Agent.Versions], [Client.Agents]
+// and [Client.Impact].
 type ListOption interface{ applyList(o *readOptions) }
 
-// ReadOption adjusts any read.
+// ReadOption is an option of any read.
 type ReadOption interface {
 	RestoreOption
 	ListOption
 }
 
-// condition must hold for the head, or the write is refused.
+// condition is the kind of precondition that a write puts on the head.
 type condition uint8
 
 const (
-	conditionHandle  condition = iota // what the handle last saw
+	conditionHandle  condition = iota // the head that the handle last observed
 	conditionVersion                  // the number in expect
 	conditionNone
 )
@@ -74,7 +74,7 @@ type writeOptions struct {
 	condition condition
 	expect    uint64
 	id        *hawser.RequestID
-	first     bool // nothing was sent under id yet
+	first     bool // id has not been sent before
 	fence     uint64
 	force     bool
 	purge     bool
@@ -90,7 +90,7 @@ type saveOptions struct {
 	emit        []emission
 	effects     []*hawserv1.EffectEnd
 	readBase    bool
-	sha         hawser.Hash // zero for any
+	sha         hawser.Hash // zero matches any state
 }
 
 type forkOptions struct {
@@ -113,9 +113,9 @@ type readOptions struct {
 	isForCache  bool // the caller drops the state
 	labels      map[string]string
 	before      uint64     // 0 for all
-	base        *stateCopy // what the caller has
-	isDelta     bool       // whether differences to base suffice
-	baseSize    int64      // its length then: its state is not here
+	base        *stateCopy // the version that the caller has
+	isDelta     bool       // return a delta against base instead of the state
+	baseSize    int64      // the size of base, whose state is absent if isDelta is set
 }
 
 type writeOption func(o *writeOptions)
@@ -167,55 +167,55 @@ func ExpectVersion(number uint64) WriteOption {
 	return writeOption(func(o *writeOptions) { o.condition, o.expect = conditionVersion, number })
 }
 
-// Overwrite makes the write unconditional: it follows whatever the head is.
+// Overwrite makes the write unconditional: it succeeds whatever the current head is.
 func Overwrite() WriteOption {
 	return writeOption(func(o *writeOptions) { o.condition = conditionNone })
 }
 
-// WithFence has a write carry the token of a claim, [hawser.Fence], that this
-// process was given by whoever claimed the agent. A [Claim] does it by itself.
+// WithFence attaches a fencing token ([hawser.Fence]) to a write. Use it if another process claimed
+// the agent and passed the token to this one. A [Claim] attaches its token automatically.
 func WithFence(token uint64) RequestOption {
 	return requestOption(func(o *writeOptions) { o.fence = token })
 }
 
-// Purge has a delete remove the agent for good: [Agent.Undelete] cannot bring it back, and the
-// cluster takes it out of the archives that it has written. An agent that was deleted before can
-// be purged, too.
+// Purge makes a delete permanent. [Agent.Undelete] cannot restore the agent, and the cluster
+// removes it from the archives that it has written. An agent that is already deleted can also be
+// purged.
 func Purge() DeleteOption { return deleteOption(func(o *writeOptions) { o.purge = true }) }
 
 type deleteOption func(o *writeOptions)
 
 func (f deleteOption) applyDelete(o *writeOptions) { f(o) }
 
-// Force has a save or rollback end whatever claim there is on the agent, and go
-// on without one. It is for people who mend something by hand.
+// Force makes a save or rollback end any claim on the agent, and write without a claim. It is meant
+// for manual repairs.
 func Force() WriteOption {
 	return writeOption(func(o *writeOptions) { o.force = true })
 }
 
-// WithRequestID repeats an earlier write whose outcome was unknown, under its
-// id and its condition; the content must be the same. The result is that of
-// the first execution, or hawser.ErrRequestExpired when it is too late to
-// tell. [ExpectVersion] and [Overwrite] are ignored beside it.
+// WithRequestID retries a write whose outcome is unknown, with its original id and condition. The
+// content must be the same. The call returns the result of the first execution, or
+// hawser.ErrRequestExpired if it is too late to determine that result. This option overrides
+// [ExpectVersion] and [Overwrite].
 func WithRequestID(id hawser.RequestID) RequestOption {
 	return requestOption(func(o *writeOptions) { o.id, o.first = &id, false })
 }
 
-// WithNewRequestID sends a write for the first time under an id that the caller has made, so
-// that whoever knows the id can repeat the write with [WithRequestID]. Generation and Seen are
-// best those of [Agent.Seen]. [ExpectVersion] and [Overwrite] are ignored beside it.
+// WithNewRequestID sends a write for the first time under an id that the caller chose. Any process
+// that knows the id can retry the write with [WithRequestID]. Take the id's Generation and Seen
+// from [Agent.Seen]. This option overrides [ExpectVersion] and [Overwrite].
 func WithNewRequestID(id hawser.RequestID) RequestOption {
 	return requestOption(func(o *writeOptions) { o.id, o.first = &id, true })
 }
 
-// Label records a label of the caller's own with the version or the message. At
-// most hawser.MaxLabels of them; the last value of a key counts.
+// Label attaches a user-defined label to the version or message. At most hawser.MaxLabels labels
+// are allowed. If a key is repeated, the last value wins.
 func Label(key, value string) LabelOption { return labelOption{key: value} }
 
-// Labels records several labels, as [Label] does. The map is not retained.
+// Labels attaches several labels, like [Label]. The map is not retained.
 func Labels(labels map[string]string) LabelOption { return labelOption(maps.Clone(labels)) }
 
-// ContentType records what the content is, such as "application/json".
+// ContentType records the media type of the state, such as "application/json".
 func ContentType(contentType string) SaveOption {
 	return saveOption(func(o *saveOptions) { o.contentType = contentType })
 }
@@ -226,15 +226,16 @@ func Schema(schema string) SaveOption {
 	return saveOption(func(o *saveOptions) { o.schema = schema })
 }
 
-// ExpectSHA256 has a save refuse a state with another SHA-256, with hawser.ErrInvalid and before it
-// sends anything. It spares a caller who got the hash with the state a pass over it. The zero hash matches any state.
+// ExpectSHA256 makes a save fail with hawser.ErrInvalid, before it sends anything, if the state has
+// a different SHA-256. A caller that received the hash with the state then need not verify it
+// separately. The zero hash matches any state.
 func ExpectSHA256(sha hawser.Hash) SaveOption {
 	return saveOption(func(o *saveOptions) { o.sha = sha })
 }
 
-// DerivedFrom records what the state was computed from: versions of any agents,
-// at most hawser.MaxDerivedFrom. [Client.Impact] follows them. Given more than
-// once, they add up.
+// DerivedFrom records the versions from which the state was computed. They may belong to any
+// agents, and at most hawser.MaxDerivedFrom are allowed. [Client.Impact] follows these links.
+// Repeated options accumulate.
 func DerivedFrom(refs ...hawser.VersionRef) SaveOption {
 	return saveOption(func(o *saveOptions) { o.derivedFrom = append(o.derivedFrom, refs...) })
 }
@@ -243,7 +244,7 @@ func DerivedFrom(refs ...hawser.VersionRef) SaveOption {
 // head. A restore then does not move the handle's position. 0 is the head.
 func AtVersion(number uint64) VersionOption { return versionOption(number) }
 
-// DryRunOption adjusts what can be tried without doing it.
+// DryRunOption is an option of the operations that support a dry run.
 type DryRunOption interface {
 	RetentionOption
 	RollbackOption
@@ -254,31 +255,30 @@ type dryRun struct{}
 func (dryRun) applyRetention(o *retentionOptions) { o.dryRun = true }
 func (dryRun) applyRollback(o *rollbackOptions)   { o.dryRun = true }
 
-// DryRun changes nothing, but says what would be removed, or rolled back.
+// DryRun reports what would be removed or rolled back, without changing anything.
 func DryRun() DryRunOption { return dryRun{} }
 
-// Stale takes what the answering node has, without asking the others: faster,
-// and possibly old.
+// Stale reads the responding node's local state without consulting other nodes. The read is faster,
+// but may be out of date.
 func Stale() ReadOption {
 	return readOption(func(o *readOptions) { o.stale = true })
 }
 
-// LastCopy is [Stale], for a node that may be all that is left of its cluster. A
-// [Client.Export] then also has what stands in the node's log and may have been
-// acknowledged, though the node has not heard so.
+// LastCopy is like [Stale], for a node that may be the last survivor of its cluster.
+// [Client.Export] then also includes the entries in the node's log that may have been committed
+// without the node's knowledge.
 func LastCopy() ReadOption {
 	return readOption(func(o *readOptions) { o.stale, o.lastCopy = true, true })
 }
 
-// WithAccess has a [Client.ExportAll] of all namespaces begin with the hashes of the tokens and the
-// rules of access, if the caller is an administrator. Other reads ignore it.
+// WithAccess makes a [Client.ExportAll] of all namespaces begin with the token hashes and access
+// rules, if the caller is an administrator. Other reads ignore it.
 func WithAccess() ReadOption {
 	return readOption(func(o *readOptions) { o.access = true })
 }
 
-// MinRevision is [Stale], but the answer reflects at least this revision; the
-// node waits for it if it has to. With the revision of a version that was just
-// saved it reads one's own write, in whichever process.
+// MinRevision is like [Stale], but the node waits until it has applied the given revision. Pass the
+// revision of a saved version to read your own write, from any process.
 func MinRevision(revision hawser.Revision) ReadOption {
 	return readOption(func(o *readOptions) { o.stale, o.minRevision = true, revision })
 }
@@ -288,29 +288,29 @@ func Limit(n int) ListOption {
 	return listOption(func(o *readOptions) { o.limit = n })
 }
 
-// HasLabel has [Agent.Versions] list only versions with this label. With several of them
-// a version needs all. The node looks for them; other lists ignore it.
+// HasLabel restricts [Agent.Versions] to versions with this label. If it is repeated, a version
+// must have all the labels. The node does the filtering. Other lists ignore this option.
 func HasLabel(key, value string) ListOption {
 	return listOption(func(o *readOptions) { o.labels = labelOption{key: value}.add(o.labels) })
 }
 
-// Before has [Agent.Versions] list only versions with lower numbers than this; other lists
-// ignore it. 0 is no bound.
+// Before restricts [Agent.Versions] to versions with numbers below number; 0 means no bound. Other
+// lists ignore this option.
 func Before(number uint64) ListOption {
 	return listOption(func(o *readOptions) { o.before = number })
 }
 
-// From begins a list where an earlier one has ended: at *rest, which is "" for the beginning.
-// When the list has ended at its [Limit], *rest says where the next one goes on, and "" if
-// nothing is left. It is good for the same list only. [Client.AllAgents] and
-// [Client.Holdings] ignore it.
+// From resumes a list at the page token *rest, which is "" for the beginning. When the list stops
+// at its [Limit], it sets *rest to the token of the remaining items, or to "" if there are none. A
+// token is valid only for the same list. [Client.AllAgents] and [Client.Holdings] ignore this
+// option.
 func From(rest *string) ListOption {
 	return listOption(func(o *readOptions) { o.rest = rest })
 }
 
-// Looked has a list in the order of names tell how far it has looked. It is for [Client.Waiting], which may
-// read many agents between two items. The list calls more with the last name after each page
-// except the last. The list ends if more returns false, and [From] resumes it.
+// Looked reports the progress of a list that is sorted by name. It is meant for [Client.Waiting],
+// which may scan many agents between two items. After each page except the last, the list calls
+// more with the last name scanned. If more returns false, the list stops, and [From] can resume it.
 func Looked(more func(to string) bool) ListOption {
 	return listOption(func(o *readOptions) { o.looked = more })
 }

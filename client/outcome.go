@@ -12,20 +12,20 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// OutcomeState says what became of a request.
+// OutcomeState indicates whether a request was executed.
 type OutcomeState uint8
 
 const (
-	// OutcomeDone says that it was executed.
+	// OutcomeDone means that the request was executed.
 	OutcomeDone OutcomeState = iota + 1
-	// OutcomeNotDone says that it was not executed up to the revision of the answer. An
-	// attempt that is still on its way may execute it later.
+	// OutcomeNotDone means that the request was not executed as of the response's revision. An
+	// attempt that is still in flight may execute it later.
 	OutcomeNotDone
-	// OutcomeExpired says that it is too late to tell.
+	// OutcomeExpired means that it is too late to determine the outcome.
 	OutcomeExpired
 )
 
-// String returns the state in words.
+// String returns "done", "not done" or "expired".
 func (s OutcomeState) String() string {
 	switch s {
 	case OutcomeDone:
@@ -38,20 +38,21 @@ func (s OutcomeState) String() string {
 	return fmt.Sprintf("outcome %d", uint8(s))
 }
 
-// Outcome tells whether a request was executed, and its result.
+// Outcome reports whether a request was executed, and its result.
 type Outcome struct {
 	State OutcomeState
-	// Version is the one that a save, rollback or fork made; zero unless it is done.
+	// Version is the version that a save, rollback or fork created. It is zero unless State is
+	// OutcomeDone.
 	Version hawser.Version
-	// Number is the number that the request took in the agent's chain.
+	// Number is the version number that the request used up.
 	Number uint64
-	// Revision and Generation are those of the state that the answer reflects.
+	// Revision and Generation identify the state that the response reflects.
 	Revision   hawser.Revision
 	Generation hawser.Generation
 }
 
-// Outcome tells what became of a write whose answer was lost, from the id in
-// its *hawser.UnknownOutcomeError. It executes nothing.
+// Outcome returns the outcome of a write whose response was lost, given the id from its
+// *hawser.UnknownOutcomeError. It does not execute the write.
 func (c *Client) Outcome(ctx context.Context, id hawser.RequestID) (Outcome, error) {
 	if id.Kind < hawser.RequestSave || id.Kind > hawser.RequestFork || id.Agent.IsZero() {
 		return Outcome{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "outcome", Msg: "the request id is of no kind that this client knows"}

@@ -12,29 +12,28 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// packWhole is the longest state that is packed before it is sent. A longer one
-// is packed as it is sent, in each attempt anew, so that it is never held twice.
+// packWhole is the size of the largest state that is compressed before it is sent. A larger state
+// is compressed while it is sent, again in each attempt, so that it is never in memory twice.
 const packWhole = 4 << 20
 
-// outgoing is a state that is saved. It is hashed once and encoded once,
-// however often it is sent; only the delta is made anew when the base is
-// another.
+// outgoing is a state that is being saved. It is hashed and encoded once for all attempts. Only the
+// delta is recomputed, if the base changes.
 type outgoing struct {
 	state []byte
 	hash  hawser.Hash
 	marks *marks
 	crc   uint32
-	// whole: a node asked for the whole state.
+	// whole is set if a node asked for the full state.
 	whole bool
-	// keyframe is the packed state, nil before it is needed, and for states
-	// that are packed as they are sent.
+	// keyframe is the compressed state. It is nil until it is needed, and for states that are
+	// compressed while they are sent.
 	keyframe *record.Content
-	// delta is the difference to base, nil if it is not worth it.
+	// delta is the delta against base, or nil if a delta is not worthwhile.
 	delta *record.Content
 	base  versionAt
 }
 
-// outgoing returns a state that becomes the agent's.
+// outgoing hashes state and prepares it for a save.
 func (a *Agent) outgoing(state []byte) *outgoing {
 	base := a.client.cache.borrow(a.id)
 	defer a.client.cache.giveBack(base)
@@ -43,9 +42,8 @@ func (a *Agent) outgoing(state []byte) *outgoing {
 	return o
 }
 
-// choose decides in which form a request with this id sends the state: as the
-// difference to the version that the request is conditional on, if the client
-// holds that and the chain rule allows it, else whole.
+// choose decides whether the request with this id sends a delta or the full state. It uses a delta
+// if the expected head is cached and the limits of the delta chain allow it.
 func (o *outgoing) choose(c *cache, id hawser.RequestID) {
 	base := c.borrow(id.Agent)
 	defer c.giveBack(base)
@@ -66,15 +64,15 @@ func (o *outgoing) choose(c *cache, id hawser.RequestID) {
 	}
 }
 
-// sendWhole makes the next attempts send the whole state. It reports false if
-// the last one did.
+// sendWhole makes later attempts send the full state. It returns false if the last attempt already
+// did.
 func (o *outgoing) sendWhole() bool {
 	changed := o.delta != nil
 	o.whole, o.delta = true, nil
 	return changed
 }
 
-// fill puts the state into req, and tells the call its size and shape.
+// fill puts the state into req, and sets the call's size and shape.
 func (o *outgoing) fill(cl *call, req *hawserv1.SaveRequest) {
 	req.Payload, req.StateSize, cl.shape = o.payload(), 0, unary
 	if cl.fromCopy = o.delta != nil; cl.fromCopy {
@@ -85,8 +83,8 @@ func (o *outgoing) fill(cl *call, req *hawserv1.SaveRequest) {
 	}
 }
 
-// payload returns what an attempt sends. Without data the state is packed as it
-// is sent, unless it is empty.
+// payload returns the payload of an attempt. If it has no data and the state is not empty, the
+// state must be compressed while it is sent.
 func (o *outgoing) payload() *hawserv1.Payload {
 	switch {
 	case o.delta != nil:

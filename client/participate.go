@@ -15,47 +15,43 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Participant has the functions by which an agent takes part in transactions.
-// Its functions are called one at a time. Each may be called again for the same
-// transaction, by this process or by the next owner of the agent, until it
-// succeeds: they are idempotent by the transaction's id. Errors after which one is
-// called again go to Config.Logger, as warnings: the agent's next transaction waits
-// for it.
+// Participant holds the callbacks with which an agent takes part in transactions. They are called
+// one at a time. Each may be called again for the same transaction, by this process or by the
+// agent's next owner, so it must be idempotent for a transaction id. An error that causes a retry
+// is logged to Config.Logger as a warning, because it blocks the agent's next transaction.
 type Participant struct {
-	// Prepare does the agent's part as far as it can still be undone, and
-	// returns what its state becomes if the transaction commits; nil leaves the
-	// state as it is. [VoteNo] votes no; after any other error it is called
-	// again until the deadline. Its context ends when the transaction is
-	// decided without it. It is required.
+	// Prepare does the reversible part of the agent's work, and returns the state that the agent
+	// gets if the transaction commits. A nil state means no change. Return [VoteNo] to vote no.
+	// After any other error, Prepare is retried until the deadline. Its context is canceled if the
+	// transaction is decided without this vote. Prepare is required.
 	Prepare func(ctx context.Context, req TxnRequest) (next []byte, err error)
-	// Commit makes it last: the transaction is committed, and the state is the
-	// version, 0 if it stayed as it was. An error has it called again. nil means
-	// that there is nothing to do.
+	// Commit finalizes the work after the transaction has committed. version is the agent's new
+	// version, or 0 if its state did not change. Commit is retried after an error. It may be nil.
 	Commit func(ctx context.Context, id hawser.TxnID, version uint64) error
-	// Rollback undoes it: the transaction is aborted. It may be called without a
-	// Prepare before. nil means that there is nothing to do.
+	// Rollback undoes the work after the transaction was aborted. It may be called without a
+	// preceding Prepare. It may be nil.
 	Rollback func(ctx context.Context, id hawser.TxnID) error
-	// Schema and ContentType are recorded with the versions that transactions make, as
-	// by the options [Schema] and [ContentType] with those that are saved.
+	// Schema and ContentType are recorded with the versions that transactions create, like the
+	// options [Schema] and [ContentType] of a save.
 	Schema, ContentType string
 }
 
 // TxnRequest asks an agent to take part in a transaction.
 type TxnRequest struct {
 	ID hawser.TxnID
-	// Payload is from the initiator.
+	// Payload is the data that the initiator sent to this agent.
 	Payload []byte
 	// Deadline is on the cluster's clock; Prepare's context ends then.
 	Deadline time.Time
-	// Prepared is the name under which to prepare in a resource that does
-	// two-phase commit itself; see [hawser.PreparedID].
+	// Prepared is the name to use in an external resource that supports two-phase commit; see
+	// [hawser.PreparedID].
 	Prepared hawser.PreparedID
-	// Head is the agent's newest version, 0 for none, on which the next state is
-	// to be based. If it moves before the vote, Prepare is called again.
+	// Head is the version on which the next state must be based: the agent's newest, or 0 if it has
+	// none. If the head changes before the vote, Prepare is called again.
 	Head uint64
 }
 
-// voteNoError is an error that votes no.
+// voteNoError is the error that [VoteNo] returns.
 type voteNoError struct{ reason string }
 
 func (v *voteNoError) Error() string { return "votes no: " + v.reason }
@@ -66,17 +62,16 @@ func (*voteNoError) Is(target error) bool {
 	return ok
 }
 
-// VoteNo is the error by which a Prepare aborts a transaction for good. The
-// reason, at most hawser.MaxReason bytes, is told to all who ask.
+// VoteNo returns the error with which Prepare aborts a transaction. The reason has at most
+// hawser.MaxReason bytes, and is visible to every caller that queries the transaction.
 func VoteNo(reason string) error { return &voteNoError{reason} }
 
-// Participate takes part in the agent's transactions until ctx or the claim
-// ends; then it returns why. What it had not finished the agent's next owner
-// goes on with: a yes binds the agent, not the process.
+// Participate takes part in the agent's transactions until ctx or the claim ends, and returns the
+// cause. The agent's next owner completes any unfinished transaction, because a yes vote binds the
+// agent rather than the process.
 //
-// A state that a transaction made is the handle's head from then on, as if it
-// had saved it. From the yes to the decision other writes to the agent are
-// refused with *hawser.TxnLockedError.
+// A version that a transaction creates becomes the handle's head, as if the handle had saved it.
+// Between a yes vote and the decision, other writes to the agent fail with *hawser.TxnLockedError.
 func (c *Claim) Participate(ctx context.Context, p Participant) error {
 	return c.Do(ctx, func(ctx context.Context) error {
 		err := c.agent.participate(ctx, p, c.grant.GetToken())
@@ -87,8 +82,8 @@ func (c *Claim) Participate(ctx context.Context, p Participant) error {
 	})
 }
 
-// Participate is [Claim.Participate] for an agent that nobody claims. Only one
-// process may do it.
+// Participate is like [Claim.Participate], for an agent that is not claimed. Only one process may
+// call it for an agent.
 func (a *Agent) Participate(ctx context.Context, p Participant) error {
 	return a.participate(ctx, p, 0)
 }
@@ -114,28 +109,28 @@ func (a *Agent) participate(ctx context.Context, p Participant, fence uint64) er
 	return err
 }
 
-// attendant takes part in an agent's transactions. listen and attend run in a
-// goroutine each.
+// attendant runs a [Participant] for one agent. Its methods listen and [attendant.attend] each run
+// in their own goroutine.
 type attendant struct {
 	agent       *Agent
 	fence       uint64
 	participant Participant
 	news        *mailbox
 
-	// What follows is attend's own.
+	// The fields below belong to the goroutine that runs [attendant.attend].
 
-	// voted is the last transaction that was voted in, and staged what came with a yes,
-	// nil for none.
+	// voted is the last transaction in which the agent voted. staged is the state sent with a yes
+	// vote, or nil.
 	voted  txnKey
 	staged *stagedState
-	// finished are decisions that were acknowledged and may still be told of.
+	// finished is the set of acknowledged decisions that updates may still list.
 	finished map[txnKey]bool
 }
 
-// txnKey tells a transaction from another one that has its id once it is forgotten.
+// txnKey identifies a transaction uniquely, even if its id is reused after it is forgotten.
 type txnKey struct {
 	id    string
-	begun int64 // ns of the cluster's clock
+	begun int64 // cluster time in nanoseconds
 }
 
 func keyOf(t hawser.TxnInfo) txnKey { return txnKey{t.ID.ID, t.BegunAt.UnixNano()} }
@@ -143,16 +138,17 @@ func keyOf(t hawser.TxnInfo) txnKey { return txnKey{t.ID.ID, t.BegunAt.UnixNano(
 // stagedState is the state that a vote has staged.
 type stagedState struct {
 	txn string
-	// asked is the revision of the news that asked for the vote: it was the
-	// transaction's turn then.
+	// asked is the revision of the update that requested the vote. At that revision, the
+	// transaction was first in the agent's queue.
 	asked uint64
 	state []byte
-	at    versionAt // but for the number
-	// answered: the chain of at is known.
+	at    versionAt // without the version number
+	// answered is set once the response to the vote has supplied at.chain.
 	answered bool
 }
 
-// listen has the news told until ctx ends, or for good.
+// listen passes updates from the cluster to the mailbox, until ctx ends or a permanent error
+// occurs.
 func (w *attendant) listen(ctx context.Context) error {
 	req := &hawserv1.ParticipateRequest{Agent: wire.AgentToProto(w.agent.id)}
 	cl := w.agent.client.read("participate", w.agent.id.String(), readOptions{})
@@ -165,7 +161,7 @@ func (w *attendant) listen(ctx context.Context) error {
 	return nil
 }
 
-// attend does what the news asks for until ctx ends, or it cannot go on.
+// attend processes updates until ctx ends or a permanent error occurs.
 func (w *attendant) attend(ctx context.Context) error {
 	w.finished = make(map[txnKey]bool)
 	for {
@@ -188,8 +184,8 @@ func (w *attendant) attend(ctx context.Context) error {
 	}
 }
 
-// adopt moves the handle to a version that a transaction made of what this
-// process has staged, or forgets that when it came to nothing.
+// adopt moves the handle to the version that a commit created from the staged state. It discards
+// the staged state if the transaction ended without creating that version.
 func (w *attendant) adopt(ctx context.Context, m *hawserv1.ParticipateResponse) error {
 	if w.staged == nil {
 		return nil
@@ -215,7 +211,7 @@ func (w *attendant) adopt(ctx context.Context, m *hawserv1.ParticipateResponse) 
 	return nil
 }
 
-// tidy forgets decisions that the news no longer lists.
+// tidy forgets the decisions that the update no longer lists.
 func (w *attendant) tidy(m *hawserv1.ParticipateResponse) {
 	told := make(map[txnKey]bool, len(m.GetOpen()))
 	for _, t := range m.GetOpen() {
@@ -224,7 +220,7 @@ func (w *attendant) tidy(m *hawserv1.ParticipateResponse) {
 	maps.DeleteFunc(w.finished, func(t txnKey, _ bool) bool { return !told[t] })
 }
 
-// finish does what a decision says, and acknowledges it.
+// finish applies a decision and acknowledges it.
 func (w *attendant) finish(ctx context.Context, t hawser.TxnInfo, generation uint64) error {
 	if w.finished[keyOf(t)] {
 		return nil
@@ -240,7 +236,7 @@ func (w *attendant) finish(ctx context.Context, t hawser.TxnInfo, generation uin
 		_, err := hawserv1.NewTransactionsClient(w.agent.client.change("acknowledge", t.ID.String())).Acknowledge(ctx, req)
 		return err
 	})
-	if err != nil && !errors.Is(err, hawser.ErrNotFound) { // somebody has resolved it, and it is over
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) { // not found: it was resolved manually and removed
 		return err
 	}
 	w.finished[keyOf(t)] = true
@@ -270,7 +266,8 @@ func (w *attendant) rollback(ctx context.Context, id hawser.TxnID) error {
 	return w.participant.Rollback(ctx, id)
 }
 
-// vote votes in the transaction whose turn it is, unless the agent has.
+// vote votes in the transaction that is first in the agent's queue, unless the agent has already
+// voted.
 func (w *attendant) vote(ctx context.Context, m *hawserv1.ParticipateResponse) error {
 	t := wire.TxnFromProto(m.GetTurn())
 	if m.GetTurn() == nil || t.State.Decided() || keyOf(t) == w.voted {
@@ -303,16 +300,15 @@ func (w *attendant) vote(ctx context.Context, m *hawserv1.ParticipateResponse) e
 	return w.settle(ctx, t.ID, b.generation)
 }
 
-// settle is for a transaction in which no vote is known to be taken: it was
-// decided without this agent, or is about to be, and what was prepared is undone;
-// or the answer to the vote did not come in time, or an owner before has voted.
-// Then the yes counts, and the decision is told like any other: what was promised
-// must not be undone.
+// settle handles a transaction in which no vote is known to have been accepted. If the transaction
+// was aborted without this agent's vote, settle rolls back the prepared work. But the response to
+// the vote may have been lost, or a previous owner may have voted. That yes vote is binding, so
+// settle must not roll back, and the decision arrives as a normal update.
 func (w *attendant) settle(ctx context.Context, id hawser.TxnID, generation hawser.Generation) error {
 	aborted := false
 	err := insist(ctx, isPassing, func() error {
 		t, err := w.agent.client.showTxn(ctx, id.ID, &hawserv1.ShowTransactionRequest{Past: true, Read: &hawserv1.ReadOptions{
-			Consistency: hawserv1.Consistency_CONSISTENCY_LINEARIZABLE, Generation: uint64(generation), // a node that is behind may not have it yet
+			Consistency: hawserv1.Consistency_CONSISTENCY_LINEARIZABLE, Generation: uint64(generation), // a lagging node may not have the transaction yet
 		}})
 		switch {
 		case errors.Is(err, hawser.ErrNotFound) || err == nil && t.State == hawser.TxnAborted:
@@ -343,13 +339,12 @@ func (w *attendant) prepared(m *hawserv1.ParticipateResponse, id hawser.TxnID) h
 	return hawser.NewPreparedID(cluster, hawser.Generation(m.GetHeader().GetGeneration()), id, w.agent.id, epoch)
 }
 
-// over is for the answers to a vote that comes too late.
+// over reports whether err means that a vote came too late.
 func over(err error) bool {
 	return errors.Is(err, hawser.ErrRefused) || errors.Is(err, hawser.ErrNotFound) || errors.Is(err, hawser.ErrRequestMismatch)
 }
 
-// insist calls f, which has the participant do something for a transaction, until
-// it succeeds, or ctx ends.
+// insist retries f, a participant callback for transaction id, until it succeeds or ctx ends.
 func (w *attendant) insist(ctx context.Context, id hawser.TxnID, f func() error) error {
 	failures := 0
 	return insist(ctx, func(err error) bool {
@@ -359,8 +354,7 @@ func (w *attendant) insist(ctx context.Context, id hawser.TxnID, f func() error)
 	}, f)
 }
 
-// complain logs that the participant has failed so many times in a row: the first
-// time, the second, the fourth, and so on.
+// complain logs a participant's failure if the count of consecutive failures is a power of two.
 func (w *attendant) complain(id hawser.TxnID, failures int, err error) {
 	if failures&(failures-1) != 0 {
 		return

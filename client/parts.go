@@ -25,13 +25,13 @@ type partsStream struct {
 	countdown *countdown
 	parts     uint32
 	crc       uint32
-	// early is an answer that came before the end: an earlier attempt had made the
-	// version, so that the node needs no parts.
+	// early is a response that arrived before the end of the request. It means that an earlier
+	// attempt created the version, so the node needs no parts.
 	early *hawserv1.SaveResponse
 }
 
-// sendParts sends req, whose payload is too long for one message, in parts:
-// those of its data, or if it has none, of the state, packed on the way.
+// sendParts streams req, whose payload is too large for one message. It sends the payload's data if
+// there is any, and otherwise compresses state while sending it.
 func sendParts(ctx context.Context, cl *call, req *hawserv1.SaveRequest, state []byte) (*hawserv1.SaveResponse, error) {
 	cl.mark(req)
 	cl.at.unfinished = true
@@ -77,13 +77,14 @@ func (p *partsStream) part(part []byte) error {
 	return p.send(&hawserv1.SavePartsRequest{Message: &hawserv1.SavePartsRequest_Part{Part: part}})
 }
 
-// send sends one message. When the stream has ended, the error is the answer.
+// send sends one message. If the node has closed the stream, send returns an error, and stores the
+// response to a duplicate save in p.early.
 func (p *partsStream) send(m *hawserv1.SavePartsRequest) error {
 	err := p.stream.Send(m)
 	if errors.Is(err, io.EOF) {
 		var early *hawserv1.SaveResponse
 		early, err = p.stream.CloseAndRecv()
-		if err == nil { // of anything else an answer before the end is none
+		if err == nil { // an early response is valid only for a duplicate
 			if early.GetRepeated() {
 				p.early = early
 			}

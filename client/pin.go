@@ -11,19 +11,20 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Pin protects the version with this number from retention, until [Agent.Unpin]
-// or the agent's end. Pinning a pinned version changes nothing.
+// Pin protects a version from retention until it is unpinned or the agent is deleted. Pinning a
+// pinned version has no effect.
 //
-// Errors: hawser.ErrNotFound, hawser.ErrVersionGone, hawser.ErrRefused beyond
-// hawser.MaxPins, hawser.ErrOutcomeUnknown when it may or may not be pinned now;
-// pin it again then. The last call wins, and a call is repeated when its answer
-// is lost: what another client did meanwhile is undone then.
+// The last call wins. The client retries a call whose response was lost, and the retry can undo a
+// concurrent [Agent.Unpin] by another client.
+//
+// Errors: hawser.ErrNotFound, hawser.ErrVersionGone, hawser.ErrRefused beyond hawser.MaxPins, and
+// hawser.ErrOutcomeUnknown, after which the call should be repeated.
 func (a *Agent) Pin(ctx context.Context, number uint64) (hawser.Version, error) {
 	return a.pin(ctx, "pin", number, true)
 }
 
-// Unpin ends the protection of [Agent.Pin]; the errors are the same. Of a
-// version that is not pinned it changes nothing.
+// Unpin undoes [Agent.Pin], and returns the same errors. Unpinning a version that is not pinned has
+// no effect.
 func (a *Agent) Unpin(ctx context.Context, number uint64) (hawser.Version, error) {
 	return a.pin(ctx, "unpin", number, false)
 }

@@ -18,20 +18,21 @@ import (
 )
 
 const (
-	// labelAnswerTo is the label of a question: the agent that waits for the answer.
+	// labelAnswerTo marks a question. Its value is the agent that waits for the answer.
 	labelAnswerTo = hawser.LabelAnswerTo
-	// labelAnswers is the label of an answer: the id of the question.
+	// labelAnswers marks an answer. Its value is the id of the question.
 	labelAnswers = "hawser.answers"
 
-	// lookAfter is how often a question looks whether there is still somebody to answer.
+	// lookAfter is the interval at which a waiting question checks that its recipient can still
+	// answer.
 	lookAfter = 5 * time.Second
-	// askerTTL is how long a program that is no agent may stand still without losing its answer.
+	// askerTTL is how long a caller of [Client.Ask] may be paused without losing its answer.
 	askerTTL = 30 * time.Second
 )
 
-// Answer has a save answer a question ([Client.Ask], [Questions.Ask]): the answer is sent if
-// and when the version is made. Consume the question with the same save. A message that is no
-// question is not answered, nor is one whose asker is gone; the save is made all the same.
+// Answer sends the answer to a question ([Client.Ask], [Questions.Ask]) atomically with a save.
+// Consume the question in the same save. If the message is not a question, or its sender no longer
+// exists, the save proceeds without sending an answer.
 func Answer(question hawser.Message, payload []byte, opts ...MessageOption) SaveOption {
 	asker, err := hawser.NewAgentID(question.Agent.Namespace, question.Labels[labelAnswerTo])
 	if err != nil || question.ID.IsZero() {
@@ -46,7 +47,7 @@ func Answer(question hawser.Message, payload []byte, opts ...MessageOption) Save
 	})
 }
 
-// Answers returns the id of the question that a message answers, zero for none.
+// Answers returns the id of the question that m answers, or the zero value if m is not an answer.
 func Answers(m hawser.Message) hawser.MessageID {
 	id, err := hawser.ParseMessageID(m.Labels[labelAnswers])
 	if err != nil {
@@ -55,8 +56,8 @@ func Answers(m hawser.Message) hawser.MessageID {
 	return id
 }
 
-// dropAnswers leaves out the answers to an agent that is gone, if that is why a save was
-// refused, and reports whether there were any.
+// dropAnswers removes the answers to an agent if err shows that the save failed because that agent
+// no longer exists. It reports whether it removed any.
 func (o *saveOptions) dropAnswers(namespace string, err error) bool {
 	refusal, ok := errors.AsType[*hawser.Error](err)
 	if !ok || refusal.Code != hawser.CodeNotFound || refusal.Op != "emit" {
@@ -69,33 +70,34 @@ func (o *saveOptions) dropAnswers(namespace string, err error) bool {
 	return len(o.emit) < before
 }
 
-// Questions are what an agent asks others between two of its saves. What was asked is asked
-// once, also when the process dies and the next owner asks the same from the same version: it
-// then waits for the answer to the first question. Safe for concurrent use. Make one with
-// [Claim.Questions] after each save, and give it to the next one: [Questions.Settle]. Package
-// [agent] does all of this.
+// Questions tracks the questions that an agent asks other agents between two of its saves. Each
+// question is sent once. If the process dies and the next owner asks the same question from the
+// same version, it waits for the answer to the original question.
+//
+// Create a Questions with [Claim.Questions] after each save, and pass [Questions.Settle] to the
+// next save. Package [agent] does this automatically. A Questions is safe for concurrent use.
 //
 // [agent]: https://pkg.go.dev/github.com/hawserdb/hawser/client/agent
 type Questions struct {
 	claim *Claim
 	// base is the number of the agent's last save when the first question was asked.
 	base uint64
-	// looking holds a token while a call looks what is in the inbox.
+	// looking is a lock that is held while the inbox is scanned.
 	looking chan struct{}
 
-	mu sync.Mutex // guards what follows
-	// looked: there holds the answers that were in the inbox, and newest is the number of the
-	// last message that was.
+	mu sync.Mutex // guards the fields below
+	// looked is set once the inbox was scanned. there holds the answers that the scan found, and
+	// newest is the number of the last message that it saw.
 	looked bool
 	there  map[hawser.MessageID]hawser.Message
 	newest uint64
-	// answered counts the answers to equal questions.
+	// answered counts the answers to each distinct question.
 	answered map[hawser.Hash]int
 	taken    []uint64
 	sessions map[hawser.SessionID]struct{}
 }
 
-// Questions returns those that the agent asks until its next save.
+// Questions returns a tracker for the questions that the agent asks before its next save.
 func (c *Claim) Questions() *Questions {
 	return &Questions{
 		claim: c, base: c.agent.position().lastSave(), looking: make(chan struct{}, 1),
@@ -103,16 +105,16 @@ func (c *Claim) Questions() *Questions {
 	}
 }
 
-// Outdated reports whether the agent was saved since the questions were made. A version that a
-// transaction has made does not count.
+// Outdated reports whether the agent has been saved since q was created. Versions created by
+// transactions do not count.
 func (q *Questions) Outdated() bool { return q.base != q.claim.agent.position().lastSave() }
 
-// Ask sends a question to an agent of the same namespace, and waits for the answer for as
-// long as ctx lasts, however often the agent that is asked changes its owner meanwhile. After
-// an error the same question given to Ask again is not sent again: it waits on.
+// Ask sends a question to an agent in the same namespace, and waits for the answer until ctx ends,
+// even if the recipient changes owners. After an error, asking the same question again resumes the
+// wait without resending it.
 //
-// Errors: one that matches hawser.ErrNotFound when nobody is there to answer, because there is
-// no such agent, or it is done and nobody runs it; hawser.ErrOwnershipLost; that of ctx.
+// The error matches hawser.ErrNotFound if no process runs the recipient and it does not exist or
+// has finished. Other errors are hawser.ErrOwnershipLost and the error of ctx.
 func (q *Questions) Ask(ctx context.Context, agent string, question []byte, opts ...MessageOption) (answer hawser.Message, err error) {
 	m, err := q.message(agent, question, opts)
 	if err != nil {
@@ -125,7 +127,7 @@ func (q *Questions) Ask(ctx context.Context, agent string, question []byte, opts
 	return answer, err
 }
 
-// message returns a question on its way.
+// message validates a question and builds its message.
 func (q *Questions) message(agent string, payload []byte, opts []MessageOption) (*outgoingMessage, error) {
 	var o messageOptions
 	for _, opt := range append(slices.Clip(opts), Label(labelAnswerTo, q.claim.agent.id.Name)) {
@@ -168,8 +170,8 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 	return answer, nil
 }
 
-// look notes the answers that are in the inbox before anything is asked: to questions of a
-// process that has died, and to those that were given up.
+// look scans the inbox once, before the first question, for answers to the questions of a dead
+// process and to abandoned questions.
 func (q *Questions) look(ctx context.Context) error {
 	select {
 	case q.looking <- struct{}{}:
@@ -198,9 +200,9 @@ func (q *Questions) look(ctx context.Context) error {
 	return nil
 }
 
-// find returns the id of a question, and its answer if that was in the inbox. The id is the
-// same whoever asks the same from the same version; a question that was answered is followed
-// by another one.
+// find returns the id of a question, and its answer if the inbox scan found one. The id is
+// deterministic, so any owner that asks the same question from the same version gets the same id.
+// Asking again after an answer yields a new id.
 func (q *Questions) find(digest hawser.Hash) (id hawser.MessageID, answer hawser.Message, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -215,13 +217,13 @@ func (q *Questions) find(digest hawser.Hash) (id hawser.MessageID, answer hawser
 
 func (q *Questions) takeLocked(digest hawser.Hash, answer hawser.Message) {
 	delete(q.there, Answers(answer))
-	if !slices.Contains(q.taken, answer.Number) { // two may have asked the same at once
+	if !slices.Contains(q.taken, answer.Number) { // two goroutines may have asked the same question at once
 		q.taken = append(q.taken, answer.Number)
 		q.answered[digest]++
 	}
 }
 
-// wait returns the answer to a question that was sent.
+// wait blocks until the answer to a sent question arrives.
 func (q *Questions) wait(ctx context.Context, to hawser.AgentID, id hawser.MessageID) (hawser.Message, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
@@ -245,12 +247,11 @@ func (q *Questions) wait(ctx context.Context, to hawser.AgentID, id hawser.Messa
 	return hawser.Message{}, context.Cause(ctx)
 }
 
-// Settle has a save consume the answers, and those that came too late, to questions that were
-// given up before. Once the save is made the questions are forgotten: ask the next ones of
-// others.
+// Settle makes a save consume the received answers, and any late answers to abandoned questions.
+// After that save, the questions are forgotten; create a new Questions for the next ones.
 func (q *Questions) Settle() SaveOption { return settlement{q} }
 
-// settlement is for [Agent.Save], which applies it after all other options.
+// settlement is a save option that [Agent.Save] applies after all other options.
 type settlement struct{ *Questions }
 
 func (settlement) applySave(*saveOptions) {}
@@ -265,8 +266,8 @@ func settlements(opts []SaveOption) (all []*Questions) {
 	return all
 }
 
-// addAnswers adds the numbers of the messages that are to be consumed, as far as there is room in
-// a save. What it leaves is late for the next one.
+// addAnswers appends the numbers of the answers to consume, up to the limit of a save. The next
+// save consumes the rest as late answers.
 func (q *Questions) addAnswers(to []uint64) []uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -283,7 +284,7 @@ func (q *Questions) addAnswers(to []uint64) []uint64 {
 	return to
 }
 
-// forget ends the sessions in which questions were sent, and does not wait for that.
+// forget closes the sessions of the questions in the background.
 func (q *Questions) forget() {
 	q.mu.Lock()
 	sessions := slices.Collect(maps.Keys(q.sessions))
@@ -302,13 +303,13 @@ func (q *Questions) forget() {
 
 func (c *Claim) client() *Client { return c.agent.client }
 
-// Ask sends a question to an agent, and waits for the answer for as long as ctx lasts. The
-// agent answers with [Answer], or with Turn.Answer of package agent. The answer is lost with
-// this process; an agent's own questions outlive it: see [Questions].
+// Ask sends a question to an agent, and waits for the answer until ctx ends. The agent answers with
+// [Answer], or with Turn.Answer of package agent. The answer is lost if this process dies. For
+// questions that survive a restart, see [Questions].
 //
-// Errors are those of [Questions.Ask].
+// The errors are those of [Questions.Ask].
 func (c *Client) Ask(ctx context.Context, agent string, question []byte, opts ...MessageOption) (hawser.Message, error) {
-	// The answer needs an inbox: that of an agent that is claimed and never has a version.
+	// The answer needs an inbox. Claim a temporary agent that never gets a version.
 	own, err := c.Agent("questions/"+hawser.NewSessionID().String()).Claim(ctx, TTL(askerTTL))
 	if err != nil {
 		return hawser.Message{}, err
@@ -319,15 +320,16 @@ func (c *Client) Ask(ctx context.Context, agent string, question []byte, opts ..
 	return q.Ask(ctx, agent, question, opts...)
 }
 
-// absentError says that nobody is there to answer, which may be different soon: agents of a
-// crew are not all started at once.
+// absentError reports that no process runs the recipient. It is transient, because cooperating
+// agents do not all start at once.
 type absentError struct{ error }
 
 func (absentError) Transient() bool { return true }
 func (e absentError) Unwrap() error { return e.error }
 
-// checkAnswerer returns an error if nobody will answer a question: there is no such agent, or
-// it is done, and nobody runs it or waits to. What cannot be found out is no error.
+// checkAnswerer returns an error if a question to the agent will never be answered: the agent does
+// not exist or has finished, and it has no owner or waiter. It returns nil if it cannot determine
+// that.
 func (c *Client) checkAnswerer(ctx context.Context, to hawser.AgentID) error {
 	a := c.Agent(to.Name)
 	why := "there is no such agent, and nobody runs it"
@@ -336,7 +338,7 @@ func (c *Client) checkAnswerer(ctx context.Context, to hawser.AgentID) error {
 		why = "the agent is done, and nobody runs it"
 	}
 	if err == nil && !Finished(head) || err != nil && !errors.Is(err, hawser.ErrNotFound) {
-		return nil // it is asked again
+		return nil // the check is repeated later
 	}
 	owner, err := a.Owner(ctx)
 	if err != nil || len(owner.Holders) > 0 || owner.Waiting > 0 {
@@ -345,7 +347,7 @@ func (c *Client) checkAnswerer(ctx context.Context, to hawser.AgentID) error {
 	return absentError{&hawser.Error{Code: hawser.CodeNotFound, Op: "ask", Key: to.String(), Msg: why}}
 }
 
-// unanswered is the error of a question without an answer.
+// unanswered returns the error for a question that got no answer.
 func unanswered(ctx context.Context, to hawser.AgentID, err error) error {
 	cause := context.Cause(ctx)
 	switch {

@@ -14,40 +14,42 @@ import (
 )
 
 const (
-	// recordTime is how long [Agent.Effect] tries to record an outcome while the cluster is away.
+	// recordTime is how long [Agent.Effect] tries to record an outcome while the cluster is
+	// unavailable.
 	recordTime = 5 * time.Minute
 	// maxReceipts and maxReceiptBytes bound the receipts of a client.
 	maxReceipts     = 10_000
 	maxReceiptBytes = 64 << 20
 )
 
-// receiptStage says what a client knows of an effect beyond the journal. Later stages cost more
-// to lose.
+// receiptStage describes what a client knows about an effect that the journal does not. Later
+// stages are more costly to lose.
 type receiptStage uint8
 
 const (
-	// nothingKnown means that the journal has all there is to know.
+	// nothingKnown means that the journal is up to date.
 	nothingKnown receiptStage = iota
 	// notKept means that the effect is recorded without its result.
 	notKept
-	// notCalled means that the effect may be begun, and that its function has not run.
+	// notCalled means that the journal may have the effect as begun, but its function has not run.
 	notCalled
-	// notRecorded means that the function has run, and that the journal may not know.
+	// notRecorded means that the function has run, but the journal may lack its outcome.
 	notRecorded
 )
 
-// receipt is what a client knows of an effect beyond the journal. It belongs to the call that has
-// passed the [effectGate].
+// receipt holds a client's knowledge of an effect that the journal lacks. It belongs to the call
+// that has entered the [effectGate].
 type receipt struct {
 	stage receiptStage
-	// nonce began the effect. end is its outcome, nil before the function has run.
+	// nonce is the nonce that began the effect. end is its outcome, or nil before the function has
+	// run.
 	nonce hawser.Nonce
 	end   *hawserv1.EffectEnd
 	// age orders the receipts of a client.
 	age uint64
 }
 
-// begin begins an effect, after it has told the journal what an earlier call could not.
+// begin begins an effect. It first records any outcome that an earlier call failed to record.
 func (r *receipt) begin(ctx context.Context, a *Agent, id string, policy hawser.EffectPolicy, o effectOptions) (hawser.Effect, bool, error) {
 	if r.stage == notRecorded {
 		if err := r.finish(ctx, a, o); r.stage == notRecorded {
@@ -55,7 +57,7 @@ func (r *receipt) begin(ctx context.Context, a *Agent, id string, policy hawser.
 		}
 	}
 	if o.nonce == (hawser.Nonce{}) {
-		if o.nonce = r.nonce; r.stage != notCalled { // else the journal recognises the earlier call
+		if o.nonce = r.nonce; r.stage != notCalled { // otherwise reuse the nonce, so that the journal sees a retry
 			o.nonce = hawser.NewNonce()
 		}
 	}
@@ -69,12 +71,12 @@ func (r *receipt) begin(ctx context.Context, a *Agent, id string, policy hawser.
 	return e, may, err
 }
 
-// record records an outcome, and waits for the cluster if that is away.
+// record records an outcome, and retries while the cluster is unavailable.
 func (r *receipt) record(ctx context.Context, a *Agent, end *hawserv1.EffectEnd, o effectOptions) (err error) {
 	r.stage, r.end = notRecorded, end
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTime)
 	defer cancel()
-	_ = insist(ctx, isPassing, func() error { // the last attempt says more than the timeout
+	_ = insist(ctx, isPassing, func() error { // the last attempt's error is more informative than the timeout
 		err = r.finish(ctx, a, o)
 		return err
 	})
@@ -92,12 +94,12 @@ func (r *receipt) finish(ctx context.Context, a *Agent, o effectOptions) error {
 	case err == nil && e.ResultGone:
 		r.stage = notKept
 	case err == nil, errors.Is(err, hawser.ErrRequestMismatch), errors.Is(err, hawser.ErrNotFound), errors.Is(err, hawser.ErrInvalid):
-		*r = receipt{} // the journal has an outcome, or will never take this one
+		*r = receipt{} // the journal has an outcome, or will never accept this one
 	}
 	return err
 }
 
-// receipts are the receipts of a client, by agent and effect.
+// receipts stores the receipts of a client, keyed by agent and effect.
 type receipts struct {
 	mu    sync.Mutex
 	kept  map[string]*receipt // guarded by mu
@@ -122,8 +124,8 @@ func (s *receipts) takeLocked(effect string) *receipt {
 	return r
 }
 
-// keep keeps a receipt that knows something. At the bounds it drops the oldest receipt of the
-// lowest stage; the policy of that effect then decides, as after a crash.
+// keep stores r unless it is empty. At the size limits, it evicts the oldest receipt of the lowest
+// stage. That effect's policy then decides, as after a crash.
 func (s *receipts) keep(effect string, r *receipt) {
 	if r.stage == nothingKnown {
 		return
@@ -146,14 +148,14 @@ func (s *receipts) keep(effect string, r *receipt) {
 	}
 }
 
-// effectGate lets one call for an effect run at a time.
+// effectGate serializes the calls for each effect.
 type effectGate struct {
 	mu sync.Mutex
-	// running is closed when the call for the effect has ended.
+	// running maps each effect to a channel that is closed when its current call ends.
 	running map[string]chan struct{} // guarded by mu
 }
 
-// enter waits for the effect's turn; leave ends it.
+// enter waits until no other call for the effect is running. The caller must call leave afterward.
 func (g *effectGate) enter(ctx context.Context, effect string) (leave func(), err error) {
 	for {
 		g.mu.Lock()

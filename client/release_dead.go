@@ -10,13 +10,12 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// ReleaseDead gives the agent back for an instance (Config.Instance) that owned it,
-// or waited for it, and whose process has ended: the next one need not wait for the
-// end of its time to live. It reports whether the instance owned the agent.
+// ReleaseDead ends the lease of a dead instance (Config.Instance) that owns or waits for the agent,
+// so that its successor need not wait for the TTL. It reports whether the instance owned the agent.
 //
-// Only who has seen the process end may call it, its parent for example. If the
-// process lives, what it writes is refused from then on, but what it does elsewhere
-// may meet what its successor does.
+// Call it only after observing that the process has exited, for example as its parent. If the
+// process is alive, its writes to the cluster are rejected, but its external actions may overlap
+// with those of its successor.
 func (a *Agent) ReleaseDead(ctx context.Context, instance string) (owned bool, err error) {
 	found, err := a.Owner(ctx)
 	if err != nil {

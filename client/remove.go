@@ -12,13 +12,14 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// RemoveVersions removes versions for good, hawser.MaxRemoved at most. It removes
-// all of them or none. Versions that are gone already are no error, and repeating
-// the call is harmless.
+// RemoveVersions permanently removes up to hawser.MaxRemoved versions, either all of them or none.
+// It ignores versions that are already removed, so it is idempotent.
 //
-// The newest version, a pinned one and one in a cut stay: hawser.ErrRefused says
-// which it is. Further errors: hawser.ErrNotFound for a number that was never given;
-// hawser.ErrOutcomeUnknown when they may or may not be there.
+// Errors:
+//   - hawser.ErrRefused if a version is the head, is pinned or is in a cut; the message specifies
+//     which
+//   - hawser.ErrNotFound if a number was never assigned
+//   - hawser.ErrOutcomeUnknown if the versions may have been removed
 func (a *Agent) RemoveVersions(ctx context.Context, versions ...uint64) error {
 	if a.err != nil {
 		return a.err

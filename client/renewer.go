@@ -18,27 +18,27 @@ import (
 )
 
 const (
-	// renewals is how often a lease is renewed in a TTL.
+	// renewals is the number of renewals per TTL.
 	renewals = 6
-	// maxFollowed bounds the hints in one message, which may have 512 KiB.
+	// maxFollowed limits the hints in one message, which must not exceed 512 KiB.
 	maxFollowed = 256
-	// renewTimeout bounds a renewal at one endpoint, at first ([renewStream.patience]);
-	// renewPause is the pause before the next one.
+	// renewTimeout is the initial timeout of a renewal; see [renewStream.patience]. renewPause is
+	// the pause after a failed renewal.
 	renewTimeout = 500 * time.Millisecond
 	renewPause   = 50 * time.Millisecond
-	// maxRenewed is the most leases of one message.
+	// maxRenewed is the maximum number of leases in one message.
 	maxRenewed = 4096
 )
 
-// renewer renews all leases of a client on one stream, one message at a time.
-// Its goroutine runs while there are some.
+// renewer renews all leases of a client on one stream, one message at a time. Its goroutine runs
+// while the client has leases.
 type renewer struct {
 	client *Client
 	wake   chan struct{}
 
 	mu      sync.Mutex
 	leases  map[hawser.LeaseID]*lease
-	every   time.Duration // the pause after which the goroutine looks again
+	every   time.Duration // the current interval between renewals
 	running bool
 	closed  bool
 }
@@ -47,7 +47,7 @@ func newRenewer(c *Client) *renewer {
 	return &renewer{client: c, wake: make(chan struct{}, 1), leases: make(map[hawser.LeaseID]*lease)}
 }
 
-// add has a lease renewed that is confirmed for so long.
+// add starts renewing l, which is valid for the duration confirmed.
 func (r *renewer) add(l *lease, confirmed time.Duration) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -60,7 +60,7 @@ func (r *renewer) add(l *lease, confirmed time.Duration) error {
 		r.client.goSome(r.run)
 	}
 	if confirmed > 2*r.every && r.every > 0 {
-		return nil // the next round comes in time, and renews all
+		return nil // the next round renews it in time
 	}
 	select {
 	case r.wake <- struct{}{}:
@@ -75,23 +75,23 @@ func (r *renewer) remove(l *lease) {
 	delete(r.leases, l.id)
 }
 
-// loseAll loses all leases, and does not tell the cluster.
+// loseAll ends all leases locally, without notifying the cluster.
 func (r *renewer) loseAll(why string) {
 	for _, l := range r.clear(false) {
 		l.lose(why)
 	}
 }
 
-// close loses all leases, and tells the cluster of it in the background.
+// close ends all leases, and notifies the cluster in the background.
 func (r *renewer) close() {
 	for _, l := range r.clear(true) {
-		if idle := l.lose("the client was closed"); idle { // else what runs under it may go on for a moment
+		if idle := l.lose("the client was closed"); idle { // otherwise a function may still be running under it
 			r.client.background(l.end)
 		}
 	}
 }
 
-// clear empties the renewer, for good if closed, and returns the leases that it had.
+// clear removes and returns all leases. If closed is set, no lease can be added afterward.
 func (r *renewer) clear(closed bool) map[hawser.LeaseID]*lease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -101,8 +101,8 @@ func (r *renewer) clear(closed bool) map[hawser.LeaseID]*lease {
 	return leases
 }
 
-// next returns the leases to renew and when the ones after them are due; ok is
-// false when there are none and the goroutine ends.
+// next returns the leases to renew and the interval until the next round. If ok is false, there are
+// no leases and the goroutine must exit.
 func (r *renewer) next() (leases []*lease, every time.Duration, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -153,8 +153,8 @@ func (r *renewer) run() {
 	}
 }
 
-// pauseAfter is the pause after a renewal that failed. A node that does not answer may cost a lease,
-// so the next one is asked soon. Who may not renew may not do so a moment later either.
+// pauseAfter returns the pause after a failed renewal. An unresponsive node can cost a lease, so
+// the next node is tried soon. After an authorization error, a quick retry would be useless.
 func pauseAfter(err error, every time.Duration) time.Duration {
 	if isRefusal(err) {
 		return every
@@ -170,16 +170,15 @@ type renewStream struct {
 	stream   grpc.BidiStreamingClient[hawserv1.KeepAliveRequest, hawserv1.KeepAliveResponse]
 	cancel   context.CancelFunc
 	sequence uint64
-	// late counts renewals that were given up because no answer came in time, since the last
-	// quick answer.
+	// late counts the renewals that timed out since the last fast response.
 	late int
 	// spare is a second connection to a node, or nil; see [renewStream.way].
 	spare *endpoint
 }
 
-// patience is how long one renewal may take. A frozen node must not cost a lease, and a
-// cluster that is slow must not cost all: after two late answers it grows, up to a third of
-// the shortest TTL.
+// patience returns the timeout of one renewal. It starts short, so that a frozen node does not cost
+// a lease. It doubles after every two timeouts, up to a third of the shortest TTL, so that a slow
+// cluster does not cost all leases.
 func (r *renewStream) patience(leases []*lease) time.Duration {
 	most := hawser.MaxTTL
 	for _, l := range leases {
@@ -188,8 +187,8 @@ func (r *renewStream) patience(leases []*lease) time.Duration {
 	return max(renewTimeout, min(renewTimeout<<min(r.late/2, 10), most))
 }
 
-// renew renews leases, on the stream that is there or a new one. It returns those of
-// which one message did not carry all reports.
+// renew renews leases, and opens a stream if necessary. It returns the leases whose reports did not
+// all fit into the message.
 func (r *renewStream) renew(ctx context.Context, leases []*lease) (again []*lease, err error) {
 	patience := r.patience(leases)
 	if r.stream == nil {
@@ -197,7 +196,7 @@ func (r *renewStream) renew(ctx context.Context, leases []*lease) (again []*leas
 			return nil, err
 		}
 	}
-	if r.endpoint.conn.GetState() == connectivity.Shutdown { // the client has left the node, so the spare must too
+	if r.endpoint.conn.GetState() == connectivity.Shutdown { // the client has left the node, so stop using the spare too
 		r.cancel()
 	}
 	guard := time.AfterFunc(patience, r.cancel)
@@ -216,7 +215,7 @@ func (r *renewStream) renew(ctx context.Context, leases []*lease) (again []*leas
 		}
 		asked = append(asked, l)
 		req.Leases = append(req.Leases, l.id[:]...)
-		// A hint only: it must not make the message too long.
+		// These are only hints, so they must not make the message too large.
 		for id, version := range l.follows {
 			if len(req.GetFollowed()) == maxFollowed {
 				break
@@ -228,7 +227,7 @@ func (r *renewStream) renew(ctx context.Context, leases []*lease) (again []*leas
 		}
 	}
 	sent := bootNow()
-	_ = r.stream.Send(req) // Recv tells why it failed
+	_ = r.stream.Send(req) // Recv returns the error
 	resp, err := r.stream.Recv()
 	if !guard.Stop() {
 		r.late++
@@ -250,8 +249,8 @@ func (r *renewStream) renew(ctx context.Context, leases []*lease) (again []*leas
 	return again, nil
 }
 
-// take confirms the leases that have not expired, less what the answer says was
-// ended.
+// take applies a renewal response. It ends the expired leases and the revoked holds, and confirms
+// the other leases.
 func (r *renewStream) take(resp *hawserv1.KeepAliveResponse, asked []*lease, sent time.Duration) {
 	expired := make(map[hawser.LeaseID]bool)
 	const size = len(hawser.LeaseID{})
@@ -293,7 +292,7 @@ func (r *renewStream) open(ctx context.Context, patience time.Duration) error {
 		if !guard.Stop() {
 			r.late++
 		} else if way != e {
-			r.late = 0 // the node may have no room for a second connection
+			r.late = 0 // the node may be at its connection limit
 		}
 		r.cancel()
 		r.client.router.failed(e)
@@ -303,8 +302,9 @@ func (r *renewStream) open(ctx context.Context, patience time.Duration) error {
 	return nil
 }
 
-// way returns the connection on which to renew at e. On a slow line a renewal waits behind up to
-// megabytes of a state. So after a late answer during a transfer, renewals get their own connection.
+// way returns the connection on which to renew at e. On a slow connection, a renewal can queue
+// behind megabytes of a state. After a timeout during a transfer, renewals therefore get their own
+// connection.
 func (r *renewStream) way(e *endpoint) *endpoint {
 	isClogged := r.late > 0 && r.client.router.transfers.Load() > 0
 	if !isClogged || r.spare != nil && (r.spare.address != e.address || r.spare.index != e.index) {
@@ -325,8 +325,8 @@ func (r *renewStream) closeSpare() {
 	}
 }
 
-// drop gives the stream up; the next one goes where the leader is said to be, or
-// elsewhere.
+// drop abandons the stream after err. The next stream goes to the leader that err names, or to
+// another node.
 func (r *renewStream) drop(err error) {
 	if wire.Detailed(err) {
 		r.client.router.answered(r.endpoint, &r.tour, wire.HintOf(err), false)
@@ -337,7 +337,7 @@ func (r *renewStream) drop(err error) {
 	r.stream, r.endpoint = nil, nil
 }
 
-// end ends the stream, with which nothing is wrong.
+// end closes a healthy stream.
 func (r *renewStream) end() {
 	if r.stream == nil {
 		return

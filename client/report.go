@@ -19,25 +19,25 @@ import (
 )
 
 const (
-	// reportEvery is how often reports are sent at least.
+	// reportEvery is the maximum interval between renewals that carry reports.
 	reportEvery = time.Second
-	// maxReports and maxReported bound the reports of one message, in number and bytes.
+	// maxReports and maxReported limit the number and the total bytes of the reports in one
+	// message.
 	maxReports  = 1024
 	maxReported = 256 << 10
 )
 
-// Reporter takes what an instance tells of itself to the cluster, with the signs of life
-// of its claim, from when it begins to wait for the agent. The zero value is ready. Safe
-// for concurrent use. See [Reports].
+// Reporter sends an instance's health reports to the cluster with the renewals of its claim,
+// starting when the instance begins to wait for the agent. See [Reports]. The zero value is ready
+// to use. A Reporter is safe for concurrent use.
 type Reporter struct {
 	mu     sync.Mutex
 	report hawser.HealthReport
 	fresh  bool
 }
 
-// Set has a report sent, once, within a second or so. It replaces one that was not sent yet.
-// Texts that are too long are cut off, and metrics without a name or a finite value are left
-// out.
+// Set queues a report, which is sent once, within about a second. It replaces any unsent report.
+// Long texts are truncated, and metrics without a name or a finite value are dropped.
 func (r *Reporter) Set(report hawser.HealthReport) {
 	report.Problem, report.LastOdd = cut(report.Problem, hawser.MaxProblem), cut(report.LastOdd, hawser.MaxProblem)
 	report.WaitsFor = cut(report.WaitsFor, hawser.MaxProblem)
@@ -47,7 +47,7 @@ func (r *Reporter) Set(report hawser.HealthReport) {
 	r.report, r.fresh = report, true
 }
 
-// reportable returns a copy of the metrics that the cluster takes.
+// reportable returns a copy of the metrics that the cluster accepts.
 func reportable(metrics []hawser.Metric) (list []hawser.Metric) {
 	for _, m := range metrics {
 		m.Name = cut(m.Name, hawser.MaxMetricName)
@@ -58,7 +58,7 @@ func reportable(metrics []hawser.Metric) (list []hawser.Metric) {
 	return list
 }
 
-// cut returns a text of valid UTF-8 that is not too long.
+// cut returns text as valid UTF-8, truncated to limit bytes.
 func cut(text string, limit int) string {
 	text = strings.ToValidUTF8(text, "?")
 	if len(text) > limit {
@@ -80,18 +80,17 @@ func (r *Reporter) take() hawser.HealthReport {
 	return r.report
 }
 
-// Reports has a claim report with r, while it waits and while it lasts. One reporter is
-// for one claim at a time. It means nothing to a lock.
+// Reports sends the reports of r while the claim is queued or held. A reporter serves one claim at
+// a time. Locks ignore this option.
 func Reports(r *Reporter) HoldOption { return func(o *holdOptions) { o.reporter = r } }
 
-// reporting is a reporter with what it reports about.
+// reporting associates a reporter with its agent.
 type reporting struct {
 	agent    hawser.AgentID
 	reporter *Reporter
 }
 
-// report has reports sent with the renewals of the lease until stop is called or the
-// hold ends.
+// report sends the reports of r with the lease's renewals, until stop is called or the hold ends.
 func (h *hold) report(r *Reporter) (stop func()) {
 	if r == nil || h.lease == nil {
 		return func() {}
@@ -115,19 +114,18 @@ func (h *hold) report(r *Reporter) (stop func()) {
 	}
 }
 
-// Report has the claim report with r until stop is called, as [Reports] does from the
-// beginning: for claims that were made otherwise.
+// Report sends the reports of r until stop is called. Use it for a claim that was acquired without
+// the [Reports] option.
 func (c *Claim) Report(r *Reporter) (stop func()) { return c.report(r) }
 
-// reports reports whether there is somebody who does.
+// reports reports whether the lease has any reporter.
 func (l *lease) reports() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.reporting) > 0
 }
 
-// addReports adds what there is to report to a renewal of the lease, and reports whether
-// all of it had room.
+// addReports adds the lease's unsent reports to a renewal, and reports whether all of them fit.
 func (l *lease) addReports(req *hawserv1.KeepAliveRequest, size *int) (all bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -20,29 +20,28 @@ import (
 
 // Checkpoint is a restored version.
 type Checkpoint struct {
-	// State is the content, the caller's own. Its SHA-256 was checked.
+	// State is the content, verified against its SHA-256. The caller may modify it.
 	State []byte
-	// Delta is there instead of State after [DeltaFrom], where that says so.
+	// Delta is set instead of State if [DeltaFrom] produced a delta.
 	Delta   []byte
 	Version hawser.Version
-	// Revision is the one that the answer reflects.
+	// Revision is the revision that the response reflects.
 	Revision hawser.Revision
-	// Messages are the oldest of those that the agent's inbox had at that moment,
-	// at most 100 and 256 KiB of them but one if there is any; none with
-	// [AtVersion] or [WithoutMessages]. MoreMessages says that there were others
-	// after them, which [Agent.Inbox] delivers.
+	// Messages holds the oldest messages in the agent's inbox at that revision: up to 100 messages
+	// or 256 KiB, but at least one if there are any. It is empty with [AtVersion] or
+	// [WithoutMessages]. MoreMessages is set if the inbox has more, which [Agent.Inbox] delivers.
 	Messages     []hawser.Message
 	MoreMessages bool
-	// Effects are those of the agent that are open, so that nobody knows whether
-	// they have run, and those that ended, with their results, and that the
-	// version does not reflect: they ended later, or were rolled back.
+	// Effects holds the agent's open effects, whose outcome is unknown. It also holds the finished
+	// effects, with their results, that the version does not reflect because they finished later or
+	// were rolled back.
 	Effects []hawser.Effect
 }
 
-// Restore returns the agent's head, or the version named by [AtVersion], after
-// checking its content against its SHA-256. Restoring the head sets the
-// position on which the handle's next save is conditional, also to none when
-// there is no agent; restoring an older version does not move it.
+// Restore returns the agent's head, or the version given by [AtVersion], after verifying its
+// content against its SHA-256. Restoring the head moves the handle's position, on which the next
+// save is conditional. If the agent does not exist, the next save expects it not to exist.
+// Restoring with AtVersion does not move the position.
 //
 // Errors: hawser.ErrNotFound, hawser.ErrVersionGone, hawser.ErrCorrupt.
 func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint, error) {
@@ -75,19 +74,20 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 	return cp, err
 }
 
-// FromBase says that the caller has a version of the agent. The restore of a later one then
-// fetches and unpacks only what has changed since, unless the client has a copy of its own that is
-// nearer. It is for those who read many versions: the oldest first, each from the one before.
+// FromBase supplies an earlier version of the agent, so that a restore fetches and decodes only the
+// changes since then. The client uses its cached state instead if that is closer. To read many
+// versions efficiently, restore them oldest first and pass each as the base of the next.
 func FromBase(cp Checkpoint) RestoreOption {
 	return restoreOption(func(o *readOptions) {
 		o.base = &stateCopy{versionAt: versionAt{agent: cp.Version.Agent, number: cp.Version.Number, sha: cp.Version.SHA256}, state: cp.State}
 	})
 }
 
-// DeltaFrom says that whoever gets the answer has a version of the agent, and the caller does not. The
-// restore of a later one then returns what differs, in Checkpoint.Delta: a delta of the format 0x10
-// (internal/codec/delta/FORMAT.md). Its receiver compares the SHA-256 of what it gives; nobody has done so
-// before. Where the cluster keeps no differences from v, or many, the restore returns the state.
+// DeltaFrom is for proxies whose downstream receiver already has version v. The restore of a later
+// version then returns a delta against v in Checkpoint.Delta, in format 0x10
+// (internal/codec/delta/FORMAT.md). The delta is unverified, so the receiver must check the SHA-256
+// of the result. If the cluster has no deltas from v, or too many, the restore returns the full
+// state.
 func DeltaFrom(v hawser.Version) RestoreOption {
 	return restoreOption(func(o *readOptions) {
 		o.base = &stateCopy{versionAt: versionAt{agent: v.Agent, number: v.Number, sha: v.SHA256}}
@@ -95,8 +95,8 @@ func DeltaFrom(v hawser.Version) RestoreOption {
 	})
 }
 
-// nearest returns the version from which a restore begins: kept, which is that of the cache, the
-// one that the caller has, or nil.
+// nearest returns the best base for a restore: kept, which is the cached version, the version that
+// the caller supplied, or nil.
 func (o readOptions) nearest(agent hawser.AgentID, kept *stateCopy) *stateCopy {
 	fits := func(h *stateCopy) bool {
 		return h != nil && h.agent == agent && (o.version == 0 || h.number <= o.version)
@@ -110,8 +110,8 @@ func (o readOptions) nearest(agent hawser.AgentID, kept *stateCopy) *stateCopy {
 	return nil
 }
 
-// restore fetches a version: only what follows the one that the client holds,
-// where it can, else all of it; from another node where one has a damaged copy.
+// restore fetches a version, as deltas against a local base if possible. If the content is corrupt,
+// it retries without the base, and then on other nodes.
 func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.Generation, error) {
 	kept := a.client.cache.borrow(a.id)
 	defer a.client.cache.giveBack(kept)
@@ -119,7 +119,7 @@ func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.
 	var t tour
 	cp, at, err := a.fetch(ctx, o, base, &t)
 	if base != nil && errors.Is(err, hawser.ErrCorrupt) {
-		a.client.cache.drop(base) // whoever is wrong, the whole state does without
+		a.client.cache.drop(base) // either side may be corrupt, and a full fetch needs no base
 		t = tour{}
 		cp, at, err = a.fetch(ctx, o, nil, &t)
 	}
@@ -129,8 +129,8 @@ func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.
 	return cp, at.generation, err
 }
 
-// fetch asks for a version, beginning where t is, makes it from what arrives, and from
-// base, which may be nil, and keeps a copy.
+// fetch requests a version, starting at the endpoint that t selects. It rebuilds the state from the
+// response and base, which may be nil, and caches it.
 func (a *Agent) fetch(ctx context.Context, o readOptions, base *stateCopy, t *tour) (Checkpoint, versionAt, error) {
 	req := &hawserv1.RestoreRequest{Agent: wire.AgentToProto(a.id), Version: o.version, Read: o.proto(), Messages: o.version == 0 && !o.noMessages, Effects: true}
 	if base != nil {
@@ -150,7 +150,7 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *stateCopy, t *to
 		if err != nil {
 			return nil, err
 		}
-		in.end(false) // of the attempt before
+		in.end(false) // releases the previous attempt's memory
 		in, cl.fromCopy = &incoming{room: flowcontrol.RoomOf(ctx)}, false
 		err = in.receive(stream, cl)
 		return in.header, err
@@ -180,9 +180,9 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *stateCopy, t *to
 	}, at, nil
 }
 
-// verify makes the state of what arrived and checks that it is the version that
-// was asked for, byte for byte. Where differences suffice it returns these instead, unverified. The
-// result is the caller's own.
+// verify rebuilds the state from the response, and checks its version number and SHA-256. If the
+// caller asked for a delta, it returns the unverified delta instead. The caller may modify the
+// result.
 func (a *Agent) verify(in *incoming, o readOptions, base *stateCopy) (state, difference []byte, err error) {
 	v := in.version
 	corrupt := func(msg string, err error) error {

@@ -27,12 +27,13 @@ type message[M any] interface {
 	GetHeader() *hawserv1.Header
 }
 
-// opener is the method of the generated API that opens a stream, over the call's connection.
+// opener is a method of a generated gRPC client that opens a server stream.
 type opener[Q, M any] = func(context.Context, *Q, ...grpc.CallOption) (grpc.ServerStreamingClient[M], error)
 
-// resume yields the messages of a stream for as long as ctx lasts. When the stream ends or
-// breaks, resume opens it again, at another node if need be, with req, in which the caller keeps
-// its place. The last item is the error that ended it: one that does not pass, or is in final.
+// resume yields the messages of a stream until ctx ends. If the stream ends or breaks, resume
+// reopens it with req, on another node if necessary, so the caller must keep its position in req up
+// to date. The last item is the error that stopped the iteration: a permanent error, or one listed
+// in final.
 func resume[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q, M], req *Q, final ...error) iter.Seq2[P, error] {
 	return func(yield func(P, error) bool) {
 		for ctx.Err() == nil {
@@ -53,15 +54,15 @@ func resume[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 	}
 }
 
-// follow yields the messages of one stream of any length. Up to the first message it is a call
-// like any other; from then on only ctx bounds it, and an error is final and the last item.
+// follow yields the messages of one stream. Until the first message, it retries and times out like
+// any other call. After that, only ctx limits it, and any error is yielded as the last item.
 func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q, M], req *Q) iter.Seq2[P, error] {
 	return func(yield func(P, error) bool) {
 		var broken error
 		left := false
 		cl.shape, cl.tour = listens, tour{leader: cl.tour.leader}
 		err := cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
-			if left { // the client has gone over to another cluster since the attempt before
+			if left { // the client has switched clusters since the previous attempt
 				return nil, nil
 			}
 			stream, err := open(ctx, req)
@@ -73,7 +74,7 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 				return nil, endOf(err)
 			}
 			header := P(m).GetHeader()
-			cl.listening() //nolint:contextcheck // one goroutine asks the node for all streams
+			cl.listening() //nolint:contextcheck // one goroutine probes the node for all streams
 			for err == nil && !left {
 				if left = !yield(m, nil); !left {
 					m, err = stream.Recv()
@@ -96,11 +97,11 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 	}
 }
 
-// breathe waits a moment before a stream that has ended is opened again: one that ends as
-// soon as it has begun must not keep a processor busy.
+// breathe sleeps briefly before a stream is reopened, so that a stream that keeps ending
+// immediately does not cause a busy loop.
 func breathe(ctx context.Context) { async.Sleep(ctx, rand.N(firstBackoff)) }
 
-// endOf turns the end of a stream that has not begun into an error.
+// endOf converts io.EOF before a stream's first message into an Unavailable error.
 func endOf(err error) error {
 	if errors.Is(err, io.EOF) {
 		return status.Error(codes.Unavailable, "the node sent nothing")

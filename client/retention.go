@@ -12,37 +12,38 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// dryRunTime is the time in which all versions of a large cluster can be counted.
+// dryRunTime is the time needed to count all versions of a large cluster.
 const dryRunTime = time.Minute
 
 // Pruning counts what a retention policy would remove.
 type Pruning struct {
-	// Agents lose Versions. Bytes counts their stored content; versions that
-	// share it with others free less.
+	// Agents is the number of agents that would lose versions, and Versions is the number of those
+	// versions. Bytes is their stored size. Less space is freed if they share content with other
+	// versions.
 	Agents, Versions uint64
 	Bytes            int64
 }
 
-// EffectiveRetention is the retention of agents, and where it comes from.
+// EffectiveRetention describes the retention rules that apply to a prefix, and their origin.
 type EffectiveRetention struct {
 	Rules hawser.Retention
-	// Source is the policy whose rules these are; nil for the default.
+	// Source is the policy that supplies Rules, or nil if the default applies.
 	Source *hawser.Policy
-	// Policies are all of the namespace, by prefix.
+	// Policies lists all policies of the namespace, sorted by prefix.
 	Policies []hawser.Policy
 }
 
-// SetRetention makes rules the retention of the agents of the client's
-// namespace whose names start with the segments of prefix, all for none; the
-// policy with the longest prefix counts. Rules without any value keep
-// everything. What they do not keep is removed in the background, for good; try
-// them with [DryRun], which returns what that would be and may
-// take up to a minute longer.
+// SetRetention sets the retention rules for the agents in the client's namespace whose names start
+// with the segments of prefix, or for all of them if prefix is empty. The policy with the longest
+// matching prefix applies. Zero rules keep everything. Versions that the rules do not keep are
+// removed permanently, in the background. To preview the effect, use [DryRun], which may take up to
+// a minute longer.
 //
-// Errors: hawser.ErrRefused beyond hawser.MaxPolicies, hawser.ErrOutcomeUnknown
-// when the policy may or may not be set now; set it again then. The last call
-// wins, and a call is repeated when its answer is lost: what another client set
-// meanwhile is overwritten then.
+// The last call wins. The client retries a call whose response was lost, and the retry can
+// overwrite a concurrent change by another client.
+//
+// Errors: hawser.ErrRefused beyond hawser.MaxPolicies, and hawser.ErrOutcomeUnknown, after which
+// the call should be repeated.
 func (c *Client) SetRetention(ctx context.Context, prefix string, rules hawser.Retention, opts ...RetentionOption) (Pruning, error) {
 	if rules.KeepWithin < 0 {
 		return Pruning{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "set retention", Key: prefix, Msg: "KeepWithin is negative"}
@@ -50,9 +51,9 @@ func (c *Client) SetRetention(ctx context.Context, prefix string, rules hawser.R
 	return c.setRetention(ctx, "set retention", prefix, wire.RulesToProto(rules), opts)
 }
 
-// RemoveRetention removes the policy of exactly this prefix, so that the next
-// shorter one counts, or hawser.DefaultRetention. There need not be one. Options
-// and errors are those of [Client.SetRetention].
+// RemoveRetention removes the policy for exactly this prefix, if there is one. The policy with the
+// next shorter prefix then applies, or else hawser.DefaultRetention. The options and errors are
+// those of [Client.SetRetention].
 func (c *Client) RemoveRetention(ctx context.Context, prefix string, opts ...RetentionOption) (Pruning, error) {
 	return c.setRetention(ctx, "remove retention", prefix, nil, opts)
 }
@@ -79,8 +80,8 @@ func (c *Client) setRetention(ctx context.Context, op, prefix string, rules *haw
 	return Pruning{Agents: resp.GetAgents(), Versions: resp.GetVersions(), Bytes: int64(resp.GetBytes())}, err
 }
 
-// Retention returns the rules that count for the agents below prefix, for the
-// namespace if it is empty, and all policies of the namespace.
+// Retention returns the rules that apply to the agents under prefix, or to the namespace if prefix
+// is empty. It also returns all policies of the namespace.
 func (c *Client) Retention(ctx context.Context, prefix string, opts ...ReadOption) (EffectiveRetention, error) {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {

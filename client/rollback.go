@@ -12,13 +12,12 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Rollback makes the version with this number the head again, by appending a
-// version that is equal to it; nothing is removed, and no content is sent or
-// stored. It is conditional on the head that the handle last restored or
-// saved; options say otherwise. The handle moves to the new version.
+// Rollback makes an earlier version the head again, by appending a new version with the same
+// content. It removes nothing, and sends and stores no content. By default, it is conditional on
+// the head that the handle last restored or saved. The handle moves to the new version.
 //
-// Errors: those of [Agent.Save], and hawser.ErrNotFound, hawser.ErrVersionGone
-// or hawser.ErrCorrupt of the version with this number.
+// Errors: those of [Agent.Save], and hawser.ErrNotFound, hawser.ErrVersionGone or hawser.ErrCorrupt
+// for the earlier version.
 func (a *Agent) Rollback(ctx context.Context, number uint64, opts ...WriteOption) (hawser.Version, error) {
 	var o writeOptions
 	for _, opt := range opts {
@@ -72,8 +71,7 @@ func (a *Agent) sendRollback(ctx context.Context, number uint64, o *writeOptions
 	return v, nil
 }
 
-// checkMade checks that a node answered with a version of the agent that was
-// to get one.
+// checkMade checks that a node responded with a version of the requested agent.
 func checkMade(id hawser.RequestID, v hawser.Version) error {
 	if v.Agent == id.Agent && v.Number != 0 {
 		return nil

@@ -16,49 +16,50 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// maxHinted bounds the addresses that nodes told beside the configured ones.
+// maxHinted is the maximum number of endpoints learned from nodes, in addition to the configured
+// ones.
 const maxHinted = 8
 
 var errClosed error = &hawser.Error{Code: hawser.CodeCanceled, Op: "client", Msg: "is closed"}
 
-// router chooses the endpoint of each attempt. It prefers the leader, as far
-// as it is known and connected, and puts endpoints behind that failed.
+// router chooses the endpoint of each attempt. It prefers the leader if that is known and
+// connected, and tries recently failed endpoints last.
 type router struct {
 	dial dialFunc
 	// only is [Config.OnlyEndpoints].
 	only bool
-	// doubt is nil while the client is sure of its cluster, or knows none.
+	// doubt is nil if the client's cluster is confirmed or not yet chosen.
 	doubt atomic.Pointer[doubt]
-	// transfers counts the attempts under way that stream a state.
+	// transfers counts the in-flight attempts that stream a state.
 	transfers atomic.Int32
 
-	mu        sync.Mutex // guards all below and the endpoints' fields
+	mu        sync.Mutex // guards the fields below and the endpoints' fields
 	endpoints []*endpoint
-	// own is the cluster that the client belongs to, zero while it knows none.
+	// own is the client's cluster, or zero while it is unknown.
 	own    wire.ClusterID
 	leader *endpoint // nil while unknown
-	// generation and term date the knowledge of the leader: what an older
-	// answer says does not count.
+	// generation and term are those of the response that named leader. Older responses do not
+	// change it.
 	generation uint64
 	term       uint64
 	next       int // where the next round robin begins
 	closed     bool
 }
 
-// tour is the way of one call through the endpoints.
+// tour tracks the endpoints that one call has tried, and which to try next.
 type tour struct {
-	// leader says whether the leader is preferred.
+	// leader is set if the call prefers the leader.
 	leader bool
-	// hint is where the last answer sent the call; nil for nowhere.
+	// hint is the endpoint to which the last response redirected the call, or nil.
 	hint *endpoint
-	// tried are the endpoints of this round; rounds counts those before it.
+	// tried lists the endpoints tried in this round. rounds counts the completed rounds.
 	tried  []*endpoint
 	rounds int
-	// patience is the time that the endpoint of the attempt under way has for an answer.
+	// patience is the response timeout of the current attempt's endpoint.
 	patience time.Duration
 }
 
-// backTo sends the tour to e again.
+// backTo makes e the endpoint of the next attempt.
 func (t *tour) backTo(e *endpoint) {
 	t.hint = e
 	t.tried = slices.DeleteFunc(t.tried, func(tried *endpoint) bool { return tried == e })
@@ -81,8 +82,8 @@ func newRouter(addresses []string, dial dialFunc) (*router, error) {
 	return r, nil
 }
 
-// pick returns the endpoint of the next attempt and whether there is no other
-// to go to. The caller gives it back with one of succeeded, answered, failed.
+// pick returns the endpoint of the next attempt, and whether it is the only candidate. The caller
+// must report the result with succeeded, answered or failed.
 func (r *router) pick(t *tour) (e *endpoint, alone bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -149,8 +150,7 @@ func (r *router) bestLocked(t *tour, candidates []*endpoint) *endpoint {
 	return best
 }
 
-// more reports whether an endpoint is left that the tour has not tried in this
-// round.
+// more reports whether a candidate endpoint remains untried in this round.
 func (r *router) more(t *tour) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -161,8 +161,8 @@ func (r *router) moreLocked(t *tour) bool {
 	return slices.ContainsFunc(r.endpoints, func(e *endpoint) bool { return r.isCandidateLocked(t, e) && !slices.Contains(t.tried, e) })
 }
 
-// succeeded takes note of an answer and of what its header says. silenced says that the node fell
-// silent afterwards.
+// succeeded records a successful attempt, and the leader that its header names. silenced indicates
+// that the node stopped responding afterward.
 func (r *router) succeeded(e *endpoint, h *hawserv1.Header, silenced bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -187,19 +187,19 @@ func (r *router) succeeded(e *endpoint, h *hawserv1.Header, silenced bool) {
 		return
 	}
 	if leader != r.leader || h.GetTerm() != r.term {
-		// What it could not do before it led does not count against it.
+		// Failures from before the node became the leader do not count against it.
 		leader.failures, leader.behind = 0, time.Time{}
 	}
 	r.leader, r.generation, r.term = leader, h.GetGeneration(), h.GetTerm()
 	leader.connect()
 }
 
-// answered takes note of a refusal, and sends the tour where it points.
+// answered records that a node rejected an attempt, and redirects the call to the leader in hint.
 func (r *router) answered(e *endpoint, t *tour, hint wire.Leader, putBehind bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e.calls--
-	if putBehind { // it is there, and may well serve in a moment
+	if putBehind { // the node is up and may serve again soon, so use the shortest penalty
 		e.behind = time.Now().Add(firstPenalty)
 	}
 	if hint == (wire.Leader{}) {
@@ -215,7 +215,7 @@ func (r *router) answered(e *endpoint, t *tour, hint wire.Leader, putBehind bool
 	}
 }
 
-// failed takes note of an attempt that got no answer.
+// failed records an attempt that got no response.
 func (r *router) failed(e *endpoint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -223,11 +223,11 @@ func (r *router) failed(e *endpoint) {
 	e.fail(time.Now())
 }
 
-// lookupLocked returns the endpoint of a node that another node named, making
-// it if it is new. It returns nil for an address that cannot be used.
+// lookupLocked returns the endpoint of a node that another node named, and creates it if necessary.
+// It returns nil if the address cannot be used.
 func (r *router) lookupLocked(leader wire.Leader) *endpoint {
-	// A configured endpoint is reachable for sure; an advertised address need
-	// not be reachable from here.
+	// Prefer a configured endpoint, because an advertised address may not be reachable from this
+	// machine.
 	i := slices.IndexFunc(r.endpoints, func(e *endpoint) bool { return e.configured && leader.ID != "" && e.node == leader.ID })
 	if i < 0 {
 		i = slices.IndexFunc(r.endpoints, func(e *endpoint) bool { return e.address == leader.Address })
@@ -247,8 +247,8 @@ func (r *router) lookupLocked(leader wire.Leader) *endpoint {
 	return e
 }
 
-// makeRoomLocked forgets a hinted endpoint that nobody uses if there are too
-// many, and reports whether one more has room.
+// makeRoomLocked evicts an unused learned endpoint if their number is at the limit. It reports
+// whether another can be added.
 func (r *router) makeRoomLocked() bool {
 	hinted := 0
 	unused := -1
@@ -289,7 +289,7 @@ func (r *router) close() {
 	}
 }
 
-// succeededStream takes what a message of a stream says of the leader.
+// succeededStream updates the known leader from the header of a stream message.
 func (r *router) succeededStream(h *hawserv1.Header) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

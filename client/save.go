@@ -13,18 +13,19 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Save stores state as the agent's next version and returns it. It is
-// conditional on the head that the handle last restored or saved; options say
-// otherwise. state is not retained.
+// Save stores state as the agent's next version, and returns that version. By default, it is
+// conditional on the head that the handle last restored or saved. Save does not retain state.
 //
-// Errors: *hawser.ConflictError when the head is another (the handle keeps its
-// position; restore, then decide), hawser.ErrTooLarge above
-// hawser.MaxStateSize, hawser.ErrFenced, hawser.ErrMessageGone for a message that
-// is consumed already, hawser.ErrOverloaded when an inbox that it sends to is full,
-// hawser.ErrWrongGeneration after the
-// cluster was restored from an archive, *hawser.UnknownOutcomeError when it
-// may or may not have been executed. The latter also matches the error of the
-// context. See the package comment for what the next Save then does.
+// Errors:
+//   - *hawser.ConflictError if the head has changed. The handle keeps its position; restore, then
+//     decide what to save.
+//   - hawser.ErrTooLarge if state exceeds hawser.MaxStateSize.
+//   - hawser.ErrFenced if the agent requires a claim that the caller does not hold.
+//   - hawser.ErrMessageGone if a message to consume was already consumed.
+//   - hawser.ErrOverloaded if a recipient's inbox is full.
+//   - hawser.ErrWrongGeneration after the cluster was restored from an archive.
+//   - *hawser.UnknownOutcomeError if the save may have been executed. It also matches the context's
+//     error. The package comment describes what the next Save does.
 func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (hawser.Version, error) {
 	var o saveOptions
 	for _, opt := range opts {
@@ -63,15 +64,15 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 		if err == nil || !o.dropAnswers(a.id.Namespace, err) {
 			return v, err
 		}
-		req.Emit = o.emissions(a.id.Namespace) // those who waited for the others are gone
+		req.Emit = o.emissions(a.id.Namespace) // without the answers whose recipients no longer exist
 	}
 }
 
-// check resolves the names of recipients, and refuses what no node would take, without a round trip.
+// check resolves the names of recipients, and validates the save locally to save a round trip.
 func (o *saveOptions) check(a *Agent, size int) error {
 	agent := a.id
 	for i := range o.emit {
-		if e := &o.emit[i]; !e.answers { // an answer has the asker's own name
+		if e := &o.emit[i]; !e.answers { // an answer already has the asker's local name
 			e.agent = a.client.local(e.agent)
 		}
 	}
@@ -111,7 +112,7 @@ func (o *saveOptions) check(a *Agent, size int) error {
 	return o.checkID(hawser.RequestSave, agent)
 }
 
-// checkHash refuses a state that is not the one that [ExpectSHA256] names.
+// checkHash returns an error if the state does not have the hash given to [ExpectSHA256].
 func (o *saveOptions) checkHash(agent hawser.AgentID, out *outgoing) error {
 	if o.sha == (hawser.Hash{}) || o.sha == out.hash {
 		return nil
@@ -121,7 +122,7 @@ func (o *saveOptions) checkHash(agent hawser.AgentID, out *outgoing) error {
 	}
 }
 
-// checkID refuses a request id that was made for something else.
+// checkID returns an error if the request id belongs to another kind of request or another agent.
 func (o *writeOptions) checkID(kind hawser.RequestKind, agent hawser.AgentID) error {
 	if o.id == nil || o.id.Kind == kind && o.id.Agent == agent {
 		return nil
@@ -152,7 +153,7 @@ func (a *Agent) saveRequest(o *saveOptions) *hawserv1.SaveRequest {
 	}
 }
 
-// sendState sends out under id, with the repetitions that it takes.
+// sendState sends out under id, with retries.
 func (a *Agent) sendState(
 	ctx context.Context, out *outgoing, req *hawserv1.SaveRequest, id hawser.RequestID, repeat bool,
 ) (resp *hawserv1.SaveResponse, err error) {
@@ -197,7 +198,7 @@ func (a *Agent) sendSave(ctx context.Context, out *outgoing, req *hawserv1.SaveR
 	return v, nil
 }
 
-// saved moves the handle to the version that out has become, and keeps a copy of the state.
+// saved moves the handle to v, the version created from out, and caches the state.
 func (a *Agent) saved(out *outgoing, v hawser.Version, h *hawserv1.Header, chain *hawserv1.Chain) {
 	generation := hawser.Generation(h.GetGeneration())
 	a.adopt(v, generation)
@@ -206,7 +207,7 @@ func (a *Agent) saved(out *outgoing, v hawser.Version, h *hawserv1.Header, chain
 	}, out.state)
 }
 
-// checkSaved compares what a node says it saved with what was sent.
+// checkSaved checks that the version in a node's response matches the state that was sent.
 func checkSaved(out *outgoing, agent hawser.AgentID, id hawser.RequestID, v hawser.Version) error {
 	if v.Agent == agent && v.Number != 0 && v.SHA256 == out.hash {
 		return nil

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Saver can be saved together with others: an [Agent], or the [Claim] of one, whose
-// fence the save then carries.
+// Saver is the target of a save in [Client.SaveAll]: an [Agent], or a [Claim], whose fence the save
+// then carries.
 type Saver interface {
 	saver() (a *Agent, fence uint64, err error)
 }
@@ -25,31 +25,28 @@ func (a *Agent) saver() (*Agent, uint64, error) { return a, 0, a.err }
 
 func (c *Claim) saver() (*Agent, uint64, error) { return c.agent, c.grant.GetToken(), c.check() }
 
-// Saving is one save of a [Client.SaveAll]. Make it with [SaveOf].
+// Saving is one save of a [Client.SaveAll]. Create it with [SaveOf].
 type Saving struct {
 	target Saver
 	state  []byte
 	opts   []SaveOption
 }
 
-// SaveOf says what is to be saved. The state must not change before SaveAll has
-// returned.
+// SaveOf describes a save of state to target. The state must not be modified until SaveAll returns.
 func SaveOf(target Saver, state []byte, opts ...SaveOption) Saving {
 	return Saving{target: target, state: state, opts: opts}
 }
 
-// SaveAll saves 1 to 64 agents at one revision, or none of them: nobody sees one
-// without the others. It returns their versions in the order of saves. Each has
-// its own condition, fence, labels and request id, as in [Agent.Save]; all
-// handles move.
+// SaveAll saves 1 to 64 agents atomically, at one revision. It returns their versions in the order
+// of saves. Each save has its own condition, fence, labels and request id, as in [Agent.Save], and
+// every handle moves to its new version.
 //
-// Errors are those of [Agent.Save], and name the agent. hawser.ErrTooLarge is for
-// states that have more than hawser.MaxSavesSize bytes together as they are sent,
-// packed or as differences to the heads that the client holds: use a transaction
-// then. *UnknownSavesError is for an unknown outcome.
+// The errors are those of [Agent.Save], and name the agent. An unknown outcome is an
+// *UnknownSavesError. hawser.ErrTooLarge means that the states exceed hawser.MaxSavesSize bytes in
+// total, after compression or delta encoding; use a transaction instead.
 //
-// It is for agents that one process saves. If each has an owner somewhere else,
-// [Client.Transact] asks the owners.
+// SaveAll is for agents that one process saves. For agents with different owners, use
+// [Client.Transact].
 func (c *Client) SaveAll(ctx context.Context, saves ...Saving) ([]hawser.Version, error) {
 	j, err := c.joint(saves)
 	if err != nil {
@@ -64,14 +61,13 @@ func (c *Client) SaveAll(ctx context.Context, saves ...Saving) ([]hawser.Version
 	return j.write(ctx)
 }
 
-// UnknownSavesError is a [Client.SaveAll] that may have been executed, as a
-// whole. It matches hawser.ErrOutcomeUnknown.
+// UnknownSavesError reports that a [Client.SaveAll] may have been executed as a whole. It matches
+// hawser.ErrOutcomeUnknown.
 type UnknownSavesError struct {
-	// IDs are the request ids in the order of the saves. What became of one of
-	// them became of all: [Client.Outcome]. To repeat it, give each save its id
-	// with [WithRequestID].
+	// IDs holds the request ids in the order of the saves. All saves have the same outcome, so any
+	// id can be passed to [Client.Outcome]. To retry, give each save its id with [WithRequestID].
 	IDs []hawser.RequestID
-	// Err is the *hawser.UnknownOutcomeError of one of them.
+	// Err is the *hawser.UnknownOutcomeError of one of the saves.
 	Err error
 }
 
@@ -83,15 +79,15 @@ func (e *UnknownSavesError) Error() string {
 // Unwrap returns Err.
 func (e *UnknownSavesError) Unwrap() error { return e.Err }
 
-// jointSave is one SaveAll.
+// jointSave is the state of one SaveAll call.
 type jointSave struct {
 	client *Client
 	parts  []*jointPart
-	// repeat: the ids are of the options.
+	// repeat is set if the request ids come from the options.
 	repeat bool
-	// size is that of all states.
+	// size is the total size of the states.
 	size int
-	// refused is why the states cannot be sent whole.
+	// refused is the error if the states are too large to be sent in full.
 	refused error
 }
 
@@ -151,8 +147,7 @@ func (c *Client) joint(saves []Saving) (*jointSave, error) {
 	return j, nil
 }
 
-// take waits for the turns of all handles, in one order for everybody, so that
-// two calls do not wait for each other.
+// take acquires the locks of all handles, in name order so that two calls cannot deadlock.
 func (j *jointSave) take(ctx context.Context) error {
 	ordered := slices.SortedFunc(slices.Values(j.parts), func(a, b *jointPart) int {
 		return cmp.Or(cmp.Compare(a.agent.id.Namespace, b.agent.id.Namespace), cmp.Compare(a.agent.id.Name, b.agent.id.Name))
@@ -174,8 +169,8 @@ func (j *jointSave) give() {
 	}
 }
 
-// write sends the saves under the ids of the options, or under ids of their own
-// until one set of them is answered for good. It has the turns.
+// write sends the saves under the ids from the options, or else under generated ids, which it
+// replaces when that is safe. The caller holds the locks of all handles.
 func (j *jointSave) write(ctx context.Context) ([]hawser.Version, error) {
 	for _, p := range j.parts {
 		if p.o.id == nil && p.o.condition == conditionHandle {
@@ -187,7 +182,7 @@ func (j *jointSave) write(ctx context.Context) ([]hawser.Version, error) {
 	}
 	for renewals := 0; ; renewals++ {
 		versions, err := j.send(ctx)
-		if err == nil || renewals == maxRenewals*len(j.parts) { // each is of one part
+		if err == nil || renewals == maxRenewals*len(j.parts) { // each new id resolves the error of one part
 			return versions, err
 		}
 		p := j.blamed(err)
@@ -204,7 +199,7 @@ func (j *jointSave) write(ctx context.Context) ([]hawser.Version, error) {
 	}
 }
 
-// blamed returns the part that an error is about, nil for none.
+// blamed returns the part that err refers to, or nil.
 func (j *jointSave) blamed(err error) *jointPart {
 	var agent string
 	if e, ok := errors.AsType[*hawser.ConflictError](err); ok {
@@ -219,8 +214,8 @@ func (j *jointSave) blamed(err error) *jointPart {
 	return j.parts[i]
 }
 
-// prepare chooses in which form each state is sent, or says that they are too
-// large together.
+// prepare encodes each state into req as a delta or in full. It returns an error if their total
+// size is too large.
 func (j *jointSave) prepare(req *hawserv1.SaveAllRequest) (size int, err error) {
 	req.Saves = nil
 	for _, p := range j.parts {
@@ -232,7 +227,7 @@ func (j *jointSave) prepare(req *hawserv1.SaveAllRequest) (size int, err error) 
 		}
 		bytes := len(p.req.GetPayload().GetData())
 		if bytes == 0 {
-			bytes = len(p.out.state) // it would be packed on the way
+			bytes = len(p.out.state) // not compressed yet, so count the raw size
 		}
 		size += bytes
 		req.Saves = append(req.Saves, p.req)
@@ -246,7 +241,7 @@ func (j *jointSave) prepare(req *hawserv1.SaveAllRequest) (size int, err error) 
 	return size, nil
 }
 
-// send sends the saves, with the repetitions that it takes.
+// send sends the saves, with retries.
 func (j *jointSave) send(ctx context.Context) ([]hawser.Version, error) {
 	for _, p := range j.parts {
 		if p.id = p.agent.mint(hawser.RequestSave, &p.o.writeOptions); p.o.id != nil {
@@ -281,7 +276,8 @@ func (j *jointSave) send(ctx context.Context) ([]hawser.Version, error) {
 	return nil, j.failed(err)
 }
 
-// failed keeps the ids of saves whose outcome is unknown.
+// failed returns the error of a failed SaveAll. After an unknown outcome, it records each request
+// id in its handle.
 func (j *jointSave) failed(err error) error {
 	if !errors.Is(err, hawser.ErrOutcomeUnknown) {
 		return err
@@ -294,7 +290,7 @@ func (j *jointSave) failed(err error) error {
 	return unknown
 }
 
-// adopt moves the handles to what was saved.
+// adopt moves the handles to the saved versions.
 func (j *jointSave) adopt(resp *hawserv1.SaveAllResponse) ([]hawser.Version, error) {
 	versions := make([]hawser.Version, len(j.parts))
 	for i, p := range j.parts {

@@ -19,47 +19,49 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Sender sends messages, one after the other: they stand in the inboxes of all
-// agents in the order in which they were sent. Safe for concurrent use; calls take
-// turns. Make one with [Client.Sender].
+// Sender sends messages one at a time, so that they appear in every inbox in the order in which
+// they were sent. Create one with [Client.Sender]. It is safe for concurrent use; concurrent calls
+// are serialized.
 //
-// It opens a session with its first message, in which messages are numbered, so
-// that the cluster tells a repeat from another message. A session that is not used
-// for a day is forgotten, and the next message opens another. [Sender.Close] ends
-// the session.
+// The first message opens a session, in which messages are numbered so that the cluster can detect
+// duplicates. A session expires after a day without use, and the next message opens a new one.
+// [Sender.Close] ends the session.
 type Sender struct {
 	client *Client
-	// turn holds one token while a call is under way; what follows is its.
+	// turn is the sender's lock, which is held during a call. It guards the fields below.
 	turn chan struct{}
 
-	session    hawser.SessionID // zero before it was opened
+	session    hawser.SessionID // zero until a session is opened
 	generation uint64
-	// sequence is that of the last message that was sent.
+	// sequence is the number of the last message that was sent.
 	sequence uint64
-	// open is the digest of a message that may have been sent as the next one; zero
-	// for none.
+	// open is the digest of a message that may have been sent with the next sequence number, or
+	// zero.
 	open hawser.Hash
 }
 
-// Sender returns a new sender. Nothing is sent.
+// Sender returns a new sender. It does not contact the cluster.
 func (c *Client) Sender() *Sender { return &Sender{client: c, turn: make(chan struct{}, 1)} }
 
 const (
-	// openingTime is how long the opening of a session may be repeated.
+	// openingTime is how long a request to open a session may be retried.
 	openingTime = 30 * time.Second
-	// maxOpenings bounds how often one Send opens another session.
+	// maxOpenings limits how many sessions one Send opens.
 	maxOpenings = 3
 )
 
-// Send appends a message to an agent's inbox, and returns what it became, without
-// labels and payload, which is not retained. It is there, on a majority of disks,
-// when Send returns.
+// Send appends a message to an agent's inbox, and returns the message without its labels and
+// payload. When Send returns, the message is durable on a majority of nodes. Send does not retain
+// payload.
 //
-// Errors: hawser.ErrNotFound for an agent that has no version and is not claimed,
-// hawser.ErrOverloaded when its inbox stays full, hawser.ErrTooLarge above
-// hawser.MaxMessage, *hawser.UnknownMessageError when it may or may not have been
-// sent. After that one, the same message given to Send again is sent once in all;
-// another message takes its place, if it was not sent, and follows it, if it was.
+// Errors:
+//   - hawser.ErrNotFound if the agent has neither a version nor an owner
+//   - hawser.ErrOverloaded if its inbox stays full
+//   - hawser.ErrTooLarge if payload exceeds hawser.MaxMessage
+//   - *hawser.UnknownMessageError if the message may have been sent
+//
+// After an unknown outcome, sending the same message again does not duplicate it. A different
+// message follows the first one if that was sent, and otherwise replaces it.
 func (s *Sender) Send(ctx context.Context, agent string, payload []byte, opts ...MessageOption) (hawser.Message, error) {
 	var o messageOptions
 	for _, opt := range opts {
@@ -97,25 +99,25 @@ func (s *Sender) take(ctx context.Context, key string) error {
 	}
 }
 
-// outgoingMessage is a message on its way.
+// outgoingMessage is a message that is being sent.
 type outgoingMessage struct {
 	to      hawser.AgentID
 	labels  map[string]string
 	payload []byte
-	// from is the agent that sends it, "" for none, and fence that of its claim.
+	// from is the sending agent, if any, and fence is the token of its claim.
 	from  string
 	fence uint64
 }
 
-// digest tells whether two messages are the same to the cluster.
+// digest returns a hash that is equal for messages that the cluster considers the same.
 func (m *outgoingMessage) digest() hawser.Hash {
 	b, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&hawserv1.SendRequest{
 		Agent: wire.AgentToProto(m.to), Labels: m.labels, Payload: m.payload,
-	}) // fails for text that is not UTF-8, which is refused anyway
+	}) // fails only for invalid UTF-8, which is rejected anyway
 	return sha256.Sum256(b)
 }
 
-// send sends m as the next message of the session. The caller has the turn.
+// send sends m as the next message of the session. The caller holds the sender's lock.
 func (s *Sender) send(ctx context.Context, m *outgoingMessage) (hawser.Message, error) {
 	digest := m.digest()
 	for openings := 0; ; {
@@ -133,10 +135,10 @@ func (s *Sender) send(ctx context.Context, m *outgoingMessage) (hawser.Message, 
 			s.sequence, s.open = id.Sequence, hawser.Hash{}
 			return sent, nil
 		case errors.Is(err, hawser.ErrRequestMismatch) && s.open != hawser.Hash{}:
-			s.sequence, s.open = id.Sequence, hawser.Hash{} // the doubtful message was sent
+			s.sequence, s.open = id.Sequence, hawser.Hash{} // the earlier message with the unknown outcome was sent
 			continue
 		case errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrWrongGeneration):
-			// The session is over. What was certainly not sent goes in another one.
+			// The session has ended. Retry in a new session if m was certainly not sent.
 			s.session, s.sequence, s.open = hawser.SessionID{}, 0, hawser.Hash{}
 			if !repeat && openings < maxOpenings && !errors.Is(err, hawser.ErrOutcomeUnknown) {
 				continue
@@ -148,7 +150,7 @@ func (s *Sender) send(ctx context.Context, m *outgoingMessage) (hawser.Message, 
 	}
 }
 
-// openSession opens a session. The caller has the turn.
+// openSession opens a session. The caller holds the sender's lock.
 func (s *Sender) openSession(ctx context.Context) error {
 	c := s.client
 	for openings := 0; ; openings++ {
@@ -164,16 +166,16 @@ func (s *Sender) openSession(ctx context.Context) error {
 			s.session, s.generation, s.sequence, s.open = session, generation, 0, hawser.Hash{}
 			return nil
 		case openings < maxOpenings && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrWrongGeneration)):
-			continue // its idea of the clock or of the generation was old
-		case errors.Is(err, hawser.ErrOutcomeUnknown): // of the session; nothing was sent
+			continue // the client's clock estimate or generation was stale
+		case errors.Is(err, hawser.ErrOutcomeUnknown): // only the session's outcome; no message was sent
 			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "send", Key: session.String(), Msg: "nothing was sent: no session could be opened", Err: errors.New(err.Error())}
 		}
 		return err
 	}
 }
 
-// OpenSession opens a session for messages whose ids the caller makes: see [WithNewMessageID].
-// Opening one that is open changes nothing. It ends when nobody has used it for a day.
+// OpenSession opens a session for messages whose ids the caller chooses; see [WithNewMessageID]. It
+// is idempotent. The session expires after a day without use.
 func (c *Client) OpenSession(ctx context.Context, session hawser.SessionID) error {
 	for openings := 0; ; openings++ {
 		if openings > 0 || c.clock.now().IsZero() {
@@ -184,11 +186,12 @@ func (c *Client) OpenSession(ctx context.Context, session hawser.SessionID) erro
 		err := c.openSession(ctx, session, c.generation.Load())
 		if openings == maxOpenings || !errors.Is(err, hawser.ErrRequestExpired) && !errors.Is(err, hawser.ErrWrongGeneration) {
 			return err
-		} // else its idea of the clock or of the generation may be old
+		} // otherwise the client's clock estimate or generation may be stale
 	}
 }
 
-// openSession opens a session for messages. The client has heard of the cluster's clock.
+// openSession opens a session for messages. The client must already have an estimate of the cluster
+// time.
 func (c *Client) openSession(ctx context.Context, session hawser.SessionID, generation uint64) error {
 	req := &hawserv1.OpenSessionRequest{
 		Namespace: c.cfg.Namespace, Session: session[:], Instance: c.cfg.Instance,
@@ -200,15 +203,16 @@ func (c *Client) openSession(ctx context.Context, session hawser.SessionID, gene
 	return err
 }
 
-// closeSession ends a session; generation 0 is any.
+// closeSession ends a session. Generation 0 matches any generation.
 func (c *Client) closeSession(ctx context.Context, session hawser.SessionID, generation uint64) error {
 	req := &hawserv1.CloseSessionRequest{Namespace: c.cfg.Namespace, Session: session[:], Generation: generation}
 	_, err := hawserv1.NewMessagesClient(c.change("close session", session.String())).CloseSession(ctx, req)
 	return err
 }
 
-// sendOnce sends a message as the only one of a session, until it is sent or ctx ends. Called
-// again, by any process, it sends nothing. A closed session has sent the message.
+// sendOnce sends m as the only message of a session, and retries until it is sent or ctx ends.
+// Repeating the call, from any process, sends nothing. If the session is already closed, the
+// message counts as sent.
 func (c *Client) sendOnce(ctx context.Context, m *outgoingMessage, session hawser.SessionID) error {
 	for attempts := 0; ; attempts++ {
 		if attempts > 0 || c.clock.now().IsZero() {
@@ -258,7 +262,7 @@ func (c *Client) sendMessage(
 	}, nil
 }
 
-// Close ends the session, if one is open. A Send after it opens another.
+// Close ends the session, if one is open. A later Send opens a new session.
 func (s *Sender) Close(ctx context.Context) error {
 	ctx, cancel := s.client.budget(ctx, 0)
 	defer cancel()
@@ -278,16 +282,17 @@ func (s *Sender) Close(ctx context.Context) error {
 }
 
 const (
-	// maxSenders is how many messages [Client.Send] sends at a time.
+	// maxSenders is the maximum number of messages that [Client.Send] sends concurrently.
 	maxSenders = 8
-	// maxDoubtful bounds the sessions that are kept for a message that may be repeated.
+	// maxDoubtful is the maximum number of sessions that stay open for the retry of a message with
+	// an unknown outcome.
 	maxDoubtful = 64
 )
 
-// senders lends senders to calls, the one that was used last first.
+// senders is a LIFO pool of senders.
 type senders struct {
 	client *Client
-	// lent holds a token for each that is lent.
+	// lent is a semaphore with one token for each sender in use.
 	lent chan struct{}
 
 	mu       sync.Mutex
@@ -311,9 +316,9 @@ func (s *senders) take() *Sender {
 	return sender
 }
 
-// give takes back a sender. One of whose last message nobody knows whether it was sent is
-// not lent again: it would take the same message of another caller for a repeat of it. Its
-// session is left for a while to who repeats the message by its id.
+// give returns a sender to the pool. A sender whose last message has an unknown outcome is not
+// reused, because it would mistake an identical message from another caller for a retry. Its
+// session stays open for a while, so that the message can be retried by id.
 func (s *senders) give(sender *Sender) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -327,8 +332,8 @@ func (s *senders) give(sender *Sender) {
 	}
 }
 
-// close has the sessions ended of those that are not lent, so that processes that come and
-// go do not leave theirs behind for a day.
+// close ends the sessions of the idle senders in the background, so that short-lived processes do
+// not leave sessions behind for a day.
 func (s *senders) close() {
 	s.mu.Lock()
 	idle := s.idle
@@ -339,9 +344,9 @@ func (s *senders) close() {
 	}
 }
 
-// Send sends one message, as [Sender.Send] does. Calls at the same time go side by
-// side, 8 of them; only what was sent by one Sender keeps its order whatever
-// happens. After *hawser.UnknownMessageError only [WithMessageID] makes a repeat of it.
+// Send sends one message, like [Sender.Send]. Up to 8 calls run concurrently. Use a [Sender] if the
+// order must be guaranteed. After a *hawser.UnknownMessageError, only [WithMessageID] retries the
+// message without duplicating it.
 func (c *Client) Send(ctx context.Context, agent string, payload []byte, opts ...MessageOption) (hawser.Message, error) {
 	select {
 	case c.senders.lent <- struct{}{}:

@@ -9,12 +9,13 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// EndSessions ends the sessions in which an identity sends messages in the client's namespace, and
-// returns how many it has ended, also beside an error. The count lacks those of an attempt whose answer was lost.
-// It takes an administrator. A [Sender] whose session
-// has ended opens another one, but gets hawser.ErrRefused for up to 90 s if its session was younger than 30 s.
-// A message whose outcome was unknown cannot be repeated afterwards.
-// Errors: hawser.ErrUnimplemented from nodes of bc06c10a and earlier.
+// EndSessions ends an identity's message sessions in the client's namespace. It requires the admin
+// role. It returns the number of sessions that it ended, even together with an error, but does not
+// count those ended by an attempt whose response was lost.
+//
+// A [Sender] whose session has ended opens a new one, but gets hawser.ErrRefused for up to 90 s if
+// its session was younger than 30 s. A message with an unknown outcome can no longer be retried.
+// Nodes of 0.1.0 and earlier return hawser.ErrUnimplemented.
 func (c *Client) EndSessions(ctx context.Context, identity string) (uint64, error) {
 	return c.endSessions(ctx, &hawserv1.EndSessionsRequest{Namespace: c.cfg.Namespace, Identity: identity})
 }

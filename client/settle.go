@@ -11,13 +11,12 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// settle asks what became of the handle's open write, if there is one. If it
-// was executed, the position moves to what it made. If not (yet), the position
-// stays and the write stays open: should it still arrive, it meets the same
-// condition as the next write, and only one of them is executed.
+// settle queries the outcome of the handle's unresolved write, if there is one. If the write was
+// executed, the position moves to its result. Otherwise the position stays and the write remains
+// unresolved. If it arrives later, it has the same condition as the next write, so only one of them
+// is executed.
 //
-// An error means that the question could not be answered; op, for which it was
-// asked, was not sent.
+// An error means that the query failed, and that the operation op was not sent.
 func (a *Agent) settle(ctx context.Context, op string) error {
 	open := a.position().open
 	if open == nil {
@@ -27,8 +26,8 @@ func (a *Agent) settle(ctx context.Context, op string) error {
 	switch {
 	case err == nil:
 	case hawser.CodeOf(err).Retry() == hawser.RetryNever && !ended(err):
-		// No later question will be answered either, for example after the
-		// cluster was restored. The condition of the next write decides.
+		// The outcome can never be determined, for example because the cluster was restored. Rely
+		// on the condition of the next write.
 		a.forget()
 		return nil
 	default:
@@ -47,7 +46,7 @@ func (a *Agent) settle(ctx context.Context, op string) error {
 	return nil
 }
 
-// settled moves the position to what the open write made.
+// settled moves the position to the result of the write open.
 func (a *Agent) settled(open hawser.RequestID, out Outcome) {
 	if !open.Kind.MakesVersion() {
 		a.setPosition(position{seen: out.Number, generation: out.Generation})
@@ -62,8 +61,8 @@ func (a *Agent) forget() {
 	a.setPosition(p)
 }
 
-// ended reports whether err comes from the end of the caller's time or of the
-// client, not from the cluster.
+// ended reports whether err comes from the caller's context or a closed client, rather than from
+// the cluster.
 func ended(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errClosed)
 }

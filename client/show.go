@@ -11,9 +11,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Show describes the agent and its head, without content. Of a deleted agent it
-// tells the newest number, and no version. It does not move the handle's
-// position. Errors: hawser.ErrNotFound for an agent that never was.
+// Show returns the agent's metadata and its head, without content. For a deleted agent, it returns
+// the highest version number and no version. It does not move the handle's position. The error
+// matches hawser.ErrNotFound if the agent never existed.
 func (a *Agent) Show(ctx context.Context, opts ...ReadOption) (hawser.Agent, error) {
 	if a.err != nil {
 		return hawser.Agent{}, a.err

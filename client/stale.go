@@ -10,8 +10,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// makeStale has a request that says how old its answer may be take what the node has. Each
-// such request has a field of this name.
+// makeStale changes a linearizable read request into a stale one. Every request that has read
+// options keeps them in a field named "read".
 func makeStale(request any) {
 	m, ok := request.(proto.Message)
 	if !ok {
@@ -27,7 +27,7 @@ func makeStale(request any) {
 	}
 }
 
-// staleSender is a stream whose requests are made stale.
+// staleSender is a stream that applies makeStale to its requests.
 type staleSender struct{ grpc.ClientStream }
 
 // SendMsg implements grpc.ClientStream.

@@ -17,11 +17,12 @@ type traffic struct {
 	born time.Time
 	// handshakes counts the connections. After a new one the client asks the node for its cluster again.
 	handshakes atomic.Uint64
-	// heard is the time from born to the newest bytes. They show that a slow line is alive.
+	// heard is the time from born to the latest received bytes. Any bytes show that a slow
+	// connection is alive.
 	heard atomic.Int64
 }
 
-// lastHeard returns when the newest bytes came from the node.
+// lastHeard returns when bytes last arrived from the node.
 func (t *traffic) lastHeard() time.Time { return t.born.Add(time.Duration(t.heard.Load())) }
 
 // recordingCredentials wraps transport credentials to record the traffic. gRPC passes every new

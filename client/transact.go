@@ -25,49 +25,48 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Txn is a transaction to begin: agents that change together or not at all.
+// Txn specifies a transaction, in which several agents change atomically.
 type Txn struct {
-	// ID names it in the client's namespace; empty for a random one. The same id
-	// with the same participants, payloads and Deadline is the same transaction,
-	// from whichever process: it is joined, and never begun again. See Deadline.
+	// ID identifies the transaction in the client's namespace. If it is empty, a random id is
+	// generated. A call from any process with the same id, participants, payloads and Deadline
+	// joins the existing transaction instead of beginning a new one. See Deadline.
 	ID string
-	// Participants are 1 to 64 agents. Whoever owns them votes: see
-	// [Claim.Participate].
+	// Participants lists 1 to 64 agents. Their owners vote; see [Claim.Participate].
 	Participants []TxnTask
-	// Timeout is how long it may stay undecided, hawser.DefaultTxnTimeout if it
-	// is 0, at most hawser.MaxTxnTimeout. Then it is aborted.
+	// Timeout is the time after which an undecided transaction is aborted, at most
+	// hawser.MaxTxnTimeout. 0 means hawser.DefaultTxnTimeout.
 	Timeout time.Duration
-	// Deadline is the moment instead, on the cluster's clock, [Client.Now]. It is
-	// for a transaction that another process may have to go on with: keep it,
-	// with the id, before the first attempt. After it nothing is begun:
-	// the error matches hawser.ErrRequestExpired, and the transaction was either over
-	// before, which the participants' versions tell (Version.Txn), or never begun.
+	// Deadline replaces Timeout with an absolute cluster time; see [Client.Now]. Use it if another
+	// process may need to resume the transaction, and persist it with the id before the first
+	// attempt. After the deadline, nothing is begun and the error matches hawser.ErrRequestExpired.
+	// The transaction then either has already ended, which the participants' versions show
+	// (Version.Txn), or never began.
 	Deadline time.Time
-	// Decide, if it is set, is called once all have voted yes: nil commits, an
-	// error aborts for that reason. It may be called again after a failure.
+	// Decide, if set, is called once all participants have voted yes. Returning nil commits the
+	// transaction, and returning an error aborts it with that reason. Decide may be called again
+	// after a failure.
 	Decide func(context.Context, hawser.TxnInfo) error
 }
 
-// TxnTask asks one agent to do its part. The meaning of the payload is between
-// the initiator and the agent; all of a transaction together may have
-// hawser.MaxTxnPayload bytes.
+// TxnTask is one agent's part of a transaction. Only the initiator and the agent interpret the
+// payload. The payloads of a transaction are limited to hawser.MaxTxnPayload bytes in total.
 type TxnTask struct {
 	Agent   string
 	Payload []byte
 }
 
-// decisionSlack is how long after its deadline a transaction is still asked for.
+// decisionSlack is how long after the deadline the initiator keeps querying for the decision.
 const decisionSlack = 5 * time.Second
 
-// Transact begins a transaction and waits until it is decided. A transaction
-// that is committed has the versions that the participants' states became.
+// Transact begins a transaction and waits until it is decided. After a commit, the result contains
+// the participants' new versions.
 //
-// Errors: *hawser.TxnAbortedError says who voted no, and why, or that time ran
-// out; *hawser.UnknownTxnError that ctx ended first, or no node answers: it is
-// decided at its deadline at the latest, and [Client.Txn] tells how. Others
-// mean that nothing was begun: hawser.ErrNotFound for an agent that is not
-// there, hawser.ErrInvalid, hawser.ErrRequestMismatch for an id that names
-// another transaction.
+// A *hawser.TxnAbortedError reports which participant voted no and why, or that the transaction
+// timed out. A *hawser.UnknownTxnError means that ctx ended first or no node responded. The
+// transaction is then decided by its deadline, and [Client.Txn] returns the decision.
+//
+// Any other error means that nothing was begun: hawser.ErrNotFound if an agent does not exist,
+// hawser.ErrInvalid, or hawser.ErrRequestMismatch if the id belongs to a different transaction.
 //
 // A step of package agent may begin a transaction with its own agent. Transact then lets
 // transactions change the step's state, as Turn.Wait does. Other goroutines of the step need
@@ -103,7 +102,7 @@ func (x *initiator) run(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 			continue
 		}
 		if !x.open && ctx.Err() == nil && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrInvalid)) && !x.renewed {
-			x.renewed = true // its idea of the clock was old: nothing was begun
+			x.renewed = true // the client's clock estimate was stale; nothing was begun
 			if err = x.schedule(ctx, t.Timeout, true); err == nil {
 				continue
 			}
@@ -112,14 +111,15 @@ func (x *initiator) run(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 	}
 }
 
-// initiator is one call of Transact.
+// initiator is the state of one Transact call.
 type initiator struct {
 	client   *Client
 	id       hawser.TxnID
 	agents   []hawser.AgentID
 	request  *hawserv1.TransactRequest
 	deadline time.Time // on the cluster's clock
-	// open: it may have been begun.
+	// open is set if the transaction may have begun. renewed is set if the deadline must not be
+	// recomputed.
 	open, renewed bool
 	info          hawser.TxnInfo
 }
@@ -162,8 +162,7 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 	return x, x.schedule(ctx, t.Timeout, c.clock.now().IsZero())
 }
 
-// schedule fixes the deadline, after the leader was asked for its clock if that
-// has to be.
+// schedule sets the deadline. If ask is set, it first reads the cluster time from the leader.
 func (x *initiator) schedule(ctx context.Context, timeout time.Duration, ask bool) error {
 	if ask {
 		if err := x.client.askTime(ctx); err != nil {
@@ -180,20 +179,20 @@ func (x *initiator) fix(deadline time.Time) {
 	x.request.Deadline, x.request.Generation = timestamppb.New(deadline), x.client.generation.Load()
 }
 
-// Now asks the leader for the cluster's clock.
+// Now returns the cluster time, which it reads from the leader.
 func (c *Client) Now(ctx context.Context) (time.Time, error) {
 	err := c.askTime(ctx)
 	return c.clock.now(), err
 }
 
-// askTime has the leader tell the cluster's clock.
+// askTime updates the clock estimate with a call to the leader.
 func (c *conn) askTime(ctx context.Context) error {
 	_, err := hawserv1.NewClusterClient(c.read("ask for the time", "", readOptions{})).Status(ctx, &hawserv1.StatusRequest{})
 	return err
 }
 
-// follow begins the transaction, or goes on, until it is decided, or is the
-// initiator's to decide.
+// follow begins or resumes the transaction, and returns when it is decided or awaits the
+// initiator's decision.
 func (x *initiator) follow(ctx context.Context) error {
 	cl := x.client.change("transact", x.id.String())
 	for m, err := range follow(ctx, cl, hawserv1.NewTransactionsClient(cl).Transact, x.request) {
@@ -209,7 +208,7 @@ func (x *initiator) follow(ctx context.Context) error {
 	return nil
 }
 
-// decide asks the caller of Transact.
+// decide calls the caller's Decide function and sends its decision.
 func (x *initiator) decide(ctx context.Context, ask func(context.Context, hawser.TxnInfo) error) error {
 	within, cancel := context.WithTimeout(ctx, x.deadline.Sub(x.client.clock.now()))
 	defer cancel()
@@ -222,12 +221,12 @@ func (x *initiator) decide(ctx context.Context, ask func(context.Context, hawser
 		x.info = info
 	}
 	if errors.Is(err, hawser.ErrRefused) || errors.Is(err, hawser.ErrNotFound) {
-		x.info.State, err = hawser.TxnPending, nil // decided meanwhile: look again
+		x.info.State, err = hawser.TxnPending, nil // decided concurrently; query the state again
 	}
 	return err
 }
 
-// failure is the error of a transaction that nobody could tell the end of.
+// failure returns the error for a transaction whose decision was not observed.
 func (x *initiator) failure(ctx context.Context, err error) error {
 	if !x.open {
 		if ctx.Err() != nil && hawser.CodeOf(err) != hawser.CodeOutcomeUnknown {
@@ -241,18 +240,18 @@ func (x *initiator) failure(ctx context.Context, err error) error {
 	return &hawser.UnknownTxnError{ID: x.id, Err: joinCause(ctx.Err(), err)}
 }
 
-// followsUnattended reports whether the id was taken by a transaction that was aborted because a
-// participant was away, or is free again. It is free soon after that transaction's deadline.
+// followsUnattended reports whether the id is free again, or belongs to a transaction that was
+// aborted because a participant was not running. Such an id becomes free soon after that
+// transaction's deadline.
 func (x *initiator) followsUnattended(ctx context.Context) bool {
 	before, err := x.client.showTxn(ctx, x.id.ID, &hawserv1.ShowTransactionRequest{Past: true, Read: &hawserv1.ReadOptions{}})
 	return errors.Is(err, hawser.ErrNotFound) || transient.Is(err) || err == nil && transient.Unattended(before)
 }
 
-// reasonOf is an error as the reason of something, which is short and of one
-// line.
+// reasonOf formats err as a single line of at most hawser.MaxReason bytes.
 func reasonOf(err error) string {
 	var reason strings.Builder
-	for _, r := range err.Error() { // a byte that is no UTF-8 comes as utf8.RuneError
+	for _, r := range err.Error() { // invalid UTF-8 yields utf8.RuneError
 		if unicode.IsControl(r) {
 			r = ' '
 		}
@@ -272,8 +271,8 @@ func (c *Client) decide(ctx context.Context, id hawser.TxnID, req *hawserv1.Deci
 	return wire.TxnFromProto(resp.GetTransaction()), err
 }
 
-// AbortTxn aborts a transaction that is not decided, for a reason that all who
-// ask are told. One that is committed is refused with hawser.ErrRefused.
+// AbortTxn aborts an undecided transaction. The reason is visible to every caller that queries the
+// transaction. The error matches hawser.ErrRefused if the transaction has already committed.
 func (c *Client) AbortTxn(ctx context.Context, id, reason string) (hawser.TxnInfo, error) {
 	t := hawser.TxnID{Namespace: c.cfg.Namespace, ID: id}
 	if err := t.Check(); err != nil {
@@ -282,9 +281,9 @@ func (c *Client) AbortTxn(ctx context.Context, id, reason string) (hawser.TxnInf
 	return c.decide(ctx, t, &hawserv1.DecideRequest{Id: wire.TxnIDToProto(t), Reason: reason, Generation: c.generation.Load()})
 }
 
-// ResolveTxn acknowledges a decision in the place of an agent that nobody owns
-// and that is not coming back. What the agent was to do elsewhere is not done
-// by that. A committed transaction then stays until [Client.ForgetTxn].
+// ResolveTxn acknowledges a decision on behalf of an agent that has no owner and will not run
+// again. It does not perform the agent's external work. A committed transaction is then retained
+// until [Client.ForgetTxn].
 func (c *Client) ResolveTxn(ctx context.Context, id, agent, reason string) (info hawser.TxnInfo, err error) {
 	t := hawser.TxnID{Namespace: c.cfg.Namespace, ID: id}
 	if err := t.Check(); err != nil {
@@ -299,7 +298,7 @@ func (c *Client) ResolveTxn(ctx context.Context, id, agent, reason string) (info
 	return wire.TxnFromProto(resp.GetTransaction()), err
 }
 
-// ForgetTxn removes a transaction that was resolved by hand.
+// ForgetTxn removes a transaction that was resolved manually.
 func (c *Client) ForgetTxn(ctx context.Context, id string) error {
 	t := hawser.TxnID{Namespace: c.cfg.Namespace, ID: id}
 	if err := t.Check(); err != nil {
@@ -310,28 +309,27 @@ func (c *Client) ForgetTxn(ctx context.Context, id string) error {
 	return err
 }
 
-// Txn describes a transaction. hawser.ErrNotFound means that it was never
-// begun, or is over: its record is removed after its deadline once every
+// Txn returns the state of a transaction. The error matches hawser.ErrNotFound if the transaction
+// never began or has been removed. A transaction is removed after its deadline, once every
 // participant has acknowledged the decision.
 func (c *Client) Txn(ctx context.Context, id string) (info hawser.TxnInfo, err error) {
 	return c.showTxn(ctx, id, &hawserv1.ShowTransactionRequest{Read: &hawserv1.ReadOptions{}})
 }
 
-// TxnOf describes the transaction for which something is prepared in another
-// resource, as it is now. What is prepared counts only if the agent has voted yes
-// under the id's epoch; see [hawser.PreparedID]. The namespace is the client's,
-// and whether the id is of this cluster is for the caller to see.
+// TxnOf returns the current state of the transaction for which work is prepared in an external
+// resource. The prepared work is valid only if the agent voted yes under the id's epoch; see
+// [hawser.PreparedID]. TxnOf uses the client's namespace. The caller must check that the id belongs
+// to this cluster.
 //
-// A participant may ask long after it has acknowledged, for example when its database has
-// failed over to a copy in which the change is still prepared. The cluster remembers the newest
-// 10,000 committed transactions of a namespace in which a participant had something to do after
-// the decision.
+// A participant may call TxnOf long after its acknowledgement, for example after its database has
+// failed over to a replica in which the change is still prepared. For each namespace, the cluster
+// remembers the last 10,000 committed transactions in which a participant had work to do after the
+// decision.
 //
-// hawser.ErrNotFound means that nothing that is still prepared counts: the
-// transaction was never begun, or was aborted, or is older than those.
-// hawser.ErrWrongGeneration means that nobody can tell: the id is of
-// another life of the cluster, which may have decided otherwise than this one
-// remembers.
+// hawser.ErrNotFound means that any work that is still prepared is invalid: the transaction never
+// began, was aborted, or is older than those 10,000. hawser.ErrWrongGeneration means that the
+// outcome cannot be determined, because the id is from another generation, whose decision may
+// differ from the one recorded here.
 func (c *Client) TxnOf(ctx context.Context, id hawser.PreparedID) (hawser.TxnInfo, error) {
 	return c.showTxn(ctx, id.Txn, &hawserv1.ShowTransactionRequest{Read: &hawserv1.ReadOptions{Generation: uint64(id.Generation)}, Past: true})
 }
@@ -346,8 +344,8 @@ func (c *Client) showTxn(ctx context.Context, id string, req *hawserv1.ShowTrans
 	return wire.TxnFromProto(resp.GetTransaction()), err
 }
 
-// Txns lists the transactions of the namespace that are not over, in the order
-// of their ids. It ends with the first error.
+// Txns lists the unfinished transactions of the namespace, sorted by id. The iteration stops at the
+// first error.
 func (c *Client) Txns(ctx context.Context, opts ...ListOption) iter.Seq2[hawser.TxnInfo, error] {
 	o := listOptions(opts)
 	return list(o, func(limit uint32, token string) ([]hawser.TxnInfo, string, error) {

@@ -16,32 +16,32 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// verdict tells what the error of one attempt means.
+// verdict is the classification of one attempt's error.
 type verdict struct {
 	err error
-	// executed is true when the attempt, or one that a node made for it, may have
-	// been, or may still be.
+	// executed is set if the attempt, or a node's forwarded copy of it, may have been executed or
+	// may still be.
 	executed bool
 	retry    hawser.Retry
-	// answered is true when a node gave the answer, not the transport.
+	// answered is set if the error came from a node rather than from the transport.
 	answered bool
 }
 
-// classify says what the error of an attempt means. sent is false when the request never reached
-// a connection.
+// classify classifies the error of an attempt. sent is false if the request never reached a
+// connection.
 func classify(err error, sent bool) verdict {
 	v := verdict{err: wire.FromStatus(err), answered: wire.Detailed(err), executed: wire.Open(err)}
 	code, transport := hawser.CodeOf(v.err), status.Code(err)
 	switch {
-	case v.answered && (code == hawser.CodeOutcomeUnknown || code == hawser.CodeInternal): // a defect may strike after the execution
+	case v.answered && (code == hawser.CodeOutcomeUnknown || code == hawser.CodeInternal): // a bug may strike after the execution
 		v.retry, v.executed = code.Retry(), true
-	case v.answered && (code == hawser.CodeDeadline || code == hawser.CodeCanceled): // the attempt's time, not the call's
+	case v.answered && (code == hawser.CodeDeadline || code == hawser.CodeCanceled): // the attempt timed out, not the call
 		v.retry = hawser.RetryBackoff
 	case v.answered:
 		v.retry = code.Retry()
 	case transport == codes.Unimplemented, transport == codes.Unauthenticated, transport == codes.PermissionDenied, transport == codes.InvalidArgument:
-		v.retry = hawser.RetryNever // refused before any handler ran
-	case transport == codes.ResourceExhausted: // mostly a message limit, which the next attempt meets too
+		v.retry = hawser.RetryNever // rejected before any handler ran
+	case transport == codes.ResourceExhausted: // usually a message size limit, which a retry would hit too
 		v.retry, v.executed = hawser.RetryNever, sent
 	default:
 		v.retry, v.executed = hawser.RetrySameID, sent
@@ -49,10 +49,10 @@ func classify(err error, sent bool) verdict {
 	return v
 }
 
-// isLasting reports whether the error of an attempt is there until somebody changes a
-// certificate or a setting, so that to repeat the call only takes time. gRPC keeps no more of
-// such an error than its text. A node that closes each new connection may want TLS, but so does
-// a proxy whose node is still starting: that is worth waiting for.
+// isLasting reports whether err persists until a certificate or a setting changes, so that retries
+// are useless. It matches text because gRPC preserves nothing else of such errors. A node that
+// closes each new connection may require TLS, but a proxy does the same while its node is starting,
+// so that error is retried.
 func isLasting(err error) bool {
 	text := err.Error()
 	if !strings.Contains(text, "connection error: ") {
@@ -61,14 +61,14 @@ func isLasting(err error) bool {
 	return strings.Contains(text, "x509: ") || strings.Contains(text, "first record does not look like a TLS handshake")
 }
 
-// lastingError is the error of a first contact in which every endpoint has met one that lasts.
+// lastingError is the error of a first contact in which every endpoint failed with a permanent
+// connection error.
 type lastingError struct{ error }
 
-// Unwrap returns that of one endpoint.
+// Unwrap returns the error of one endpoint.
 func (l *lastingError) Unwrap() error { return l.error }
 
-// notStarted returns the error of a call that ended before anything was sent
-// that could be executed.
+// notStarted returns the error for a call that ended before it sent anything executable.
 func notStarted(op, key string, cause error) error {
 	code := hawser.CodeCanceled
 	if errors.Is(cause, context.DeadlineExceeded) {
@@ -77,7 +77,7 @@ func notStarted(op, key string, cause error) error {
 	return &hawser.Error{Code: code, Op: op, Key: key, Msg: "nothing was executed", Err: cause}
 }
 
-// joinCause returns an error that is both. Either may be nil.
+// joinCause returns an error that matches both end and last. Either may be nil.
 func joinCause(end, last error) error {
 	switch {
 	case end == nil:

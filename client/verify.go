@@ -14,11 +14,11 @@ import (
 // Verification is the result of [Client.Verify] for one agent.
 type Verification struct {
 	Agent hawser.AgentID
-	// Versions were rebuilt and compared with their SHA-256; Bytes is their
-	// size.
+	// Versions is the number of versions that were rebuilt and checked against their SHA-256. Bytes
+	// is their total size.
 	Versions uint64
 	Bytes    int64
-	// Bad are those that do not match.
+	// Bad lists the versions that failed the check.
 	Bad []BadVersion
 }
 
@@ -28,10 +28,9 @@ type BadVersion struct {
 	Reason string
 }
 
-// Verify makes one node rebuild every version of the agents that
-// [Client.Agents] would list, and compare it with its SHA-256. It yields one
-// item an agent; an error ends it. It reads everything that it verifies, so it
-// takes its time: only ctx bounds it.
+// Verify makes one node rebuild every version of the agents that [Client.Agents] would list, and
+// check it against its SHA-256. It yields one item per agent, and stops at the first error. It
+// reads all stored content, so it can be slow; only ctx limits its duration.
 func (c *Client) Verify(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[Verification, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {
@@ -42,7 +41,7 @@ func (c *Client) Verify(ctx context.Context, prefix string, opts ...ReadOption) 
 		req := &hawserv1.VerifyRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Read: o.proto()}
 		cl, complete := c.readAnywhere("verify", prefix), false
 		for m, err := range follow(ctx, cl, hawserv1.NewStateClient(cl).Verify, req) {
-			if complete = err == nil && m.GetAgent() == nil; complete { // the sum
+			if complete = err == nil && m.GetAgent() == nil; complete { // the final summary
 				continue
 			}
 			if !yield(verificationFromProto(m), err) || err != nil {

@@ -10,14 +10,15 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// VoteYes votes for a transaction whose turn it is, with the state that the agent gets if it
-// commits. It is for those who pass on the votes of others; an agent's own process has
-// [Claim.Participate]. quiet says that nothing is left to do after the decision. Otherwise the
-// agent acknowledges it.
+// VoteYes votes yes in the transaction that is first in the agent's queue, and stages the state
+// that the agent gets on commit. It is for proxies that forward votes; an agent's own process
+// should use [Claim.Participate]. Set quiet if the agent has nothing to do after the decision.
+// Otherwise the agent must acknowledge the decision.
 //
-// The options are those of [Agent.Save]. [ExpectVersion] is needed, or a request id with an
-// expected version: the state is based on that one, and a *hawser.ConflictError says that there
-// is another. A request id is of the kind hawser.RequestTxn. The handle keeps its position.
+// The options are those of [Agent.Save]. They must specify the version on which the state is based,
+// with [ExpectVersion] or with a request id of kind hawser.RequestTxn that has an expected version.
+// VoteYes returns a *hawser.ConflictError if the head is a different version. It does not move the
+// handle's position.
 func (a *Agent) VoteYes(ctx context.Context, txn string, state []byte, quiet bool, opts ...SaveOption) error {
 	var o saveOptions
 	for _, opt := range opts {
@@ -50,7 +51,7 @@ func (a *Agent) VoteYes(ctx context.Context, txn string, state []byte, quiet boo
 	return err
 }
 
-// voteID takes the request id of a vote out of the options, or makes one, and says whether it
+// voteID takes the vote's request id from the options or generates one, and reports whether the id
 // was sent before.
 func (a *Agent) voteID(o *saveOptions) (id hawser.RequestID, repeat bool, err error) {
 	if err := o.checkID(hawser.RequestTxn, a.id); err != nil {

@@ -11,9 +11,9 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Waiting lists what waits for a person at the agents below a prefix, by their names: questions, effects of
-// which nobody knows whether they ran, transactions, agents in quarantine. It pages as [Agent.Versions]
-// does. Errors: hawser.ErrUnimplemented from nodes of 4d792ae.
+// Waiting lists the items that need a person's action in the agents under prefix, sorted by agent
+// name: questions, effects with an unknown outcome, transactions and quarantined agents. It pages
+// like [Agent.Versions]. Nodes of 0.0.1 return hawser.ErrUnimplemented.
 func (c *Client) Waiting(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.Waiting, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {

@@ -12,11 +12,11 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// WatchOption says what a watch wants to know.
+// WatchOption is an option of [Client.Watch].
 type WatchOption func(r *hawserv1.WatchRequest)
 
-// Prefix restricts a watch to names that start with these segments: "crew"
-// stands for crew and crew/a, not crewman.
+// Prefix restricts a watch to names that start with these segments: "crew" matches crew and crew/a,
+// but not crewman.
 func Prefix(prefix string) WatchOption {
 	return func(r *hawserv1.WatchRequest) { r.Prefix = prefix }
 }
@@ -33,30 +33,30 @@ func Kinds(kinds ...hawser.EventKind) WatchOption {
 	}
 }
 
-// After begins a watch after a place that an earlier one has come to; the zero
-// value is now.
+// After starts a watch after a cursor from an earlier watch. The zero value starts at the current
+// revision.
 func After(cursor hawser.Cursor) WatchOption {
 	return func(r *hawserv1.WatchRequest) { r.Cursor = cursor.String() }
 }
 
-// Batch has the events that a watch delivers together.
+// Batch is a group of events that a watch delivers together.
 type Batch struct {
-	// Events are in the order in which they happened, those of one revision
-	// together. None are there at the beginning, and now and then when nothing
-	// has happened.
+	// Events is in chronological order, and never splits a revision. It is empty in the first
+	// batch, and in periodic batches while nothing happens.
 	Events []hawser.Event
-	// Cursor is where another watch goes on after them, at any node.
+	// Cursor is the position after these events. A watch on any node can resume from it.
 	Cursor hawser.Cursor
 }
 
-// Watch tells what happens in the namespace: every event once, in order, none
-// left out. It goes on at another node when a connection breaks. It ends with
-// ctx or with an error: hawser.ErrCompacted when it was away for too long,
-// hawser.ErrOverloaded when it is too slow (go on from the last cursor),
-// hawser.ErrWrongGeneration when the cluster was restored from an archive: then
-// read the state, and watch from now.
+// Watch yields the events of the namespace in order, without gaps or duplicates. If the connection
+// breaks, it resumes on another node. The cluster retains events for one hour, up to a million
+// events.
 //
-// The log of events goes back one hour, or a million events.
+// Watch stops when ctx ends or an error occurs:
+//   - hawser.ErrOverloaded if the caller is too slow. Resume from the last cursor.
+//   - hawser.ErrCompacted if the cursor is too old. Read the state, then start a new watch.
+//   - hawser.ErrWrongGeneration if the cluster was restored from an archive. Read the state, then
+//     start a new watch.
 func (c *Client) Watch(ctx context.Context, opts ...WatchOption) iter.Seq2[Batch, error] {
 	req := &hawserv1.WatchRequest{Namespace: c.cfg.Namespace}
 	for _, opt := range opts {

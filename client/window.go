@@ -11,30 +11,30 @@ import (
 )
 
 const (
-	// The weight of a call is its bytes and callWeight.
+	// The weight of a call is its size in bytes plus callWeight.
 	callWeight = 16 << 10
-	// A window has room for 16 small calls at first, for 4 at least, and for as many as a node takes
-	// at most.
+	// A window initially admits 16 small calls. It can shrink to 4, and grow to the maximum that a
+	// node accepts.
 	firstWindow = 16 * callWeight
 	leastWindow = 4 * callWeight
 	maxWindow   = 4096 * callWeight
-	// An answer within quickAnswer says that the nodes have time for more calls. After a slower one
-	// the window grows less: the nodes may be busy, or only far away.
+	// A response within quickAnswer shows that the nodes have spare capacity. After a slower
+	// response the window grows less, because the nodes may be busy or merely distant.
 	quickAnswer = 200 * time.Millisecond
 )
 
-// window bounds how much is under way of the calls that many agents make at the same time. Those
-// beyond it wait here: at the nodes each would run out of time, be sent anew, and hold up all others.
-// As in TCP, the window grows with each answer, and halves when one does not come in time.
+// window is a congestion window for the calls that many agents make at once. Excess calls wait in
+// the client. On the nodes they would time out, be resent and delay all other calls. As in TCP, the
+// window grows with each response and halves after a timeout.
 type window struct {
 	mu         sync.Mutex
 	size, used int64
-	// cut is when it was halved.
+	// cut is when the window was last halved.
 	cut     time.Time
 	waiting []*entrant
 }
 
-// entrant waits until a window has room for its weight.
+// entrant is a call that is waiting for capacity in a window.
 type entrant struct {
 	weight  int64
 	entered chan struct{}
@@ -42,17 +42,17 @@ type entrant struct {
 
 func newWindow() *window { return &window{size: firstWindow} }
 
-// stay is the place that a call has in a window. The zero value is that of a call that needs none.
+// stay is a call's reservation in a window. The zero value is for a call that needs none.
 type stay struct {
 	window *window
 	weight int64
 	began  time.Time
-	// answered: the call succeeded. late: it got no answer in its time, or the node had no place for
-	// it. After any other error both are false.
+	// answered is set if the call succeeded. late is set if it timed out or the node was
+	// overloaded. After any other error, both are false.
 	answered, late bool
 }
 
-// end gives the place back. It may be called more than once.
+// end releases the reservation. It may be called more than once.
 func (s *stay) end() {
 	if s.window != nil {
 		s.window.leave(s)
@@ -60,7 +60,7 @@ func (s *stay) end() {
 	}
 }
 
-// enter waits until there is room for a call of so many bytes.
+// enter waits until the window has capacity for a call of the given size.
 func (w *window) enter(ctx context.Context, bytes int) (stay, error) {
 	weight := int64(bytes) + callWeight
 	if err := w.wait(ctx, weight); err != nil {
@@ -87,7 +87,7 @@ func (w *window) wait(ctx context.Context, weight int64) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	select {
-	case <-e.entered: // meanwhile
+	case <-e.entered: // admitted concurrently with the cancellation
 		w.used -= weight
 	default:
 		w.waiting = slices.DeleteFunc(w.waiting, func(other *entrant) bool { return other == e })
@@ -107,13 +107,14 @@ func (w *window) leave(s *stay) {
 			growth /= 8
 		}
 		w.size = min(w.size+growth, maxWindow)
-	case s.late && s.began.After(w.cut): // else it was sent before the window was halved
+	case s.late && s.began.After(w.cut): // ignore calls that were sent before the last halving
 		w.size, w.cut = max(w.size/2, leastWindow), time.Now()
 	}
 	w.admitLocked()
 }
 
-// hasRoomLocked reports whether a call may begin. One that is larger than the window goes alone.
+// hasRoomLocked reports whether a call of the given weight may start. A call that is larger than
+// the window runs alone.
 func (w *window) hasRoomLocked(weight int64) bool { return w.used == 0 || w.used+weight <= w.size }
 
 func (w *window) admitLocked() {

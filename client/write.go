@@ -13,12 +13,11 @@ import (
 // maxRenewals bounds how often one write gets a new request id.
 const maxRenewals = 3
 
-// writeFunc sends one request under an id, with the repetitions that it takes.
-// repeat says that the id was sent before.
+// writeFunc sends one request under id, with retries. repeat indicates that the id was sent before.
 type writeFunc func(ctx context.Context, id hawser.RequestID, repeat bool) (hawser.Version, error)
 
-// write sends a request that makes a version, under the id of the options or
-// under ids of its own until one is answered for good. The caller has the turn.
+// write sends a request that creates a version. It uses the id from the options, or else generates
+// one, which it replaces when [Agent.renew] allows that. The caller holds the handle's lock.
 func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOptions, send writeFunc) (hawser.Version, error) {
 	if o.id == nil && o.condition == conditionHandle {
 		if err := a.settle(ctx, kind.String()); err != nil {
@@ -44,8 +43,8 @@ func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOpti
 	}
 }
 
-// renew reports whether a write that was not executed, for the reason in err,
-// is sent again under a new id, or under that of the caller with the newest number.
+// renew reports whether a write that failed with err should be resent under a new id, or under the
+// caller's id with an updated Seen. It refreshes the state from which the id is built.
 func (a *Agent) renew(ctx context.Context, kind hawser.RequestKind, o *writeOptions, err error) (bool, error) {
 	if errors.Is(err, hawser.ErrOutcomeUnknown) {
 		return false, nil
@@ -54,29 +53,30 @@ func (a *Agent) renew(ctx context.Context, kind hawser.RequestKind, o *writeOpti
 		return a.renewGiven(ctx, o, err)
 	}
 	if conflict, ok := errors.AsType[*hawser.ConflictError](err); ok && o.condition == conditionHandle && a.position().open != nil {
-		// Our own unknown write may have arrived in the meantime.
+		// The handle's own unresolved write may have been executed since the last check.
 		if settleErr := a.settle(ctx, kind.String()); settleErr != nil {
-			return false, err // the conflict stands, whatever it was made by
+			return false, err // report the conflict, whatever caused it
 		}
 		return a.position().head == conflict.Head.Number, nil
 	}
 	if errors.Is(err, hawser.ErrRequestExpired) {
-		// The agent moved on by more than the window since the handle saw it.
-		// A new id with the newest number is safe: the old one was not executed,
-		// and the condition stays what it is.
+		// The agent has advanced by more than the idempotency window since the handle observed it.
+		// A new id with the highest version number is safe, because the old id was not executed and
+		// the condition does not change.
 		return true, a.look(ctx)
 	}
 	if errors.Is(err, hawser.ErrWrongGeneration) && a.isTimeless(o) {
-		// Only the client's idea of the generation was old; any answer renews it.
+		// Only the client's generation was stale, and any response updates it.
 		_, statusErr := a.client.status(ctx)
 		return true, statusErr
 	}
 	return false, nil
 }
 
-// renewGiven is renew for an id that the caller has made. The first attempt to create an agent
-// rests on no number. If that is too old, because an agent of that name was deleted, the id gets
-// the newest number. A repeat that names none still finds the write, by its nonce.
+// renewGiven is [Agent.renew] for an id that the caller supplied. The first attempt to create an
+// agent is based on no version number. That can be too old if an agent with the same name was
+// deleted, so the id then gets the highest number. A retry with the original id still finds the
+// write by its nonce.
 func (a *Agent) renewGiven(ctx context.Context, o *writeOptions, err error) (bool, error) {
 	id := *o.id
 	if !o.first || id.Expect == nil || *id.Expect != 0 || !errors.Is(err, hawser.ErrRequestExpired) {
@@ -88,8 +88,8 @@ func (a *Agent) renewGiven(ctx context.Context, o *writeOptions, err error) (boo
 	return true, err
 }
 
-// isTimeless reports whether a write rests on no number of a former life of
-// the cluster.
+// isTimeless reports whether a write is independent of the version numbers of an earlier
+// generation.
 func (a *Agent) isTimeless(o *writeOptions) bool {
 	switch o.condition {
 	case conditionHandle:
@@ -101,7 +101,8 @@ func (a *Agent) isTimeless(o *writeOptions) bool {
 	return true
 }
 
-// look reads the newest number of the agent's chain. The handle's head stays.
+// look reads the agent's highest version number into the position. It does not change the handle's
+// head.
 func (a *Agent) look(ctx context.Context) error {
 	found, generation, err := a.client.show(ctx, a.id)
 	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
@@ -111,17 +112,17 @@ func (a *Agent) look(ctx context.Context) error {
 	return nil
 }
 
-// saw takes note of the newest number of the agent's chain. The handle's head stays.
+// saw records the agent's highest version number. It does not change the handle's head.
 func (a *Agent) saw(number uint64, generation hawser.Generation) {
 	p := a.position()
 	if p.generation != 0 && generation != p.generation {
-		return // the next id is refused or refreshed by its generation
+		return // the next id is rejected or refreshed because of its generation
 	}
 	p.seen, p.generation = max(p.seen, number), generation
 	a.setPosition(p)
 }
 
-// remember keeps the id of a write whose outcome is unknown.
+// remember records the id of a write if err reports an unknown outcome.
 func (a *Agent) remember(id hawser.RequestID, err error) {
 	if !errors.Is(err, hawser.ErrOutcomeUnknown) {
 		return

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// StartExample starts a cluster of one node for an example, which has no test to
-// fail: it panics instead. Stop ends it.
+// StartExample starts a single-node cluster for an example function. An example has no test to
+// fail, so errors cause a panic. Call stop to shut the cluster down.
 func StartExample() (endpoint string, stop func()) {
 	cluster, stop := StartExampleCluster(1, WithConfig(aloneAtOnce))
 	return cluster.Endpoint(0), stop
@@ -29,7 +29,7 @@ func StartExampleCluster(n int, options ...Option) (c *Cluster, stop func()) {
 	}
 }
 
-// exampleTB lets an example use what tests use.
+// exampleTB implements testing.TB for example functions.
 type exampleTB struct {
 	testing.TB
 

@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// A payment is sent again when the bank was away, and not when its answer was lost.
+// A payment is retried if the bank refused the connection, but not if the response was lost.
 func ExampleFlaky() {
 	payments := 0
 	bank := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { payments++ }))
@@ -46,7 +46,7 @@ func ExampleFlaky() {
 	// paid: false - the bank has done: 2
 }
 
-// An agent saves while the leader of its cluster answers nobody.
+// An agent saves while the cluster's leader is unresponsive.
 func ExampleCluster_Freeze() {
 	cluster, stop := hawsertest.StartExampleCluster(3) // in a test: StartCluster(t, 3)
 	defer stop()
@@ -61,7 +61,7 @@ func ExampleCluster_Freeze() {
 	// Output: saved version 1 <nil>
 }
 
-// A node that has lost the others gives no wrong answers: it gives none.
+// A partitioned node fails a read instead of returning stale data.
 func ExampleCluster_CutOff() {
 	cluster, stop := hawsertest.StartExampleCluster(3)
 	defer stop()
@@ -72,7 +72,7 @@ func ExampleCluster_CutOff() {
 
 	cut := cluster.Leader()
 	cluster.CutOff(cut)
-	if _, err := notes.Save(context.Background(), []byte("two")); err != nil { // the others take it
+	if _, err := notes.Save(context.Background(), []byte("two")); err != nil { // the majority commits the save
 		panic(err)
 	}
 	alone, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(cut)}, RequestTimeout: 2 * time.Second})

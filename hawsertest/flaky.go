@@ -18,47 +18,46 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Trouble is what a call meets at a [Flaky] service.
+// Trouble is a fault that [Flaky] injects into a call.
 type Trouble int
 
 const (
-	// Well is no trouble: the service answers.
+	// Well injects no fault: the service responds normally.
 	Well Trouble = iota
-	// Away refuses the connection. Nothing was sent.
+	// Away refuses the connection. Nothing is sent.
 	Away
-	// Busy answers HTTP 503 or RESOURCE_EXHAUSTED. The call is not carried out.
+	// Busy responds with HTTP 503 or RESOURCE_EXHAUSTED. The call is not executed.
 	Busy
-	// Slow carries the call out Flaky.Delay later.
+	// Slow executes the call after Flaky.Delay.
 	Slow
-	// Frozen keeps the call until the trouble is over, and carries it out then, unless the
-	// caller has given up.
+	// Frozen blocks the call until the fault ends, and then executes it unless the caller has
+	// canceled it.
 	Frozen
-	// Broken carries the call out and breaks the connection before the answer.
+	// Broken executes the call and breaks the connection before the response arrives.
 	Broken
 )
 
-// DefaultDelay is the delay of a slow service.
+// DefaultDelay is the default delay of [Slow] calls.
 const DefaultDelay = time.Second
 
-// Flaky puts trouble between a program and the services that it calls, to test how the
-// program stands it. The zero value is no trouble. Its methods may be called from any
-// goroutine.
+// Flaky injects faults between a program and the services that it calls, to test how the program
+// handles them. The zero value injects no faults. Its methods may be called from any goroutine.
 //
-// [Flaky.Transport] and [Flaky.UnaryInterceptor] stand at the end of the caller,
-// [Flaky.Handler] at that of the service, for callers in other processes. Below the policies
-// of client/call they show what those do: policy.Transport(flaky.Transport(nil)).
+// [Flaky.Transport] and [Flaky.UnaryInterceptor] run on the caller's side. [Flaky.Handler] runs on
+// the service's side, for callers in other processes. To test a policy of package client/call, put
+// Flaky below it: policy.Transport(flaky.Transport(nil)).
 type Flaky struct {
-	// Delay is that of calls that meet Slow; 0 is DefaultDelay. Set it before the first call.
+	// Delay is the delay of Slow calls; 0 means DefaultDelay. Set it before the first call.
 	Delay time.Duration
 
 	mu      sync.Mutex
 	next    []Trouble
 	trouble Trouble
-	over    chan struct{} // closed when trouble changes; nil while nobody waits for that
-	timer   *time.Timer   // ends trouble; nil if it lasts
+	over    chan struct{} // closed when trouble changes; nil if no call is waiting
+	timer   *time.Timer   // ends trouble; nil if trouble has no time limit
 }
 
-// Fail lets all calls meet trouble for so long, or until [Flaky.Mend] if d is 0.
+// Fail injects t into all calls for the duration d, or until [Flaky.Mend] if d is 0.
 func (f *Flaky) Fail(t Trouble, d time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -68,7 +67,7 @@ func (f *Flaky) Fail(t Trouble, d time.Duration) {
 		timer = time.AfterFunc(d, func() {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			if f.timer == timer { // else it was stopped too late
+			if f.timer == timer { // otherwise the timer fired just before it was stopped
 				f.changeLocked(Well)
 			}
 		})
@@ -76,15 +75,15 @@ func (f *Flaky) Fail(t Trouble, d time.Duration) {
 	}
 }
 
-// Next lets each of the next calls meet its own trouble, in this order. Calls after them
-// meet what [Flaky.Fail] has said.
+// Next queues one fault for each of the next calls, in order. Later calls get the fault set by
+// [Flaky.Fail].
 func (f *Flaky) Next(troubles ...Trouble) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.next = append(f.next, troubles...)
 }
 
-// Mend ends all trouble, also of calls that wait.
+// Mend clears all faults and releases frozen calls.
 func (f *Flaky) Mend() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -104,7 +103,8 @@ func (f *Flaky) changeLocked(t Trouble) {
 	f.trouble = t
 }
 
-// take returns what a call meets, and for a frozen one what ends that.
+// take returns the fault for the next call. For Frozen, it also returns a channel that is closed
+// when the fault ends.
 func (f *Flaky) take() (Trouble, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -121,7 +121,8 @@ func (f *Flaky) take() (Trouble, <-chan struct{}) {
 	return t, f.over
 }
 
-// meet returns what a call meets once it need not wait any more. An error is that of ctx.
+// meet takes the next fault, waits if it is Slow or Frozen, and returns the fault that remains to
+// be injected. Its only error is ctx.Err().
 func (f *Flaky) meet(ctx context.Context) (Trouble, error) {
 	t, over := f.take()
 	var slow <-chan time.Time
@@ -147,8 +148,8 @@ func (f *Flaky) meet(ctx context.Context) (Trouble, error) {
 	return Well, nil
 }
 
-// Transport lets the requests of an HTTP client meet trouble on their way to next; nil is
-// http.DefaultTransport.
+// Transport returns a RoundTripper that injects faults into requests before it passes them to next.
+// If next is nil, it uses http.DefaultTransport.
 func (f *Flaky) Transport(next http.RoundTripper) http.RoundTripper {
 	if next == nil {
 		next = http.DefaultTransport
@@ -168,7 +169,7 @@ func (t *flakyTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 		err = broken("dial", "connect", syscall.ECONNREFUSED)
 	}
 	if (err != nil || trouble == Busy) && req.Body != nil {
-		_ = req.Body.Close() // as is every round tripper's duty
+		_ = req.Body.Close() // a RoundTripper must always close the body
 	}
 	if err != nil {
 		return nil, err
@@ -183,18 +184,18 @@ func (t *flakyTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil || trouble != Broken {
 		return resp, err
 	}
-	_, _ = io.Copy(io.Discard, resp.Body) // the service is to finish it
+	_, _ = io.Copy(io.Discard, resp.Body) // let the service finish the request
 	_ = resp.Body.Close()
 	return nil, broken("read", "read", syscall.ECONNRESET)
 }
 
-// broken is what the package net says of a connection that cannot be made, or broke.
+// broken returns the error that package net reports for a refused or reset connection.
 func broken(op, call string, cause syscall.Errno) error {
 	return &net.OpError{Op: op, Net: "tcp", Err: os.NewSyscallError(call, cause)}
 }
 
-// UnaryInterceptor lets the unary calls of a gRPC client meet trouble. In a chain it is the
-// last one.
+// UnaryInterceptor returns an interceptor that injects faults into the unary calls of a gRPC
+// client. Put it last in a chain.
 func (f *Flaky) UnaryInterceptor() grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoker grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		trouble, err := f.meet(ctx)
@@ -216,8 +217,9 @@ func (f *Flaky) UnaryInterceptor() grpc.UnaryClientInterceptor {
 	}
 }
 
-// Handler lets the requests of a server meet trouble before next. A connection that is there
-// cannot be refused: Away breaks it before next has seen the request.
+// Handler returns a handler that injects faults into requests before it passes them to next. A
+// handler cannot refuse an established connection, so Away breaks the connection before next sees
+// the request.
 func (f *Flaky) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		trouble, err := f.meet(r.Context())
@@ -235,7 +237,7 @@ func (f *Flaky) Handler(next http.Handler) http.Handler {
 	})
 }
 
-// unheard takes an answer that nobody gets.
+// unheard is a ResponseWriter that discards the response.
 type unheard struct{ header http.Header }
 
 func (u *unheard) Header() http.Header         { return u.header }

@@ -21,13 +21,13 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: each trouble shows the caller of HTTP what it is said to, from either end, and
-// the service carries out exactly what it is said to.
+// Claim: each fault has the documented effect on an HTTP caller and on the service, whether it is
+// injected in the transport or in the handler.
 func TestFlaky_HTTP(t *testing.T) {
 	for _, c := range []struct {
 		trouble      hawsertest.Trouble
 		status, done int
-		transport    error // what the caller gets of a flaky transport
+		transport    error // the error that a flaky transport returns
 	}{
 		{hawsertest.Well, 200, 1, nil},
 		{hawsertest.Away, 0, 0, syscall.ECONNREFUSED},
@@ -110,8 +110,8 @@ func TestFlaky_GRPC(t *testing.T) {
 	}
 }
 
-// Claim: trouble lasts as long as was said, and calls that are frozen go on at its end; a
-// later word counts, not the end of an earlier one.
+// Claim: a fault lasts for its duration, and frozen calls resume when it ends. The timer of an
+// earlier fault does not end a later one.
 func TestFlaky_Fail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f hawsertest.Flaky

@@ -43,8 +43,8 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
-// readyTime bounds every wait for the cluster. It is long enough for a machine that
-// does much else: who waits in vain only learns it later.
+// readyTime bounds every wait for the cluster. It is generous enough for a busy machine, because a
+// long timeout only delays a test that fails anyway.
 const readyTime = 2 * time.Minute
 
 // Start starts a cluster of one node and returns a client for it. That takes a fraction of a
@@ -54,13 +54,13 @@ func Start(t testing.TB) *client.Client {
 	return StartCluster(t, 1, WithConfig(aloneAtOnce)).Client()
 }
 
-// aloneAtOnce is for a node that stays the only one: nobody else is to be waited for
-// before it elects itself.
+// aloneAtOnce shortens the Raft timeouts of a single-node cluster, so that the node elects itself
+// quickly.
 func aloneAtOnce(cfg *cluster.Config) {
 	cfg.Tuning.Raft = consensus.Timeouts{Heartbeat: 20 * time.Millisecond, Lease: 20 * time.Millisecond}
 }
 
-// Cluster is a running cluster. Its methods are for the test's goroutine.
+// Cluster is a running cluster. Call its methods only from the test's goroutine.
 type Cluster struct {
 	t       testing.TB
 	nodes   []*cluster.Node // nil while stopped
@@ -133,7 +133,7 @@ func PrepareCluster(t testing.TB, n int, options ...Option) *Cluster {
 	return c
 }
 
-// Client returns a client that knows all nodes. It is closed with the test.
+// Client returns a client that is configured with all nodes. It is closed when the test ends.
 func (c *Cluster) Client() *client.Client { return c.client }
 
 // Size returns the number of nodes, running or not.
@@ -142,7 +142,7 @@ func (c *Cluster) Size() int { return len(c.nodes) }
 // Endpoint returns the client address of node i, counted from 0.
 func (c *Cluster) Endpoint(i int) string { return c.configs[i].ClientAddr }
 
-// Node returns node i, nil while it is stopped.
+// Node returns node i, or nil while it is stopped.
 func (c *Cluster) Node(i int) *cluster.Node { return c.nodes[i] }
 
 // Config returns the configuration of node i.
@@ -151,7 +151,7 @@ func (c *Cluster) Config(i int) cluster.Config { return c.configs[i] }
 // Configure changes the configuration of node i, which must be stopped.
 func (c *Cluster) Configure(i int, change func(*cluster.Config)) { change(&c.configs[i]) }
 
-// Leader waits for a leader and returns which node it is.
+// Leader waits for a leader and returns its index.
 func (c *Cluster) Leader() int {
 	c.t.Helper()
 	leader := -1
@@ -167,14 +167,14 @@ func (c *Cluster) Leader() int {
 	return leader
 }
 
-// Kill stops node i without a good-bye. It may be frozen.
+// Kill stops node i abruptly, as in a crash. The node may be frozen.
 func (c *Cluster) Kill(i int) {
 	c.nodes[i].Crash()
 	c.nodes[i] = nil
-	c.network.frozen(i).Mend() // its connections end with it
+	c.network.frozen(i).Mend() // lets its connections close
 }
 
-// KillLeader kills the leader and returns which node it was.
+// KillLeader kills the leader and returns its index.
 func (c *Cluster) KillLeader() int {
 	c.t.Helper()
 	i := c.Leader()
@@ -182,7 +182,7 @@ func (c *Cluster) KillLeader() int {
 	return i
 }
 
-// Stop stops node i gracefully. If it is frozen it goes on first.
+// Stop stops node i gracefully. It unfreezes a frozen node first.
 func (c *Cluster) Stop(i int) {
 	c.t.Helper()
 	c.network.frozen(i).Mend()
@@ -199,8 +199,7 @@ func (c *Cluster) Restart(i int) {
 	c.AwaitReady(i)
 }
 
-// Join starts one more node, which joins the cluster as a standby, and
-// returns its number.
+// Join starts another node, which joins the cluster as a standby, and returns its index.
 func (c *Cluster) Join() int {
 	c.t.Helper()
 	i := len(c.nodes)
@@ -214,8 +213,8 @@ func (c *Cluster) Join() int {
 	return i
 }
 
-// Wipe removes all files of node i, which must be stopped. Started again, it
-// is a new node with the old name at the old addresses.
+// Wipe removes all files of node i, which must be stopped. If the node is started again, it is a
+// new node with the same name and addresses.
 func (c *Cluster) Wipe(i int) {
 	c.t.Helper()
 	if err := os.RemoveAll(c.configs[i].DataDir); err != nil {
@@ -223,7 +222,7 @@ func (c *Cluster) Wipe(i int) {
 	}
 }
 
-// StartNode starts node i, which is stopped, and does not wait for it.
+// StartNode starts the stopped node i without waiting for it to be ready.
 func (c *Cluster) StartNode(i int) {
 	c.t.Helper()
 	cfg := c.configs[i]
@@ -282,7 +281,7 @@ func (c *Cluster) stop() {
 	}
 }
 
-// freeAddr returns a loopback address that is nobody's.
+// freeAddr returns an unused loopback address.
 func freeAddr(t testing.TB) string {
 	t.Helper()
 	port, err := freeport.Take(1)
@@ -292,12 +291,12 @@ func freeAddr(t testing.TB) string {
 	return fmt.Sprintf("127.0.0.1:%d", port[0])
 }
 
-// logger writes warnings of node i to the test's log, or everything with
-// HAWSERTEST_LOG=debug.
+// logger returns the logger of node i. It writes to the test's log at the level that HAWSERTEST_LOG
+// names, such as "debug", and is silent by default.
 func logger(t testing.TB, i int) *slog.Logger {
 	t.Helper()
 	level := slog.LevelError + 4
-	if text := os.Getenv("HAWSERTEST_LOG"); text != "" { //nolint:forbidigo // a switch for whoever looks into a failed test
+	if text := os.Getenv("HAWSERTEST_LOG"); text != "" { //nolint:forbidigo // a switch for debugging a failed test
 		_ = level.UnmarshalText([]byte(strings.ToUpper(text)))
 	}
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: level})).With("n", i)

@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// A cluster of one takes a save and gives it back.
+// A single-node cluster saves and restores a state.
 func TestStart_SavesAndRestores(t *testing.T) {
 	c := hawsertest.Start(t)
 	a := c.Agent("researcher")
@@ -27,8 +27,8 @@ func TestStart_SavesAndRestores(t *testing.T) {
 	}
 }
 
-// What was saved before and after the leader died is there at every node,
-// and the killed node catches up when it comes back.
+// Versions saved before and after the leader's crash are readable on every node, and the killed
+// node catches up after its restart.
 func TestCluster_SurvivesItsLeader(t *testing.T) {
 	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, 3)

@@ -16,21 +16,21 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Link is the network between a program under test and others: the cluster, if its client
-// has [Link.DialOption], and services, if they are dialed by [Link.DialContext]. The zero
-// value works. Its methods may be called from any goroutine.
+// Link simulates the network between a program under test and its peers. Use [Link.DialOption] for
+// the connection to the cluster, and [Link.DialContext] for other services. The zero value is a
+// working link. Its methods may be called from any goroutine.
 //
-// To the cluster a program that is cut off looks like one whose process is frozen: another
-// instance gets its agents a time to live later. The program itself runs on, and is to
-// notice that it has lost them.
+// To the cluster, a program behind a cut link looks like a frozen process: another instance gets
+// its agents after the lease's TTL. The program itself keeps running, and should notice that it has
+// lost them.
 type Link struct {
 	mu     sync.Mutex
 	mended chan struct{} // closed by Mend; nil while the link works
-	// held are connections that have sent something, or were closed, while the link is cut.
+	// held is the set of connections that were written to or closed while the link is cut.
 	held map[*linkConn]struct{}
 }
 
-// Cut lets nothing pass, and tells nobody: what is sent waits, and so do new connections.
+// Cut silently blocks all traffic. Sent data is held back, and new connections wait.
 func (l *Link) Cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -39,8 +39,7 @@ func (l *Link) Cut() {
 	}
 }
 
-// Mend ends what Cut has begun. What has waited arrives, on connections that nobody has
-// given up meanwhile.
+// Mend undoes Cut. Data that was held back is delivered on the connections that are still open.
 func (l *Link) Mend() {
 	l.mu.Lock()
 	held := l.held
@@ -50,18 +49,18 @@ func (l *Link) Mend() {
 	}
 	l.mu.Unlock()
 	for c := range held {
-		_ = c.settle() // who uses the connection learns of its end there
+		_ = c.settle() // the connection's user sees the error on its next call
 	}
 }
 
-// state returns what is closed when the link works again; nil if it does.
+// state returns a channel that is closed when the link is restored, or nil if the link is not cut.
 func (l *Link) state() <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mended
 }
 
-// hold has Mend settle a connection, and reports false if the link works.
+// hold registers c so that Mend flushes it. It returns false if the link is not cut.
 func (l *Link) hold(c *linkConn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,10 +74,11 @@ func (l *Link) hold(c *linkConn) bool {
 	return true
 }
 
-// path is the way of a connection: it works while all its links do.
+// path is the sequence of links that a connection crosses. It works only if none of them is cut.
 type path []*Link
 
-// state returns what is closed when the first link that is cut works again, nil if all do.
+// state returns a channel that is closed when the first cut link is restored, or nil if no link is
+// cut.
 func (p path) state() <-chan struct{} {
 	for _, l := range p {
 		if mended := l.state(); mended != nil {
@@ -107,47 +107,48 @@ func (p path) conn(c net.Conn) net.Conn {
 	return &linkConn{Conn: c, path: p, closed: make(chan struct{})}
 }
 
-// DialContext makes a connection over the link, as net.Dialer does; http.Transport has a
-// field for it.
+// DialContext opens a connection over the link, like net.Dialer.DialContext. It can be assigned to
+// http.Transport.DialContext.
 func (l *Link) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	return path{l}.dial(ctx, new(net.Dialer), network, address)
 }
 
-// DialOption is for client.Config.DialOptions, and for other gRPC clients.
+// DialOption returns an option that routes a gRPC client over the link. Add it to
+// client.Config.DialOptions, or pass it to any other gRPC client.
 func (l *Link) DialOption() grpc.DialOption {
 	return grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 		return l.DialContext(ctx, "tcp", address)
 	})
 }
 
-// linkConn is a connection over links.
+// linkConn is a connection that crosses one or more links.
 type linkConn struct {
 	net.Conn
 
 	path   path
 	once   sync.Once
 	closed chan struct{}
-	// readBy and writeBy are the deadlines, 0 for none.
+	// readBy and writeBy are the deadlines in Unix nanoseconds, or 0 if unset.
 	readBy, writeBy atomic.Int64
 
-	reading sync.Mutex // guards what has come while a link was cut
+	reading sync.Mutex // guards the data received while a link was cut
 	come    []byte
 	comeErr error
-	writing sync.Mutex // guards what was sent then
+	writing sync.Mutex // guards the data written while a link was cut
 	sent    []byte
 }
 
 const (
-	// linkLook is how often a connection over a link that is cut looks at its deadlines.
+	// linkLook is the interval at which a blocked connection checks its deadlines.
 	linkLook = 5 * time.Millisecond
-	// maxSent is how much is sent over a link that is cut before the sender has to wait, as for
-	// a system whose buffer is full.
+	// maxSent is the number of bytes that a connection buffers while a link is cut. Further writes
+	// block, as with a full socket buffer.
 	maxSent = 256 << 10
-	// settleTime bounds the sending of that when the link works again.
+	// settleTime is the timeout for flushing the buffer after the link is restored.
 	settleTime = time.Second
 )
 
-// await waits until the links work.
+// await blocks until no link is cut, the connection is closed, or the deadline passes.
 func (c *linkConn) await(deadline *atomic.Int64) error {
 	for cut := c.path.state(); cut != nil; cut = c.path.state() {
 		select {
@@ -208,7 +209,8 @@ func (c *linkConn) Write(b []byte) (int, error) {
 	}
 }
 
-// take takes what is sent over a link that is cut, and reports whether it has.
+// take buffers b if a link is cut and b fits, and reports whether it did. If no link is cut, it
+// flushes the buffer.
 func (c *linkConn) take(b []byte) (taken bool, err error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
@@ -222,17 +224,18 @@ func (c *linkConn) take(b []byte) (taken bool, err error) {
 	return false, err
 }
 
-// hold leaves the connection to a link that is cut, which settles it, and reports whether one is.
+// hold registers c with a cut link, which flushes c when it is restored. It reports whether any
+// link is cut.
 func (c *linkConn) hold() bool {
 	return slices.ContainsFunc(c.path, func(l *Link) bool { return l.hold(c) })
 }
 
-// sendLocked sends what was sent while a link was cut.
+// sendLocked flushes the data that was written while a link was cut.
 func (c *linkConn) sendLocked() error {
 	if len(c.sent) == 0 {
 		return nil
 	}
-	_ = c.Conn.SetWriteDeadline(time.Now().Add(settleTime)) // else it says so itself
+	_ = c.Conn.SetWriteDeadline(time.Now().Add(settleTime)) // Write reports a broken connection
 	_, err := c.Conn.Write(c.sent)
 	c.sent = nil
 	by := time.Time{}
@@ -242,7 +245,7 @@ func (c *linkConn) sendLocked() error {
 	return errors.Join(err, c.Conn.SetWriteDeadline(by))
 }
 
-// settle does what has waited for the links.
+// settle performs the writes and the close that a cut link deferred.
 func (c *linkConn) settle() error {
 	if c.hold() {
 		return nil
@@ -289,13 +292,13 @@ func unixNano(t time.Time) int64 {
 	return t.UnixNano()
 }
 
-// Close implements net.Conn. The other side learns of it when the links work.
+// Close implements net.Conn. The peer sees the close only when no link is cut.
 func (c *linkConn) Close() error {
 	err := net.ErrClosed
 	c.once.Do(func() {
 		close(c.closed)
 		if c.hold() {
-			err = c.Conn.SetDeadline(time.Unix(1, 0)) // who reads or writes gives up
+			err = c.Conn.SetDeadline(time.Unix(1, 0)) // unblocks readers and writers
 			return
 		}
 		err = c.Conn.Close()

@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: a program that is cut off loses its agent to one that waits, notices that itself,
-// and reaches the cluster again when the link is mended.
+// Claim: a partitioned program loses its agent to a waiting instance, notices the loss, and reaches
+// the cluster again after Mend.
 func TestLink_AgentMoves(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1)
 	var link hawsertest.Link
@@ -57,8 +57,7 @@ func TestLink_AgentMoves(t *testing.T) {
 	}
 }
 
-// Claim: a request over a link that is cut waits, and is answered when the link is mended or
-// ends with its context.
+// Claim: a request over a cut link blocks until Mend, or until its context ends.
 func TestLink_HTTP(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer server.Close()

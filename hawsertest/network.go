@@ -14,12 +14,12 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 )
 
-// Freeze has node i answer nobody, neither clients nor other nodes, until [Cluster.Mend]:
-// connections stay open, and what is sent waits. To all others it looks like a node whose
-// process or machine stands still. Inside it goes on, and notices that it is alone.
+// Freeze stops node i from responding to clients and other nodes until [Cluster.Mend]. Connections
+// stay open, and sent data is held back. From outside, the node looks like a paused process or
+// machine. The node itself keeps running, and notices that it is isolated.
 func (c *Cluster) Freeze(i int) { c.network.frozen(i).Cut() }
 
-// FreezeLeader freezes the leader and returns which node it was.
+// FreezeLeader freezes the leader and returns its index.
 func (c *Cluster) FreezeLeader() int {
 	c.t.Helper()
 	i := c.Leader()
@@ -27,8 +27,8 @@ func (c *Cluster) FreezeLeader() int {
 	return i
 }
 
-// CutOff lets nothing pass between node i and some others, or all others if none is named,
-// until [Cluster.Mend]. Clients reach all of them still.
+// CutOff partitions node i from the given nodes, or from all other nodes if none is given, until
+// [Cluster.Mend]. Clients can still reach every node.
 func (c *Cluster) CutOff(i int, from ...int) {
 	if len(from) == 0 {
 		for j := range c.nodes {
@@ -42,16 +42,17 @@ func (c *Cluster) CutOff(i int, from ...int) {
 	}
 }
 
-// Mend ends all that Freeze and CutOff have begun. It does not wait: [Cluster.AwaitReady]
-// does.
+// Mend undoes every Freeze and CutOff. It does not wait for the nodes to recover; use
+// [Cluster.AwaitReady] for that.
 func (c *Cluster) Mend() { c.network.mend() }
 
-// network is what the nodes of a cluster reach each other by.
+// network holds the links between the nodes of a cluster.
 type network struct {
 	mu sync.Mutex
-	// ports has the node at each port, for all are on loopback.
+	// ports maps each port to its node. A port is enough, because all nodes are on loopback.
 	ports map[string]int
-	// links are between two nodes, the lower number first, or a node and everybody.
+	// links is keyed by a pair of nodes, lower index first. The key {i, i} is the link between node
+	// i and everything else.
 	links map[[2]int]*Link
 }
 
@@ -79,7 +80,7 @@ func (n *network) mend() {
 	}
 }
 
-// join notes where node i is reached, and returns the network as it has it.
+// join registers the addresses of node i and returns the node's view of the network.
 func (n *network) join(i int, cfg cluster.Config) cluster.Network {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -90,11 +91,11 @@ func (n *network) join(i int, cfg cluster.Config) cluster.Network {
 }
 
 func portOf(address string) string {
-	_, port, _ := net.SplitHostPort(address) // what is none has none
+	_, port, _ := net.SplitHostPort(address) // an invalid address yields ""
 	return port
 }
 
-// side is the network as one node has it.
+// side is one node's view of the network.
 type side struct {
 	*network
 
@@ -107,7 +108,7 @@ type dialer interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// dialerOf returns what reaches the ports of a node. Simulated ports bring their own dialer.
+// dialerOf returns the dialer for a node's ports. Simulated ports provide their own dialer.
 func dialerOf(cfg cluster.Config) dialer {
 	if d, ok := cfg.Tuning.Ports.(dialer); ok {
 		return d
@@ -115,7 +116,7 @@ func dialerOf(cfg cluster.Config) dialer {
 	return new(net.Dialer)
 }
 
-// to is the way to an address.
+// to returns the path from the node to address.
 func (s *side) to(address string) path {
 	s.mu.Lock()
 	other, known := s.ports[portOf(address)]
@@ -139,7 +140,7 @@ func (s *side) Listener(l net.Listener) net.Listener {
 	return &linkListener{Listener: l, path: path{s.frozen(s.node)}, closed: make(chan struct{})}
 }
 
-// linkListener accepts connections over links. While one is cut it accepts none.
+// linkListener accepts connections over a path. Accept blocks while a link is cut.
 type linkListener struct {
 	net.Listener
 

@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// at returns a client that knows one node only, until the test ends.
+// at returns a client that connects only to node i. It is closed when the test ends.
 func at(t *testing.T, cluster *hawsertest.Cluster, i int) *client.Client {
 	t.Helper()
 	c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(i)}})
@@ -25,7 +25,7 @@ func at(t *testing.T, cluster *hawsertest.Cluster, i int) *client.Client {
 	return c
 }
 
-// newLeader waits for another leader than the node that was it.
+// newLeader waits until a node other than old is the leader.
 func newLeader(cluster *hawsertest.Cluster, old int) {
 	cluster.Eventually("another leader", func() error {
 		for i := range cluster.Size() {
@@ -44,8 +44,8 @@ func save(t *testing.T, c *client.Client, state string) {
 	}
 }
 
-// Claim: a frozen leader answers neither clients nor nodes, so another one leads; mended, it
-// has what was saved meanwhile. One that is killed while it is frozen starts again.
+// Claim: a frozen leader responds to neither clients nor nodes, so another node is elected. After
+// Mend, it catches up. A node that is killed while frozen can restart.
 func TestCluster_Freeze(t *testing.T) {
 	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, 3)
@@ -73,8 +73,9 @@ func TestCluster_Freeze(t *testing.T) {
 	}
 }
 
-// Claim: a leader that is cut off from the others answers clients, and takes no saves; the
-// others go on without it. Cut off from one of them only, it goes on itself.
+// Claim: a leader that is partitioned from all nodes responds to clients but commits no saves, and
+// the other nodes continue without it. A leader that is partitioned from only one node keeps
+// working.
 func TestCluster_CutOff(t *testing.T) {
 	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, 3)
