@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// A state comes back byte for byte, with everything that was recorded with it.
+// A restore returns the saved state byte for byte, with all its metadata.
 func TestAgent_RestoreReturnsWhatWasSaved(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		_, c := start(t, 3)
@@ -45,8 +45,8 @@ func TestAgent_RestoreReturnsWhatWasSaved(t *testing.T) {
 	})
 }
 
-// A save is conditional on what the same handle last saw; a conflict does not
-// move the handle; options say otherwise.
+// A save is conditional on the head that its handle last observed, unless options override that. A
+// conflict does not move the handle.
 func TestAgent_SaveIsConditionalOnTheHandlesHead(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -87,8 +87,8 @@ func TestAgent_SaveIsConditionalOnTheHandlesHead(t *testing.T) {
 	})
 }
 
-// A deleted agent is gone for everybody, its handle may create it anew, and
-// the numbers go on.
+// A deleted agent is gone for every handle. Its handle may recreate it, and version numbers
+// continue.
 func TestAgent_Delete(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -123,8 +123,8 @@ func TestAgent_Delete(t *testing.T) {
 	})
 }
 
-// Whatever happened to the chain since the handle last looked, it meets a
-// conflict or goes on; the idempotency window is the client's business.
+// However far the history has advanced since the handle last read it, a write either conflicts or
+// succeeds. The caller never sees the idempotency window.
 func TestAgent_FarBehind(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -155,7 +155,7 @@ func TestAgent_FarBehind(t *testing.T) {
 	})
 }
 
-// What no node would take is refused without a round trip.
+// Invalid requests are rejected without a round trip.
 func TestAgent_RefusesBeforeSending(t *testing.T) {
 	testutil.Medium(t)
 	bubble(t, func(t *testing.T) {
@@ -222,8 +222,7 @@ func TestAgent_RefusesBeforeSending(t *testing.T) {
 	})
 }
 
-// Concurrent saves through one handle take turns, so all of them succeed and
-// each follows another.
+// Concurrent saves through one handle are serialized, so all of them succeed.
 func TestAgent_ConcurrentSavesOfOneHandleTakeTurns(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		_, c := start(t, 3)
@@ -250,7 +249,7 @@ func TestAgent_ConcurrentSavesOfOneHandleTakeTurns(t *testing.T) {
 	})
 }
 
-// Of concurrent handles at one head exactly one wins.
+// If several handles save concurrently from the same head, exactly one succeeds.
 func TestAgent_ConcurrentHandlesConflict(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		_, c := start(t, 3)
@@ -274,7 +273,7 @@ func TestAgent_ConcurrentHandlesConflict(t *testing.T) {
 	})
 }
 
-// A call that waits for its turn gives up with its context, and was not sent.
+// A call that waits for the handle's lock returns when its context ends, and sends nothing.
 func TestAgent_WaitingForTheTurnEndsWithTheContext(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)

@@ -19,7 +19,7 @@ import (
 
 var errCallee = errors.New("the callee's own")
 
-// An export hands out every item once, in order, and is complete or an error.
+// An export delivers every item once, in order, and either completes or returns an error.
 func TestClient_Export(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -56,7 +56,7 @@ func TestClient_Export(t *testing.T) {
 		if begun.Agents != 3 || begun.Revision < 3 || begun.Generation == 0 || begun.Time.IsZero() || len(begun.Cluster) != 16 {
 			t.Errorf("began with %+v", begun)
 		}
-		for pair := range slices.Chunk(want, 2) { // a node puts so little into one message
+		for pair := range slices.Chunk(want, 2) { // simulates a node that sends small messages
 			stream = append(stream, &hawserv1.ExportResponse{Items: [][]byte{[]byte(pair[0]), []byte(pair[1])}, Complete: pair[1] == "c2"})
 		}
 		whole := fakecluster.Answer(stream)
@@ -96,8 +96,7 @@ func itemsOf(n int, last error) iter.Seq2[[]byte, error] {
 	}
 }
 
-// An import sends every item once, in order; it is repeated only while nothing
-// was taken.
+// An import sends every item once, in order. It is retried only before it has read any item.
 func TestClient_Import(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -115,7 +114,7 @@ func TestClient_Import(t *testing.T) {
 				for _, item := range m.(*hawserv1.ImportRequest).GetItems() {
 					got = append(got, string(item))
 				}
-				if end := m.(*hawserv1.ImportRequest).GetEnd(); end != nil { // no node would take these items
+				if end := m.(*hawserv1.ImportRequest).GetEnd(); end != nil { // a real node would reject these items
 					return &hawserv1.ImportResponse{Agents: end.GetAgents(), Versions: uint64(len(got))}, nil
 				}
 			}

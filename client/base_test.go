@@ -20,8 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// Restoring the head again fetches only what is new, and a copy that does not
-// fit any more does no harm.
+// Restoring the head again fetches only the changes, and an outdated cached state does no harm.
 func TestRestore_FromABase(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -70,8 +69,8 @@ func TestRestore_FromABase(t *testing.T) {
 	})
 }
 
-// A client without copies restores a history from version to version: each answer has only what is
-// new. A version of another agent, or a later one, is no base.
+// A client without a cache can restore a history version by version, and each response contains
+// only the changes. A later version, or a version of another agent, is not used as a base.
 func TestRestore_FromAVersionOfTheCaller(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -108,8 +107,9 @@ func TestRestore_FromAVersionOfTheCaller(t *testing.T) {
 	})
 }
 
-// Claim: for somebody who has a version, the client passes on what differs, without the state. It
-// restores the state if the version is a later one, or of another agent, or not what it should be, or if what the node sends does not fit.
+// Claim: with DeltaFrom, a restore returns a delta instead of the state. It returns the state if
+// the base is a later version, belongs to another agent or has the wrong hash, or if the node's
+// deltas do not apply.
 func TestRestore_DifferencesForSomebodyElse(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -125,7 +125,7 @@ func TestRestore_DifferencesForSomebodyElse(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for _, cached := range []int64{0, -1} { // a copy of the newest one changes nothing
+		for _, cached := range []int64{0, -1} { // caching the newest version makes no difference
 			reader := dialWith(t, cluster, client.Config{MaxCachedBytes: cached}).Agent("a")
 			restore := func(number uint64, from hawser.Version, wantDelta bool) {
 				t.Helper()
@@ -161,7 +161,7 @@ func TestRestore_DifferencesForSomebodyElse(t *testing.T) {
 	})
 }
 
-// A node that sends what does not fit the base is asked for everything.
+// If a node's deltas do not apply to the base, the client requests the full state.
 func TestRestore_DeltasThatDoNotFit(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -187,8 +187,8 @@ func TestRestore_DeltasThatDoNotFit(t *testing.T) {
 	})
 }
 
-// A client that holds no copy of the version before sends the whole state, and with
-// ReadBase only what differs, whatever the save is conditional on.
+// A client that has not cached the previous version sends the full state. With ReadBase it sends a
+// delta, whatever the save's condition is.
 func TestSave_ReadBase(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -221,8 +221,8 @@ func TestSave_ReadBase(t *testing.T) {
 	})
 }
 
-// Claim: a command that saves a short state over a long history, whatever its head is, gets an answer
-// although the first attempt broke off.
+// Claim: a command that saves a small state onto a long history gets a definite result, even if the
+// first attempt is interrupted.
 func TestReadBase_RepeatsOverALongHistory(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -238,7 +238,7 @@ func TestReadBase_RepeatsOverALongHistory(t *testing.T) {
 	})
 }
 
-// Claim: no kind of save sends a state that has another hash than the expected one.
+// Claim: no kind of save sends a state whose hash differs from the expected one.
 func TestSave_ExpectSHA256(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		_, c := start(t, 1)

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// One agent saves a history whose every step changes a little, against the
-// in-memory cluster: what the client and gRPC cost.
+// Measures the cost of the client and gRPC when one agent saves small changes to the in-memory
+// cluster.
 func BenchmarkSave(b *testing.B) {
 	for _, size := range []int{1 << 10, 250 << 10} {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
@@ -36,7 +36,7 @@ func BenchmarkSave(b *testing.B) {
 	}
 }
 
-// One agent restores the same short state again and again. The client keeps a copy of it.
+// One agent repeatedly restores the same small state, which the client has cached.
 func BenchmarkRestore(b *testing.B) {
 	cluster := fakecluster.Start(b, 1)
 	c, err := client.Dial(client.Config{Endpoints: cluster.Endpoints(), DialOptions: cluster.DialOptions()})
@@ -56,7 +56,7 @@ func BenchmarkRestore(b *testing.B) {
 	}
 }
 
-// text returns n bytes that pack as well as the states of agents do.
+// text returns n bytes that compress about as well as real agent states.
 func text(n int) []byte {
 	var state []byte
 	for i := 0; len(state) < n; i++ {

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Claim: a countdown keeps the contract of a context, whether somebody has waited for it or not: it ends
-// at its limit as that was moved, stays ended, and gives its error to derived contexts.
+// Claim: a countdown satisfies the context contract whether or not Done was called. It ends at its
+// extended limit, stays ended, and passes its error to derived contexts.
 func TestCountdown_IsAContext(t *testing.T) {
 	for _, waited := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

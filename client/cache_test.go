@@ -19,7 +19,7 @@ func at(name string, number uint64) versionAt {
 	}
 }
 
-// peek returns the number that is held of an agent, 0 for none.
+// peek returns the number of an agent's cached version, or 0.
 func (c *cache) peek(name string) uint64 {
 	h := c.borrow(at(name, 0).agent)
 	defer c.giveBack(h)
@@ -29,7 +29,7 @@ func (c *cache) peek(name string) uint64 {
 	return h.number
 }
 
-// The cache never holds more than its bound, and what was used last stays.
+// The cache never exceeds its limit, and keeps the most recently used entries.
 func TestCache_IsBounded(t *testing.T) {
 	const limit = 10_000
 	c := newCache(limit)
@@ -69,7 +69,7 @@ func TestCache_IsBounded(t *testing.T) {
 	}
 }
 
-// Only a newer version, or one of a later generation, takes the place of one.
+// An entry is replaced only by a newer version or a later generation.
 func TestCache_KeepsTheNewest(t *testing.T) {
 	c := newCache(1 << 20)
 	c.keep(at("a", 5), []byte("five"))
@@ -91,8 +91,7 @@ func TestCache_KeepsTheNewest(t *testing.T) {
 	}
 }
 
-// What somebody uses is not written to; what nobody uses makes room for what
-// comes after it.
+// A borrowed buffer is never overwritten. An unused buffer is reused for the next version.
 func TestCache_ReusesMemory(t *testing.T) {
 	c := newCache(1 << 20)
 	c.keep(at("a", 1), bytes.Repeat([]byte("1"), 1000))
@@ -122,7 +121,7 @@ func TestCache_ReusesMemory(t *testing.T) {
 	}
 }
 
-// Claim: a copy spares the hash only if it is as it was when the client hashed it.
+// Claim: a cached state skips hashing only if it is unchanged since the client hashed it.
 func TestStateCopy_VouchesOnlyForAnIntactCopy(t *testing.T) {
 	state, v := []byte("a state"), at("a", 1)
 	if (&stateCopy{versionAt: v}).vouchesFor(nil, v.sha) {

@@ -17,8 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// With one endpoint there is nowhere else to go, so a slow answer is waited
-// for; with several it is not.
+// With one endpoint, the client waits for a slow response. With several, it tries another endpoint.
 func TestRoute_AttemptTimeOnlyWhereThereIsAnother(t *testing.T) {
 	slow := func(ctx context.Context, call fakecluster.Call) (any, error) {
 		select {
@@ -46,8 +45,8 @@ func TestRoute_AttemptTimeOnlyWhereThereIsAnother(t *testing.T) {
 	})
 }
 
-// Attempts get longer, so that an answer that takes longer than the first
-// attempt's time arrives in the end.
+// The attempt timeout grows, so a response that is slower than the first timeout eventually
+// arrives.
 func TestRoute_AttemptTimeGrows(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -66,8 +65,8 @@ func TestRoute_AttemptTimeGrows(t *testing.T) {
 	})
 }
 
-// Claim: what a version with a long history has led to takes a node under load more than a second. It is
-// not asked of the next node meanwhile, which would have to begin anew.
+// Claim: an Impact query on a long history can take a loaded node more than a second. The client
+// does not move to another node meanwhile, which would have to start over.
 func TestImpact_IsAskedOnce(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -91,8 +90,8 @@ func TestImpact_IsAskedOnce(t *testing.T) {
 	})
 }
 
-// The caller's cancellation ends a call at every stage: before it is sent,
-// while connecting, while the answer is awaited, during the backoff.
+// Cancellation ends a call at every stage: before sending, while connecting, while waiting for the
+// response, and during the backoff.
 func TestCall_CancellationAtEachStage(t *testing.T) {
 	for name, tc := range map[string]struct {
 		arrange func(cluster *fakecluster.Cluster)
@@ -129,7 +128,7 @@ func TestCall_CancellationAtEachStage(t *testing.T) {
 	}
 }
 
-// Calls that their callers give up do not turn the others away from the leader.
+// Canceled calls do not steer other calls away from the leader.
 func TestRoute_CancellationIsNoFailure(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -154,7 +153,7 @@ func TestRoute_CancellationIsNoFailure(t *testing.T) {
 	})
 }
 
-// A call that runs out of time while it is refused says why it was refused.
+// A call that times out while it is being rejected reports the reason for the rejection.
 func TestCall_TellsTheLastAnswer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -170,7 +169,7 @@ func TestCall_TellsTheLastAnswer(t *testing.T) {
 	})
 }
 
-// Close ends what is under way without lying about it.
+// Close ends in-flight calls, and reports their outcomes accurately.
 func TestClient_Close(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -197,7 +196,7 @@ func TestClient_Close(t *testing.T) {
 	})
 }
 
-// Ready waits for a leader and says why it gave up.
+// Ready waits for a leader, and reports why it gave up.
 func TestClient_Ready(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

@@ -20,11 +20,11 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// crew is a cluster with instances that dial it through lines that can be cut.
+// crew is a cluster whose instances connect through proxies that can be cut.
 type crew struct {
 	t       *testing.T
 	cluster *hawsertest.Cluster
-	// shared: its members hold all under one lease each.
+	// shared is set if each member holds everything under one lease.
 	shared bool
 }
 
@@ -36,8 +36,8 @@ type member struct {
 	lease  *client.Lease
 }
 
-// under is how a member holds something: under a lease of its own or the
-// member's, which is opened with the first TTL.
+// under returns the option for a new hold: a dedicated lease, or the member's shared lease, which
+// is opened with the first ttl.
 func (m *member) under(t *testing.T, ttl time.Duration) client.HoldOption {
 	t.Helper()
 	if !m.shared {
@@ -49,7 +49,7 @@ func (m *member) under(t *testing.T, ttl time.Duration) client.HoldOption {
 	return client.Under(m.lease)
 }
 
-// bothForms runs a test with a lease for each hold, and with one for a member.
+// bothForms runs a test with one lease per hold, and again with one lease per member.
 func bothForms(t *testing.T, test func(t *testing.T, c crew)) {
 	t.Helper()
 	for name, shared := range map[string]bool{"a lease each": false, "one lease": true} {
@@ -141,9 +141,9 @@ func must[T any](t *testing.T) func(T, error) T {
 	}
 }
 
-// An agent has one owner: its saves go through, those without the fence do not;
-// when it releases, who waits gets the agent with the head, and what the old
-// owner still tries is refused without being sent.
+// An agent has one owner. The owner's saves succeed, and saves without the fence fail. After a
+// release, the waiter gets the agent with its head, and the old owner's writes fail without being
+// sent.
 func TestClaim_OneOwnerAfterTheOther(t *testing.T) { bothForms(t, claimOneOwnerAfterTheOther) }
 
 func claimOneOwnerAfterTheOther(t *testing.T, c crew) {
@@ -195,8 +195,8 @@ func awaitOwner(t *testing.T, m *member, agent string, is func(hawser.Holding) b
 	}
 }
 
-// An owner that is cut off loses the claim before the cluster gives it to the
-// next: the context of Do ends first, with the cause.
+// A partitioned owner loses its claim before the cluster grants the agent to the next instance. The
+// context of Do ends first, with the cause.
 func TestClaim_OwnerIsCutOff(t *testing.T) { bothForms(t, claimOwnerIsCutOff) }
 
 func claimOwnerIsCutOff(t *testing.T, c crew) {
@@ -229,8 +229,8 @@ func claimOwnerIsCutOff(t *testing.T, c crew) {
 		t.Errorf("Do ended with %v", err)
 	}
 	saved := <-granted
-	// How soon exactly is measured by "make takeover": a busy machine takes longer. Less
-	// than the successor's own time to live it is always.
+	// "make takeover" measures the exact delay, which is longer on a busy machine. It is always
+	// less than the successor's own TTL.
 	if !ended.Before(saved) || saved.Sub(cut) > hawser.DefaultTTL {
 		t.Errorf("cut off, Do ended after %s, the successor has saved after %s", ended.Sub(cut), saved.Sub(cut))
 	}
@@ -239,8 +239,8 @@ func claimOwnerIsCutOff(t *testing.T, c crew) {
 	}
 }
 
-// A handover by name ends the owner's claim at once; the one named gets the
-// agent when the owner's function has returned, though another one waits longer.
+// A handover ends the owner's claim immediately. The named instance gets the agent once the owner's
+// function has returned, even if another instance has waited longer.
 func TestClaim_Handover(t *testing.T) { bothForms(t, claimHandover) }
 
 func claimHandover(t *testing.T, c crew) {
@@ -269,14 +269,14 @@ func claimHandover(t *testing.T, c crew) {
 	select {
 	case who := <-granted:
 		t.Fatalf("%s has it before the owner has stopped", who)
-	case <-own.Done(): // told by the next renewal, or not at all yet
+	case <-own.Done(): // the owner learns of it with its next renewal
 	case <-time.After(100 * time.Millisecond):
 	}
 	if _, err := alice.Agent("a").Save(t.Context(), []byte("x"), client.WithFence(own.Fence().Token)); !errors.Is(err, hawser.ErrFenced) {
 		t.Errorf("the old fence: %v", err)
 	}
 	close(returned)
-	if err := own.Release(t.Context()); err != nil { // it is renewed every 10 s only: do not wait to be told
+	if err := own.Release(t.Context()); err != nil { // renewals are 10 s apart, so do not wait for one
 		t.Error(err)
 	}
 	if who := <-granted; who != "carol" {
@@ -284,7 +284,7 @@ func claimHandover(t *testing.T, c crew) {
 	}
 }
 
-// Unclaim opens the agent to everybody, force goes through a claim.
+// Unclaim allows writes without a claim, and Force overrides a claim.
 func TestClaim_UnclaimAndForce(t *testing.T) { bothForms(t, claimUnclaimAndForce) }
 
 func claimUnclaimAndForce(t *testing.T, c crew) {
@@ -304,8 +304,8 @@ func claimUnclaimAndForce(t *testing.T, c crew) {
 	must[hawser.Version](t)(bob.Agent("a").Save(t.Context(), []byte("three"), client.Overwrite()))
 }
 
-// A semaphore has as many holders as its capacity, each with a fence of its own;
-// a bad time to live is refused.
+// A semaphore admits as many holders as its capacity, each with its own fence. An invalid TTL is
+// rejected.
 func TestLock_Semaphore(t *testing.T) {
 	c := newCrew(t)
 	alice, bob, carol := c.join("alice"), c.join("bob"), c.join("carol")
@@ -339,7 +339,7 @@ func TestLock_Semaphore(t *testing.T) {
 	}
 }
 
-// A claim outlives the leader of the cluster, and so does the wait for one.
+// A claim, and a wait for a claim, survive a leader change.
 func TestClaim_OutlivesTheLeader(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -375,8 +375,8 @@ func TestClaim_OutlivesTheLeader(t *testing.T) {
 	}
 }
 
-// A watch tells of every save once and in order, goes on from a cursor, and
-// refuses one of the future.
+// A watch reports every save once and in order, resumes from a cursor, and rejects a cursor from
+// the future.
 func TestWatch_FromACursor(t *testing.T) {
 	c := newCrew(t)
 	alice := c.join("alice")
@@ -391,7 +391,7 @@ func TestWatch_FromACursor(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !begun { // the watch is there: what is saved from now on is told
+		if !begun { // the watch is established, so it reports all later saves
 			begun = true
 			saving.Go(func() {
 				a, other := alice.Agent("a"), alice.Agent("b")

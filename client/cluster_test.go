@@ -38,8 +38,8 @@ func TestCluster_StatusAndMembers(t *testing.T) {
 	})
 }
 
-// A transfer to whomever is not repeated once it may have happened, for it
-// would move the leadership on; one to a named node is.
+// A leadership transfer without a target is not retried once it may have happened, because that
+// would move leadership again. A transfer to a named node is retried.
 func TestCluster_TransferIsNotRepeatedBlindly(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -63,8 +63,8 @@ func TestCluster_TransferIsNotRepeatedBlindly(t *testing.T) {
 	})
 }
 
-// A removal by name whose answer was lost, and whose repetition finds no such
-// node, is not reported as a failure: it may have been the first attempt.
+// If the response to a removal by name is lost and the retry finds no such node, the call is not
+// reported as failed, because the first attempt may have removed it.
 func TestCluster_RefusedRepetitionIsNoFailure(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

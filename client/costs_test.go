@@ -17,9 +17,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// Claim: saves and restores of short states take no more messages, bytes and allocations, of
-// the client and of gRPC at both ends, than the committed ones. Method: a second client repeats the
-// calls of the first and gets the recorded answers, so that the node's work is not counted.
+// Claim: saves and restores of small states use no more messages, bytes and allocations than the
+// committed counts, for the client and gRPC at both ends. Method: a second client repeats the calls
+// of the first and gets the recorded responses, so that the node's work is not counted.
 func TestCosts(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster := fakecluster.Start(t, 1)
@@ -70,11 +70,11 @@ func countCosts(t *testing.T, cluster *fakecluster.Cluster) map[string]int {
 		}},
 	} {
 		const runs = 50 // fewer than the deltas after which a state is sent whole
-		save()          // connects, and makes the copy that the next save is a difference to
+		save()          // connects, and caches the base of the next delta
 		sent.messages.Store(0)
 		sent.bytes.Store(0)
 		now[work.name+", allocations"] = int(testing.AllocsPerRun(runs, work.do))
-		now[work.name+", messages"] = int(sent.messages.Load()) / (runs + 1) // it runs once more, before
+		now[work.name+", messages"] = int(sent.messages.Load()) / (runs + 1) // including the warm-up run
 		now[work.name+", bytes"] = int(sent.bytes.Load()) / (runs + 1)
 	}
 	return now

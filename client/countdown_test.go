@@ -18,7 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// takeSlowly has a node take a message of a save after each pause. After so many it does then.
+// takeSlowly makes a node pause before it reads each message of a save. After the given number of
+// messages, it runs the fault then.
 func takeSlowly(pause time.Duration, messages int, then fakecluster.Fault) fakecluster.Fault {
 	return func(ctx context.Context, call fakecluster.Call) (any, error) {
 		for range messages {
@@ -34,8 +35,8 @@ func takeSlowly(pause time.Duration, messages int, then fakecluster.Fault) fakec
 	}
 }
 
-// Claim: a save and a restore take as long as they need while the state moves, at the first node that
-// is asked. The deadline of the context holds.
+// Claim: a save and a restore stay on the first node for as long as the transfer makes progress.
+// The context's deadline still applies.
 func TestSlowLine_IsNoFailure(t *testing.T) {
 	state := noise(8 << 20) // 64 parts
 	const pause = 400 * time.Millisecond
@@ -64,10 +65,11 @@ func TestSlowLine_IsNoFailure(t *testing.T) {
 	}
 }
 
-// Claim: a node that takes nothing, or stops in the middle, is left soon, and the save has time for the next
-// node. A save ends although each of its attempts moves for long before it breaks.
+// Claim: the client soon abandons a node that reads nothing or stalls midway, and the save still
+// has time for the next node. A save ends even if every attempt makes progress for a long time
+// before it breaks.
 func TestSlowLine_StandingStillIsOne(t *testing.T) {
-	state := noise(6 << 20) // an attempt may stand still for 1.1 s
+	state := noise(6 << 20) // an attempt may stall for 1.1 s
 	for _, tt := range []struct {
 		messages    int
 		least, most time.Duration
@@ -95,7 +97,7 @@ func TestSlowLine_StandingStillIsOne(t *testing.T) {
 	})
 }
 
-// slowConn receives 200 KB a second.
+// slowConn receives 200 KB per second.
 type slowConn struct{ net.Conn }
 
 func (c slowConn) Read(b []byte) (int, error) {
@@ -104,7 +106,8 @@ func (c slowConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Claim: a line so slow that one message takes longer than an attempt may stand still carries a restore.
+// Claim: a restore succeeds on a connection so slow that one message takes longer than the stall
+// timeout.
 func TestSlowLine_BytesCountBetweenMessages(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -123,7 +126,7 @@ func TestSlowLine_BytesCountBetweenMessages(t *testing.T) {
 		if _, err := reader.Agent("a").Restore(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if n := len(v.take()); n > 2 { // with other calls, and then alone
+		if n := len(v.take()); n > 2 { // once multiplexed, and then as a separate call
 			t.Errorf("%d calls", n)
 		}
 		_ = reader.Close()

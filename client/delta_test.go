@@ -22,7 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// sent is how an attempt of a save sent its state.
+// sent records the form in which one attempt of a save sent its state.
 type sent struct {
 	delta   bool
 	base    uint64
@@ -39,8 +39,7 @@ func sentOf(r *hawserv1.SaveRequest) sent {
 	}
 }
 
-// watchSaves records every attempt of a save, in whichever form, on its way to
-// fault.
+// watchSaves records every attempt of a save, unary or streamed, and then passes it to fault.
 func watchSaves(saves *recorder[sent], fault fakecluster.Fault) fakecluster.Fault {
 	return func(ctx context.Context, call fakecluster.Call) (any, error) {
 		switch r := call.Request.(type) {
@@ -72,9 +71,8 @@ func edit(rng *rand.Rand, state []byte) []byte {
 	}
 }
 
-// A history of random edits comes back byte for byte, every version of it, from
-// the handle that saved it, from one that follows it, and from one that sees it
-// for the first time; most of it went as deltas.
+// Every version of a randomly edited history restores byte for byte: through the saving handle, a
+// following handle and a new handle. Most saves are sent as deltas.
 func TestDelta_HistoryRestores(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		seed := testutil.Seed(t)
@@ -96,7 +94,7 @@ func TestDelta_HistoryRestores(t *testing.T) {
 					t.Fatalf("the follower restored %d bytes of version %d: %v", len(cp.State), cp.Version.Number, err)
 				}
 				if len(cp.State) > 0 {
-					cp.State[0] ^= 1 // its own
+					cp.State[0] ^= 1 // the caller owns the state
 				}
 			}
 		}
@@ -120,10 +118,9 @@ func TestDelta_HistoryRestores(t *testing.T) {
 	})
 }
 
-// Who saves what as a delta: the handle that holds what its save is conditional
-// on, and no other.
+// A save is sent as a delta only if the client has cached the version on which it is conditional.
 func TestDelta_WhenItIsSent(t *testing.T) {
-	ctx := context.Background() // that of the test belongs to no bubble
+	ctx := context.Background() // the test's context is outside the bubble
 	state := text(20_000)
 	next := func() []byte {
 		state = append(slices.Clone(state), "and on"...)
@@ -220,9 +217,9 @@ func TestDelta_WhenItIsSent(t *testing.T) {
 	}
 }
 
-// A node may ask for the whole state at any moment, also after lost answers:
-// it gets it at once, under the same id and condition, with the attempts
-// counted on, and the save is executed once.
+// A node may request the full state at any time, even after lost responses. The client sends it
+// immediately, with the same id and condition and the next attempt number, and the save is executed
+// once.
 func TestDelta_KeyframeNeededAtAnyMoment(t *testing.T) {
 	needed := fakecluster.Refuse(hawser.CodeKeyframeNeeded)
 	for name, faults := range map[string][]fakecluster.Fault{
@@ -266,9 +263,8 @@ func TestDelta_KeyframeNeededAtAnyMoment(t *testing.T) {
 	}
 }
 
-// A node that asks for the whole state after an attempt of its own that may be
-// executed leaves the call open: what is refused then is not said to have had no
-// effect. After one that says nothing of the kind it is.
+// If a node requests the full state and reports that an earlier attempt may still be executed, a
+// later rejection is an unknown outcome. Without that report, it is a plain failure.
 func TestDelta_KeyframeNeededWhileOpen(t *testing.T) {
 	for name, open := range map[string]bool{"after a lost attempt of the node": true, "at once": false} {
 		t.Run(name, func(t *testing.T) {
@@ -315,8 +311,8 @@ func TestDelta_KeyframeGoesToTheSameNode(t *testing.T) {
 	})
 }
 
-// Somebody else moved the head between: an overwriting save by delta becomes a
-// whole one, and a conditional one stays a conflict.
+// If another writer has moved the head, an overwriting delta save is resent in full, and a
+// conditional one conflicts.
 func TestDelta_HeadIsAnother(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -342,7 +338,7 @@ func TestDelta_HeadIsAnother(t *testing.T) {
 	})
 }
 
-// A chain ends in time by the client's own doing: no node ever has to ask.
+// The client starts a new keyframe before a delta chain is full, so no node has to ask for one.
 func TestDelta_ChainRule(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -374,8 +370,8 @@ func TestDelta_ChainRule(t *testing.T) {
 	})
 }
 
-// Many handles of many agents, of which the cache holds few, save and restore
-// at once; every version is what was saved.
+// Many handles save and restore concurrently, with more agents than the cache holds. Every version
+// matches the saved state.
 func TestDelta_ConcurrentUse(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, _ := start(t, 3)

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Whatever a state has in common with the one before, its hash is that of all its bytes, and marks
-// are taken over up to the first difference.
+// The digest covers every byte of a state, whatever it shares with its base. Marks are reused up to
+// the first difference.
 func TestDigest(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	state := make([]byte, 5*markEvery+100)

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// A new client that reaches only a foreign address of its list makes nothing new there, and
-// does not take "not found" for an answer. When its own nodes are back it goes over to them.
+// A new client that can reach only a foreign endpoint creates nothing there, and does not trust its
+// "not found". It switches to its own nodes when they return.
 func TestDoubt_MakesNothingNew(t *testing.T) {
 	for name, n := range map[string]int{"one of four answers": 4, "one of two answers": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -63,7 +63,7 @@ func TestDoubt_MakesNothingNew(t *testing.T) {
 					own.StartNode(i)
 				}
 				own.Lead(0)
-				if n == 2 { // nobody knows which of the two is right
+				if n == 2 { // neither cluster has a majority
 					_, err := planner.Restore(t.Context())
 					wantError(t, err, hawser.ErrUnavailable)
 					_, err = planner.Restore(t.Context())
@@ -83,8 +83,8 @@ func TestDoubt_MakesNothingNew(t *testing.T) {
 	}
 }
 
-// A list of mostly dead addresses serves agents that exist, at once after the first call. For
-// new ones the client wants to be sure.
+// With mostly dead endpoints, existing agents are served without delay after the first call.
+// Creating an agent requires a confirmed cluster.
 func TestDoubt_DeadAddresses(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		own, c := start(t, 1)

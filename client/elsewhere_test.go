@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// Claim: when one node's copy of a version is damaged, the client restores the version
-// from another node, whether the node or the client finds the damage, and also if the
-// client was told of no other node. If every copy is damaged, the version is corrupt.
+// Claim: if one node's copy of a version is corrupt, the client restores it from another node. This
+// holds whether the node or the client detects the corruption, and even if no other node is
+// configured. If every copy is corrupt, the restore fails as corrupt.
 func TestRestore_AsksAnotherNode(t *testing.T) {
 	flip := func(_ context.Context, call fakecluster.Call) (any, error) {
 		resp, err := call.Execute()

@@ -36,7 +36,7 @@ func TestConfigFromEnv(t *testing.T) {
 	}
 }
 
-// Claim: a file of the home directory is found as the command finds it.
+// Claim: paths in the home directory resolve as they do for the hawser command.
 func TestConfigFromEnv_HomeDirectory(t *testing.T) {
 	t.Setenv("HOME", "/home/nobody-here")
 	t.Setenv("HAWSER_TLS_CA", "~/ca.pem")
@@ -45,8 +45,7 @@ func TestConfigFromEnv_HomeDirectory(t *testing.T) {
 	}
 }
 
-// Claim: the command of "hawser agent run" writes to the agent that is claimed for it, without
-// a word about fences.
+// Claim: the command of "hawser agent run" can write to its claimed agent without handling fences.
 func TestConfigFromEnv_Fence(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1)
 	c, ctx := cluster.Client(), t.Context()

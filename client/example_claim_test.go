@@ -22,8 +22,8 @@ func exampleInstance(endpoint, instance string) *client.Client {
 	return c
 }
 
-// Two instances of one agent: the second waits until the first has released it,
-// and goes on from what that has saved.
+// Two instances run one agent. The second waits until the first releases the claim, and then
+// resumes from the saved state.
 func ExampleAgent_Claim() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()
@@ -61,7 +61,7 @@ func ExampleAgent_Claim() {
 	// the next one goes on from "step 1"
 }
 
-// A lock with a fence, which the system that is written to checks.
+// A lock has a fence, which the system that receives the writes checks.
 func ExampleClient_Lock() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()
@@ -90,7 +90,7 @@ func ExampleClient_Lock() {
 	// an old fence is refused: true
 }
 
-// A watch goes on where an earlier one has ended.
+// A watch resumes from the cursor of an earlier watch.
 func ExampleClient_Watch() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()
@@ -105,7 +105,7 @@ func ExampleClient_Watch() {
 			fmt.Println(err)
 			return
 		}
-		cursor = batch.Cursor // it is there: what happens from now on is told
+		cursor = batch.Cursor // the watch is established, so it reports all later events
 		break
 	}
 	planner := c.Agent("planner")
@@ -130,7 +130,7 @@ func ExampleClient_Watch() {
 	// VERSION_SAVED default/planner 2
 }
 
-// A passive instance keeps up with the active one, and takes over warm.
+// A standby instance follows the active one, and takes over with the state already loaded.
 func ExampleAgent_Follow() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()

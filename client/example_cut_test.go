@@ -13,7 +13,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// A crew goes back to Friday, all at once; a worker of before can not save.
+// A group of agents is rolled back to Friday's cut atomically. A worker that started before the
+// rollback can no longer save.
 func ExampleClient_RollbackTo() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()

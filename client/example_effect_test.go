@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// A payment that is made once, though the agent is taken back to before it.
+// A payment is made once, even though the agent is rolled back to an earlier version.
 func ExampleAgent_Effect() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()
@@ -43,8 +43,8 @@ func ExampleAgent_Effect() {
 	// receipt 1 <nil>, after 1 payment
 }
 
-// The result and the state that holds it, in one entry; and a process that ended
-// between the call and the save.
+// An effect's result is recorded atomically with the state that contains it. The example also shows
+// a process that dies between the call and the save.
 func ExampleEffectDone() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()

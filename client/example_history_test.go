@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// A rollback appends: what was saved in between stays in the history.
+// A rollback appends a version, so the versions in between stay in the history.
 func ExampleAgent_Rollback() {
 	c, stop := exampleClient()
 	defer stop()
@@ -84,7 +84,7 @@ func ExampleAgent_Diff() {
 	// <nil>
 }
 
-// What was computed from a version that turns out to be wrong?
+// Impact finds the versions that were derived from a faulty version.
 func ExampleClient_Impact() {
 	c, stop := exampleClient()
 	defer stop()

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// An agent takes what is in its inbox, and saves what follows from it together
-// with what it sends on: all of it happens, or nothing.
+// An agent consumes its messages, saves its new state and sends further messages, all in one atomic
+// save.
 func ExampleConsume() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()
@@ -31,7 +31,7 @@ func ExampleConsume() {
 		}
 	}
 
-	cp, err := planner.Restore(ctx) // the state, and what waits for it
+	cp, err := planner.Restore(ctx) // the state and the inbox
 	if err != nil {
 		panic(err)
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// exampleClient returns a client of a new cluster of one node, and what stops both.
+// exampleClient returns a client of a new single-node cluster, and a function that stops both.
 func exampleClient(options ...grpc.DialOption) (*client.Client, func()) {
 	endpoint, stop := hawsertest.StartExample()
 	c, err := client.Dial(client.Config{Endpoints: []string{endpoint}, DialOptions: options})
@@ -33,8 +33,8 @@ func exampleClient(options ...grpc.DialOption) (*client.Client, func()) {
 	}
 }
 
-// loseAnswer returns options with which a client misses the answer to its first save, and a
-// context that ends at that moment.
+// loseAnswer returns dial options that drop the response to the first save, and a context that is
+// canceled at that moment.
 func loseAnswer() (context.Context, []grpc.DialOption) {
 	ctx, cancel := context.WithCancel(context.Background())
 	alone := func(context.Context, *grpc.StreamDesc, *grpc.ClientConn, string, grpc.Streamer, ...grpc.CallOption) (grpc.ClientStream, error) {
@@ -86,8 +86,8 @@ func ExampleClient_Ready() {
 	// Output: <nil>
 }
 
-// Somebody else saved in between: the error says what the head is, and the
-// handle keeps its place until it restores.
+// If another writer saves first, the error contains the actual head. The handle keeps its position
+// until it restores.
 func ExampleAgent_Save_conflict() {
 	c, stop := exampleClient()
 	defer stop()
@@ -137,7 +137,7 @@ func ExampleAgent_Restore_version() {
 	// Output: draft map[step:1] <nil> 2
 }
 
-// A version's revision lets another process read it anywhere, at once.
+// With a version's revision, another process can read that version from any node immediately.
 func ExampleMinRevision() {
 	c, stop := exampleClient()
 	defer stop()
@@ -231,8 +231,7 @@ func ExampleSaveJSON() {
 	// moor <nil>
 }
 
-// The answer to a save is lost. It is not known whether it was executed, until
-// somebody asks.
+// If the response to a save is lost, Outcome reports whether the save was executed.
 func ExampleClient_Outcome() {
 	impatient, options := loseAnswer()
 	c, stop := exampleClient(options...)

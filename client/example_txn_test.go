@@ -14,13 +14,13 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// wallet takes part in transfers for one agent: its state is a number, and what a
-// transfer asks is a number to add.
+// wallet returns the participant for one account. Its state is a balance, and a transfer's payload
+// is an amount to add.
 func wallet(agent *client.Agent) client.Participant {
 	return client.Participant{Prepare: func(ctx context.Context, req client.TxnRequest) ([]byte, error) {
 		balance, err := client.RestoreJSON[int](ctx, agent)
 		if err != nil {
-			return nil, err // it is called again
+			return nil, err // Prepare is retried
 		}
 		var change int
 		if err := json.Unmarshal(req.Payload, &change); err != nil {
@@ -33,8 +33,8 @@ func wallet(agent *client.Agent) client.Participant {
 	}}
 }
 
-// Two agents change together, or not at all. Each is owned by a process that
-// votes; anybody may begin.
+// Two agents change atomically. The owner of each agent votes, and any client may begin the
+// transaction.
 func ExampleClient_Transact() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()

@@ -28,9 +28,9 @@ import (
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
-// Claim: a client proves who it is by what its files have now. Method: a server that notes
-// who calls, and closes connections after a moment; all files, and the server's certificate, are
-// replaced at once.
+// Claim: a client authenticates with the current content of its credential files. Method: a server
+// records its callers and closes connections after a short time. All files and the server's
+// certificate are replaced at once.
 func TestFiles_FollowChanges(t *testing.T) {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }

@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// start returns a scripted cluster of n nodes and a client of the endpoints named
-// by index, of all of them by default.
+// start returns a scripted cluster of n nodes, and a client of the given endpoints, or of all by
+// default.
 func start(t *testing.T, n int, endpoints ...int) (*fakecluster.Cluster, *client.Client) {
 	t.Helper()
 	cluster := fakecluster.Start(t, n)
@@ -40,7 +40,7 @@ func dial(t *testing.T, cluster *fakecluster.Cluster, endpoints ...int) *client.
 	return dialWith(t, cluster, client.Config{Endpoints: chosen})
 }
 
-// dialWith returns a client with what cfg says beside how to reach the cluster.
+// dialWith returns a client of cluster that takes its other settings from cfg.
 func dialWith(t *testing.T, cluster *fakecluster.Cluster, cfg client.Config) *client.Client {
 	t.Helper()
 	if cfg.Endpoints == nil {
@@ -74,9 +74,8 @@ func wantNumber(t *testing.T, v hawser.Version, err error, number uint64) {
 
 var bubble = simtest.Run
 
-// goroutines returns how many goroutines the bubble of its caller has. The
-// runtime's own count is of the whole process, and has those that are about to
-// be gone.
+// goroutines counts the goroutines in the caller's bubble. runtime.NumGoroutine would count the
+// whole process, including goroutines that are about to exit.
 func goroutines() int {
 	stacks := make([]byte, 4<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
@@ -95,7 +94,7 @@ func elapsed(f func()) time.Duration {
 	return time.Since(begin)
 }
 
-// recorder collects what handlers see; they may overlap.
+// recorder collects values from concurrent handlers.
 type recorder[T any] struct {
 	mu    sync.Mutex
 	items []T
@@ -107,7 +106,7 @@ func (r *recorder[T]) add(item T) {
 	r.items = append(r.items, item)
 }
 
-// take returns what was collected since the last time.
+// take returns the values collected since the last call.
 func (r *recorder[T]) take() []T {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -116,7 +115,7 @@ func (r *recorder[T]) take() []T {
 	return items
 }
 
-// noise returns n bytes that do not pack, others for another seed.
+// noise returns n incompressible bytes, determined by seed.
 func noise(n int, seed ...byte) []byte {
 	state := make([]byte, n)
 	_, _ = rand.NewChaCha8([32]byte{append(seed, 1)[0]}).Read(state) // never fails

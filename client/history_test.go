@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// A rollback is a save whose content is there: it is conditional like one,
-// moves the handle, and what follows rests on it.
+// A rollback behaves like a save of existing content. It is conditional, moves the handle, and is
+// the base of later saves.
 func TestAgent_Rollback(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -55,7 +55,7 @@ func TestAgent_Rollback(t *testing.T) {
 	})
 }
 
-// A fork begins a chain of its own; neither side sees what the other does.
+// A fork starts a separate history. Neither agent sees the other's later saves.
 func TestAgent_Fork(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -89,7 +89,7 @@ func TestAgent_Fork(t *testing.T) {
 		wantError(t, err, hawser.ErrNotFound)
 		_, err = a.Fork(ctx, "..")
 		wantError(t, err, hawser.ErrInvalid)
-		// An agent that was deleted long ago can be forked to again.
+		// A fork can reuse the name of an agent that was deleted long ago.
 		b := c.Agent("b")
 		for range hawser.IdempotencyWindow + 2 {
 			if _, err := b.Save(ctx, []byte("x"), client.Overwrite()); err != nil {
@@ -104,8 +104,8 @@ func TestAgent_Fork(t *testing.T) {
 	})
 }
 
-// Rollbacks and forks whose answer is lost are repeated under their id and
-// executed once; an unknown one tells its outcome and can be repeated.
+// Rollbacks and forks whose response is lost are retried under the same id and executed once. After
+// an unknown outcome, the call can be queried and retried.
 func TestHistory_LostAnswers(t *testing.T) {
 	for method, do := range map[string]func(ctx context.Context, a *client.Agent, opts ...client.RequestOption) (hawser.Version, error){
 		"Rollback": func(ctx context.Context, a *client.Agent, opts ...client.RequestOption) (hawser.Version, error) {
@@ -158,11 +158,11 @@ func TestHistory_LostAnswers(t *testing.T) {
 				if n := cluster.Executions(id.Nonce); n != 1 {
 					t.Errorf("executed %d times", n)
 				}
-				// The handle goes on after its own rollback, and a fork is not its own.
+				// The handle continues after its own rollback. A fork does not move it.
 				v, err = a.Save(t.Context(), []byte("on"))
 				wantNumber(t, v, err, map[string]uint64{"Rollback": 3, "Fork": 2}[method])
 			})
-			// What is not found now may be there when the attempt before arrives.
+			// A version that is not found now may exist when the earlier attempt arrives.
 			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
 				a := c.Agent("a")
@@ -175,7 +175,7 @@ func TestHistory_LostAnswers(t *testing.T) {
 	}
 }
 
-// An id that was made for another kind of request is refused.
+// A request id for another kind of request is rejected.
 func TestHistory_ForeignRequestIDs(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		_, c := start(t, 1)
@@ -195,8 +195,7 @@ func TestHistory_ForeignRequestIDs(t *testing.T) {
 	})
 }
 
-// Pins are set and ended however often they are asked for; one whose answer was
-// lost is never called refused.
+// Pin and Unpin are idempotent. A call whose response was lost is never reported as rejected.
 func TestAgent_Pin(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -221,8 +220,8 @@ func TestAgent_Pin(t *testing.T) {
 	})
 }
 
-// RemoveVersions removes all versions or none, and may be repeated. If nobody knows whether
-// they are gone, the error is not "refused".
+// RemoveVersions removes all versions or none, and is idempotent. An unknown outcome is not
+// reported as "refused".
 func TestAgent_RemoveVersions(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -251,7 +250,7 @@ func TestAgent_RemoveVersions(t *testing.T) {
 	})
 }
 
-// Versions are found by their labels, also where the nodes know nothing of that.
+// Versions can be filtered by label, even if the nodes do not support the filter.
 func TestAgent_VersionsWithLabels(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -263,7 +262,7 @@ func TestAgent_VersionsWithLabels(t *testing.T) {
 		}
 		for _, ignores := range []bool{false, true} {
 			cluster.SetFault(fakecluster.Always("Versions", func(_ context.Context, call fakecluster.Call) (any, error) {
-				if ignores { // as nodes of 4d792ae do
+				if ignores { // as nodes of 0.0.1 do
 					call.Request.(*hawserv1.VersionsRequest).Labels = nil
 				}
 				return call.Execute()
@@ -291,7 +290,7 @@ func TestAgent_VersionsWithLabels(t *testing.T) {
 	})
 }
 
-// A diff tells paths of JSON and ranges of other bytes, and moves nothing.
+// A diff reports paths for JSON and byte ranges for other content, and does not move the handle.
 func TestAgent_Diff(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -319,8 +318,7 @@ func TestAgent_Diff(t *testing.T) {
 	})
 }
 
-// What a version was computed from travels with it, and its impact is what was
-// computed from it.
+// A version records its sources, and Impact lists the versions derived from it.
 func TestClient_Impact(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -372,8 +370,8 @@ func TestClient_Impact(t *testing.T) {
 	})
 }
 
-// Verify yields every agent once, with what is bad, and says so when a node
-// does not come to the end.
+// Verify yields every agent once with its bad versions, and returns an error if the node stops
+// early.
 func TestClient_Verify(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()

@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 )
 
-// The endpoints of a name are at different addresses of it; a node with an address of each
-// family is one endpoint, reached at the one that takes a connection.
+// The endpoints of a host name use different addresses. A node with an IPv4 and an IPv6 address is
+// one endpoint, which uses the address that accepts a connection.
 func TestHost_Connect(t *testing.T) {
 	for name, test := range map[string]struct {
 		addresses []string
@@ -70,7 +70,7 @@ func TestHost_ConnectPastSilence(t *testing.T) {
 	})
 }
 
-// Every address of a name is an endpoint, and a call goes on at the next one.
+// Every address of a host name is an endpoint, and a call fails over to the next one.
 func TestRouter_AddressesOfOneName(t *testing.T) {
 	const address = "hawser.test:7420"
 	r, err := newRouter([]string{address}, dialer(Config{}))
@@ -96,7 +96,8 @@ func TestRouter_AddressesOfOneName(t *testing.T) {
 	}
 }
 
-// Programs that read HAWSER_ENDPOINTS themselves learn that its value has quotes in it.
+// An endpoint that contains quotes, as from an unprocessed HAWSER_ENDPOINTS, gets an error that
+// names the quotes.
 func TestConfig_EndpointWithQuotes(t *testing.T) {
 	for endpoint, want := range map[string]string{`"n1:7420`: "has quotes in it", `'n1:7420'`: "has quotes in it", "n1": "missing port"} {
 		if err := (Config{Endpoints: []string{endpoint}}).Validate(); err == nil || !strings.Contains(err.Error(), want) {

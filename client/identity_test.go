@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// two returns a cluster of n nodes whose last addresses belong to another one by now, as
-// many as foreign says.
+// two returns a cluster of n nodes, and another cluster that has taken over its last foreign
+// addresses.
 func two(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster) {
 	t.Helper()
 	own, other = fakecluster.Start(t, n), fakecluster.Start(t, max(foreign, 1))
@@ -27,9 +27,9 @@ func two(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster) {
 	return own, other
 }
 
-// A client stays with its cluster when the only address that answers belongs to another
-// one: nothing is executed there, nobody takes its "not found" for an answer, and the log
-// and the error name the address.
+// A client stays with its cluster if the only responding address belongs to another cluster.
+// Nothing is executed there, its "not found" is not trusted, and the log and the error name the
+// address.
 func TestIdentity_StaysWithItsCluster(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		own, other := two(t, 4, 1)
@@ -40,7 +40,7 @@ func TestIdentity_StaysWithItsCluster(t *testing.T) {
 		for i := range 3 {
 			own.StopNode(i)
 		}
-		synctest.Wait() // until the client sees it: a call that is under way then has an unknown outcome
+		synctest.Wait() // until the client notices; an in-flight call would have an unknown outcome
 		_, err := a.Save(t.Context(), []byte("y"))
 		wantError(t, err, hawser.ErrUnavailable)
 		if !strings.Contains(err.Error(), "node4.test:7420") {
@@ -64,8 +64,8 @@ func TestIdentity_StaysWithItsCluster(t *testing.T) {
 	})
 }
 
-// An address that is given away while the client is connected is noticed with the next
-// connection, before anything is sent there.
+// If an address is reassigned while the client is connected, the client notices on the next
+// connection, before it sends anything.
 func TestIdentity_AddressIsGivenAway(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		own, other := two(t, 1, 0)
@@ -88,7 +88,7 @@ func TestIdentity_AddressIsGivenAway(t *testing.T) {
 	})
 }
 
-// Clients go over to a cluster that continues theirs, and not back.
+// Clients switch permanently to a cluster that replaces theirs.
 func TestIdentity_FollowsItsSuccessor(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		own, next := two(t, 2, 0)
@@ -99,7 +99,7 @@ func TestIdentity_FollowsItsSuccessor(t *testing.T) {
 		own.GiveAway(1, next, 0)
 		own.StopNode(1)
 		own.StopNode(0)
-		synctest.Wait() // until the client sees it: a call that is under way then has an unknown outcome
+		synctest.Wait() // until the client notices; an in-flight call would have an unknown outcome
 		if _, err := c.Agent("b").Save(t.Context(), []byte("x")); err != nil || next.MaxExecutions() != 1 {
 			t.Fatalf("the client has not gone over: %v", err)
 		}
@@ -112,8 +112,8 @@ func TestIdentity_FollowsItsSuccessor(t *testing.T) {
 	})
 }
 
-// At the first contact the cluster of most endpoints counts, whichever answers first. A
-// tie is an error that names them all.
+// At first contact, the cluster of the majority wins, whichever responds first. A tie is an error
+// that names all endpoints.
 func TestIdentity_FirstContact(t *testing.T) {
 	for name, test := range map[string]struct {
 		foreign, down int
@@ -122,7 +122,7 @@ func TestIdentity_FirstContact(t *testing.T) {
 		"most are its own":         {foreign: 1},
 		"one of its own is down":   {foreign: 1, down: 1},
 		"as many of either":        {foreign: 2, want: hawser.ErrWrongCluster},
-		"as many of either answer": {foreign: 1, down: 2}, // and its own has the others for members
+		"as many of either answer": {foreign: 1, down: 2}, // the client's own cluster lists the silent endpoints as members
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -131,7 +131,7 @@ func TestIdentity_FirstContact(t *testing.T) {
 					own.StopNode(i)
 				}
 				own.Lead(test.down)
-				for range 4 { // whoever is asked first
+				for range 4 { // whichever endpoint is queried first
 					c := dial(t, own, 3, 0, 1, 2)
 					_, err := c.Agent(hawser.NewLeaseID().String()).Save(t.Context(), []byte("x"))
 					if test.want != nil {
@@ -148,7 +148,7 @@ func TestIdentity_FirstContact(t *testing.T) {
 	}
 }
 
-// Dead addresses in the list cost the first call a moment, and no more.
+// Dead endpoints delay only the first call, and only briefly.
 func TestIdentity_FewEndpointsAnswer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// script is a stream of the messages in it.
+// script is a stream that returns a fixed list of messages.
 type script struct {
 	grpc.ClientStream
 	messages []*hawserv1.RestoreResponse
@@ -63,9 +63,8 @@ func unpack(b []byte) []*hawserv1.RestoreResponse {
 	return messages
 }
 
-// Whatever a node streams, it is read to an end or refused: nothing panics, the
-// base is not written to, and no more is kept than what came and what its
-// parts announced.
+// Any stream from a node is either read to its end or rejected. Nothing panics, the base is not
+// modified, and memory is limited to the received and announced data.
 func FuzzIncoming(f *testing.F) {
 	base := &stateCopy{state: bytes.Repeat([]byte("the state before "), 20)}
 	target := append(bytes.Clone(base.state), "and what came"...)
@@ -94,7 +93,7 @@ func FuzzIncoming(f *testing.F) {
 		}
 		state, err := in.state(base)
 		if err == nil && len(state) > 0 {
-			state[0] ^= 1 // the caller's own
+			state[0] ^= 1 // the caller owns the state
 		}
 		if !bytes.Equal(base.state, before) {
 			t.Fatal("the base changed")

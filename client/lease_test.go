@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/lossy"
 )
 
-// Claim: what is held under one lease has a fence and an end each. One that is
-// released or taken away leaves the others, and the lease; what functions run under
-// it, the cluster learns of their end without being told by the holder.
+// Claim: each hold under a shared lease has its own fence and ends separately. Releasing or
+// revoking one leaves the others and the lease intact. The cluster learns when the functions under
+// a revoked hold have returned, without an explicit release.
 func TestLease_HoldsEndOneByOne(t *testing.T) {
 	c := newCrew(t)
 	c.shared = true
@@ -80,9 +80,8 @@ func TestLease_HoldsEndOneByOne(t *testing.T) {
 	}
 }
 
-// Claim: the second claim of an agent under one lease waits for the first, as under
-// two leases, and does not share its fence; a wait that is given up leaves nothing
-// behind.
+// Claim: a second claim of an agent under the same lease waits for the first, and gets its own
+// fence. An abandoned wait leaves nothing behind.
 func TestLease_OneHoldOfAResource(t *testing.T) {
 	c := newCrew(t)
 	c.shared = true
@@ -129,9 +128,9 @@ func TestLease_OneHoldOfAResource(t *testing.T) {
 	}
 }
 
-// Claim: members that claim any free agents get each agent once, about as many as
-// they ask for, with its head and a fence that is good; what is held, waited for or
-// has no version is left alone, and what is released another one gets.
+// Claim: with ClaimAny, each agent goes to one member, with its head and a valid fence, and members
+// get about as many as they request. Agents that are held, awaited or without a version are
+// skipped. A released agent goes to another member.
 func TestLease_ClaimAny(t *testing.T) {
 	c := newCrew(t)
 	c.shared = true
@@ -176,7 +175,7 @@ func TestLease_ClaimAny(t *testing.T) {
 	}
 }
 
-// claimAll has members claim below "crew" at the same time until nothing is free.
+// claimAll makes the members claim agents under "crew" concurrently, until none is free.
 func claimAll(t *testing.T, members ...*member) (owned map[string]*client.Claim, twice []string) {
 	t.Helper()
 	var mu sync.Mutex
@@ -208,7 +207,7 @@ func claimAll(t *testing.T, members ...*member) (owned map[string]*client.Claim,
 	return owned, twice
 }
 
-// Claim: what a call has claimed whose answer was lost is returned by the next one.
+// Claim: if the response to ClaimAny is lost, the next call returns the agents that it claimed.
 func TestLease_ClaimAnyAfterALostAnswer(t *testing.T) {
 	c := newCrew(t)
 	alice := c.join("alice")
@@ -233,7 +232,7 @@ func TestLease_ClaimAnyAfterALostAnswer(t *testing.T) {
 	line.Lose("")
 	claims, _, err := lease.ClaimAny(t.Context(), "crew", 1)
 	if err != nil || len(claims) != 2 {
-		t.Fatalf("%d claims: %v", len(claims), err) // it asks for one, and two of the call before are there
+		t.Fatalf("%d claims: %v", len(claims), err) // one requested, and two from the previous call
 	}
 	for _, own := range claims {
 		if own.Fence() == first[0].Fence() {

@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// Claim: after an overloaded node's refusals a client sends fewer saves at once. After refusals by one agent's
-// own limit it sends as many as before, so that the agent's crew keeps its speed.
+// Claim: after rejections by an overloaded node, a client sends fewer concurrent saves. Rejections
+// by one agent's own limit do not reduce the concurrency, so other agents keep their speed.
 func TestSave_AnAgentsLimitDoesNotSlowItsCrew(t *testing.T) {
 	for op, want := range map[string]int32{"propose": 4, wire.OpLimitSaves: 16} {
 		bubble(t, func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestSave_AnAgentsLimitDoesNotSlowItsCrew(t *testing.T) {
 				crew.Go(func() { _, _ = c.Agent(fmt.Sprint(i)).Save(ctx, nil) })
 			}
 			synctest.Wait()
-			if got := arrived.Load(); got > want || got < want-1 { // a save weighs a little more than its place
+			if got := arrived.Load(); got > want || got < want-1 { // a save weighs slightly more than callWeight
 				t.Errorf("after refusals of %q the client sends %d saves at once, want %d", op, got, want)
 			}
 			cancel()

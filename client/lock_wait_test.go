@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// awaitedLine is a log that calls found when a line has a text.
+// awaitedLine is a log writer that calls found when a line contains a given text.
 type awaitedLine struct {
 	text  string
 	found func()
@@ -27,7 +27,7 @@ func (a awaitedLine) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Claim: a lock taken within itself says what it waits for.
+// Claim: a caller that waits for a lock that it already holds logs the lock's name.
 func TestLock_WithinItselfIsLogged(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())

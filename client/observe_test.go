@@ -15,8 +15,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: a program is told of each call: how often it was sent, whether the copy of the
-// state helped, and how it ended.
+// Claim: OnCall reports each call with its attempts, its use of the cache and its error.
 func TestOnCall(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -31,7 +30,7 @@ func TestOnCall(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
-	// last returns the newest call, and forgets the others.
+	// last returns the latest call, and discards the others.
 	last := func() client.Call {
 		mu.Lock()
 		defer mu.Unlock()

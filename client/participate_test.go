@@ -9,9 +9,9 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Claim: the state that came with a yes is kept while the transaction may commit,
-// and no longer: the next word that tells of another turn lets it go. Words from
-// before the vote, of a node that is behind, say nothing.
+// Claim: the state staged with a yes vote is kept only while the transaction may commit. The next
+// update that names another transaction discards it. Updates from before the vote, sent by a
+// lagging node, are ignored.
 func TestAttendant_ForgetsWhatCameToNothing(t *testing.T) {
 	word := func(revision uint64, turn string) *hawserv1.ParticipateResponse {
 		m := &hawserv1.ParticipateResponse{Header: &hawserv1.Header{Revision: revision}, Head: &hawserv1.Version{Number: 3, Txn: "before"}}

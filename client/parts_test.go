@@ -22,12 +22,12 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// States of any size and texture come back, whole or as long deltas, from a
-// client that never saw them.
+// States of any size and compressibility, saved in full or as large deltas, restore correctly in a
+// new client.
 func TestParts_RoundTrip(t *testing.T) {
 	testutil.Medium(t)
 	bubble(t, func(t *testing.T) {
-		cluster, c := start(t, 1) // with nowhere else to go, no attempt is cut short on a slow machine
+		cluster, c := start(t, 1) // with one endpoint, no attempt times out early on a slow machine
 		for name, state := range map[string][]byte{
 			"just inline": noise(record.MaxInline), "one byte more": noise(record.MaxInline + 1), "packed first": noise(1 << 20),
 			"packs to little": make([]byte, 3<<20), "packed on the way": text(5 << 20), "not worth packing": noise(5 << 20),
@@ -53,8 +53,8 @@ func TestParts_RoundTrip(t *testing.T) {
 	})
 }
 
-// A save in parts that breaks after any message is repeated under the same id,
-// executed once, and arrives whole.
+// A streamed save that breaks after any message is retried under the same id, executed once, and
+// arrives intact.
 func TestParts_BrokenAtEveryMessage(t *testing.T) {
 	testutil.Medium(t)
 	state := noise(5*record.PartSize + 7)
@@ -98,7 +98,7 @@ func TestParts_BrokenAtEveryMessage(t *testing.T) {
 	}
 }
 
-// receiveAll runs a fault once all requests are there.
+// receiveAll runs fault after all requests have arrived.
 func receiveAll(fault fakecluster.Fault) fakecluster.Fault {
 	return func(ctx context.Context, call fakecluster.Call) (any, error) {
 		for {
@@ -143,7 +143,7 @@ func TestParts_UnknownOnlyOnceTheEndWasSent(t *testing.T) {
 	}
 }
 
-// A refusal ends a save in the middle of its parts.
+// A rejection ends a save in the middle of its parts.
 func TestParts_FinalRefusalMidway(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -161,7 +161,7 @@ func TestParts_FinalRefusalMidway(t *testing.T) {
 	})
 }
 
-// A restore that breaks after any message is repeated and comes whole.
+// A restore that breaks after any message is retried and arrives intact.
 func TestRestore_BrokenAtEveryMessage(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -197,7 +197,7 @@ func TestRestore_BrokenAtEveryMessage(t *testing.T) {
 	})
 }
 
-// A stream of responses that makes no sense is corrupt, and not asked for again.
+// A malformed response stream is reported as corrupt, and is not retried.
 func TestRestore_SenselessStreams(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const part = record.PartSize
@@ -248,7 +248,7 @@ func endlessDeltas() *hawserv1.RestoreResponse {
 	return m
 }
 
-// The time of a call grows with its bytes, and so does that of an attempt.
+// The timeouts of a call and of its attempts grow with the size of the state.
 func TestParts_Time(t *testing.T) {
 	const size = 6 << 20 // 600 ms
 	state := noise(size)
@@ -267,7 +267,7 @@ func TestParts_Time(t *testing.T) {
 			t.Errorf("%d attempts", n)
 		}
 	})
-	bubble(t, func(t *testing.T) { // nobody told the reader how much will come
+	bubble(t, func(t *testing.T) { // the reader does not know the size in advance
 		cluster, c := start(t, 3)
 		save(t, c.Agent("a"), state)
 		cluster.SetFault(paced(15 * time.Millisecond))
@@ -279,7 +279,7 @@ func TestParts_Time(t *testing.T) {
 		if took < 700*time.Millisecond || took > 900*time.Millisecond {
 			t.Errorf("took %v", took)
 		}
-		// An answer that stops is given up all the same.
+		// A response that stalls is still abandoned.
 		cluster.SetFault(paced(time.Hour))
 		took = elapsed(func() {
 			_, err := dial(t, cluster).Agent("a").Restore(t.Context())
@@ -290,7 +290,7 @@ func TestParts_Time(t *testing.T) {
 			t.Errorf("gave up after %v", took)
 		}
 	})
-	bubble(t, func(t *testing.T) { // an answer that has begun may outlast the budget
+	bubble(t, func(t *testing.T) { // a response that has begun may outlast the budget
 		cluster, c := start(t, 1)
 		save(t, c.Agent("a"), state)
 		cluster.SetFault(paced(15 * time.Millisecond))
@@ -315,7 +315,7 @@ func paced(pause time.Duration) fakecluster.Fault {
 	})
 }
 
-// What a call started ends with it, however its stream ended.
+// A call leaves no goroutines behind, however its stream ended.
 func TestParts_LeaveNoGoroutines(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -340,7 +340,7 @@ func TestParts_LeaveNoGoroutines(t *testing.T) {
 				_, _ = a.Save(ctx, noise(600<<10, 2), client.Overwrite())
 			}
 			cancel()
-			synctest.Wait() // until whatever ends has ended
+			synctest.Wait() // until the goroutines have exited
 			if n := goroutines(); n > before {
 				t.Errorf("call %d: %d goroutines, %d before", i, n, before)
 			}

@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// Whatever a node sends instead of the version that was saved is noticed.
+// The client detects any response that differs from the saved version.
 func TestRestore_CorruptContent(t *testing.T) {
 	other := record.EncodeKeyframe([]byte("another state"))
 	for name, damage := range map[string]func(r *hawserv1.RestoreResponse){
@@ -50,7 +50,7 @@ func TestRestore_CorruptContent(t *testing.T) {
 					damage(resp.(fakecluster.Messages)[0].(*hawserv1.RestoreResponse))
 					return resp, nil
 				}))
-				other := dial(t, cluster).Agent("a") // has no copy of what was saved
+				other := dial(t, cluster).Agent("a") // has nothing cached
 				cp, err := other.Restore(t.Context(), client.AtVersion(1))
 				wantError(t, err, hawser.ErrCorrupt)
 				if cp.State != nil || other.Head() != 0 {
@@ -61,7 +61,7 @@ func TestRestore_CorruptContent(t *testing.T) {
 	}
 }
 
-// A size that would not fit is refused before memory is taken.
+// An excessive declared size is rejected before memory is allocated.
 func TestRestore_DeclaredSizeIsBounded(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -80,7 +80,7 @@ func TestRestore_DeclaredSizeIsBounded(t *testing.T) {
 	})
 }
 
-// Reads are repeated after any fault; they never are unknown.
+// Reads are retried after any fault, and never have an unknown outcome.
 func TestRestore_IsRepeated(t *testing.T) {
 	for name, fault := range map[string]fakecluster.Fault{
 		"broke": fakecluster.Break, "no answer": fakecluster.Hang, "unavailable": fakecluster.Refuse(hawser.CodeUnavailable),
@@ -149,8 +149,8 @@ func TestRead_Options(t *testing.T) {
 	})
 }
 
-// A list pages through everything once, in order, stops where it is told, and
-// asks for no more than it needs.
+// A list yields every item once, in order. It stops at its limit, and requests no more items than
+// it needs.
 func TestList_Pages(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -230,7 +230,7 @@ func TestList_ErrorMidway(t *testing.T) {
 	})
 }
 
-// Claim: the audit trail goes on behind the last sequence number of each page, also while it follows.
+// Claim: the audit log resumes after the last sequence number of each page, also while following.
 func TestAudit_PagesAndFollows(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -255,7 +255,7 @@ func TestAudit_PagesAndFollows(t *testing.T) {
 	})
 }
 
-// A node whose pages do not advance does not keep the client for ever.
+// A node whose pages do not advance does not cause an endless loop.
 func TestList_PagesThatDoNotAdvance(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -301,7 +301,7 @@ func TestAgent_Show(t *testing.T) {
 	})
 }
 
-// A program that uses the client gets no part of the server with it.
+// The client does not import any server package.
 func TestDependencies(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").Output()
 	if err != nil {

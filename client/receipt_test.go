@@ -10,7 +10,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Claim: the receipts of a client are bounded, and an outcome that is not recorded goes last.
+// Claim: the receipts of a client are bounded, and unrecorded outcomes are evicted last.
 func TestReceipts_DropTheCheapestFirst(t *testing.T) {
 	var s receipts
 	large := &hawserv1.EffectEnd{Result: make([]byte, maxReceiptBytes/2)}

@@ -11,7 +11,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a lease that ends because its token was revoked says so, and not after a renewal was confirmed again.
+// Claim: a lease that ends because its token was revoked reports that reason, unless a later
+// renewal was confirmed.
 func TestLease_SaysWhyItWasRefused(t *testing.T) {
 	l := &lease{ctx: t.Context()}
 	l.refuse(&hawser.Error{Code: hawser.CodeUnavailable, Msg: "no leader"})

@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// slowRenewals delays the answers to renewals, and tells of those that arrive.
+// slowRenewals delays the responses to renewals, and signals each one that arrives.
 type slowRenewals struct {
 	by      time.Duration
 	arrived chan struct{}
@@ -53,8 +53,8 @@ func (s slowStream) RecvMsg(m any) error {
 	return nil
 }
 
-// Claim: a cluster that takes longer for a renewal than a frozen node is waited for still
-// confirms leases with time to spare.
+// Claim: leases stay valid, with time to spare, even if renewals take longer than the initial
+// renewal timeout.
 func TestClaim_LastsWhileRenewalsAreSlow(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -90,7 +90,7 @@ func TestClaim_LastsWhileRenewalsAreSlow(t *testing.T) {
 	}
 }
 
-// cloggedStream gets no answer while a transfer has its connection.
+// cloggedStream gets no response while a transfer occupies its connection.
 type cloggedStream struct {
 	grpc.ClientStream
 	isClogged func() bool
@@ -109,8 +109,9 @@ func (s cloggedStream) RecvMsg(m any) error {
 	return err
 }
 
-// Claim: a transfer that fills its connection does not cost a claim. Method: a restore lasts until a
-// renewal is answered on another connection, and none is answered on its own.
+// Claim: a transfer that saturates its connection does not cost a claim. Method: a restore lasts
+// until a renewal is answered on another connection, and no renewal is answered on the restore's
+// connection.
 func TestClaim_LastsWhileATransferFillsTheConnection(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()

@@ -36,8 +36,8 @@ func save(t *testing.T, a *client.Agent, state ...[]byte) {
 	}
 }
 
-// Writes and linearizable reads go to the leader as soon as it is known and
-// connected, also when only another node is configured; stale reads do not.
+// Writes and linearizable reads go to the leader once it is known and connected, even if only
+// another node is configured. Stale reads do not.
 func TestRoute_PrefersTheLeader(t *testing.T) {
 	for name, endpoints := range map[string][]int{"all endpoints": {0, 1, 2}, "one of three": {0}} {
 		t.Run(name, func(t *testing.T) {
@@ -83,8 +83,7 @@ func TestRoute_PrefersTheLeader(t *testing.T) {
 	}
 }
 
-// When the leader dies, saves go on at the next one, and the client learns
-// where it is.
+// When the leader dies, saves continue on the new leader, and the client learns its address.
 func TestRoute_LeaderChange(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -99,7 +98,7 @@ func TestRoute_LeaderChange(t *testing.T) {
 		if took < 700*time.Millisecond || took > 1200*time.Millisecond {
 			t.Errorf("the save took %v, there was no leader for 700ms", took)
 		}
-		save(t, c.Agent("another")) // whoever served the first told who leads
+		save(t, c.Agent("another")) // the response to the first save named the leader
 		synctest.Wait()
 		var v visits
 		cluster.SetFault(v.around(fakecluster.Pass))
@@ -113,8 +112,8 @@ func TestRoute_LeaderChange(t *testing.T) {
 	})
 }
 
-// One endpoint of three is enough, whether its node forwards or points to the
-// leader, and whether or not the leader's own address can be reached.
+// One endpoint of three is enough, whether its node forwards or redirects to the leader, and
+// whether or not the leader's own address is reachable.
 func TestRoute_OneEndpointOfThree(t *testing.T) {
 	for name, tc := range map[string]struct {
 		arrange func(cluster *fakecluster.Cluster)
@@ -160,8 +159,7 @@ func redirectFrom(node int, address string) fakecluster.Fault {
 	}
 }
 
-// An endpoint that hangs costs the first call its attempt's time, and the
-// calls after it nothing.
+// A hanging endpoint costs the first call one attempt timeout, and later calls nothing.
 func TestRoute_FailedEndpointIsPutBehind(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -181,7 +179,7 @@ func TestRoute_FailedEndpointIsPutBehind(t *testing.T) {
 	})
 }
 
-// A node that points to itself or in circles does not make the client spin.
+// Circular redirects do not cause a busy loop.
 func TestRoute_HintsInCirclesAreBounded(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -208,7 +206,7 @@ func TestRoute_HintsInCirclesAreBounded(t *testing.T) {
 	})
 }
 
-// A node that takes calls and does not answer is not asked again at once.
+// A node that accepts calls and does not respond is not retried immediately.
 func TestRoute_HangingNodeIsPutBehind(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -233,15 +231,14 @@ func TestRoute_HangingNodeIsPutBehind(t *testing.T) {
 	})
 }
 
-// A node that points to the leader is believed at once, before others that are
-// connected already.
+// The client follows a redirect to the leader immediately, before it tries other connected nodes.
 func TestRoute_FollowsTheHint(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3, 0, 1)
 		cluster.Lead(2)
 		a := c.Agent("a")
 		cluster.SetFault(fakecluster.Always("Show", fakecluster.Answer(&hawserv1.ShowResponse{})))
-		for range 2 { // connects both, tells nothing of a leader
+		for range 2 { // connects to both nodes without learning a leader
 			if _, err := a.Show(t.Context(), client.Stale()); err != nil {
 				t.Fatal(err)
 			}
@@ -260,7 +257,7 @@ func TestRoute_FollowsTheHint(t *testing.T) {
 	})
 }
 
-// A leader's address that hangs holds up no read that any node can answer.
+// An unreachable leader address does not delay reads that any node can serve.
 func TestRoute_UnreachableHintIsNotUsedForStaleReads(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3, 0)
@@ -281,7 +278,7 @@ func TestRoute_UnreachableHintIsNotUsedForStaleReads(t *testing.T) {
 	})
 }
 
-// What a node says about the leader of an older term does not count.
+// Leader information from an older term is ignored.
 func TestRoute_OlderTermDoesNotCount(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

@@ -76,7 +76,7 @@ func TestConfigFromEnv_AddressForms(t *testing.T) {
 	}
 }
 
-// Claim: a secret in the place of a file name or an address is not quoted.
+// Claim: a secret that is given instead of a file name or an address does not appear in the error.
 func TestDial_MisplacedSecrets(t *testing.T) {
 	token := settingtest.Load(t).Tokens[0].Want
 	for i, cfg := range []Config{

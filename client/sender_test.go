@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/lossy"
 )
 
-// Claim: after a lost answer the same message is sent once in all, another one
-// takes its place or follows it, and never comes after it.
+// Claim: after a lost response, resending the same message does not duplicate it. A different
+// message replaces or follows it, and is never overtaken by it.
 func TestSender_UnknownOutcomes(t *testing.T) {
 	c := hawsertest.Start(t)
 	a := c.Agent("a")
@@ -75,7 +75,7 @@ func TestSender_UnknownOutcomes(t *testing.T) {
 	}
 }
 
-// Calls of Client.Send at the same time need few sessions, and each is sent once.
+// Concurrent calls of Client.Send share a few sessions, and each message is sent once.
 func TestClientSend_Concurrent(t *testing.T) {
 	c := hawsertest.Start(t)
 	if _, err := c.Agent("a").Save(t.Context(), nil); err != nil {
@@ -114,8 +114,8 @@ func TestParseMessageID(t *testing.T) {
 	}
 }
 
-// Claim: two callers that send the same message send two, though the answer to the first
-// one was lost; who repeats that by its id sends no third.
+// Claim: identical messages from two callers are both sent, even if the response to the first is
+// lost. Retrying the first by its id does not send a third.
 func TestClientSend_SameMessageOfTwoCallers(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)

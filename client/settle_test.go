@@ -25,14 +25,14 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// The save after an unknown one neither loses a step nor conflicts with
-// itself, whenever the unknown one is executed, if at all.
+// The save after an unknown outcome neither loses a step nor conflicts with its own handle, whether
+// and whenever the earlier save is executed.
 func TestSave_AfterAnUnknownOutcome(t *testing.T) {
 	type late int
 	const (
 		never   late = iota
 		before       // before the error was returned
-		between      // after the next save asked, before it was sent
+		between      // after the next save queried the outcome, but before it was sent
 	)
 	for when, want := range map[late]uint64{never: 2, before: 3, between: 3} {
 		t.Run(fmt.Sprint(when), func(t *testing.T) {
@@ -74,7 +74,7 @@ func TestSave_AfterAnUnknownOutcome(t *testing.T) {
 	}
 }
 
-// An unknown outcome does not hide somebody else's write.
+// An unknown outcome does not hide another writer's save.
 func TestSave_AfterAnUnknownOutcomeStillConflicts(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -115,8 +115,8 @@ func TestDelete_UnknownOutcome(t *testing.T) {
 	})
 }
 
-// If the open outcome cannot be asked for, nothing is sent and nothing is
-// called unknown.
+// If the previous outcome cannot be queried, the next save sends nothing and is not reported as
+// unknown.
 func TestSave_WhileTheOpenOutcomeCannotBeAsked(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -137,8 +137,8 @@ func TestSave_WhileTheOpenOutcomeCannotBeAsked(t *testing.T) {
 	})
 }
 
-// A repeat of an earlier request stays unknown while nobody can tell, and says
-// so when it is too late to tell.
+// A retry of an earlier request stays unknown while its outcome cannot be determined, and reports
+// an expired request when it is too late.
 func TestSave_RepeatOfAnEarlierRequest(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -164,9 +164,8 @@ func TestSave_RepeatOfAnEarlierRequest(t *testing.T) {
 	})
 }
 
-// Property: whatever a hostile network does with attempts and answers, every
-// save ends as success, as a failure that was not executed, or as unknown, is
-// executed at most once, and the handle can go on.
+// Property: under arbitrary network faults, every save succeeds, fails without being executed, or
+// has an unknown outcome. It is executed at most once, and the handle remains usable.
 func TestSave_EveryEndIsTrue(t *testing.T) {
 	seed := testutil.Seed(t)
 	bubble(t, func(t *testing.T) {
@@ -242,8 +241,7 @@ func randomFault(rng *rand.Rand) fakecluster.Fault {
 	return faults[rng.IntN(len(faults))]
 }
 
-// A late repeat of an old request returns its version and does not move the
-// handle back to it.
+// A late retry of an old request returns its version, and does not move the handle back to it.
 func TestSave_LateRepeatDoesNotMoveTheHandleBack(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

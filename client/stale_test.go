@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// Every read of a client for stale reads is stale, calls and streams, and writes go on.
+// With Config.Stale, all unary and streaming reads are stale, and writes still work.
 func TestConfig_Stale(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster := fakecluster.Start(t, 3)

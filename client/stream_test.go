@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: what only listens ends when its client is closed.
+// Claim: receive-only streams end when their client is closed.
 func TestClose_EndsStreams(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -70,7 +70,7 @@ func TestClose_EndsStreams(t *testing.T) {
 	listening.Wait()
 }
 
-// Claim: a program that follows more than a thousand agents can save beside that.
+// Claim: a program that follows more than a thousand agents can still save.
 func TestSave_BesideManyStreams(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.Start(t)
@@ -96,7 +96,7 @@ func TestSave_BesideManyStreams(t *testing.T) {
 	select {
 	case <-all:
 	case <-time.After(5 * time.Minute):
-		cancel() // with which they all end
+		cancel() // ends all the streams
 		t.Fatal("some streams wait for others to end")
 	}
 	if _, err := c.Agent("b").Save(t.Context(), nil); err != nil {
@@ -104,8 +104,8 @@ func TestSave_BesideManyStreams(t *testing.T) {
 	}
 }
 
-// Claim: who only listens notices a node that stands still or is gone, though nobody
-// closes the connection, and goes on at another one.
+// Claim: a receive-only stream detects a frozen or vanished node whose connection stays open, and
+// resumes on another node.
 func TestObserve_SilentNode(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -141,8 +141,8 @@ func TestObserve_SilentNode(t *testing.T) {
 	}
 }
 
-// Claim: streams that only listen leave a node that stands still long before their connection
-// breaks: with pings of gRPC that takes 10 s at least.
+// Claim: receive-only streams leave a frozen node long before gRPC's pings break the connection,
+// which takes at least 10 s.
 func TestInbox_FrozenNode(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
@@ -152,7 +152,7 @@ func TestInbox_FrozenNode(t *testing.T) {
 		var listening sync.WaitGroup
 		defer listening.Wait()
 		defer cancel()
-		agents := []string{"a", "b", "c", "d", "e", "f"} // which listen to all nodes
+		agents := []string{"a", "b", "c", "d", "e", "f"} // enough streams to reach all nodes
 		send := func(text string) {
 			for _, name := range agents {
 				if _, err := c.Send(t.Context(), name, []byte(text)); err != nil {

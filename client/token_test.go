@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Claim: a token is read from a file as editors and shells write it, those of Windows too.
+// Claim: token files are accepted as editors and shells write them, including those on Windows.
 func TestReadToken_Forms(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	for _, text := range []string{"abc", "abc\n", "\ufeffabc \r\n", "\"abc\"\r\n", " 'abc'\t", "\xff\xfea\x00b\x00c\x00\r\x00\n\x00"} {

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: whatever an error says becomes a reason that a node takes, at once.
+// Claim: reasonOf quickly turns any error text into a reason that a node accepts.
 func TestReasonOf(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{

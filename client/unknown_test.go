@@ -25,8 +25,8 @@ func wantUnknown(t *testing.T, err error) *hawser.UnknownOutcomeError {
 	return unknown
 }
 
-// A write whose answer is lost is repeated under the same id with a rising
-// attempt, at another node, executed once, and its version returned.
+// A write whose response is lost is retried on another node, with the same id and the next attempt
+// number. It is executed once, and its version is returned.
 func TestSave_LostAnswerIsRepeatedUnderTheSameID(t *testing.T) {
 	for name, fault := range map[string]fakecluster.Fault{
 		"executed, connection broke":     fakecluster.BreakAfter,
@@ -68,8 +68,8 @@ func TestSave_LostAnswerIsRepeatedUnderTheSameID(t *testing.T) {
 	}
 }
 
-// When time runs out after a write was sent, the error matches both the
-// context's and the unknown outcome, and its id tells the outcome later.
+// If the call times out after a write was sent, the error matches both the context's error and
+// ErrOutcomeUnknown. Its id can be used to query the outcome later.
 func TestSave_UnknownOutcome(t *testing.T) {
 	for name, tc := range map[string]struct {
 		fault fakecluster.Fault
@@ -99,7 +99,7 @@ func TestSave_UnknownOutcome(t *testing.T) {
 				if err != nil || out.State != tc.want {
 					t.Fatalf("outcome %+v, %v, want %s", out, err, tc.want)
 				}
-				// Repeating it, from another client, executes it once altogether.
+				// A retry from another client does not execute it twice.
 				v, err := dial(t, cluster).Agent("a").Save(t.Context(), []byte("x"), client.WithRequestID(id))
 				wantNumber(t, v, err, 1)
 				if n := cluster.Executions(id.Nonce); n != 1 {
@@ -112,8 +112,8 @@ func TestSave_UnknownOutcome(t *testing.T) {
 	}
 }
 
-// A conflict that a later state of the agent may undo does not end the doubt,
-// and an unknown outcome does not pass for a conflict.
+// A conflict that a later state of the agent may resolve does not decide an unknown outcome, and
+// the error does not match ErrConflict.
 func TestSave_ConflictThatMayPassAfterALostAnswer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -125,8 +125,8 @@ func TestSave_ConflictThatMayPassAfterALostAnswer(t *testing.T) {
 	})
 }
 
-// Once an attempt may have been executed, only an answer of the state machine
-// ends the doubt; refusals from before it do not.
+// Once an attempt may have been executed, only a response from the state machine decides the
+// outcome. Rejections from earlier stages do not.
 func TestSave_RefusalAfterALostAnswer(t *testing.T) {
 	for code, known := range map[hawser.Code]bool{
 		hawser.CodeStorageFull: false, hawser.CodePermissionDenied: false, hawser.CodeInternal: false,
@@ -147,12 +147,12 @@ func TestSave_RefusalAfterALostAnswer(t *testing.T) {
 	}
 }
 
-// A first refusal is a failure and is not repeated; a defect of the node may
-// have struck after the execution.
+// A rejection of the first attempt is a final failure. An internal error is an exception, because
+// it may occur after the execution.
 func TestSave_FirstRefusalIsFinal(t *testing.T) {
 	for _, code := range hawser.Codes() {
 		if code.Retry() != hawser.RetryNever || code == hawser.CodeDeadline || code == hawser.CodeCanceled {
-			continue // of the node's own time, which is not the call's
+			continue // refers to the node's deadline, not the call's
 		}
 		if code == hawser.CodeRequestExpired || code == hawser.CodeWrongGeneration {
 			continue // sent again under a new id
@@ -178,8 +178,8 @@ func TestSave_FirstRefusalIsFinal(t *testing.T) {
 	}
 }
 
-// What was never executed is a failure, however long it was tried: nothing
-// could be reached, nobody led, everybody was busy.
+// A save that was never executed is a failure, however long it was retried: with no reachable node,
+// no leader, or only overloaded nodes.
 func TestSave_NeverExecutedIsNeverUnknown(t *testing.T) {
 	for name, tc := range map[string]struct {
 		arrange func(cluster *fakecluster.Cluster)
@@ -209,7 +209,7 @@ func TestSave_NeverExecutedIsNeverUnknown(t *testing.T) {
 	}
 }
 
-// A handle of another life of the cluster is refused until it restores.
+// The writes of a handle from an earlier generation are rejected until it restores.
 func TestSave_WrongGeneration(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
@@ -220,7 +220,7 @@ func TestSave_WrongGeneration(t *testing.T) {
 		for range 2 {
 			_, err = a.Save(t.Context(), []byte("2"))
 			wantError(t, err, hawser.ErrWrongGeneration)
-			if _, err := c.Agent("a").Show(t.Context()); err != nil { // tells the client the new generation
+			if _, err := c.Agent("a").Show(t.Context()); err != nil { // updates the client's generation
 				t.Fatal(err)
 			}
 		}
@@ -230,7 +230,7 @@ func TestSave_WrongGeneration(t *testing.T) {
 		v, err = a.Save(t.Context(), []byte("2"))
 		wantNumber(t, v, err, 2)
 
-		cluster.NewGeneration() // what rests on no old number goes through
+		cluster.NewGeneration() // writes that depend on no old version number succeed
 		v, err = c.Agent("b").Save(t.Context(), []byte("1"))
 		wantNumber(t, v, err, 1)
 		cluster.NewGeneration()
@@ -244,7 +244,7 @@ func TestSave_WrongGeneration(t *testing.T) {
 	})
 }
 
-// A node that answers with another version than was saved is not believed.
+// The client does not trust a response whose version differs from the saved state.
 func TestSave_LyingNode(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)

@@ -40,7 +40,7 @@ func (s sink) SaveParts(stream grpc.ClientStreamingServer[hawserv1.SavePartsRequ
 	return stream.SendAndClose(resp)
 }
 
-// bufferedConn takes every write at once, as the buffers of a kernel and a router do.
+// bufferedConn accepts every write immediately, like the buffers of a kernel and a router.
 type bufferedConn struct {
 	net.Conn
 	packets chan []byte
@@ -53,7 +53,7 @@ func (c bufferedConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// carry passes the packets on until ctx ends. All connections take turns on the line.
+// carry forwards the packets until ctx ends. All connections share the bandwidth.
 func (c bufferedConn) carry(ctx context.Context, line chan struct{}, bytesPerSecond int) {
 	for {
 		select {
@@ -68,8 +68,8 @@ func (c bufferedConn) carry(ctx context.Context, line chan struct{}, bytesPerSec
 	}
 }
 
-// Claim: a client with several endpoints saves over a line of 1 Mbit/s and less. A node acknowledges
-// only each 128 KiB, and what an abandoned attempt has sent stays in the way of the next attempt.
+// Claim: a client with several endpoints can save over an uplink of 1 Mbit/s or less. A node
+// acknowledges only every 128 KiB, and the data of an abandoned attempt delays the next attempt.
 func TestSlowLine_UplinkWithSeveralEndpoints(t *testing.T) {
 	for _, tt := range []struct{ kbit, size int }{{1000, 100 << 10}, {1000, 300 << 10}, {1000, 1 << 20}, {1000, 4 << 20}, {600, 1 << 20}} {
 		bubble(t, func(t *testing.T) {

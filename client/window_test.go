@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// A node serves 1,000 calls a second, and each call has half a second at first. Without a window 500
-// of 4,000 simultaneous calls would be answered in time. With one most are.
+// A node serves 1,000 calls per second, and each call initially has half a second. Without a
+// window, only 500 of 4,000 simultaneous calls would finish in time. With a window, most do.
 func TestWindow_FollowsTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWindow()
@@ -59,7 +59,7 @@ func TestWindow_FollowsTheNode(t *testing.T) {
 	})
 }
 
-// A node that is far away takes all calls at once, and soon gets them.
+// The window opens quickly for a distant node that can serve all calls at once.
 func TestWindow_Opens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, began := newWindow(), time.Now()
@@ -85,7 +85,7 @@ func TestWindow_Opens(t *testing.T) {
 func TestWindow_TakesTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWindow()
-		large, err := w.enter(t.Context(), maxWindow) // larger than the window: it goes alone
+		large, err := w.enter(t.Context(), maxWindow) // larger than the window, so it runs alone
 		if err != nil {
 			t.Fatal(err)
 		}
