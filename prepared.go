@@ -31,10 +31,10 @@ type PreparedID struct {
 
 // NewPreparedID returns the id for an agent's part of a transaction.
 func NewPreparedID(cluster [16]byte, generation Generation, txn TxnID, agent AgentID, epoch uint64) PreparedID {
-	return PreparedID{Cluster: hex.EncodeToString(cluster[:4]), Generation: generation, Txn: txn.ID, Agent: agentMark(agent), Epoch: epoch}
+	return PreparedID{Cluster: hex.EncodeToString(cluster[:4]), Generation: generation, Txn: txn.ID, Agent: agentHash(agent), Epoch: epoch}
 }
 
-func agentMark(agent AgentID) string {
+func agentHash(agent AgentID) string {
 	sum := sha256.Sum256([]byte(agent.String()))
 	return hex.EncodeToString(sum[:8])
 }
@@ -72,5 +72,5 @@ func isHex(s string, n int) bool {
 
 // Of reports whether p belongs to the given cluster and agent.
 func (p PreparedID) Of(cluster [16]byte, agent AgentID) bool {
-	return p.Cluster == hex.EncodeToString(cluster[:4]) && p.Agent == agentMark(agent)
+	return p.Cluster == hex.EncodeToString(cluster[:4]) && p.Agent == agentHash(agent)
 }

@@ -81,7 +81,7 @@ func (c *Client) Access() *Access { return &Access{client: c} }
 
 func (a *Access) change(op, key string) hawserv1.AccessClient {
 	cl := a.client.change(op, key)
-	cl.presumes.creates = true // in the wrong cluster, a grant is unsafe and a revocation has no effect
+	cl.risk.creates = true // in the wrong cluster, a grant is unsafe and a revocation has no effect
 	return hawserv1.NewAccessClient(cl)
 }
 

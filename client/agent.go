@@ -28,9 +28,9 @@ type Agent struct {
 	// isInherited is set if the handle was created with the value of HAWSER_AGENT.
 	isInherited bool
 
-	// turn is the handle's lock, held by any call that moves pos. It is a channel so that waiting
+	// sem is the handle's lock, held by any call that moves pos. It is a channel so that waiting
 	// can be canceled.
-	turn chan struct{}
+	sem chan struct{}
 
 	mu  sync.Mutex
 	pos position // guarded by mu; written only while turn is held
@@ -52,8 +52,8 @@ type position struct {
 	// size is the size of the state that was last restored or saved. It determines the timeout of
 	// the next restore.
 	size int64
-	// open is the last write whose outcome is unknown, or nil.
-	open *hawser.RequestID
+	// pending is the last write whose outcome is unknown, or nil.
+	pending *hawser.RequestID
 }
 
 // fence returns the fencing token for a write: given if it is nonzero, and otherwise the token from
@@ -91,8 +91,8 @@ func (a *Agent) setPosition(p position) {
 	a.pos = p
 }
 
-// take acquires the handle's lock, or fails when ctx ends.
-func (a *Agent) take(ctx context.Context, op string) error {
+// lock acquires the handle's lock, or fails when ctx ends.
+func (a *Agent) lock(ctx context.Context, op string) error {
 	if a.err != nil {
 		return a.err
 	}
@@ -100,19 +100,19 @@ func (a *Agent) take(ctx context.Context, op string) error {
 		return notStarted(op, a.id.String(), err)
 	}
 	select {
-	case a.turn <- struct{}{}: // fast path: ctx.Done would start the budget's timer
+	case a.sem <- struct{}{}: // fast path: ctx.Done would start the budget's timer
 		return nil
 	default:
 	}
 	select {
-	case a.turn <- struct{}{}:
+	case a.sem <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return notStarted(op, a.id.String(), ctx.Err())
 	}
 }
 
-func (a *Agent) give() { <-a.turn }
+func (a *Agent) unlock() { <-a.sem }
 
 // adopt moves the position to a version that this handle saved. Within a generation it never moves
 // backward, so a late retry of an old request has no effect.
@@ -143,8 +143,8 @@ const labelLastSave = "hawser.last-save"
 // step therefore starts from the same number, whatever transactions committed in between.
 func (p position) lastSave() uint64 { return p.seen - p.byTxns }
 
-// mint returns the id of a new request with the condition in o.
-func (a *Agent) mint(kind hawser.RequestKind, o *writeOptions) hawser.RequestID {
+// newRequestID returns the id of a new request with the condition in o.
+func (a *Agent) newRequestID(kind hawser.RequestKind, o *writeOptions) hawser.RequestID {
 	p := a.position()
 	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: kind, Agent: a.id, Generation: p.generation, Seen: p.seen}
 	latest := hawser.Generation(a.client.generation.Load())

@@ -223,7 +223,7 @@ func TestAgent_RefusesBeforeSending(t *testing.T) {
 }
 
 // Concurrent saves through one handle are serialized, so all of them succeed.
-func TestAgent_ConcurrentSavesOfOneHandleTakeTurns(t *testing.T) {
+func TestAgent_ConcurrentSavesOfOneHandleAreSerialized(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		_, c := start(t, 3)
 		a := c.Agent("a")
@@ -274,7 +274,7 @@ func TestAgent_ConcurrentHandlesConflict(t *testing.T) {
 }
 
 // A call that waits for the handle's lock returns when its context ends, and sends nothing.
-func TestAgent_WaitingForTheTurnEndsWithTheContext(t *testing.T) {
+func TestAgent_LockWaitEndsWithContext(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
 		cluster.SetFault(fakecluster.Always("Save", fakecluster.Hang))

@@ -72,7 +72,7 @@ func (c *Client) export(ctx context.Context, req *hawserv1.ExportRequest, start 
 	req.Read, req.Access = o.proto(), o.access
 	key := req.GetNamespace() + "/" + req.GetPrefix()
 	cl := c.readAnywhere("export", key)
-	cl.slow = countTime
+	cl.workTime = countTime
 	started, complete := false, false
 	for m, err := range follow(ctx, cl, hawserv1.NewArchiveClient(cl).Export, req) {
 		if err == nil && !started {
@@ -134,19 +134,19 @@ func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[
 	var broken, refused error // from the node, and from items
 	var ended bool            // the node may have received everything
 	cl := c.change("import", "")
-	cl.presumes.creates, cl.shape = true, listens
+	cl.risk.creates, cl.shape = true, listens
 	err := cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 		stream, err := hawserv1.NewArchiveClient(cl).Import(ctx)
 		if err != nil {
 			return nil, err
 		}
 		cl.listening() //nolint:contextcheck // one goroutine probes the node for all streams
-		i := importing{stream: stream}
+		i := importStream{stream: stream}
 		resp, broken = i.run(start, items)
 		if broken != nil && !i.taken {
 			return nil, broken
 		}
-		refused, ended = i.refused, i.ended
+		refused, ended = i.itemErr, i.ended
 		return resp.GetHeader(), nil
 	})
 	switch {
@@ -184,15 +184,15 @@ func (c *Client) Continue(ctx context.Context, cluster string) error {
 	return err
 }
 
-// importing is the client side of an import stream.
-type importing struct {
+// importStream is the client side of an import stream.
+type importStream struct {
 	stream grpc.ClientStreamingClient[hawserv1.ImportRequest, hawserv1.ImportResponse]
 	// taken is set once iteration over the items has begun. It cannot be restarted.
 	taken bool
 	// ended is set once the final message may have been sent.
 	ended bool
-	// refused is the error that the items yielded.
-	refused error
+	// itemErr is the error that the items yielded.
+	itemErr error
 }
 
 const (
@@ -201,7 +201,7 @@ const (
 	batchItems = 1000
 )
 
-func (i *importing) run(start ImportStart, items iter.Seq2[[]byte, error]) (*hawserv1.ImportResponse, error) {
+func (i *importStream) run(start ImportStart, items iter.Seq2[[]byte, error]) (*hawserv1.ImportResponse, error) {
 	err := i.send(&hawserv1.ImportRequest{Start: &hawserv1.ImportStart{
 		Archive: start.Archive[:], Generation: uint64(start.Generation), Revision: uint64(start.Revision), Work: start.Work,
 	}})
@@ -213,7 +213,7 @@ func (i *importing) run(start ImportStart, items iter.Seq2[[]byte, error]) (*haw
 	size := 0
 	for item, err := range items {
 		if err != nil {
-			i.refused = err
+			i.itemErr = err
 			return nil, err
 		}
 		batch, size = append(batch, item), size+len(item)
@@ -234,7 +234,7 @@ func (i *importing) run(start ImportStart, items iter.Seq2[[]byte, error]) (*haw
 }
 
 // send sends one message. If the node has closed the stream, send returns the node's error.
-func (i *importing) send(m *hawserv1.ImportRequest) error {
+func (i *importStream) send(m *hawserv1.ImportRequest) error {
 	err := i.stream.Send(m)
 	if errors.Is(err, io.EOF) {
 		if _, err = i.stream.CloseAndRecv(); err == nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// followPause is the interval at which a following query polls for new entries.
-const followPause = time.Second
+// auditPollInterval is the interval at which a following query polls for new entries.
+const auditPollInterval = time.Second
 
 // AuditEntry is an entry of the audit log. It records who did what.
 type AuditEntry struct {
@@ -95,7 +95,7 @@ func (c *Cluster) Audit(ctx context.Context, q AuditQuery) iter.Seq2[AuditEntry,
 		return entries
 	}
 	return func(yield func(AuditEntry, error) bool) {
-		for following := true; following; following = async.Sleep(ctx, followPause) {
+		for following := true; following; following = async.Sleep(ctx, auditPollInterval) {
 			for entry, err := range entries {
 				if !yield(entry, err) || err != nil {
 					return

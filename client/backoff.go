@@ -21,15 +21,15 @@ const (
 
 // backOff sleeps before a retry. The delay doubles with each earlier pause, up to longest, and has
 // a jitter of 25%.
-func backOff(ctx context.Context, earlier int, longest time.Duration) {
-	d := min(firstBackoff<<min(earlier, 10), longest)
+func backOff(ctx context.Context, retries int, maxDelay time.Duration) {
+	d := min(firstBackoff<<min(retries, 10), maxDelay)
 	async.Sleep(ctx, d*3/4+rand.N(d/2))
 }
 
-// insist calls f with backoff until f succeeds, ctx ends, or worth returns false for f's error.
-func insist(ctx context.Context, worth func(error) bool, f func() error) error {
+// retry calls f with backoff until f succeeds, ctx ends, or worth returns false for f's error.
+func retry(ctx context.Context, retryable func(error) bool, f func() error) error {
 	for pauses := 0; ctx.Err() == nil; pauses++ {
-		if err := f(); err == nil || ctx.Err() == nil && !worth(err) {
+		if err := f(); err == nil || ctx.Err() == nil && !retryable(err) {
 			return err
 		}
 		backOff(ctx, pauses, maxWorkBackoff)

@@ -16,12 +16,12 @@ import (
 
 // ballot is one agent's vote in one transaction.
 type ballot struct {
-	w          *attendant
+	w          *participantRunner
 	id         hawser.TxnID
 	req        TxnRequest
 	generation hawser.Generation
-	// asked is the revision of the update that requested the vote.
-	asked uint64
+	// askedRevision is the revision of the update that requested the vote.
+	askedRevision uint64
 	// prepared is set once Prepare has succeeded.
 	prepared bool
 }
@@ -36,22 +36,22 @@ func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
 	for failures, pauses := 0, 0; ctx.Err() == nil; {
 		state, err := b.w.participant.Prepare(ctx, b.req)
 		if no, ok := errors.AsType[*voteNoError](err); ok {
-			err = b.no(voting, no.reason)
+			err = b.voteNo(voting, no.reason)
 			return err == nil, err
 		}
 		if err == nil {
 			b.prepared = true
-			err = b.yes(voting, state)
+			err = b.voteYes(voting, state)
 			conflict, isConflict := errors.AsType[*hawser.ConflictError](err)
 			if isConflict && conflict.Head.Number != b.req.Head {
 				b.req.Head = conflict.Head.Number
 				continue
 			}
-			if !isConflict && (err == nil || !mayPass(err)) {
+			if !isConflict && (err == nil || !isRetryableVote(err)) {
 				return err == nil, err
 			}
 		} else if failures++; ctx.Err() == nil {
-			b.w.complain(b.id, failures, err)
+			b.w.logFailure(b.id, failures, err)
 		}
 		backOff(ctx, pauses, maxWorkBackoff)
 		pauses++
@@ -59,19 +59,19 @@ func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
 	return false, context.Cause(ctx)
 }
 
-// mayPass reports whether a vote that failed with err may still be accepted before the deadline.
-func mayPass(err error) bool {
-	return isPassing(err) || errors.Is(err, hawser.ErrTxnLocked) || errors.Is(err, hawser.ErrOverloaded) || errors.Is(err, hawser.ErrStorageFull)
+// isRetryableVote reports whether a vote that failed with err may still be accepted before the deadline.
+func isRetryableVote(err error) bool {
+	return isRetryable(err) || errors.Is(err, hawser.ErrTxnLocked) || errors.Is(err, hawser.ErrOverloaded) || errors.Is(err, hawser.ErrStorageFull)
 }
 
-// no rolls back any earlier successful Prepare, and then votes no.
-func (b *ballot) no(ctx context.Context, reason string) error {
+// voteNo rolls back any earlier successful Prepare, and then votes no.
+func (b *ballot) voteNo(ctx context.Context, reason string) error {
 	if b.prepared {
-		if err := b.w.insist(ctx, b.id, func() error { return b.w.rollback(ctx, b.id) }); err != nil {
+		if err := b.w.retry(ctx, b.id, func() error { return b.w.rollback(ctx, b.id) }); err != nil {
 			return err
 		}
 	}
-	return insist(ctx, isPassing, func() error { return b.send(ctx, false, reasonOf(errors.New(reason))) })
+	return retry(ctx, isRetryable, func() error { return b.send(ctx, false, reasonOf(errors.New(reason))) })
 }
 
 // quiet reports whether the participant has nothing to do after the decision.
@@ -79,11 +79,11 @@ func (b *ballot) quiet() bool {
 	return b.w.participant.Commit == nil && b.w.participant.Rollback == nil
 }
 
-// yes votes yes and stages next as the agent's new state. If next is nil, the state stays
+// voteYes votes yes and stages next as the agent's new state. If next is nil, the state stays
 // unchanged.
-func (b *ballot) yes(ctx context.Context, next []byte) error {
+func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	if next == nil {
-		return insist(ctx, isPassing, func() error { return b.send(ctx, true, "") })
+		return retry(ctx, isRetryable, func() error { return b.send(ctx, true, "") })
 	}
 	a, p := b.w.agent, b.w.participant
 	o := &saveOptions{writeOptions: writeOptions{fence: b.w.fence}, schema: p.Schema, contentType: p.ContentType}
@@ -99,10 +99,10 @@ func (b *ballot) yes(ctx context.Context, next []byte) error {
 	head := b.req.Head
 	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestTxn, Agent: a.id, Generation: b.generation, Seen: head, Expect: &head}
 	// The decision may arrive before the response to the vote.
-	b.w.staged = &stagedState{txn: b.id.ID, asked: b.asked, state: bytes.Clone(next), at: versionAt{agent: a.id, generation: b.generation, sha: out.hash, marks: out.marks}}
+	b.w.staged = &stagedState{txn: b.id.ID, askedRevision: b.askedRevision, state: bytes.Clone(next), at: versionMeta{agent: a.id, generation: b.generation, sha: out.hash, marks: out.marks}}
 	repeat := false
 	var resp *hawserv1.SaveResponse
-	err := insist(ctx, isPassing, func() (err error) {
+	err := retry(ctx, isRetryable, func() (err error) {
 		ctx, cancel := a.client.budget(ctx, len(next))
 		defer cancel()
 		resp, err = a.sendState(ctx, out, req, id, repeat)

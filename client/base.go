@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// leastDelta is the minimum state size in bytes for which a save reads the base version. A
+	// minDeltaSize is the minimum state size in bytes for which a save reads the base version. A
 	// smaller state is sent in full.
-	leastDelta = 1 << 10
-	// baseTime is the timeout for reading the base version.
-	baseTime = 2 * time.Second
+	minDeltaSize = 1 << 10
+	// baseTimeout is the timeout for reading the base version.
+	baseTimeout = 2 * time.Second
 )
 
 // ReadBase makes a save first read the preceding version, unless the client has it cached, so that
@@ -41,19 +41,19 @@ func (a *Agent) base(o *writeOptions) (number uint64, known bool) {
 	return 0, false
 }
 
-// copyBase implements [ReadBase]: it caches the version that a save follows. If that fails, the
+// fetchBase implements [ReadBase]: it caches the version that a save follows. If that fails, the
 // save sends the full state. For a small state, it only reads the highest version number, unless
 // that is known. The caller holds the handle's lock.
-func (a *Agent) copyBase(ctx context.Context, o *saveOptions, size int) {
+func (a *Agent) fetchBase(ctx context.Context, o *saveOptions, size int) {
 	number, known := a.base(&o.writeOptions)
-	if !o.readBase || known && (size < leastDelta || number <= a.Copied()) {
+	if !o.readBase || known && (size < minDeltaSize || number <= a.Copied()) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, baseTime)
+	ctx, cancel := context.WithTimeout(ctx, baseTimeout)
 	defer cancel()
-	if size < leastDelta {
+	if size < minDeltaSize {
 		if o.id == nil {
-			_ = a.look(ctx) // without the highest number, a retry is not detected in a long history
+			_ = a.refreshSeen(ctx) // without the highest number, a retry is not detected in a long history
 		}
 		return
 	}
@@ -64,6 +64,6 @@ func (a *Agent) copyBase(ctx context.Context, o *saveOptions, size int) {
 		_, _, err = a.restore(ctx, read)
 	}
 	if err == nil && !known {
-		a.saw(cp.Version.Number, generation)
+		a.recordSeen(cp.Version.Number, generation)
 	}
 }

@@ -71,7 +71,7 @@ func TestRestore_FromABase(t *testing.T) {
 
 // A client without a cache can restore a history version by version, and each response contains
 // only the changes. A later version, or a version of another agent, is not used as a base.
-func TestRestore_FromAVersionOfTheCaller(t *testing.T) {
+func TestRestore_FromBaseOption(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
 		writer := c.Agent("a")
@@ -110,7 +110,7 @@ func TestRestore_FromAVersionOfTheCaller(t *testing.T) {
 // Claim: with DeltaFrom, a restore returns a delta instead of the state. It returns the state if
 // the base is a later version, belongs to another agent or has the wrong hash, or if the node's
 // deltas do not apply.
-func TestRestore_DifferencesForSomebodyElse(t *testing.T) {
+func TestRestore_DeltaFrom(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
 		writer, states := c.Agent("a"), [][]byte{text(100_000)}

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// baseAttempt is how long an endpoint may take to report its own status.
-	baseAttempt = 500 * time.Millisecond
-	// answerTime is the margin by which a node answers before the deadline of an attempt.
-	answerTime = 60 * time.Millisecond
+	// statusTimeout is how long an endpoint may take to report its own status.
+	statusTimeout = 500 * time.Millisecond
+	// responseMargin is the margin by which a node answers before the deadline of an attempt.
+	responseMargin = 60 * time.Millisecond
 	// bytesPerSecond is the slowest rate at which a client or a node is expected to process a state.
 	bytesPerSecond = 10 << 20
 	// forever is a time limit that is never reached. Adding to it does not overflow.
@@ -57,7 +57,7 @@ func (c *conn) timeout(bytes int) time.Duration {
 // The time limit of attempts doubles with each round through the endpoints.
 func (cl *call) attemptContext(budget *countdown) (context.Context, context.CancelFunc) {
 	at, left := cl.at, budget.left()
-	limit := (cl.tour.patience + cl.slow + transferTime(cl.bytes)) << min(cl.tour.rounds, 6)
+	limit := (cl.order.timeout + cl.workTime + transferTime(cl.bytes)) << min(cl.order.rounds, 6)
 	switch {
 	case at.alone:
 		limit = left
@@ -71,9 +71,9 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 		return context.WithTimeout(budget.Context, limit)
 	}
 	deadline, _ := budget.Deadline()
-	at.patience = min(limit, time.Until(deadline))
-	at.countdown = newCountdown(budget.Context, limit, &at.to.traffic)
-	at.countdown.unseen, at.countdown.spare = cl.conn.cfg.RequestTimeout, left-limit
+	at.stallTimeout = min(limit, time.Until(deadline))
+	at.countdown = newCountdown(budget.Context, limit, &at.endpoint.traffic)
+	at.countdown.grace, at.countdown.spare = cl.conn.cfg.RequestTimeout, left-limit
 	budget.extend(forever) // pause the budget; the attempt's countdown limits the time meanwhile
 	if cl.shape == transfers {
 		cl.conn.router.transfers.Add(1)
@@ -84,7 +84,7 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 		}
 		// Resume the budget, and refund the time of the transfer except a quarter of the timeout.
 		// With a full refund, a call whose attempts all make progress and then fail would never end.
-		budget.extend(max(at.countdown.moved()-cl.conn.cfg.RequestTimeout/4, 0) - forever)
+		budget.extend(max(at.countdown.progressTime()-cl.conn.cfg.RequestTimeout/4, 0) - forever)
 		at.countdown.stop()
 	}
 }
@@ -92,8 +92,8 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 // receiving records that a state of the given size has begun to arrive, and extends the attempt for
 // it. The call releases its permit now, because the rest of the transfer may take long.
 func (cl *call) receiving(size int64) {
-	cl.place.answered = true
-	cl.place.end()
+	cl.permit.answered = true
+	cl.permit.release()
 	c := cl.at.countdown
 	c.extend(min(transferTime(max(int(size)-cl.bytes, 0)), c.spare))
 }
@@ -104,7 +104,7 @@ func (cl *call) listening() {
 	at := cl.at
 	at.countdown.extend(forever)
 	if !at.alone {
-		at.unlisten = cl.conn.listen(at.to, at.countdown.stop)
+		at.unlisten = cl.conn.listen(at.endpoint, at.countdown.stop)
 	}
 }
 
@@ -117,16 +117,16 @@ type countdown struct {
 	// node is the traffic at the endpoint of an attempt; nil for a budget. A stream does not show
 	// that the last parts of a save are leaving the buffers, or that a long message is arriving.
 	// So any bytes from the node count as progress too, for the time unseen after each message.
-	node   *traffic
-	unseen time.Duration
+	node  *traffic
+	grace time.Duration
 	// spare is how much of the budget is left beyond the limit of the attempt.
 	spare time.Duration
 
 	mu    sync.Mutex // guards all below
 	limit time.Duration
-	// stepped is the time from began to the newest message, plus 1 ns. It is 0 before the first message.
-	stepped time.Duration
-	err     error
+	// lastStep is the time from began to the newest message, plus 1 ns. It is 0 before the first message.
+	lastStep time.Duration
+	err      error
 	// The first call of Done sets the fields below. inner ends when the parent ends or cancel is called.
 	inner  context.Context //nolint:containedctx // signals the end of the countdown
 	cancel context.CancelFunc
@@ -220,28 +220,28 @@ func (c *countdown) left() time.Duration {
 }
 
 func (c *countdown) leftLocked() time.Duration {
-	moved := c.movedLocked()
-	return c.limit - time.Since(c.began) + moved + min(moved/2, maxSilence) // a slow connection also has longer pauses
+	moved := c.progressTimeLocked()
+	return c.limit - time.Since(c.began) + moved + min(moved/2, probeTimeout) // a slow connection also has longer pauses
 }
 
 // step records that a message of a state was sent or received.
 func (c *countdown) step() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stepped = 1 + time.Since(c.began)
+	c.lastStep = 1 + time.Since(c.began)
 }
 
-// moved returns the time from the start of an attempt to its latest progress.
-func (c *countdown) moved() time.Duration {
+// progressTime returns the time from the start of an attempt to its latest progress.
+func (c *countdown) progressTime() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.movedLocked()
+	return c.progressTimeLocked()
 }
 
-func (c *countdown) movedLocked() time.Duration {
-	if c.stepped == 0 {
+func (c *countdown) progressTimeLocked() time.Duration {
+	if c.lastStep == 0 {
 		return 0
 	}
-	stepped := c.stepped - 1
-	return max(stepped, min(c.node.lastHeard().Sub(c.began), stepped+c.unseen))
+	stepped := c.lastStep - 1
+	return max(stepped, min(c.node.lastReceived().Sub(c.began), stepped+c.grace))
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// versionAt holds the metadata of a version that a delta save or an incremental restore needs.
-type versionAt struct {
+// versionMeta holds the metadata of a version that a delta save or an incremental restore needs.
+type versionMeta struct {
 	agent      hawser.AgentID
 	number     uint64
 	generation hawser.Generation
@@ -23,38 +23,38 @@ type versionAt struct {
 }
 
 // before reports whether v is older than w, comparing generations first.
-func (v versionAt) before(w versionAt) bool {
+func (v versionMeta) before(w versionMeta) bool {
 	return v.generation < w.generation || v.generation == w.generation && v.number < w.number
 }
 
-// stateCopy is the cached content of a version. It is immutable while it has users or is in the
+// cachedState is the cached content of a version. It is immutable while it has users or is in the
 // cache.
-type stateCopy struct {
-	versionAt
+type cachedState struct {
+	versionMeta
 	state []byte
 	users int // guarded by the cache's mutex
 }
 
-// vouchesFor reports whether state, which was copied from h, has the SHA-256 sha. It checks only
+// matchesHash reports whether state, which was copied from h, has the SHA-256 sha. It checks only
 // the CRC, to avoid hashing again.
-func (h *stateCopy) vouchesFor(state []byte, sha hawser.Hash) bool {
+func (h *cachedState) matchesHash(state []byte, sha hawser.Hash) bool {
 	return h.crc != 0 && h.sha == sha && h.crc == record.Checksum(state)
 }
 
 // cost returns the memory that h uses, including overhead.
-func (h *stateCopy) cost() int64 { return int64(cap(h.state)) + 512 }
+func (h *cachedState) cost() int64 { return int64(cap(h.state)) + 512 }
 
 // cache is a size-limited LRU cache. For each agent, it holds the newest version that the client
 // saved or restored.
 type cache struct {
 	max int64 // in bytes; 0 disables the cache
-	// copying serializes the copying of large states, because a copy counts toward size only when
+	// copyMu serializes the copying of large states, because a copy counts toward size only when
 	// it is complete.
-	copying sync.Mutex
+	copyMu sync.Mutex
 
 	mu      sync.Mutex // guards the fields below and each entry's users
 	size    int64
-	entries map[hawser.AgentID]*lru.Element // of *stateCopy
+	entries map[hawser.AgentID]*lru.Element // of *cachedState
 	order   *lru.List                       // most recently used first
 }
 
@@ -62,9 +62,9 @@ func newCache(limit int64) *cache {
 	return &cache{max: max(limit, 0), entries: map[hawser.AgentID]*lru.Element{}, order: lru.New()}
 }
 
-// borrow returns the cached state of an agent, or nil. The caller must not modify it, and must pass
-// it to [cache.giveBack].
-func (c *cache) borrow(agent hawser.AgentID) *stateCopy {
+// acquire returns the cached state of an agent, or nil. The caller must not modify it, and must pass
+// it to [cache.release].
+func (c *cache) acquire(agent hawser.AgentID) *cachedState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.entries[agent]
@@ -72,7 +72,7 @@ func (c *cache) borrow(agent hawser.AgentID) *stateCopy {
 		return nil
 	}
 	c.order.MoveToFront(e)
-	h := e.Value.(*stateCopy)
+	h := e.Value.(*cachedState)
 	h.users++
 	return h
 }
@@ -82,12 +82,12 @@ func (c *cache) newest(agent hawser.AgentID) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[agent]; e != nil {
-		return e.Value.(*stateCopy).number
+		return e.Value.(*cachedState).number
 	}
 	return 0
 }
 
-func (c *cache) giveBack(h *stateCopy) {
+func (c *cache) release(h *cachedState) {
 	if h == nil {
 		return
 	}
@@ -96,21 +96,21 @@ func (c *cache) giveBack(h *stateCopy) {
 	h.users--
 }
 
-// keep caches a copy of state, unless a newer version is cached.
-func (c *cache) keep(v versionAt, state []byte) {
+// put caches a copy of state, unless a newer version is cached.
+func (c *cache) put(v versionMeta, state []byte) {
 	if int64(len(state)) > c.max/16 {
-		c.copying.Lock()
-		defer c.copying.Unlock()
+		c.copyMu.Lock()
+		defer c.copyMu.Unlock()
 	}
-	buf, wanted := c.make(v, len(state))
+	buf, wanted := c.allocate(v, len(state))
 	if !wanted {
 		return
 	}
-	h := &stateCopy{versionAt: v, state: append(buf, state...)}
+	h := &cachedState{versionMeta: v, state: append(buf, state...)}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[v.agent]; e != nil { // another handle added it concurrently
-		if v.before(e.Value.(*stateCopy).versionAt) {
+		if v.before(e.Value.(*cachedState).versionMeta) {
 			return
 		}
 		c.removeLocked(e)
@@ -122,16 +122,16 @@ func (c *cache) keep(v versionAt, state []byte) {
 	}
 }
 
-// make returns an empty buffer for n bytes of v's content, reusing the previous version's buffer if
+// allocate returns an empty buffer for n bytes of v's content, reusing the previous version's buffer if
 // it fits. It returns false if v should not be cached or is already cached.
-func (c *cache) make(v versionAt, n int) ([]byte, bool) {
+func (c *cache) allocate(v versionMeta, n int) ([]byte, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var buf []byte
 	if e := c.entries[v.agent]; e != nil {
-		old := e.Value.(*stateCopy)
+		old := e.Value.(*cachedState)
 		switch {
-		case v.before(old.versionAt):
+		case v.before(old.versionMeta):
 			return nil, false
 		case v.number == old.number && v.generation == old.generation && v.sha == old.sha:
 			c.order.MoveToFront(e)
@@ -155,23 +155,23 @@ func (c *cache) make(v versionAt, n int) ([]byte, bool) {
 }
 
 // fork caches the state of source as version v, if their content is equal.
-func (c *cache) fork(source hawser.AgentID, v versionAt) {
-	h := c.borrow(source)
-	defer c.giveBack(h)
+func (c *cache) fork(source hawser.AgentID, v versionMeta) {
+	h := c.acquire(source)
+	defer c.release(h)
 	if h != nil && h.sha == v.sha && h.generation == v.generation {
 		v.chain = h.chain // a fork shares its source's delta chain
-		c.keep(v, h.state)
+		c.put(v, h.state)
 	}
 }
 
 func (c *cache) removeLocked(e *lru.Element) {
-	h := c.order.Remove(e).(*stateCopy)
+	h := c.order.Remove(e).(*cachedState)
 	c.size -= h.cost()
 	delete(c.entries, h.agent)
 }
 
-// drop evicts h, unless it has already been replaced.
-func (c *cache) drop(h *stateCopy) {
+// evict evicts h, unless it has already been replaced.
+func (c *cache) evict(h *cachedState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[h.agent]; e != nil && e.Value == h {

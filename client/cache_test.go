@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-func at(name string, number uint64) versionAt {
-	return versionAt{
+func at(name string, number uint64) versionMeta {
+	return versionMeta{
 		agent: hawser.AgentID{Namespace: "default", Name: name}, number: number, generation: 1,
 		sha: hawser.Hash{byte(number)}, chain: record.Chain{Keyframe: 1},
 	}
@@ -21,8 +21,8 @@ func at(name string, number uint64) versionAt {
 
 // peek returns the number of an agent's cached version, or 0.
 func (c *cache) peek(name string) uint64 {
-	h := c.borrow(at(name, 0).agent)
-	defer c.giveBack(h)
+	h := c.acquire(at(name, 0).agent)
+	defer c.release(h)
 	if h == nil {
 		return 0
 	}
@@ -37,33 +37,33 @@ func TestCache_IsBounded(t *testing.T) {
 		t.Helper()
 		var size int64
 		for e := c.order.Front(); e != nil; e = e.Next() {
-			size += e.Value.(*stateCopy).cost()
+			size += e.Value.(*cachedState).cost()
 		}
 		if size != c.size || size > limit || len(c.entries) != c.order.Len() {
 			t.Fatalf("%d bytes counted, %d held, %d and %d entries", c.size, size, len(c.entries), c.order.Len())
 		}
 	}
 	for i := range 200 {
-		c.keep(at(fmt.Sprint(i%13), uint64(i+1)), make([]byte, 100*(i%40)))
+		c.put(at(fmt.Sprint(i%13), uint64(i+1)), make([]byte, 100*(i%40)))
 		check()
 	}
 	c = newCache(limit)
 	for _, name := range []string{"a", "b", "c"} {
-		c.keep(at(name, 1), make([]byte, 2000))
+		c.put(at(name, 1), make([]byte, 2000))
 	}
 	if c.peek("a") == 0 { // used: b is the oldest now
 		t.Fatal("a is gone")
 	}
-	c.keep(at("d", 1), make([]byte, 2400))
+	c.put(at("d", 1), make([]byte, 2400))
 	if c.peek("a") == 0 || c.peek("b") != 0 || c.peek("c") == 0 || c.peek("d") == 0 {
 		t.Errorf("held: a %d, b %d, c %d, d %d", c.peek("a"), c.peek("b"), c.peek("c"), c.peek("d"))
 	}
-	c.keep(at("a", 2), make([]byte, limit))
+	c.put(at("a", 2), make([]byte, limit))
 	if check(); c.peek("a") != 0 {
 		t.Error("what is larger than the bound, or what came before it, is held")
 	}
 	for _, none := range []*cache{newCache(-1), newCache(0)} {
-		if none.keep(at("a", 1), nil); none.peek("a") != 0 {
+		if none.put(at("a", 1), nil); none.peek("a") != 0 {
 			t.Error("held without a bound to be within")
 		}
 	}
@@ -72,20 +72,20 @@ func TestCache_IsBounded(t *testing.T) {
 // An entry is replaced only by a newer version or a later generation.
 func TestCache_KeepsTheNewest(t *testing.T) {
 	c := newCache(1 << 20)
-	c.keep(at("a", 5), []byte("five"))
-	c.keep(at("a", 4), []byte("four"))
+	c.put(at("a", 5), []byte("five"))
+	c.put(at("a", 4), []byte("four"))
 	if c.peek("a") != 5 {
 		t.Errorf("held: %d", c.peek("a"))
 	}
 	reborn := at("a", 3)
 	reborn.generation = 2
-	c.keep(reborn, []byte("three"))
+	c.put(reborn, []byte("three"))
 	if c.peek("a") != 3 {
 		t.Errorf("held: %d", c.peek("a"))
 	}
-	h := c.borrow(reborn.agent)
-	c.drop(h)
-	c.giveBack(h)
+	h := c.acquire(reborn.agent)
+	c.evict(h)
+	c.release(h)
 	if c.peek("a") != 0 || c.size != 0 {
 		t.Errorf("held after it was dropped: %d, %d bytes", c.peek("a"), c.size)
 	}
@@ -94,18 +94,18 @@ func TestCache_KeepsTheNewest(t *testing.T) {
 // A borrowed buffer is never overwritten. An unused buffer is reused for the next version.
 func TestCache_ReusesMemory(t *testing.T) {
 	c := newCache(1 << 20)
-	c.keep(at("a", 1), bytes.Repeat([]byte("1"), 1000))
-	h := c.borrow(at("a", 1).agent)
-	c.keep(at("a", 2), bytes.Repeat([]byte("2"), 1000))
+	c.put(at("a", 1), bytes.Repeat([]byte("1"), 1000))
+	h := c.acquire(at("a", 1).agent)
+	c.put(at("a", 2), bytes.Repeat([]byte("2"), 1000))
 	if !bytes.Equal(h.state, bytes.Repeat([]byte("1"), 1000)) {
 		t.Errorf("the content changed in use: %.10q", h.state)
 	}
-	c.giveBack(h)
+	c.release(h)
 	number := uint64(2)
 	state := bytes.Repeat([]byte("3"), 1000)
 	if allocs := testing.AllocsPerRun(100, func() {
 		number++
-		c.keep(at("a", number), state)
+		c.put(at("a", number), state)
 	}); allocs > 3 { // the entry, not the content
 		t.Errorf("%v allocations", allocs)
 	}
@@ -113,23 +113,23 @@ func TestCache_ReusesMemory(t *testing.T) {
 	if c.peek("b") != number {
 		t.Errorf("the fork is not held: %d", c.peek("b"))
 	}
-	c.keep(at("a", number+1), bytes.Repeat([]byte("4"), 1000))
-	b := c.borrow(at("b", 0).agent)
-	defer c.giveBack(b)
+	c.put(at("a", number+1), bytes.Repeat([]byte("4"), 1000))
+	b := c.acquire(at("b", 0).agent)
+	defer c.release(b)
 	if !bytes.Equal(b.state, state) {
 		t.Errorf("the fork's content changed with its source: %.10q", b.state)
 	}
 }
 
 // Claim: a cached state skips hashing only if it is unchanged since the client hashed it.
-func TestStateCopy_VouchesOnlyForAnIntactCopy(t *testing.T) {
+func TestCachedState_MatchesHashOnlyIfIntact(t *testing.T) {
 	state, v := []byte("a state"), at("a", 1)
-	if (&stateCopy{versionAt: v}).vouchesFor(nil, v.sha) {
+	if (&cachedState{versionMeta: v}).matchesHash(nil, v.sha) {
 		t.Error("a copy without a checksum was taken")
 	}
 	v.crc = record.Checksum(state)
-	h := &stateCopy{versionAt: v}
-	if !h.vouchesFor(state, v.sha) || h.vouchesFor([]byte("a stale"), v.sha) || h.vouchesFor(state, hawser.Hash{2}) {
+	h := &cachedState{versionMeta: v}
+	if !h.matchesHash(state, v.sha) || h.matchesHash([]byte("a stale"), v.sha) || h.matchesHash(state, hawser.Hash{2}) {
 		t.Error("want the intact copy of this version, and no other")
 	}
 }

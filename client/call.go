@@ -35,22 +35,22 @@ type call struct {
 	// amend modifies the request after a rejection, and reports whether it did. It may be nil.
 	amend func(err error) bool
 
-	// tour tracks the endpoints that the call has tried.
-	tour tour
+	// order tracks the endpoints that the call has tried.
+	order attemptOrder
 	// aboutNode is set if the call queries the responding node itself, which need not belong to a
 	// cluster.
 	aboutNode bool
-	// presumes describes how the call could do harm while the client's cluster is unconfirmed.
-	presumes presumption
-	// queues is set for calls that many agents make at once. Unless they are large, such calls wait
+	// risk describes how the call could do harm while the client's cluster is unconfirmed.
+	risk creationRisk
+	// throttled is set for calls that many agents make at once. Unless they are large, such calls wait
 	// for a permit from the window.
-	queues bool
+	throttled bool
 	// bytes is the size of the request or of the expected response.
 	bytes int
-	// slow is the expected processing time on the node. It is added to the timeout of each attempt.
-	slow time.Duration
-	// fromCopy is [Call.FromCopy].
-	fromCopy bool
+	// workTime is the expected processing time on the node. It is added to the timeout of each attempt.
+	workTime time.Duration
+	// fromCache is [Call.FromCopy].
+	fromCache bool
 
 	progress
 }
@@ -77,7 +77,7 @@ const (
 
 // read returns a read-only call. It prefers the leader unless a stale response is acceptable.
 func (c *conn) read(op, key string, o readOptions) *call {
-	return &call{conn: c, op: op, key: key, tour: tour{leader: !o.stale && !c.cfg.Stale}}
+	return &call{conn: c, op: op, key: key, order: attemptOrder{leader: !o.stale && !c.cfg.Stale}}
 }
 
 // readAnywhere returns a read-only call that any node can serve.
@@ -85,24 +85,24 @@ func (c *conn) readAnywhere(op, key string) *call { return &call{conn: c, op: op
 
 // change returns an idempotent write.
 func (c *conn) change(op, key string) *call {
-	return &call{conn: c, op: op, key: key, kind: idempotent, tour: tour{leader: true}}
+	return &call{conn: c, op: op, key: key, kind: idempotent, order: attemptOrder{leader: true}}
 }
 
 // request returns a write that the cluster deduplicates by id. repeat indicates that the id was
 // sent before.
 func (c *conn) request(op string, id hawser.RequestID, repeat bool) *call {
-	return &call{conn: c, op: op, key: id.Agent.String(), kind: deduplicated, id: id, repeat: repeat, tour: tour{leader: true}}
+	return &call{conn: c, op: op, key: id.Agent.String(), kind: deduplicated, id: id, repeat: repeat, order: attemptOrder{leader: true}}
 }
 
 // Invoke implements grpc.ClientConnInterface. It retries the request until it gets a response, and
 // returns a Hawser error. Within [call.do], it sends the request only once.
 func (cl *call) Invoke(ctx context.Context, method string, req, resp any, opts ...grpc.CallOption) error {
 	if cl.at != nil {
-		cl.mark(req)
+		cl.setAttempt(req)
 		if cl.conn.cfg.Stale {
 			makeStale(req)
 		}
-		return cl.explainUnsent(req, cl.at.to.conn.Invoke(ctx, method, req, resp, append(opts, grpc.Peer(&cl.at.peer))...))
+		return cl.explainUnsent(req, cl.at.endpoint.conn.Invoke(ctx, method, req, resp, append(opts, grpc.Peer(&cl.at.peer))...))
 	}
 	return cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 		err := cl.Invoke(ctx, method, req, resp, opts...)
@@ -128,18 +128,18 @@ func (cl *call) explainUnsent(req any, err error) error {
 // NewStream implements grpc.ClientConnInterface. It opens a stream to the node of the current
 // attempt, so it may be called only within [call.do].
 func (cl *call) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	stream, err := cl.at.to.conn.NewStream(ctx, desc, method, append(opts, grpc.Peer(&cl.at.peer))...)
+	stream, err := cl.at.endpoint.conn.NewStream(ctx, desc, method, append(opts, grpc.Peer(&cl.at.peer))...)
 	if err == nil && cl.conn.cfg.Stale {
 		stream = staleSender{stream}
 	}
 	return stream, err
 }
 
-// mark writes the zero-based attempt number into each request id of a write.
-func (cl *call) mark(req any) {
+// setAttempt writes the zero-based attempt number into each request id of a write.
+func (cl *call) setAttempt(req any) {
 	if all, ok := req.(*hawserv1.SaveAllRequest); ok {
 		for _, save := range all.GetSaves() {
-			cl.mark(save)
+			cl.setAttempt(save)
 		}
 	}
 	if m, ok := req.(interface{ GetRequest() *hawserv1.RequestID }); ok && cl.kind != readOnly && m.GetRequest() != nil {

@@ -18,7 +18,7 @@ import (
 )
 
 // With one endpoint, the client waits for a slow response. With several, it tries another endpoint.
-func TestRoute_AttemptTimeOnlyWhereThereIsAnother(t *testing.T) {
+func TestRoute_AttemptTimeoutNeedsAnotherEndpoint(t *testing.T) {
 	slow := func(ctx context.Context, call fakecluster.Call) (any, error) {
 		select {
 		case <-time.After(3 * time.Second):
@@ -154,7 +154,7 @@ func TestRoute_CancellationIsNoFailure(t *testing.T) {
 }
 
 // A call that times out while it is being rejected reports the reason for the rejection.
-func TestCall_TellsTheLastAnswer(t *testing.T) {
+func TestCall_ReportsLastRejection(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
 		overloaded := fakecluster.Refuse(hawser.CodeOverloaded)
@@ -219,7 +219,7 @@ func TestClient_Ready(t *testing.T) {
 	})
 }
 
-func TestDial_RefusesWhatCannotWork(t *testing.T) {
+func TestDial_RejectsInvalidConfig(t *testing.T) {
 	for name, cfg := range map[string]client.Config{
 		"no port":          {Endpoints: []string{"localhost"}},
 		"no host":          {Endpoints: []string{":7420"}},

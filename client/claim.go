@@ -47,17 +47,17 @@ func (a *Agent) Claim(ctx context.Context, opts ...HoldOption) (*Claim, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := a.take(ctx, "claim"); err != nil {
-		h.giveUp()
+	if err := a.lock(ctx, "claim"); err != nil {
+		h.abandon()
 		return nil, err
 	}
-	defer a.give()
-	return a.granted(h), nil
+	defer a.unlock()
+	return a.newClaim(h), nil
 }
 
-// granted returns the Claim for the granted hold h, and moves the handle to the grant's head. The
+// newClaim returns the Claim for the granted hold h, and moves the handle to the grant's head. The
 // caller holds the handle's lock.
-func (a *Agent) granted(h *hold) *Claim {
+func (a *Agent) newClaim(h *hold) *Claim {
 	c := &Claim{hold: h, agent: a}
 	generation := hawser.Generation(h.grant.GetHeader().GetGeneration())
 	p := position{seen: h.grant.GetSeen(), generation: generation}

@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// crew is a cluster whose instances connect through proxies that can be cut.
-type crew struct {
+// testCluster is a cluster whose instances connect through proxies that can be cut.
+type testCluster struct {
 	t       *testing.T
 	cluster *hawsertest.Cluster
 	// shared is set if each member holds everything under one lease.
@@ -31,7 +31,7 @@ type crew struct {
 type member struct {
 	*client.Client
 
-	line   *line
+	line   *proxy
 	shared bool
 	lease  *client.Lease
 }
@@ -50,20 +50,20 @@ func (m *member) under(t *testing.T, ttl time.Duration) client.HoldOption {
 }
 
 // bothForms runs a test with one lease per hold, and again with one lease per member.
-func bothForms(t *testing.T, test func(t *testing.T, c crew)) {
+func bothForms(t *testing.T, test func(t *testing.T, c testCluster)) {
 	t.Helper()
 	for name, shared := range map[string]bool{"a lease each": false, "one lease": true} {
 		t.Run(name, func(t *testing.T) {
-			c := newCrew(t)
+			c := newTestCluster(t)
 			c.shared = shared
 			test(t, c)
 		})
 	}
 }
 
-func (c crew) join(instance string) *member {
+func (c testCluster) join(instance string) *member {
 	c.t.Helper()
-	m := &member{line: newLine(c.t, c.cluster.Endpoint(0)), shared: c.shared}
+	m := &member{line: newProxy(c.t, c.cluster.Endpoint(0)), shared: c.shared}
 	dialled, err := client.Dial(client.Config{Endpoints: []string{m.line.address}, Instance: instance})
 	if err != nil {
 		c.t.Fatal(err)
@@ -73,8 +73,8 @@ func (c crew) join(instance string) *member {
 	return m
 }
 
-// line forwards TCP connections until it is cut.
-type line struct {
+// proxy forwards TCP connections until it is cut.
+type proxy struct {
 	address string
 
 	mu    sync.Mutex
@@ -82,13 +82,13 @@ type line struct {
 	conns []net.Conn
 }
 
-func newLine(t *testing.T, to string) *line {
+func newProxy(t *testing.T, to string) *proxy {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	ln := &line{address: l.Addr().String()}
+	ln := &proxy{address: l.Addr().String()}
 	t.Cleanup(func() { _ = l.Close(); ln.cut() })
 	go func() {
 		for {
@@ -108,14 +108,14 @@ func newLine(t *testing.T, to string) *line {
 	return ln
 }
 
-func (l *line) add(conns ...net.Conn) bool {
+func (l *proxy) add(conns ...net.Conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.conns = append(l.conns, conns...)
 	return !l.dead
 }
 
-func (l *line) cut() {
+func (l *proxy) cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.dead = true
@@ -124,10 +124,10 @@ func (l *line) cut() {
 	}
 }
 
-func newCrew(t *testing.T) crew {
+func newTestCluster(t *testing.T) testCluster {
 	t.Helper()
 	t.Parallel()
-	return crew{t: t, cluster: hawsertest.StartCluster(t, 1)}
+	return testCluster{t: t, cluster: hawsertest.StartCluster(t, 1)}
 }
 
 func must[T any](t *testing.T) func(T, error) T {
@@ -144,9 +144,9 @@ func must[T any](t *testing.T) func(T, error) T {
 // An agent has one owner. The owner's saves succeed, and saves without the fence fail. After a
 // release, the waiter gets the agent with its head, and the old owner's writes fail without being
 // sent.
-func TestClaim_OneOwnerAfterTheOther(t *testing.T) { bothForms(t, claimOneOwnerAfterTheOther) }
+func TestClaim_SuccessiveOwners(t *testing.T) { bothForms(t, claimSuccessiveOwners) }
 
-func claimOneOwnerAfterTheOther(t *testing.T, c crew) {
+func claimSuccessiveOwners(t *testing.T, c testCluster) {
 	t.Helper()
 	alice, bob := c.join("alice"), c.join("bob")
 	own := must[*client.Claim](t)(alice.Agent("planner").Claim(t.Context(), alice.under(t, hawser.DefaultTTL)))
@@ -199,7 +199,7 @@ func awaitOwner(t *testing.T, m *member, agent string, is func(hawser.Holding) b
 // context of Do ends first, with the cause.
 func TestClaim_OwnerIsCutOff(t *testing.T) { bothForms(t, claimOwnerIsCutOff) }
 
-func claimOwnerIsCutOff(t *testing.T, c crew) {
+func claimOwnerIsCutOff(t *testing.T, c testCluster) {
 	t.Helper()
 	alice, bob := c.join("alice"), c.join("bob")
 	own := must[*client.Claim](t)(alice.Agent("a").Claim(t.Context(), alice.under(t, time.Second)))
@@ -243,7 +243,7 @@ func claimOwnerIsCutOff(t *testing.T, c crew) {
 // function has returned, even if another instance has waited longer.
 func TestClaim_Handover(t *testing.T) { bothForms(t, claimHandover) }
 
-func claimHandover(t *testing.T, c crew) {
+func claimHandover(t *testing.T, c testCluster) {
 	t.Helper()
 	alice, bob, carol := c.join("alice"), c.join("bob"), c.join("carol")
 	own := must[*client.Claim](t)(alice.Agent("a").Claim(t.Context(), alice.under(t, time.Minute)))
@@ -287,7 +287,7 @@ func claimHandover(t *testing.T, c crew) {
 // Unclaim allows writes without a claim, and Force overrides a claim.
 func TestClaim_UnclaimAndForce(t *testing.T) { bothForms(t, claimUnclaimAndForce) }
 
-func claimUnclaimAndForce(t *testing.T, c crew) {
+func claimUnclaimAndForce(t *testing.T, c testCluster) {
 	t.Helper()
 	alice, bob := c.join("alice"), c.join("bob")
 	own := must[*client.Claim](t)(alice.Agent("a").Claim(t.Context(), alice.under(t, hawser.DefaultTTL)))
@@ -307,7 +307,7 @@ func claimUnclaimAndForce(t *testing.T, c crew) {
 // A semaphore admits as many holders as its capacity, each with its own fence. An invalid TTL is
 // rejected.
 func TestLock_Semaphore(t *testing.T) {
-	c := newCrew(t)
+	c := newTestCluster(t)
 	alice, bob, carol := c.join("alice"), c.join("bob"), c.join("carol")
 	one := must[*client.Lock](t)(alice.Lock(t.Context(), "gpu", client.Capacity(2)))
 	two := must[*client.Lock](t)(bob.Lock(t.Context(), "gpu", client.Capacity(2)))
@@ -378,7 +378,7 @@ func TestClaim_OutlivesTheLeader(t *testing.T) {
 // A watch reports every save once and in order, resumes from a cursor, and rejects a cursor from
 // the future.
 func TestWatch_FromACursor(t *testing.T) {
-	c := newCrew(t)
+	c := newTestCluster(t)
 	alice := c.join("alice")
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()

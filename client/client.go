@@ -21,7 +21,7 @@ type Client struct {
 	*shared
 
 	// senders is the pool that [Client.Send] uses.
-	senders *senders
+	senders *senderPool
 	// borrowed is set for a client from [Client.As], which does not own shared.
 	borrowed bool
 }
@@ -30,9 +30,9 @@ type Client struct {
 type shared struct {
 	*conn
 
-	cache   *cache
-	renewer *renewer
-	effects effectGate
+	cache     *cache
+	keepAlive *keepAlive
+	effects   effectGate
 	// receipts outlive claims, because this client may own the agent again.
 	receipts receipts
 }
@@ -61,8 +61,8 @@ func Dial(cfg Config) (*Client, error) {
 	}
 	cfg.Token = "" // only the connections need it, and fmt prints the fields of a Client
 	c := &Client{cfg: cfg, shared: &shared{conn: conn, cache: newCache(cfg.MaxCachedBytes)}}
-	c.renewer, c.senders = newRenewer(c), newSenders(c)
-	c.moved = c.renewer.loseAll
+	c.keepAlive, c.senders = newKeepAlive(c), newSenderPool(c)
+	c.onSwitch = c.keepAlive.loseAll
 	return c, nil
 }
 
@@ -76,7 +76,7 @@ func (c *Client) As(namespace, instance string) (*Client, error) {
 		return nil, err
 	}
 	other := &Client{cfg: cfg, shared: c.shared, borrowed: true}
-	other.senders = newSenders(other)
+	other.senders = newSenderPool(other)
 	return other, nil
 }
 
@@ -88,7 +88,7 @@ func (c *Client) Close() error {
 	if c.borrowed {
 		return nil
 	}
-	c.renewer.close()
+	c.keepAlive.close()
 	c.disconnect()
 	return nil
 }
@@ -100,7 +100,7 @@ func (c *Client) Close() error {
 func (c *Client) Agent(name string) *Agent {
 	local := c.local(name)
 	id, err := hawser.NewAgentID(c.cfg.Namespace, local)
-	a := &Agent{client: c, id: id, err: err, turn: make(chan struct{}, 1)}
+	a := &Agent{client: c, id: id, err: err, sem: make(chan struct{}, 1)}
 	if err == nil && c.cfg.Fence.Resource == claimOf(id).String() {
 		a.token = c.cfg.Fence.Token
 	}
@@ -133,7 +133,7 @@ func (c *Client) Ready(ctx context.Context) error {
 	ticker := time.NewTicker(readyPoll)
 	defer ticker.Stop()
 	for {
-		attempt, cancel := context.WithTimeout(ctx, baseAttempt)
+		attempt, cancel := context.WithTimeout(ctx, statusTimeout)
 		status, err := c.status(attempt)
 		cancel()
 		switch {

@@ -14,20 +14,20 @@ import (
 // authoritative; another node's time may be stale. It is safe for concurrent use.
 type clock struct {
 	mu sync.Mutex
-	// ahead is the offset of the cluster's clock from bootNow, or 0 before the first response.
-	ahead time.Duration // guarded by mu
-	// learned is the value of monotonicNow when ahead was last set from a leader's response, and
+	// offset is the offset of the cluster's clock from bootNow, or 0 before the first response.
+	offset time.Duration // guarded by mu
+	// updated is the value of monotonicNow when ahead was last set from a leader's response, and
 	// term is that leader's term.
-	learned time.Duration // guarded by mu
+	updated time.Duration // guarded by mu
 	term    uint64        // guarded by mu
 }
 
-// learnEvery is the minimum interval between updates from the same leader. Each update calls
+// clockSyncInterval is the minimum interval between updates from the same leader. Each update calls
 // bootNow, which is a system call.
-const learnEvery = 20 * time.Millisecond
+const clockSyncInterval = 20 * time.Millisecond
 
-// learn updates the estimate from a response header.
-func (c *clock) learn(h *hawserv1.Header) {
+// update updates the estimate from a response header.
+func (c *clock) update(h *hawserv1.Header) {
 	t := h.GetMachineTime()
 	if t.GetSeconds() <= 0 {
 		return
@@ -35,23 +35,23 @@ func (c *clock) learn(h *hawserv1.Header) {
 	now := monotonicNow()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.term == h.GetTerm() && c.term != 0 && now-c.learned < learnEvery {
+	if c.term == h.GetTerm() && c.term != 0 && now-c.updated < clockSyncInterval {
 		return
 	}
 	ahead := time.Duration(t.AsTime().UnixNano()) - bootNow()
 	if h.GetNode() != h.GetLeader() {
-		c.ahead = max(c.ahead, ahead)
+		c.offset = max(c.offset, ahead)
 		return
 	}
-	c.ahead, c.learned, c.term = ahead, now, h.GetTerm()
+	c.offset, c.updated, c.term = ahead, now, h.GetTerm()
 }
 
 // now returns the cluster time, or the zero time before the first response.
 func (c *clock) now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ahead == 0 {
+	if c.offset == 0 {
 		return time.Time{}
 	}
-	return time.Unix(0, int64(c.ahead+bootNow())).UTC()
+	return time.Unix(0, int64(c.offset+bootNow())).UTC()
 }

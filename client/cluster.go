@@ -86,7 +86,7 @@ func (c *Cluster) FinishUpgrade(ctx context.Context) (level uint32, err error) {
 func (c *Cluster) change(op, node string) (hawserv1.ClusterClient, *hawserv1.RequestID) {
 	nonce := hawser.NewNonce()
 	cl := c.client.change(op, node)
-	cl.kind, cl.slow = reconfigures, changeTime
+	cl.kind, cl.workTime = reconfigures, changeTime
 	if node == "" {
 		cl.kind = onlyOnce
 	}

@@ -40,7 +40,7 @@ func TestCluster_StatusAndMembers(t *testing.T) {
 
 // A leadership transfer without a target is not retried once it may have happened, because that
 // would move leadership again. A transfer to a named node is retried.
-func TestCluster_TransferIsNotRepeatedBlindly(t *testing.T) {
+func TestCluster_TransferWithoutTargetIsNotRetried(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		var sent visits
@@ -65,7 +65,7 @@ func TestCluster_TransferIsNotRepeatedBlindly(t *testing.T) {
 
 // If the response to a removal by name is lost and the retry finds no such node, the call is not
 // reported as failed, because the first attempt may have removed it.
-func TestCluster_RefusedRepetitionIsNoFailure(t *testing.T) {
+func TestCluster_RejectedRetryIsUnknown(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		cluster.SetFault(fakecluster.Script("Remove", fakecluster.Break, fakecluster.Refuse(hawser.CodeNotFound)))

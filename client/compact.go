@@ -25,7 +25,7 @@ type Disk struct {
 // returns that node's disk usage afterward. It is meant for measurements, because nodes compact
 // automatically in the background.
 func (c *Cluster) Compact(ctx context.Context) (Disk, error) {
-	cl := &call{conn: c.client.conn, op: "compact", slow: compactTime}
+	cl := &call{conn: c.client.conn, op: "compact", workTime: compactTime}
 	resp, err := hawserv1.NewClusterClient(cl).Compact(ctx, &hawserv1.CompactRequest{})
 	return Disk{
 		Engine: int64(resp.GetEngineBytes()), Log: int64(resp.GetLogBytes()), LogAppended: int64(resp.GetLogAppendedBytes()),

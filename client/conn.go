@@ -14,25 +14,25 @@ import (
 )
 
 // conn is a client's connection to its cluster, which every [call] uses. Its router chooses the
-// nodes. [conn.contact], [conn.meet] and [doubt] ensure that they all belong to one cluster.
+// nodes. [conn.discoverCluster], [conn.verifyEndpoint] and [unconfirmedCluster] ensure that they all belong to one cluster.
 type conn struct {
 	cfg    Config
 	router *router
-	// contacting is a lock that is held during [conn.contact]. It guards contacted, the time of the
+	// discoverSem is a lock that is held during [conn.discoverCluster]. It guards contacted, the time of the
 	// first contact attempt.
-	contacting chan struct{}
-	contacted  time.Time
+	discoverSem   chan struct{}
+	discoverStart time.Time
 	// generation is the generation in the latest response, or 0 before the first.
 	generation atomic.Uint64
 	// clock estimates the cluster time.
 	clock clock
 	// window limits the in-flight calls of the kinds that many agents make at once.
 	window *window
-	// moved is called with the reason when the client switches to another cluster.
-	moved func(why string)
+	// onSwitch is called with the reason when the client switches to another cluster.
+	onSwitch func(why string)
 
 	// ctx is canceled when the connection is closed. Closing then waits for the goroutines of
-	// [conn.goSome].
+	// [conn.spawn].
 	ctx    context.Context //nolint:containedctx // stops the connection's goroutines
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -47,15 +47,15 @@ func newConn(cfg Config) (*conn, error) {
 	}
 	r.only = cfg.OnlyEndpoints
 	if id, err := wire.ParseCluster(cfg.Cluster); err == nil { // already validated; fails only if it is empty
-		r.settle(id, nil)
+		r.setCluster(id, nil)
 	}
-	c := &conn{cfg: cfg, router: r, contacting: make(chan struct{}, 1), window: newWindow()}
+	c := &conn{cfg: cfg, router: r, discoverSem: make(chan struct{}, 1), window: newWindow()}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c, nil
 }
 
-// goSome runs f in a goroutine, unless the connection is closed. disconnect waits for it.
-func (c *conn) goSome(f func()) {
+// spawn runs f in a goroutine, unless the connection is closed. disconnect waits for it.
+func (c *conn) spawn(f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.closed {
@@ -66,7 +66,7 @@ func (c *conn) goSome(f func()) {
 // background runs the cleanup function f in a goroutine, with a timeout. disconnect waits for f but
 // does not cancel it.
 func (c *conn) background(f func(context.Context) error) {
-	c.goSome(func() {
+	c.spawn(func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), endTimeout)
 		defer cancel()
 		if err := f(ctx); err != nil {
@@ -75,8 +75,8 @@ func (c *conn) background(f func(context.Context) error) {
 	})
 }
 
-// learn records the generation in a response. Within a cluster, the generation only increases.
-func (c *conn) learn(h *hawserv1.Header) {
+// updateGeneration records the generation in a response. Within a cluster, the generation only increases.
+func (c *conn) updateGeneration(h *hawserv1.Header) {
 	c.router.mu.Lock()
 	defer c.router.mu.Unlock()
 	if id := wire.ClusterFromProto(h.GetClusterId()); !id.IsZero() && id != c.router.own {

@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// takeSlowly makes a node pause before it reads each message of a save. After the given number of
+// readSlowly makes a node pause before it reads each message of a save. After the given number of
 // messages, it runs the fault then.
-func takeSlowly(pause time.Duration, messages int, then fakecluster.Fault) fakecluster.Fault {
+func readSlowly(pause time.Duration, messages int, then fakecluster.Fault) fakecluster.Fault {
 	return func(ctx context.Context, call fakecluster.Call) (any, error) {
 		for range messages {
 			select {
@@ -37,7 +37,7 @@ func takeSlowly(pause time.Duration, messages int, then fakecluster.Fault) fakec
 
 // Claim: a save and a restore stay on the first node for as long as the transfer makes progress.
 // The context's deadline still applies.
-func TestSlowLine_IsNoFailure(t *testing.T) {
+func TestSlowLink_TransferSucceeds(t *testing.T) {
 	state := noise(8 << 20) // 64 parts
 	const pause = 400 * time.Millisecond
 	for _, nodes := range []int{1, 3} {
@@ -45,7 +45,7 @@ func TestSlowLine_IsNoFailure(t *testing.T) {
 			cluster, c := start(t, nodes)
 			save(t, c.Agent("first"))
 			var v visits
-			cluster.SetFault(v.around(fakecluster.Always("SaveParts", takeSlowly(pause, 100, fakecluster.Pass))))
+			cluster.SetFault(v.around(fakecluster.Always("SaveParts", readSlowly(pause, 100, fakecluster.Pass))))
 			if took := elapsed(func() { save(t, c.Agent("a"), state) }); took < 2*client.DefaultRequestTimeout || len(v.take()) != 1 {
 				t.Errorf("the save took %v, or several attempts", took)
 			}
@@ -68,7 +68,7 @@ func TestSlowLine_IsNoFailure(t *testing.T) {
 // Claim: the client soon abandons a node that reads nothing or stalls midway, and the save still
 // has time for the next node. A save ends even if every attempt makes progress for a long time
 // before it breaks.
-func TestSlowLine_StandingStillIsOne(t *testing.T) {
+func TestSlowLink_StallFails(t *testing.T) {
 	state := noise(6 << 20) // an attempt may stall for 1.1 s
 	for _, tt := range []struct {
 		messages    int
@@ -79,7 +79,7 @@ func TestSlowLine_StandingStillIsOne(t *testing.T) {
 	} {
 		bubble(t, func(t *testing.T) {
 			cluster, c := start(t, 3)
-			cluster.SetFault(fakecluster.Script("SaveParts", takeSlowly(500*time.Millisecond, tt.messages, fakecluster.Hang)))
+			cluster.SetFault(fakecluster.Script("SaveParts", readSlowly(500*time.Millisecond, tt.messages, fakecluster.Hang)))
 			if took := elapsed(func() { save(t, c.Agent("a"), state) }); took < tt.least || took > tt.most {
 				t.Errorf("stopped after %d messages: the save took %v", tt.messages, took)
 			}
@@ -89,7 +89,7 @@ func TestSlowLine_StandingStillIsOne(t *testing.T) {
 		cluster, c := start(t, 3)
 		save(t, c.Agent("first"))
 		var v visits
-		cluster.SetFault(v.around(fakecluster.Always("SaveParts", takeSlowly(500*time.Millisecond, 30, fakecluster.Break))))
+		cluster.SetFault(v.around(fakecluster.Always("SaveParts", readSlowly(500*time.Millisecond, 30, fakecluster.Break))))
 		_, err := c.Agent("a").Save(t.Context(), state)
 		if n := len(v.take()); !errors.Is(err, hawser.ErrUnavailable) || n < 3 || n > 5 {
 			t.Errorf("%d attempts: %v", n, err)
@@ -108,7 +108,7 @@ func (c slowConn) Read(b []byte) (int, error) {
 
 // Claim: a restore succeeds on a connection so slow that one message takes longer than the stall
 // timeout.
-func TestSlowLine_BytesCountBetweenMessages(t *testing.T) {
+func TestSlowLink_BytesCountBetweenMessages(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		save(t, c.Agent("a"), noise(1<<20))

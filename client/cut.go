@@ -53,7 +53,7 @@ func (c *Client) EnsureCut(ctx context.Context, name string, opts ...CutOption) 
 		return cut, false, cutError(hawser.CodeTooLarge, "cut", id, "%d agents, %d are possible", len(req.GetAgents()), hawser.MaxCutAgents)
 	}
 	cl := c.change("cut", id.String())
-	cl.presumes.creates = true
+	cl.risk.creates = true
 	resp, err := hawserv1.NewCutsClient(cl).MakeCut(ctx, req)
 	if err != nil {
 		return cut, false, err

@@ -38,10 +38,10 @@ func (a *Agent) Delete(ctx context.Context, opts ...DeleteOption) error {
 	}
 	ctx, cancel := a.client.budget(ctx, 0)
 	defer cancel()
-	if err := a.take(ctx, "delete"); err != nil {
+	if err := a.lock(ctx, "delete"); err != nil {
 		return err
 	}
-	defer a.give()
+	defer a.unlock()
 	if o.id != nil {
 		return a.sendDelete(ctx, *o.id, &o, !o.first)
 	}
@@ -51,7 +51,7 @@ func (a *Agent) Delete(ctx context.Context, opts ...DeleteOption) error {
 // delete deletes the head that the condition in o specifies.
 func (a *Agent) delete(ctx context.Context, o *writeOptions) error {
 	if o.condition == conditionHandle {
-		if err := a.settle(ctx, "delete"); err != nil {
+		if err := a.resolvePending(ctx, "delete"); err != nil {
 			return err
 		}
 		if a.position().head == 0 {
@@ -59,12 +59,12 @@ func (a *Agent) delete(ctx context.Context, o *writeOptions) error {
 		}
 	}
 	for renewals := 0; ; renewals++ {
-		id, err := a.mintDelete(ctx, o)
+		id, err := a.newDeleteID(ctx, o)
 		if err != nil {
 			return err
 		}
 		err = a.sendDelete(ctx, id, o, false)
-		if err == nil || renewals == maxRenewals || errors.Is(err, hawser.ErrOutcomeUnknown) {
+		if err == nil || renewals == maxReissues || errors.Is(err, hawser.ErrOutcomeUnknown) {
 			return err
 		}
 		moved := errors.Is(err, hawser.ErrConflict) || errors.Is(err, hawser.ErrRequestExpired)
@@ -74,9 +74,9 @@ func (a *Agent) delete(ctx context.Context, o *writeOptions) error {
 	}
 }
 
-// mintDelete returns the request id for deleting the head that the condition in o specifies.
+// newDeleteID returns the request id for deleting the head that the condition in o specifies.
 // Without a condition, it reads the current head.
-func (a *Agent) mintDelete(ctx context.Context, o *writeOptions) (hawser.RequestID, error) {
+func (a *Agent) newDeleteID(ctx context.Context, o *writeOptions) (hawser.RequestID, error) {
 	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestDelete, Agent: a.id}
 	switch o.condition {
 	case conditionHandle:
@@ -117,7 +117,7 @@ func (a *Agent) sendDelete(ctx context.Context, id hawser.RequestID, o *writeOpt
 	req := &hawserv1.DeleteRequest{Agent: wire.AgentToProto(a.id), Request: wire.RequestToProto(id, 0), Fence: a.fence(o.fence), Purge: o.purge}
 	resp, err := hawserv1.NewStateClient(a.client.request("delete", id, repeat)).Delete(ctx, req)
 	if err != nil {
-		a.remember(id, err)
+		a.recordPending(id, err)
 		return err
 	}
 	generation := hawser.Generation(resp.GetHeader().GetGeneration())
@@ -157,7 +157,7 @@ func (a *Agent) Undelete(ctx context.Context) (hawser.Version, error) {
 func (c *Client) DeletedAgents(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.DeletedAgent, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {
-		return failed[hawser.DeletedAgent](err)
+		return errorSeq[hawser.DeletedAgent](err)
 	}
 	o := listOptions(opts)
 	return list(o, func(limit uint32, token string) ([]hawser.DeletedAgent, string, error) {

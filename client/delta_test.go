@@ -313,7 +313,7 @@ func TestDelta_KeyframeGoesToTheSameNode(t *testing.T) {
 
 // If another writer has moved the head, an overwriting delta save is resent in full, and a
 // conditional one conflicts.
-func TestDelta_HeadIsAnother(t *testing.T) {
+func TestDelta_HeadHasMoved(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		state := text(20_000)

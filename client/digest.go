@@ -14,10 +14,10 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// markEvery is the number of bytes between two marks.
-const markEvery = 64 << 10
+// markInterval is the number of bytes between two marks.
+const markInterval = 64 << 10
 
-// marks are the intermediate checksums of a state, one after every markEvery bytes. Marks are never
+// marks are the intermediate checksums of a state, one after every markInterval bytes. Marks are never
 // changed. To hash another state with the same beginning, digest resumes from a clone of a mark.
 type marks []mark
 
@@ -28,15 +28,15 @@ type mark struct {
 
 // digest returns the SHA-256, the CRC-32C and the marks of a state, in one pass. It does not hash the
 // beginning that the state shares with base, so appending to a long state is cheap. base may be nil.
-func digest(state []byte, base *stateCopy) (hawser.Hash, uint32, *marks) {
-	if len(state) < markEvery {
+func digest(state []byte, base *cachedState) (hawser.Hash, uint32, *marks) {
+	if len(state) < markInterval {
 		return sha256.Sum256(state), record.Checksum(state), nil
 	}
 	var found marks
 	at := 0
 	if base != nil && base.marks != nil {
 		for _, mark := range *base.marks {
-			end := at + markEvery
+			end := at + markInterval
 			if end > len(state) || !bytes.Equal(base.state[at:end], state[at:end]) {
 				break
 			}
@@ -47,9 +47,9 @@ func digest(state []byte, base *stateCopy) (hawser.Hash, uint32, *marks) {
 	if n := len(found); n > 0 {
 		h, crc = clone(found[n-1].sha), found[n-1].crc
 	}
-	for piece := range slices.Chunk(state[at:], markEvery) {
+	for piece := range slices.Chunk(state[at:], markInterval) {
 		h.Write(piece)
-		if crc = crc32.Update(crc, castagnoli, piece); len(piece) == markEvery {
+		if crc = crc32.Update(crc, castagnoli, piece); len(piece) == markInterval {
 			found = append(found, mark{clone(h), crc})
 		}
 	}

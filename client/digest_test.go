@@ -17,7 +17,7 @@ import (
 // the first difference.
 func TestDigest(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	state := make([]byte, 5*markEvery+100)
+	state := make([]byte, 5*markInterval+100)
 	for i := range state {
 		state[i] = byte(rng.Uint32())
 	}
@@ -26,18 +26,18 @@ func TestDigest(t *testing.T) {
 		other[at]++
 		return other
 	}
-	base := &stateCopy{state: state}
+	base := &cachedState{state: state}
 	_, _, base.marks = digest(state, nil)
 	for name, tc := range map[string]struct {
 		state  []byte
 		common int
 	}{
-		"same": {state, 5}, "longer": {append(bytes.Clone(state), state...), 5}, "cut at a mark": {state[:3*markEvery], 3},
-		"cut": {state[:3*markEvery-1], 2}, "short": {state[:100], 0}, "empty": {nil, 0},
-		"changed at the front": {changed(0), 0}, "before a mark": {changed(2*markEvery - 1), 1}, "after a mark": {changed(2 * markEvery), 2},
+		"same": {state, 5}, "longer": {append(bytes.Clone(state), state...), 5}, "cut at a mark": {state[:3*markInterval], 3},
+		"cut": {state[:3*markInterval-1], 2}, "short": {state[:100], 0}, "empty": {nil, 0},
+		"changed at the front": {changed(0), 0}, "before a mark": {changed(2*markInterval - 1), 1}, "after a mark": {changed(2 * markInterval), 2},
 		"at the end": {changed(len(state) - 1), 5},
 	} {
-		for _, before := range []*stateCopy{nil, {state: state}, base} {
+		for _, before := range []*cachedState{nil, {state: state}, base} {
 			got, crc, found := digest(tc.state, before)
 			if got != hawser.Hash(sha256.Sum256(tc.state)) || crc != record.Checksum(tc.state) {
 				t.Errorf("%s: wrong hash", name)
@@ -45,7 +45,7 @@ func TestDigest(t *testing.T) {
 			if found == nil {
 				continue
 			}
-			if len(*found) != len(tc.state)/markEvery {
+			if len(*found) != len(tc.state)/markInterval {
 				t.Errorf("%s: %d marks for %d bytes", name, len(*found), len(tc.state))
 			}
 			common := 0
@@ -64,7 +64,7 @@ func TestDigest(t *testing.T) {
 // A state of 1 MiB that grew by 1 KiB at its end.
 func BenchmarkDigest(b *testing.B) {
 	state := make([]byte, 1<<20+1<<10)
-	base := &stateCopy{state: state[:1<<20]}
+	base := &cachedState{state: state[:1<<20]}
 	_, _, base.marks = digest(base.state, nil)
 	b.SetBytes(int64(len(state)))
 	for b.Loop() {

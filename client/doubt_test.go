@@ -16,11 +16,11 @@ import (
 
 // A new client that can reach only a foreign endpoint creates nothing there, and does not trust its
 // "not found". It switches to its own nodes when they return.
-func TestDoubt_MakesNothingNew(t *testing.T) {
+func TestUnconfirmedCluster_CreatesNothing(t *testing.T) {
 	for name, n := range map[string]int{"one of four answers": 4, "one of two answers": 2} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
-				own, other := two(t, n, 1)
+				own, other := twoClusters(t, n, 1)
 				other.NewGeneration()
 				save(t, dialWith(t, own, client.Config{Endpoints: own.Endpoints()[n-1:]}).Agent("known"))
 				save(t, dial(t, own, 0).Agent("planner"))
@@ -85,7 +85,7 @@ func TestDoubt_MakesNothingNew(t *testing.T) {
 
 // With mostly dead endpoints, existing agents are served without delay after the first call.
 // Creating an agent requires a confirmed cluster.
-func TestDoubt_DeadAddresses(t *testing.T) {
+func TestUnconfirmedCluster_DeadAddresses(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		own, c := start(t, 1)
 		save(t, c.Agent("a"))

@@ -118,7 +118,7 @@ func (a *Agent) Effect(
 		return nil, err
 	}
 	r := a.client.receipts.take(name)
-	defer a.client.receipts.keep(name, r)
+	defer a.client.receipts.put(name, r)
 	o := effectOptionsOf(opts)
 	e, may, err := r.begin(ctx, a, id, policy, o)
 	switch {
@@ -127,7 +127,7 @@ func (a *Agent) Effect(
 	case err != nil:
 		return nil, err
 	case !may:
-		return known(e, policy)
+		return recordedResult(e, policy)
 	}
 	result, err := run(ctx, e.Key)
 	if failed, ok := errors.AsType[notDoneError](err); ok {
@@ -142,9 +142,9 @@ func (a *Agent) Effect(
 	return result, nil
 }
 
-// known returns the recorded result of an effect that must not run, or an error that describes its
+// recordedResult returns the recorded result of an effect that must not run, or an error that describes its
 // state.
-func known(e hawser.Effect, policy hawser.EffectPolicy) ([]byte, error) {
+func recordedResult(e hawser.Effect, policy hawser.EffectPolicy) ([]byte, error) {
 	switch e.State {
 	case hawser.EffectDone:
 		return e.Result, nil
@@ -182,9 +182,9 @@ func (a *Agent) beginEffect(ctx context.Context, id string, policy hawser.Effect
 		req.Input = o.input[:]
 	}
 	cl := a.effectCall("begin effect", id)
-	cl.bytes, cl.queues = len(o.description), true // few responses carry a large result
+	cl.bytes, cl.throttled = len(o.description), true // few responses carry a large result
 	if a.position().head == 0 {
-		cl.presumes.needs = []hawser.AgentID{a.id}
+		cl.risk.needs = []hawser.AgentID{a.id}
 	}
 	resp, err := hawserv1.NewEffectsClient(cl).BeginEffect(ctx, req)
 	if err != nil {
@@ -219,7 +219,7 @@ func (a *Agent) finishEffect(ctx context.Context, end *hawserv1.EffectEnd, o eff
 			return a.finishInPieces(ctx, req)
 		}
 	}
-	if err := checkEnds(a.id, []*hawserv1.EffectEnd{end}); err != nil {
+	if err := checkOutcomes(a.id, []*hawserv1.EffectEnd{end}); err != nil {
 		return e, err
 	}
 	resp, err := hawserv1.NewEffectsClient(a.effectCall("finish effect", end.GetId())).FinishEffect(ctx, req)
@@ -313,7 +313,7 @@ func (a *Agent) ForgetEffects(ctx context.Context, version uint64, opts ...Effec
 // Effects lists the agent's effects by id, without results. It pages like [Agent.Versions].
 func (a *Agent) Effects(ctx context.Context, opts ...ListOption) iter.Seq2[hawser.Effect, error] {
 	if a.err != nil {
-		return failed[hawser.Effect](a.err)
+		return errorSeq[hawser.Effect](a.err)
 	}
 	o := listOptions(opts)
 	return list(o, func(limit uint32, token string) ([]hawser.Effect, string, error) {
@@ -351,8 +351,8 @@ func (a *Agent) checkEffect(id string) error {
 	return hawser.CheckEffectID(id)
 }
 
-// checkEnds validates effect outcomes locally, to save a round trip.
-func checkEnds(agent hawser.AgentID, ends []*hawserv1.EffectEnd) error {
+// checkOutcomes validates effect outcomes locally, to save a round trip.
+func checkOutcomes(agent hawser.AgentID, ends []*hawserv1.EffectEnd) error {
 	size := 0
 	for _, end := range ends {
 		if err := hawser.CheckEffectID(end.GetId()); err != nil {

@@ -9,14 +9,14 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// fetchElsewhere fetches a version from the other nodes in turn, after the last endpoint in t
+// fetchFromOtherNodes fetches a version from the other nodes in turn, after the last endpoint in t
 // returned corrupt content. Each node has its own copy. If no copy is intact, it returns damage,
 // the first node's error.
-func (a *Agent) fetchElsewhere(ctx context.Context, o readOptions, t *tour, damage error) (cp Checkpoint, at versionAt, err error) {
+func (a *Agent) fetchFromOtherNodes(ctx context.Context, o readOptions, t *attemptOrder, damage error) (cp Checkpoint, at versionMeta, err error) {
 	c := a.client
 	asked := t.last()
 	for _, e := range c.others(ctx, asked) {
-		next := tour{tried: []*endpoint{asked}, hint: e}
+		next := attemptOrder{tried: []*endpoint{asked}, hint: e}
 		if cp, at, err = a.fetch(ctx, o, nil, &next); err == nil {
 			c.cfg.Logger.Warn("a node's copy of a version is damaged; another node's is sound",
 				"agent", a.id.String(), "version", cp.Version.Number, "damaged", asked.address, "sound", next.last().address, "error", damage)
@@ -26,11 +26,11 @@ func (a *Agent) fetchElsewhere(ctx context.Context, o readOptions, t *tour, dama
 			break
 		}
 	}
-	return Checkpoint{}, versionAt{}, damage
+	return Checkpoint{}, versionMeta{}, damage
 }
 
 // last returns the endpoint of the latest attempt, or nil before the first.
-func (t *tour) last() *endpoint {
+func (t *attemptOrder) last() *endpoint {
 	if len(t.tried) == 0 {
 		return nil
 	}

@@ -31,47 +31,47 @@ type endpoint struct {
 	node string
 	// failures counts the failures since the last success. Until the time behind, the endpoint is
 	// tried after the others.
-	failures int
-	behind   time.Time
+	failures     int
+	penaltyUntil time.Time
 	// calls counts the attempts in flight.
 	calls int
-	// patience adapts the attempt timeout to the endpoint's latency.
-	patience flowcontrol.Patience
-	// line multiplexes short calls on one stream.
-	line mux.Line
+	// timeout adapts the attempt timeout to the endpoint's latency.
+	timeout flowcontrol.Patience
+	// mux multiplexes short calls on one stream.
+	mux mux.Line
 	traffic
-	// met is 1 plus the handshake count at the last check of the node's cluster id, or 0 if it was
+	// verifiedAt is 1 plus the handshake count at the last check of the node's cluster id, or 0 if it was
 	// never checked.
-	met uint64
+	verifiedAt uint64
 	// foreign is the node's cluster if that differs from the client's, and otherwise zero.
 	foreign wire.ClusterID
 	// listeners counts the receive-only streams to the node. heeded is canceled when the node stops
 	// responding; it is nil while the node is not being probed.
 	listeners int
-	heeded    context.Context //nolint:containedctx // notifies many streams at once
-	// meeting is a lock that is held while the node's cluster id is being checked.
-	meeting chan struct{}
+	probeCtx  context.Context //nolint:containedctx // notifies many streams at once
+	// verifySem is a lock that is held while the node's cluster id is being checked.
+	verifySem chan struct{}
 }
 
 // newEndpoint returns the endpoint at an address, host:port. If the host has several addresses,
 // index chooses one. The endpoint connects when it is first used.
 func (r *router) newEndpoint(address string, index int) (*endpoint, error) {
-	e := &endpoint{address: address, index: index, meeting: make(chan struct{}, 1)}
-	e.born = time.Now()
+	e := &endpoint{address: address, index: index, verifySem: make(chan struct{}, 1)}
+	e.created = time.Now()
 	var own []grpc.DialOption
 	if isNamed(address) {
-		h := newHost(address, index, func(n int) bool { return r.found(address, n) })
+		h := newHost(address, index, func(n int) bool { return r.addAddresses(address, n) })
 		own = append(own, grpc.WithContextDialer(h.connect))
 	}
 	var err error
-	e.conn, err = r.dial(address, &e.traffic, &e.line, own...)
+	e.conn, err = r.dial(address, &e.traffic, &e.mux, own...)
 	return e, err
 }
 
 // close closes the connection and waits for its goroutines. It may be called more than once.
 func (e *endpoint) close() {
 	_ = e.conn.Close() // only fails when closed already
-	e.line.Wait()
+	e.mux.Wait()
 }
 
 // dialFunc creates the connection to an address. The connection records its traffic in seen, and
@@ -92,11 +92,11 @@ const (
 	maxPenalty   = 30 * time.Second
 )
 
-// fail deprioritizes e for a period that doubles with each consecutive failure.
-func (e *endpoint) fail(now time.Time) {
+// penalize deprioritizes e for a period that doubles with each consecutive failure.
+func (e *endpoint) penalize(now time.Time) {
 	penalty := min(firstPenalty<<min(e.failures, 10), maxPenalty)
 	e.failures++
-	e.behind = now.Add(penalty)
+	e.penaltyUntil = now.Add(penalty)
 }
 
 const (
@@ -120,7 +120,7 @@ const (
 func dialer(cfg Config) dialFunc {
 	creds := insecure.NewCredentials()
 	if cfg.TLS != nil || cfg.Files.CA != "" {
-		creds = newRenewed(cfg)
+		creds = newReloadingCredentials(cfg)
 	}
 	options := append([]grpc.DialOption{
 		// The client decides what to retry, not the service config.

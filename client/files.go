@@ -28,7 +28,7 @@ func (cfg Config) readFiles() error {
 	if cfg.TLS == nil && cfg.Files.CA == "" && cfg.Files.Certificate != "" {
 		return configError("Files", "a certificate of the client needs TLS: name the authority of the nodes in CA (HAWSER_TLS_CA, --tls-ca)")
 	}
-	if _, err := cfg.secured(); err != nil {
+	if _, err := cfg.tlsConfig(); err != nil {
 		return configError("Files", err.Error())
 	}
 	if cfg.Token == "" && cfg.Files.Token != "" {
@@ -39,8 +39,8 @@ func (cfg Config) readFiles() error {
 	return nil
 }
 
-// secured builds the TLS configuration from the current content of the files.
-func (cfg Config) secured() (*tls.Config, error) {
+// tlsConfig builds the TLS configuration from the current content of the files.
+func (cfg Config) tlsConfig() (*tls.Config, error) {
 	secured := &tls.Config{MinVersion: tls.VersionTLS12}
 	if cfg.TLS != nil {
 		secured = cfg.TLS.Clone()
@@ -63,9 +63,9 @@ func (cfg Config) secured() (*tls.Config, error) {
 	return secured, nil
 }
 
-// renewed implements transport credentials that reload the files for each connection. While the
+// reloadingCredentials implements transport credentials that reload the files for each connection. While the
 // files are invalid, for example during a rotation, it uses the last valid ones.
-type renewed struct {
+type reloadingCredentials struct {
 	cfg  Config
 	last *lastTLS
 }
@@ -75,58 +75,60 @@ type lastTLS struct {
 	creds credentials.TransportCredentials
 }
 
-func newRenewed(cfg Config) credentials.TransportCredentials {
-	r := renewed{cfg, &lastTLS{}}
-	r.now()
+func newReloadingCredentials(cfg Config) credentials.TransportCredentials {
+	r := reloadingCredentials{cfg, &lastTLS{}}
+	r.current()
 	return r
 }
 
-func (r renewed) now() credentials.TransportCredentials {
+func (r reloadingCredentials) current() credentials.TransportCredentials {
 	r.last.mu.Lock()
 	defer r.last.mu.Unlock()
-	if secured, err := r.cfg.secured(); err == nil {
+	if secured, err := r.cfg.tlsConfig(); err == nil {
 		r.last.creds = credentials.NewTLS(secured)
 	} else if r.last.creds == nil { // invalid since readFiles; never fall back to other roots
-		r.last.creds = broken{credentials.NewTLS(nil), err}
+		r.last.creds = failingCredentials{credentials.NewTLS(nil), err}
 	}
 	return r.last.creds
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (r renewed) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return r.now().ClientHandshake(ctx, authority, conn) //nolint:wrapcheck // gRPC reads it
+func (r reloadingCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return r.current().ClientHandshake(ctx, authority, conn) //nolint:wrapcheck // gRPC reads it
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (renewed) ServerHandshake(net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (reloadingCredentials) ServerHandshake(net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	return nil, nil, errors.New("these are credentials of a client")
 }
 
 // Info implements credentials.TransportCredentials.
-func (r renewed) Info() credentials.ProtocolInfo { return credentials.NewTLS(r.cfg.TLS).Info() }
+func (r reloadingCredentials) Info() credentials.ProtocolInfo {
+	return credentials.NewTLS(r.cfg.TLS).Info()
+}
 
 // Clone implements credentials.TransportCredentials.
-func (r renewed) Clone() credentials.TransportCredentials { return r }
+func (r reloadingCredentials) Clone() credentials.TransportCredentials { return r }
 
 // OverrideServerName implements credentials.TransportCredentials.
-func (renewed) OverrideServerName(string) error {
+func (reloadingCredentials) OverrideServerName(string) error {
 	return errors.New("set Config.TLS.ServerName instead")
 }
 
-// broken implements transport credentials whose files cannot be read. Every handshake fails.
-type broken struct {
+// failingCredentials implements transport credentials whose files cannot be read. Every handshake fails.
+type failingCredentials struct {
 	credentials.TransportCredentials
 	err error
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (b broken) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (b failingCredentials) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	return nil, nil, b.err
 }
 
 const (
-	// tokenEvery is the interval at which the token file is reloaded.
-	tokenEvery = time.Second
+	// tokenReloadInterval is the interval at which the token file is reloaded.
+	tokenReloadInterval = time.Second
 	// maxToken is the maximum size of a token file in bytes.
 	maxToken = 16 << 10
 )
@@ -162,7 +164,7 @@ type bearer struct {
 
 	mu     sync.Mutex // guards the fields below
 	token  string
-	looked time.Time
+	loaded time.Time
 }
 
 func newBearer(cfg Config) *bearer {
@@ -174,16 +176,16 @@ func newBearer(cfg Config) *bearer {
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
 func (b *bearer) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	return map[string]string{"authorization": "Bearer " + b.now()}, nil
+	return map[string]string{"authorization": "Bearer " + b.current()}, nil
 }
 
-func (b *bearer) now() string {
+func (b *bearer) current() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.file == "" || time.Since(b.looked) < tokenEvery {
+	if b.file == "" || time.Since(b.loaded) < tokenReloadInterval {
 		return b.token
 	}
-	b.looked = time.Now()
+	b.loaded = time.Now()
 	if token, err := readToken(b.file); err == nil { // an error may mean that the file is being replaced
 		b.token = token
 	}

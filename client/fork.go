@@ -48,16 +48,16 @@ func (a *Agent) sendFork(ctx context.Context, source hawser.AgentID, o *forkOpti
 		Instance: a.client.cfg.Instance, Fence: o.fence,
 	}
 	cl := a.client.request("fork", id, repeat)
-	cl.presumes.needs, cl.queues = []hawser.AgentID{a.id}, true
+	cl.risk.needs, cl.throttled = []hawser.AgentID{a.id}, true
 	resp, err := hawserv1.NewStateClient(cl).Fork(ctx, req)
 	v := wire.VersionFromProto(resp.GetVersion())
 	if err == nil {
-		err = checkMade(id, v)
+		err = checkCreated(id, v)
 	}
 	if err != nil {
 		return hawser.Version{}, err
 	}
-	a.client.cache.fork(source, versionAt{
+	a.client.cache.fork(source, versionMeta{
 		agent: a.id, number: v.Number, generation: hawser.Generation(resp.GetHeader().GetGeneration()), sha: v.SHA256,
 	})
 	return v, nil

@@ -109,7 +109,7 @@ func (a *Agent) Note(ctx context.Context, kind hawser.EventKind, version uint64,
 		return a.err
 	}
 	req := &hawserv1.NoteRequest{
-		Agent: wire.AgentToProto(a.id), Kind: uint32(kind), Number: version, Instance: a.client.cfg.Instance, Reason: cut(reason, hawser.MaxProblem), Generation: a.client.generation.Load(),
+		Agent: wire.AgentToProto(a.id), Kind: uint32(kind), Number: version, Instance: a.client.cfg.Instance, Reason: truncate(reason, hawser.MaxProblem), Generation: a.client.generation.Load(),
 	}
 	_, err := hawserv1.NewHealthClient(a.client.change("note", a.id.String())).Note(ctx, req)
 	return err

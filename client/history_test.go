@@ -427,7 +427,7 @@ func TestClient_Verify(t *testing.T) {
 }
 
 // A stream that has begun outlasts the budget, and ends with its context.
-func TestClient_VerifyTakesItsTime(t *testing.T) {
+func TestClient_VerifyOutlastsBudget(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		for i := range 10 {

@@ -68,8 +68,8 @@ type hold struct {
 	// active and ack are like the fields of [lease], for a hold under a shared lease.
 	active int
 	ack    bool
-	// unsure is set if the last acquire request may have been executed, or may still be.
-	unsure bool
+	// outcomeUnknown is set if the last acquire request may have been executed, or may still be.
+	outcomeUnknown bool
 }
 
 func (l *lease) newHold(name hawser.Resource) *hold {
@@ -93,7 +93,7 @@ func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOption
 	defer cancel(nil)
 	defer context.AfterFunc(h.ctx, func() { cancel(context.Cause(h.ctx)) })() //nolint:contextcheck // follows the lease's context
 	if l.holds != nil {
-		if err := l.holds.admit(waiting, h, o.noWait); err != nil {
+		if err := l.holds.add(waiting, h, o.noWait); err != nil {
 			return nil, err
 		}
 	}
@@ -105,7 +105,7 @@ func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOption
 		if h.ctx.Err() != nil && ctx.Err() == nil {
 			err = context.Cause(h.ctx) //nolint:contextcheck // the cause comes from the lease's context
 		}
-		h.giveUp()
+		h.abandon()
 		return nil, err
 	}
 	return h, nil
@@ -126,21 +126,21 @@ func (c *Client) leaseFor(ctx context.Context, name hawser.Resource, o holdOptio
 	return l, nil
 }
 
-// giveUp releases, in the background, a resource that was or may have been acquired.
-func (h *hold) giveUp() {
+// abandon releases, in the background, a resource that was or may have been acquired.
+func (h *hold) abandon() {
 	h.lose("it was given up")
 	if h.lease.holds == nil {
 		h.lease.client.background(h.lease.end)
 		return
 	}
-	h.lease.holds.giveBack(h)
+	h.lease.holds.releaseLater(h)
 }
 
 // wait blocks until the resource is granted.
 func (h *hold) wait(ctx context.Context, o holdOptions) error {
 	for {
-		err := h.ask(ctx, o)
-		h.unsure = err != nil && isPassing(err)
+		err := h.sendAcquire(ctx, o)
+		h.outcomeUnknown = err != nil && isRetryable(err)
 		if err == nil && h.grant.GetGranted() {
 			h.mu.Lock()
 			h.token = h.grant.GetToken()
@@ -153,10 +153,10 @@ func (h *hold) wait(ctx context.Context, o holdOptions) error {
 		switch {
 		case ctx.Err() != nil:
 			return waitEnded("acquire", h.resource.String(), context.Cause(ctx))
-		case err != nil && !isPassing(err):
+		case err != nil && !isRetryable(err):
 			return err
 		case err != nil:
-			breathe(ctx)
+			sleepJitter(ctx)
 		}
 	}
 }
@@ -168,16 +168,16 @@ func waitEnded(op, key string, cause error) error {
 	return notStarted(op, key, cause)
 }
 
-// isPassing reports whether err may be resolved by a retry on another node or after a delay.
+// isRetryable reports whether err may be resolved by a retry on another node or after a delay.
 // CodeWrongCluster is not transient here, because the caller must learn that all nodes belong to
 // another cluster.
-func isPassing(err error) bool {
+func isRetryable(err error) bool {
 	code := hawser.CodeOf(err)
 	return !errors.Is(err, errClosed) && code != hawser.CodeWrongCluster && (code.Retry() != hawser.RetryNever || code == hawser.CodeDeadline || code == hawser.CodeCanceled || code == hawser.CodeInternal)
 }
 
-// ask sends the acquire request, which is idempotent.
-func (h *hold) ask(ctx context.Context, o holdOptions) error {
+// sendAcquire sends the acquire request, which is idempotent.
+func (h *hold) sendAcquire(ctx context.Context, o holdOptions) error {
 	req := &hawserv1.AcquireRequest{
 		Resource: wire.ResourceToProto(h.resource), Lease: h.lease.id[:], Priority: o.priority, Capacity: o.capacity, NoWait: o.noWait,
 		Generation: h.lease.generation,
@@ -263,7 +263,7 @@ func (h *hold) leave() {
 	}
 	h.mu.Unlock()
 	if ack {
-		h.lease.holds.giveBack(h)
+		h.lease.holds.releaseLater(h)
 	}
 	h.lease.leave()
 }
@@ -315,8 +315,8 @@ func (h *hold) Release(ctx context.Context) error {
 // is safe for concurrent use.
 type Lock struct{ *hold }
 
-// silentWait is the time after which a wait for a lock without a deadline is logged.
-const silentWait = 5 * time.Second
+// lockLogDelay is the time after which a wait for a lock without a deadline is logged.
+const lockLogDelay = 5 * time.Second
 
 // Lock blocks until this process holds the named lock, or ctx ends. Lock names follow the same
 // rules as agent names, but are unrelated to agents. Locks are not reentrant: a caller that already
@@ -331,7 +331,7 @@ func (c *Client) Lock(ctx context.Context, name string, opts ...HoldOption) (*Lo
 		return nil, err
 	}
 	if _, ends := ctx.Deadline(); !ends {
-		defer time.AfterFunc(silentWait, func() {
+		defer time.AfterFunc(lockLogDelay, func() {
 			c.cfg.Logger.InfoContext(ctx, `waiting for a lock without a deadline; "hawser lock list" names its holders`, "lock", id.String())
 		}).Stop()
 	}

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// returnPause is the pause between retries of failed releases.
-	returnPause = time.Second
-	// straggling is how long an abandoned acquire request may still be executed. Nodes keep
+	// releaseRetryPause is the pause between retries of failed releases.
+	releaseRetryPause = time.Second
+	// lateAcquireWindow is how long an abandoned acquire request may still be executed. Nodes keep
 	// forwarding a client's request for 4 s.
-	straggling = 5 * time.Second
+	lateAcquireWindow = 5 * time.Second
 )
 
 // holdTable lists the holds of a shared lease that are granted, waiting, or released without the
@@ -27,19 +27,19 @@ const (
 type holdTable struct {
 	lease *lease
 
-	mu sync.Mutex
-	of map[hawser.Resource]*hold
-	// returns holds the pending releases. One goroutine retries them while there are any.
-	returns   []giving
-	returning bool
+	mu         sync.Mutex
+	byResource map[hawser.Resource]*hold
+	// pending holds the pending releases. One goroutine retries them while there are any.
+	pending   []pendingRelease
+	releasing bool
 	// removed holds the fencing tokens of the holds that were removed since the last ClaimAny
 	// began.
 	removed map[hawser.Resource]uint64
 }
 
-// giving is a pending release. It is retried until the cluster confirms it at or after the time
+// pendingRelease is a pending release. It is retried until the cluster confirms it at or after the time
 // until.
-type giving struct {
+type pendingRelease struct {
 	*hold
 
 	until time.Time
@@ -48,7 +48,7 @@ type giving struct {
 // find returns the hold with the given resource and token, or nil.
 func (t *holdTable) find(name hawser.Resource, token uint64) *hold {
 	t.mu.Lock()
-	h := t.of[name]
+	h := t.byResource[name]
 	t.mu.Unlock()
 	if h == nil || h.fence() != token {
 		return nil
@@ -56,13 +56,13 @@ func (t *holdTable) find(name hawser.Resource, token uint64) *hold {
 	return h
 }
 
-// admit waits until the table has no hold for h's resource, and then adds h.
-func (t *holdTable) admit(ctx context.Context, h *hold, noWait bool) error {
+// add waits until the table has no hold for h's resource, and then adds h.
+func (t *holdTable) add(ctx context.Context, h *hold, noWait bool) error {
 	for {
 		t.mu.Lock()
-		other := t.of[h.resource]
+		other := t.byResource[h.resource]
 		if other == nil {
-			t.of[h.resource] = h
+			t.byResource[h.resource] = h
 		}
 		t.mu.Unlock()
 		switch {
@@ -79,8 +79,8 @@ func (t *holdTable) admit(ctx context.Context, h *hold, noWait bool) error {
 	}
 }
 
-// forget records that the lease no longer holds or waits for h's resource.
-func (t *holdTable) forget(h *hold) {
+// remove records that the lease no longer holds or waits for h's resource.
+func (t *holdTable) remove(h *hold) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	select {
@@ -89,29 +89,29 @@ func (t *holdTable) forget(h *hold) {
 	default:
 		close(h.gone)
 	}
-	if t.of[h.resource] == h {
-		delete(t.of, h.resource)
+	if t.byResource[h.resource] == h {
+		delete(t.byResource, h.resource)
 	}
 	if t.removed != nil {
 		t.removed[h.resource] = max(t.removed[h.resource], h.fence())
 	}
 }
 
-// begin counts the claims under prefix, and starts recording removed holds.
-func (t *holdTable) begin(prefix string) (known int) {
+// beginClaimAny counts the claims under prefix, and starts recording removed holds.
+func (t *holdTable) beginClaimAny(prefix string) (known int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.removed = make(map[hawser.Resource]uint64)
-	for name := range t.of {
-		if name.Kind == hawser.ResourceClaim && isBelow(name.Name.Name, prefix) {
+	for name := range t.byResource {
+		if name.Kind == hawser.ResourceClaim && isUnderPrefix(name.Name.Name, prefix) {
 			known++
 		}
 	}
 	return known
 }
 
-// isBelow reports whether name is under prefix, by the same rule as the nodes use.
-func isBelow(name, prefix string) bool {
+// isUnderPrefix reports whether name is under prefix, by the same rule as the nodes use.
+func isUnderPrefix(name, prefix string) bool {
 	root := strings.TrimSuffix(prefix, "/")
 	return prefix == "" || name == prefix || strings.HasPrefix(name, root+"/")
 }
@@ -122,7 +122,7 @@ func (t *holdTable) adopt(name hawser.Resource, grant *hawserv1.AcquireResponse)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	known := t.removed[name]
-	if h := t.of[name]; h != nil {
+	if h := t.byResource[name]; h != nil {
 		token := h.fence()
 		if token == 0 { // a pending acquire will receive the grant
 			return nil
@@ -134,7 +134,7 @@ func (t *holdTable) adopt(name hawser.Resource, grant *hawserv1.AcquireResponse)
 	}
 	h := t.lease.newHold(name)
 	h.grant, h.token = grant, grant.GetToken()
-	t.of[name] = h
+	t.byResource[name] = h
 	return h
 }
 
@@ -146,69 +146,69 @@ func (t *holdTable) release(ctx context.Context, h *hold) error {
 	h.ack = false
 	h.mu.Unlock()
 	if !t.lease.live() { // the hold ends with the lease
-		t.forget(h)
+		t.remove(h)
 		return nil
 	}
-	if err := h.tell(ctx); err != nil {
-		t.giveBack(h)
+	if err := h.sendRelease(ctx); err != nil {
+		t.releaseLater(h)
 		return err
 	}
-	t.forget(h)
+	t.remove(h)
 	return nil
 }
 
-// giveBack queues a hold to be released in the background.
-func (t *holdTable) giveBack(h *hold) {
-	g := giving{hold: h}
-	if h.unsure {
-		g.until = time.Now().Add(straggling)
+// releaseLater queues a hold to be released in the background.
+func (t *holdTable) releaseLater(h *hold) {
+	g := pendingRelease{hold: h}
+	if h.outcomeUnknown {
+		g.until = time.Now().Add(lateAcquireWindow)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.returns = append(t.returns, g)
-	if !t.returning {
-		t.returning = true
-		t.lease.client.goSome(t.giveAllBack)
+	t.pending = append(t.pending, g)
+	if !t.releasing {
+		t.releasing = true
+		t.lease.client.spawn(t.releaseLoop)
 	}
 }
 
-// giveAllBack processes pending releases until none is left or the lease ends.
-func (t *holdTable) giveAllBack() {
+// releaseLoop processes pending releases until none is left or the lease ends.
+func (t *holdTable) releaseLoop() {
 	for {
 		t.mu.Lock()
-		round := t.returns
-		t.returns = nil
-		t.returning = len(round) > 0 && t.lease.ctx.Err() == nil
-		again := t.returning
+		round := t.pending
+		t.pending = nil
+		t.releasing = len(round) > 0 && t.lease.ctx.Err() == nil
+		again := t.releasing
 		t.mu.Unlock()
 		if !again {
 			return
 		}
-		left := t.giveRound(round)
+		left := t.releaseOnce(round)
 		if len(left) == 0 {
 			continue
 		}
 		t.mu.Lock()
-		t.returns = append(t.returns, left...)
+		t.pending = append(t.pending, left...)
 		t.mu.Unlock()
 		select {
-		case <-time.After(returnPause):
+		case <-time.After(releaseRetryPause):
 		case <-t.lease.ctx.Done():
 		}
 	}
 }
 
-// giveRound attempts each release once, and returns those that need another attempt.
-func (t *holdTable) giveRound(round []giving) (left []giving) {
+// releaseOnce attempts each release once, and returns those that need another attempt.
+func (t *holdTable) releaseOnce(round []pendingRelease) (left []pendingRelease) {
 	for _, g := range round {
 		ctx, cancel := context.WithTimeout(t.lease.ctx, endTimeout)
-		err := g.tell(ctx)
+		err := g.sendRelease(ctx)
 		cancel()
 		if err != nil || time.Now().Before(g.until) {
 			left = append(left, g)
 			continue
 		}
-		t.forget(g.hold)
+		t.remove(g.hold)
 	}
 	return left
 }
@@ -220,8 +220,8 @@ func (h *hold) fence() uint64 {
 	return h.token
 }
 
-// tell asks the cluster to release the hold, or to remove it from the wait queue.
-func (h *hold) tell(ctx context.Context) error {
+// sendRelease asks the cluster to release the hold, or to remove it from the wait queue.
+func (h *hold) sendRelease(ctx context.Context) error {
 	req := &hawserv1.ReleaseRequest{
 		Resource: wire.ResourceToProto(h.resource), Lease: h.lease.id[:], Token: h.fence(), Generation: h.lease.generation,
 	}

@@ -50,7 +50,7 @@ func (c *Client) observe(name hawser.Resource) (*call, *hawserv1.ObserveRequest)
 // when ctx ends or an error occurs.
 func (a *Agent) Observe(ctx context.Context) iter.Seq2[hawser.Holding, error] {
 	if a.err != nil {
-		return failed[hawser.Holding](a.err)
+		return errorSeq[hawser.Holding](a.err)
 	}
 	return func(yield func(hawser.Holding, error) bool) {
 		cl, req := a.client.observe(claimOf(a.id))

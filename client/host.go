@@ -23,11 +23,11 @@ type host struct {
 	name, port string
 	// index selects the address. Each endpoint of the name has a different index.
 	index int
-	// found is called on each connection with the number of addresses. It reports whether it added
+	// onResolve is called on each connection with the number of addresses. It reports whether it added
 	// endpoints.
-	found  func(n int) bool
-	lookup func(ctx context.Context, name string) ([]string, error)
-	dial   func(ctx context.Context, network, address string) (net.Conn, error)
+	onResolve func(n int) bool
+	lookup    func(ctx context.Context, name string) ([]string, error)
+	dial      func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // isNamed reports whether address has a host name that this process resolves itself, rather than
@@ -44,14 +44,14 @@ func isNamed(address string) bool {
 	return err == nil && proxy == nil
 }
 
-// errMore fails the connection attempt that discovered more addresses. The waiting call can then
+// errMoreAddresses fails the connection attempt that discovered more addresses. The waiting call can then
 // retry on any of them, instead of waiting for this one.
-var errMore = errors.New("the name has several addresses, and each is an endpoint from now on")
+var errMoreAddresses = errors.New("the name has several addresses, and each is an endpoint from now on")
 
 func newHost(address string, index int, found func(int) bool) *host {
 	name, port, _ := net.SplitHostPort(address) // isNamed has split it
 	var dialer net.Dialer
-	return &host{name: name, port: port, index: index, found: found, lookup: net.DefaultResolver.LookupHost, dial: dialer.DialContext}
+	return &host{name: name, port: port, index: index, onResolve: found, lookup: net.DefaultResolver.LookupHost, dial: dialer.DialContext}
 }
 
 // connect dials the endpoint's address. A node may have both an IPv4 and an IPv6 address, which
@@ -64,8 +64,8 @@ func (h *host) connect(ctx context.Context, _ string) (net.Conn, error) {
 	slices.Sort(all)
 	four, six := families(slices.Compact(all))
 	n := max(len(four), len(six))
-	if h.found(n) {
-		return nil, errMore
+	if h.onResolve(n) {
+		return nil, errMoreAddresses
 	}
 	if n < 2 {
 		return h.dial(ctx, "tcp", net.JoinHostPort(h.name, h.port))
@@ -75,7 +75,7 @@ func (h *host) connect(ctx context.Context, _ string) (net.Conn, error) {
 	case len(six) == 0:
 		return h.dial(ctx, "tcp", at(four))
 	case len(four) > 0:
-		first, cancel := half(ctx)
+		first, cancel := halfDeadline(ctx)
 		defer cancel()
 		if conn, err := h.dial(first, "tcp", at(four)); err == nil {
 			return conn, nil
@@ -84,8 +84,8 @@ func (h *host) connect(ctx context.Context, _ string) (net.Conn, error) {
 	return h.dial(ctx, "tcp", at(six))
 }
 
-// half returns a context that ends after half of ctx's remaining time.
-func half(ctx context.Context) (context.Context, context.CancelFunc) {
+// halfDeadline returns a context that ends after half of ctx's remaining time.
+func halfDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	end, limited := ctx.Deadline()
 	if !limited {
 		return context.WithTimeout(ctx, connectTimeout/2)
@@ -104,8 +104,8 @@ func families(addresses []string) (four, six []string) {
 	return four, six
 }
 
-// found adds endpoints for a name that resolves to n addresses, and reports whether it added any.
-func (r *router) found(address string, n int) (more bool) {
+// addAddresses adds endpoints for a name that resolves to n addresses, and reports whether it added any.
+func (r *router) addAddresses(address string, n int) (more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	have := 0

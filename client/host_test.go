@@ -32,7 +32,7 @@ func TestHost_Connect(t *testing.T) {
 	} {
 		found, dialled := 0, []string(nil)
 		h := &host{
-			name: "n", port: "1", index: test.index, found: func(n int) bool { found = n; return false },
+			name: "n", port: "1", index: test.index, onResolve: func(n int) bool { found = n; return false },
 			lookup: func(context.Context, string) ([]string, error) { return slices.Clone(test.addresses), nil },
 			dial: func(_ context.Context, _, address string) (net.Conn, error) {
 				if dialled = append(dialled, address); address == test.dead {
@@ -51,7 +51,7 @@ func TestHost_Connect(t *testing.T) {
 func TestHost_ConnectPastSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &host{
-			name: "n", port: "1", found: func(int) bool { return false },
+			name: "n", port: "1", onResolve: func(int) bool { return false },
 			lookup: func(context.Context, string) ([]string, error) {
 				return []string{"10.0.0.1", "10.0.0.2", "fd::1", "fd::2"}, nil
 			},
@@ -78,8 +78,8 @@ func TestRouter_AddressesOfOneName(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.close()
-	var way tour
-	if !r.found(address, 3) || r.found(address, 2) {
+	var way attemptOrder
+	if !r.addAddresses(address, 3) || r.addAddresses(address, 2) {
 		t.Error("it says wrongly whether there are more endpoints")
 	}
 	for range 3 {
@@ -90,7 +90,7 @@ func TestRouter_AddressesOfOneName(t *testing.T) {
 	if len(way.tried) != 3 || way.rounds != 0 {
 		t.Errorf("%d endpoints in round %d", len(way.tried), way.rounds)
 	}
-	r.found(address, 100)
+	r.addAddresses(address, 100)
 	if n := len(r.configured()); n != maxAddresses {
 		t.Errorf("%d endpoints for 100 addresses", n)
 	}

@@ -17,23 +17,23 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// meet returns nil if the node at e belongs to the client's cluster. It queries the node on each
+// verifyEndpoint returns nil if the node at e belongs to the client's cluster. It queries the node on each
 // new connection, because an address can be reassigned to another machine, and nodes of earlier
 // releases execute calls that name another cluster.
-func (c *conn) meet(ctx context.Context, e *endpoint) error {
-	if c.router.met(e) {
+func (c *conn) verifyEndpoint(ctx context.Context, e *endpoint) error {
+	if c.router.isVerified(e) {
 		return nil
 	}
 	select {
-	case e.meeting <- struct{}{}:
-		defer func() { <-e.meeting }()
+	case e.verifySem <- struct{}{}:
+		defer func() { <-e.verifySem }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if c.router.met(e) {
+	if c.router.isVerified(e) {
 		return nil
 	}
-	resp, err := askStatus(ctx, e)
+	resp, err := nodeStatus(ctx, e)
 	switch {
 	case status.Code(err) == codes.Unimplemented: // a program's own fake node, which has no cluster
 		return nil
@@ -45,33 +45,33 @@ func (c *conn) meet(ctx context.Context, e *endpoint) error {
 			Code: hawser.CodeUnavailable, Op: "endpoint", Key: e.address, Msg: cmp.Or(resp.GetReason(), "it does not know its cluster yet"),
 		}, wire.Leader{})
 	}
-	return c.admit(e, resp.GetHeader())
+	return c.checkCluster(e, resp.GetHeader())
 }
 
-// askStatus requests the status of the node at e. The node responds without contacting the leader
+// nodeStatus requests the status of the node at e. The node responds without contacting the leader
 // or any other node.
-func askStatus(ctx context.Context, e *endpoint) (*hawserv1.StatusResponse, error) {
+func nodeStatus(ctx context.Context, e *endpoint) (*hawserv1.StatusResponse, error) {
 	return hawserv1.NewClusterClient(e.conn).Status(ctx, &hawserv1.StatusRequest{Alone: true})
 }
 
-// admit records the cluster that the node at e reported, and returns an error if that is not the
+// checkCluster records the cluster that the node at e reported, and returns an error if that is not the
 // client's cluster.
-func (c *conn) admit(e *endpoint, h *hawserv1.Header) error {
-	moved, own, news := c.router.admit(e, h)
+func (c *conn) checkCluster(e *endpoint, h *hawserv1.Header) error {
+	moved, own, isNew := c.router.checkCluster(e, h)
 	if moved { // the generation continues from that of the replaced cluster
 		c.generation.Store(h.GetGeneration())
 	}
 	if own.IsZero() {
 		return nil
 	}
-	err := foreign(e.address, wire.ClusterFromProto(h.GetClusterId()), own)
-	if news {
+	err := wrongClusterError(e.address, wire.ClusterFromProto(h.GetClusterId()), own)
+	if isNew {
 		c.cfg.Logger.Error("an endpoint belongs to another cluster and is not used", "endpoint", e.address, "error", err)
 	}
 	return wire.ToStatus(err, wire.Leader{})
 }
 
-func foreign(address string, theirs, own wire.ClusterID) error {
+func wrongClusterError(address string, theirs, own wire.ClusterID) error {
 	return &hawser.Error{
 		Code: hawser.CodeWrongCluster, Op: "endpoint", Key: address,
 		Msg: fmt.Sprintf("it belongs to cluster %s, this client to cluster %s; take it out of the endpoints, or start the program again if it is to work with that cluster", theirs, own),
@@ -85,16 +85,16 @@ func (r *router) cluster() wire.ClusterID {
 	return r.own
 }
 
-// settle sets the client's cluster unless it already has one, and reports whether it did. d is
+// setCluster sets the client's cluster unless it already has one, and reports whether it did. d is
 // non-nil if the choice is unconfirmed.
-func (r *router) settle(id wire.ClusterID, d *doubt) bool {
+func (r *router) setCluster(id wire.ClusterID, d *unconfirmedCluster) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.own.IsZero() {
 		return false
 	}
 	r.own = id
-	r.doubt.Store(d)
+	r.unconfirmed.Store(d)
 	return true
 }
 
@@ -105,19 +105,19 @@ func (r *router) configured() []*endpoint {
 	return slices.DeleteFunc(slices.Clone(r.endpoints), func(e *endpoint) bool { return !e.configured })
 }
 
-// met reports whether the cluster id of the node at e was verified on the current connection.
-func (r *router) met(e *endpoint) bool {
+// isVerified reports whether the cluster id of the node at e was verified on the current connection.
+func (r *router) isVerified(e *endpoint) bool {
 	handshakes := e.handshakes.Load()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return e.met == handshakes+1 && e.foreign.IsZero() && e.ready()
+	return e.verifiedAt == handshakes+1 && e.foreign.IsZero() && e.ready()
 }
 
-// admit compares the cluster in a response from e with the client's cluster. If the responding
+// checkCluster compares the cluster in a response from e with the client's cluster. If the responding
 // cluster replaces the client's, the client switches to it and moved is true. For any other foreign
 // cluster, own is the client's cluster, and news reports whether the mismatch is new. Otherwise own
 // is zero.
-func (r *router) admit(e *endpoint, h *hawserv1.Header) (moved bool, own wire.ClusterID, news bool) {
+func (r *router) checkCluster(e *endpoint, h *hawserv1.Header) (moved bool, own wire.ClusterID, isNew bool) {
 	id := wire.ClusterFromProto(h.GetClusterId())
 	if id.IsZero() {
 		return false, wire.ClusterID{}, false
@@ -132,20 +132,20 @@ func (r *router) admit(e *endpoint, h *hawserv1.Header) (moved bool, own wire.Cl
 		r.own, r.leader, r.generation, r.term = id, nil, 0, 0
 		moved = true
 	case id != r.own:
-		news = e.foreign != id
+		isNew = e.foreign != id
 		e.foreign = id
 		if r.leader == e {
 			r.leader = nil
 		}
-		return false, r.own, news
+		return false, r.own, isNew
 	}
-	e.met, e.foreign = handshakes+1, wire.ClusterID{}
+	e.verifiedAt, e.foreign = handshakes+1, wire.ClusterID{}
 	return moved, wire.ClusterID{}, false
 }
 
-// strangers returns the configured endpoints that belong to another cluster, and whether all
+// foreignEndpoints returns the configured endpoints that belong to another cluster, and whether all
 // configured endpoints do.
-func (r *router) strangers() (addresses []string, all bool) {
+func (r *router) foreignEndpoints() (addresses []string, all bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all = true

@@ -16,9 +16,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// two returns a cluster of n nodes, and another cluster that has taken over its last foreign
+// twoClusters returns a cluster of n nodes, and another cluster that has taken over its last foreign
 // addresses.
-func two(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster) {
+func twoClusters(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster) {
 	t.Helper()
 	own, other = fakecluster.Start(t, n), fakecluster.Start(t, max(foreign, 1))
 	for i := range foreign {
@@ -32,7 +32,7 @@ func two(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster) {
 // address.
 func TestIdentity_StaysWithItsCluster(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		own, other := two(t, 4, 1)
+		own, other := twoClusters(t, 4, 1)
 		var log bytes.Buffer
 		c := dialWith(t, own, client.Config{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))})
 		a := c.Agent("a")
@@ -66,9 +66,9 @@ func TestIdentity_StaysWithItsCluster(t *testing.T) {
 
 // If an address is reassigned while the client is connected, the client notices on the next
 // connection, before it sends anything.
-func TestIdentity_AddressIsGivenAway(t *testing.T) {
+func TestIdentity_AddressIsReassigned(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		own, other := two(t, 1, 0)
+		own, other := twoClusters(t, 1, 0)
 		c := dial(t, own)
 		a := c.Agent("a")
 		save(t, a)
@@ -91,7 +91,7 @@ func TestIdentity_AddressIsGivenAway(t *testing.T) {
 // Clients switch permanently to a cluster that replaces theirs.
 func TestIdentity_FollowsItsSuccessor(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		own, next := two(t, 2, 0)
+		own, next := twoClusters(t, 2, 0)
 		c := dial(t, own)
 		save(t, c.Agent("a"))
 		next.Continues = own.ID
@@ -126,7 +126,7 @@ func TestIdentity_FirstContact(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
-				own, other := two(t, 4, test.foreign)
+				own, other := twoClusters(t, 4, test.foreign)
 				for i := range test.down {
 					own.StopNode(i)
 				}

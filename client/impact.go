@@ -47,7 +47,7 @@ func (c *Client) Impact(ctx context.Context, ref hawser.VersionRef, opts ...List
 		Agent: wire.AgentToProto(ref.Agent), Version: ref.Number, Limit: uint32(max(o.limit, 0)), Read: o.proto(),
 	}
 	cl := c.read("impact", ref.String(), o)
-	cl.slow = impactTime
+	cl.workTime = impactTime
 	resp, err := hawserv1.NewStateClient(cl).Impact(ctx, req)
 	if err != nil {
 		return Impact{}, err

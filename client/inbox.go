@@ -28,7 +28,7 @@ func AfterMessage(number uint64) InboxOption {
 // The agent need not exist. Inbox stops when ctx ends or an error occurs.
 func (a *Agent) Inbox(ctx context.Context, opts ...InboxOption) iter.Seq2[hawser.Message, error] {
 	if a.err != nil {
-		return failed[hawser.Message](a.err)
+		return errorSeq[hawser.Message](a.err)
 	}
 	req := &hawserv1.InboxRequest{Agent: wire.AgentToProto(a.id)}
 	for _, opt := range opts {
@@ -37,7 +37,7 @@ func (a *Agent) Inbox(ctx context.Context, opts ...InboxOption) iter.Seq2[hawser
 	return func(yield func(hawser.Message, error) bool) {
 		var generation uint64
 		for a.inbox(ctx, req, &generation, yield) {
-			breathe(ctx)
+			sleepJitter(ctx)
 		}
 	}
 }
@@ -72,7 +72,7 @@ func (a *Agent) inbox(
 // wait for new messages. The iteration stops at the first error.
 func (a *Agent) Messages(ctx context.Context, opts ...ListOption) iter.Seq2[hawser.Message, error] {
 	if a.err != nil {
-		return failed[hawser.Message](a.err)
+		return errorSeq[hawser.Message](a.err)
 	}
 	o := listOptions(opts)
 	return list(o, func(limit uint32, token string) ([]hawser.Message, string, error) {

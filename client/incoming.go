@@ -19,14 +19,14 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// firstParts is the initial buffer size in bytes for content that arrives in parts.
-const firstParts = 8 * record.PartSize
+// initialPartsBuffer is the initial buffer size in bytes for content that arrives in parts.
+const initialPartsBuffer = 8 * record.PartSize
 
 // maxIncomingEffects limits the effects in one restore. A correct node never reaches it.
 const maxIncomingEffects = 2 * hawser.MaxEffects
 
-// incoming collects the response messages of a restore.
-type incoming struct {
+// restoreReceiver collects the response messages of a restore.
+type restoreReceiver struct {
 	header  *hawserv1.Header
 	version hawser.Version
 	stored  record.Chain
@@ -42,9 +42,9 @@ type incoming struct {
 	left uint32
 	// effects are the effects that the node sent with the version.
 	effects []hawser.Effect
-	// damage is set if the response is malformed, or no memory is available for it. A retry would
+	// err is set if the response is malformed, or no memory is available for it. A retry would
 	// not help.
-	damage error
+	err error
 	// room reserves memory for the state; nil means no limit. done releases the reservation.
 	room flowcontrol.Room
 	done func(keeps bool)
@@ -52,14 +52,14 @@ type incoming struct {
 
 // receive reads the stream to its end. At a malformed message it sets damage and stops. It returns
 // only errors of the stream itself.
-func (in *incoming) receive(stream grpc.ServerStreamingClient[hawserv1.RestoreResponse], cl *call) error {
-	for in.damage == nil {
+func (in *restoreReceiver) receive(stream grpc.ServerStreamingClient[hawserv1.RestoreResponse], cl *call) error {
+	for in.err == nil {
 		m, err := stream.Recv()
 		switch {
 		case err != nil && in.header == nil:
 			return endOf(err)
 		case errors.Is(err, io.EOF) && in.left > 0:
-			in.damaged("%d parts are missing", in.left)
+			in.failf("%d parts are missing", in.left)
 			return nil
 		case errors.Is(err, io.EOF):
 			return nil
@@ -67,18 +67,18 @@ func (in *incoming) receive(stream grpc.ServerStreamingClient[hawserv1.RestoreRe
 			return err
 		case in.header == nil:
 			in.begin(m)
-			cl.fromCopy = in.based
+			cl.fromCache = in.based
 			cl.receiving(min(in.version.Size, hawser.MaxStateSize))
 		}
 		cl.at.countdown.step()
-		if in.damage == nil {
+		if in.err == nil {
 			in.add(m)
 		}
 	}
 	return nil
 }
 
-func (in *incoming) begin(m *hawserv1.RestoreResponse) {
+func (in *restoreReceiver) begin(m *hawserv1.RestoreResponse) {
 	in.header, in.version, in.stored = m.GetHeader(), wire.VersionFromProto(m.GetVersion()), wire.ChainFromProto(m.GetChain())
 	if in.header == nil {
 		in.header = &hawserv1.Header{}
@@ -87,13 +87,13 @@ func (in *incoming) begin(m *hawserv1.RestoreResponse) {
 	if in.based = m.GetKeyframe() == nil; !in.based {
 		in.content(record.Keyframe, m.GetKeyframe(), record.MaxParts)
 	}
-	if in.room != nil && in.damage == nil {
-		in.done, in.damage = in.room.Restoring(in.memory())
+	if in.room != nil && in.err == nil {
+		in.done, in.err = in.room.Restoring(in.memory())
 	}
 }
 
 // memory returns the size of the state, and the extra bytes needed to rebuild the state.
-func (in *incoming) memory() (state, work int) {
+func (in *restoreReceiver) memory() (state, work int) {
 	state, work = int(min(in.version.Size, hawser.MaxStateSize)), int(in.stored.DeltaBytes)
 	if in.stored.Deltas > 1 {
 		work += state // deltas are applied from one buffer into another
@@ -113,14 +113,14 @@ func (in *incoming) memory() (state, work int) {
 
 // end releases the reserved memory. If keeps is set, the caller keeps the state's share. in may be
 // nil.
-func (in *incoming) end(keeps bool) {
+func (in *restoreReceiver) end(keeps bool) {
 	if in != nil && in.done != nil {
 		in.done(keeps)
 		in.done = nil
 	}
 }
 
-func (in *incoming) add(m *hawserv1.RestoreResponse) {
+func (in *restoreReceiver) add(m *hawserv1.RestoreResponse) {
 	for _, d := range m.GetDeltas() {
 		in.content(record.Delta, d, record.MaxDelta/record.PartSize+1)
 	}
@@ -129,7 +129,7 @@ func (in *incoming) add(m *hawserv1.RestoreResponse) {
 	}
 	for _, e := range m.GetEffects() {
 		if len(in.effects) == maxIncomingEffects {
-			in.damaged("more than %d effects", maxIncomingEffects)
+			in.failf("more than %d effects", maxIncomingEffects)
 			return
 		}
 		in.effects = append(in.effects, wire.EffectFromProto(e))
@@ -137,18 +137,18 @@ func (in *incoming) add(m *hawserv1.RestoreResponse) {
 }
 
 // content appends a payload to the chain. The payload may announce up to most parts.
-func (in *incoming) content(kind record.Kind, p *hawserv1.Payload, most uint32) {
+func (in *restoreReceiver) content(kind record.Kind, p *hawserv1.Payload, maxParts uint32) {
 	switch {
 	case in.left > 0:
-		in.damaged("a %s begins before the content before it ends", kind)
+		in.failf("a %s begins before the content before it ends", kind)
 		return
-	case len(in.chain) == record.MaxChain || p.GetParts() > most || p.GetParts() > 0 && len(p.GetData()) > 0:
-		in.damaged("a %s of %d parts after %d contents", kind, p.GetParts(), len(in.chain))
+	case len(in.chain) == record.MaxChain || p.GetParts() > maxParts || p.GetParts() > 0 && len(p.GetData()) > 0:
+		in.failf("a %s of %d parts after %d contents", kind, p.GetParts(), len(in.chain))
 		return
 	}
 	c, err := wire.ContentFromProto(p, kind == record.Delta)
 	if err != nil {
-		in.damaged("%v", err)
+		in.failf("%v", err)
 		return
 	}
 	if c.Parts > 0 {
@@ -159,9 +159,9 @@ func (in *incoming) content(kind record.Kind, p *hawserv1.Payload, most uint32) 
 }
 
 // part appends the next part to the newest content that has parts.
-func (in *incoming) part(part []byte) {
+func (in *restoreReceiver) part(part []byte) {
 	if in.left == 0 || len(part) > record.PartSize || in.left > 1 && len(part) < record.PartSize {
-		in.damaged("a part of %d bytes where %d parts are expected", len(part), in.left)
+		in.failf("a part of %d bytes where %d parts are expected", len(part), in.left)
 		return
 	}
 	in.left--
@@ -171,22 +171,22 @@ func (in *incoming) part(part []byte) {
 		// room has granted it, because the announcement may be false.
 		size := int(c.Parts) * record.PartSize
 		if in.done == nil {
-			size = min(max(2*len(c.Data), firstParts), size)
+			size = min(max(2*len(c.Data), initialPartsBuffer), size)
 		}
 		c.Data = append(make([]byte, 0, size), c.Data...)
 	}
 	c.Data = append(c.Data, part...)
 }
 
-func (in *incoming) damaged(format string, args ...any) {
-	if in.damage == nil {
-		in.damage = &hawser.Error{Code: hawser.CodeCorrupt, Op: "restore", Msg: fmt.Sprintf(format, args...)}
+func (in *restoreReceiver) failf(format string, args ...any) {
+	if in.err == nil {
+		in.err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "restore", Msg: fmt.Sprintf(format, args...)}
 	}
 }
 
 // state rebuilds the state from the chain. It starts from base if the node sent only deltas. The
 // caller may keep the result.
-func (in *incoming) state(base *stateCopy) ([]byte, error) {
+func (in *restoreReceiver) state(base *cachedState) ([]byte, error) {
 	if !in.based {
 		return record.Materialise(in.chain, hawser.MaxStateSize)
 	}
@@ -203,8 +203,8 @@ func (in *incoming) state(base *stateCopy) ([]byte, error) {
 	return record.Materialise(append([]record.Content{first}, in.chain...), hawser.MaxStateSize)
 }
 
-// difference joins the deltas of the chain into one delta. base is the size of the version that they follow.
-func (in *incoming) difference(base int64) ([]byte, error) {
+// joinDeltas joins the deltas of the chain into one delta. base is the size of the version that they follow.
+func (in *restoreReceiver) joinDeltas(base int64) ([]byte, error) {
 	deltas := make([][]byte, len(in.chain))
 	for i, c := range in.chain {
 		var err error

@@ -66,7 +66,7 @@ func unpack(b []byte) []*hawserv1.RestoreResponse {
 // Any stream from a node is either read to its end or rejected. Nothing panics, the base is not
 // modified, and memory is limited to the received and announced data.
 func FuzzIncoming(f *testing.F) {
-	base := &stateCopy{state: bytes.Repeat([]byte("the state before "), 20)}
+	base := &cachedState{state: bytes.Repeat([]byte("the state before "), 20)}
 	target := append(bytes.Clone(base.state), "and what came"...)
 	keyframe := wire.ContentToProto(record.EncodeKeyframe(base.state))
 	delta, _ := record.EncodeDelta(base.state, target)
@@ -78,17 +78,17 @@ func FuzzIncoming(f *testing.F) {
 	f.Add(pack(f, &hawserv1.RestoreResponse{Header: header, Keyframe: parted}, &hawserv1.RestoreResponse{Part: []byte("abc")}))
 	f.Add(pack(f, &hawserv1.RestoreResponse{Keyframe: &hawserv1.Payload{Encoding: 2, Parts: 2000, Size: 1 << 28}}, &hawserv1.RestoreResponse{Part: []byte("a")}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		in := new(incoming)
+		in := new(restoreReceiver)
 		before := bytes.Clone(base.state)
 		err := in.receive(&script{messages: unpack(b)}, &call{progress: progress{at: &attempt{countdown: newCountdown(t.Context(), forever, &traffic{})}}})
-		if err != nil || in.damage != nil {
+		if err != nil || in.err != nil {
 			return
 		}
 		var kept int
 		for _, c := range in.chain {
 			kept += cap(c.Data)
 		}
-		if len(in.chain) > record.MaxChain || in.left != 0 || kept > 2*len(b)+len(in.chain)*firstParts {
+		if len(in.chain) > record.MaxChain || in.left != 0 || kept > 2*len(b)+len(in.chain)*initialPartsBuffer {
 			t.Fatalf("%d contents, %d parts missing, %d bytes kept of %d", len(in.chain), in.left, kept, len(b))
 		}
 		state, err := in.state(base)

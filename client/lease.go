@@ -37,8 +37,8 @@ type lease struct {
 	mu       sync.Mutex
 	deadline time.Duration // on bootNow's clock
 	timer    *time.Timer
-	// refusal is the reason for which the cluster rejected the latest renewals, if it did.
-	refusal string
+	// authFailure is the reason for which the cluster rejected the latest renewals, if it did.
+	authFailure string
 	// active counts the functions that are running under the lease. ack is set if the last of them
 	// must notify the cluster that the lease has ended.
 	active int
@@ -48,7 +48,7 @@ type lease struct {
 	// holds is the table of a shared lease; nil for a lease of one hold, which ends with that hold.
 	holds *holdTable
 	// reporting lists the reporters whose reports are sent with the renewals.
-	reporting []*reporting
+	reporting []*agentReporter
 }
 
 // openLease opens a lease and starts renewing it. The lease is dedicated to the resource of, or
@@ -62,7 +62,7 @@ func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Re
 	l := &lease{client: c, id: hawser.NewLeaseID(), ttl: ttl}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	if of == nil {
-		l.holds = &holdTable{lease: l, of: make(map[hawser.Resource]*hold)}
+		l.holds = &holdTable{lease: l, byResource: make(map[hawser.Resource]*hold)}
 	}
 	req := &hawserv1.OpenLeaseRequest{Lease: l.id[:], Ttl: durationpb.New(ttl), Instance: c.cfg.Instance}
 	// Count the TTL from the first attempt. The cluster may have executed that one, even if a later
@@ -92,7 +92,7 @@ func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Re
 	confirmed := l.deadline - bootNow()
 	l.timer = time.AfterFunc(confirmed, l.expire)
 	l.mu.Unlock()
-	if err := c.renewer.add(l, confirmed); err != nil {
+	if err := c.keepAlive.add(l, confirmed); err != nil {
 		c.background(l.end)
 		return nil, err
 	}
@@ -105,31 +105,31 @@ func (l *lease) confirm(sent time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ctx.Err() == nil {
-		l.deadline, l.refusal = max(l.deadline, sent+l.ttl-l.ttl/10), ""
+		l.deadline, l.authFailure = max(l.deadline, sent+l.ttl-l.ttl/10), ""
 	}
 }
 
-// refuse records the error of a failed renewal, if it is an authentication or authorization error.
-func (l *lease) refuse(err error) {
-	if !isRefusal(err) {
+// recordAuthError records the error of a failed renewal, if it is an authentication or authorization error.
+func (l *lease) recordAuthError(err error) {
+	if !isAuthError(err) {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.refusal = ": " + wire.FromStatus(err).Error()
+	l.authFailure = ": " + wire.FromStatus(err).Error()
 }
 
-// isRefusal reports whether err is an authentication or authorization error.
-func isRefusal(err error) bool {
+// isAuthError reports whether err is an authentication or authorization error.
+func isAuthError(err error) bool {
 	err = wire.FromStatus(err)
 	return errors.Is(err, hawser.ErrUnauthenticated) || errors.Is(err, hawser.ErrPermissionDenied)
 }
 
-// unconfirmed returns the reason to report when the lease's deadline passes.
-func (l *lease) unconfirmed() string {
+// expiryReason returns the reason to report when the lease's deadline passes.
+func (l *lease) expiryReason() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return "no renewal was confirmed in time" + l.refusal
+	return "no renewal was confirmed in time" + l.authFailure
 }
 
 // expire is the timer callback. It ends the lease, or resets the timer if the deadline was
@@ -142,7 +142,7 @@ func (l *lease) expire() {
 	}
 	l.mu.Unlock()
 	if left <= 0 {
-		l.lose(l.unconfirmed())
+		l.lose(l.expiryReason())
 	}
 }
 
@@ -161,9 +161,9 @@ func (l *lease) await(id hawser.AgentID) (done func()) {
 	}
 }
 
-// follows yields each agent that this process is waiting for, with its cached version. It skips
+// cachedVersions yields each agent that this process is waiting for, with its cached version. It skips
 // agents without a cached version.
-func (l *lease) follows(yield func(id hawser.AgentID, version uint64) bool) {
+func (l *lease) cachedVersions(yield func(id hawser.AgentID, version uint64) bool) {
 	l.mu.Lock()
 	awaited := slices.Collect(maps.Keys(l.awaited))
 	l.mu.Unlock()
@@ -192,7 +192,7 @@ func (l *lease) live() bool {
 	over := bootNow() >= l.deadline
 	l.mu.Unlock()
 	if over {
-		l.lose(l.unconfirmed())
+		l.lose(l.expiryReason())
 	}
 	return l.ctx.Err() == nil
 }
@@ -209,7 +209,7 @@ func (l *lease) lose(why string) (idle bool) {
 		l.cancel(&hawser.Error{Code: hawser.CodeOwnershipLost, Op: "lease", Key: l.id.String(), Msg: why})
 	}
 	l.mu.Unlock()
-	l.client.renewer.remove(l)
+	l.client.keepAlive.remove(l)
 	return idle
 }
 
@@ -249,7 +249,7 @@ func (l *lease) release(ctx context.Context) error {
 	}
 	l.ack = false
 	l.mu.Unlock()
-	l.client.renewer.remove(l)
+	l.client.keepAlive.remove(l)
 	return l.end(ctx)
 }
 

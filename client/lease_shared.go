@@ -21,8 +21,8 @@ import (
 // revoking one does not affect the others. If the lease is lost, all of them are lost.
 type Lease struct {
 	lease *lease
-	// finding is a lock that is held while ClaimAny runs.
-	finding chan struct{}
+	// claimSem is a lock that is held while ClaimAny runs.
+	claimSem chan struct{}
 }
 
 // OpenLease opens a lease that outlives this process by ttl, from 500 ms to one hour; 0 means
@@ -33,7 +33,7 @@ func (c *Client) OpenLease(ctx context.Context, ttl time.Duration) (*Lease, erro
 	if err != nil {
 		return nil, err
 	}
-	return &Lease{lease: l, finding: make(chan struct{}, 1)}, nil
+	return &Lease{lease: l, claimSem: make(chan struct{}, 1)}, nil
 }
 
 // Under acquires the claim or lock under l, which must be a lease of the same client. The lease's
@@ -56,8 +56,8 @@ func (l *Lease) Err() error {
 // Release ends the lease and releases all claims and locks under it.
 func (l *Lease) Release(ctx context.Context) error { return l.lease.release(ctx) }
 
-// maxCrew is the maximum number of holds under one lease.
-const maxCrew = 10_000
+// maxHolds is the maximum number of holds under one lease.
+const maxHolds = 10_000
 
 // ClaimAny claims up to n free agents under prefix, using this lease. An agent is free if it has a
 // version, no owner and no waiter. ClaimAny does not wait, and claims at most 256 agents per call;
@@ -81,12 +81,12 @@ func (l *Lease) ClaimAny(ctx context.Context, prefix string, n int) (claims []*C
 		return nil, 0, l.Err()
 	}
 	select {
-	case l.finding <- struct{}{}:
-		defer func() { <-l.finding }()
+	case l.claimSem <- struct{}{}:
+		defer func() { <-l.claimSem }()
 	case <-ctx.Done():
 		return nil, 0, notStarted("claim any", prefix, ctx.Err())
 	}
-	resp, err := l.askAny(ctx, prefix, l.lease.holds.begin(prefix), n)
+	resp, err := l.askAny(ctx, prefix, l.lease.holds.beginClaimAny(prefix), n)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -97,7 +97,7 @@ func (l *Lease) ClaimAny(ctx context.Context, prefix string, n int) (claims []*C
 		}
 		grant := &hawserv1.AcquireResponse{Header: resp.GetHeader(), Granted: true, Token: m.GetToken(), Head: m.GetHead(), Seen: m.GetSeen()}
 		if h := l.lease.holds.adopt(claimOf(id), grant); h != nil {
-			claims = append(claims, l.lease.client.Agent(id.Name).granted(h))
+			claims = append(claims, l.lease.client.Agent(id.Name).newClaim(h))
 		}
 	}
 	return claims, int(resp.GetAgents()), nil
@@ -106,7 +106,7 @@ func (l *Lease) ClaimAny(ctx context.Context, prefix string, n int) (claims []*C
 func (l *Lease) askAny(ctx context.Context, prefix string, known, n int) (*hawserv1.ClaimAnyResponse, error) {
 	c := l.lease.client
 	req := &hawserv1.ClaimAnyRequest{
-		Lease: l.lease.id[:], Namespace: c.cfg.Namespace, Prefix: prefix, Known: uint32(min(known, maxCrew)), More: uint32(min(n, maxCrew)),
+		Lease: l.lease.id[:], Namespace: c.cfg.Namespace, Prefix: prefix, Known: uint32(min(known, maxHolds)), More: uint32(min(n, maxHolds)),
 		Generation: l.lease.generation,
 	}
 	return hawserv1.NewCoordinationClient(c.change("claim any", prefix)).ClaimAny(ctx, req)

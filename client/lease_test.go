@@ -22,7 +22,7 @@ import (
 // revoking one leaves the others and the lease intact. The cluster learns when the functions under
 // a revoked hold have returned, without an explicit release.
 func TestLease_HoldsEndOneByOne(t *testing.T) {
-	c := newCrew(t)
+	c := newTestCluster(t)
 	c.shared = true
 	alice, bob := c.join("alice"), c.join("bob")
 	under := alice.under(t, 10*time.Second)
@@ -83,7 +83,7 @@ func TestLease_HoldsEndOneByOne(t *testing.T) {
 // Claim: a second claim of an agent under the same lease waits for the first, and gets its own
 // fence. An abandoned wait leaves nothing behind.
 func TestLease_OneHoldOfAResource(t *testing.T) {
-	c := newCrew(t)
+	c := newTestCluster(t)
 	c.shared = true
 	alice, bob := c.join("alice"), c.join("bob")
 	under := alice.under(t, time.Minute)
@@ -132,7 +132,7 @@ func TestLease_OneHoldOfAResource(t *testing.T) {
 // get about as many as they request. Agents that are held, awaited or without a version are
 // skipped. A released agent goes to another member.
 func TestLease_ClaimAny(t *testing.T) {
-	c := newCrew(t)
+	c := newTestCluster(t)
 	c.shared = true
 	alice, bob := c.join("alice"), c.join("bob")
 	const agents = 300
@@ -209,7 +209,7 @@ func claimAll(t *testing.T, members ...*member) (owned map[string]*client.Claim,
 
 // Claim: if the response to ClaimAny is lost, the next call returns the agents that it claimed.
 func TestLease_ClaimAnyAfterALostAnswer(t *testing.T) {
-	c := newCrew(t)
+	c := newTestCluster(t)
 	alice := c.join("alice")
 	for i := range 5 {
 		must[hawser.Version](t)(alice.Agent(fmt.Sprint("crew/", i)).Save(t.Context(), []byte("x")))

@@ -47,32 +47,32 @@ const (
 
 // progress holds the outcome of a call's attempts so far.
 type progress struct {
-	// place is the call's permit from the window. It is held from the queued state to the end of
+	// permit is the call's permit from the window. It is held from the queued state to the end of
 	// the attempt.
-	place stay
+	permit permit
 	// at is the current attempt. It is nil except in the state sending.
 	at *attempt
 	// attempts counts the attempts that have ended, and pauses the backoffs between them.
 	attempts, pauses uint32
 	// verdict classifies the error of the latest failed attempt.
-	verdict verdict
-	// open is set if an attempt may have been executed.
-	open bool
-	// heard is set if a node has responded to an attempt.
-	heard bool
+	verdict errorClass
+	// maybeExecuted is set if an attempt may have been executed.
+	maybeExecuted bool
+	// responded is set if a node has responded to an attempt.
+	responded bool
 	// stalled is set if an attempt to upload a state timed out.
 	stalled bool
 	// done is set if the call has succeeded.
 	done bool
-	// doubted is set if last reports that the client's cluster is unconfirmed; see [doubt].
-	doubted bool
+	// unconfirmed is set if last reports that the client's cluster is unconfirmed; see [unconfirmedCluster].
+	unconfirmed bool
 	// final is a rejection that ends the call. last is the most informative error so far.
 	final, last error
 }
 
 // attempt is one attempt of a call.
 type attempt struct {
-	to *endpoint
+	endpoint *endpoint
 	// alone is set if there is no other endpoint to try.
 	alone bool
 	// peer has an address once the attempt has reached a connection. gRPC may write it late.
@@ -82,8 +82,8 @@ type attempt struct {
 	unfinished bool
 	// countdown limits a stream, and is nil for a unary call. patience is how long the stream may
 	// stall.
-	countdown *countdown
-	patience  time.Duration
+	countdown    *countdown
+	stallTimeout time.Duration
 	// unlisten stops [conn.listen]. It is nil unless the attempt is a receive-only stream.
 	unlisten func() (silenced bool)
 }
@@ -99,8 +99,8 @@ type sendFunc func(ctx context.Context) (*hawserv1.Header, error)
 func (cl *call) do(ctx context.Context, f sendFunc) error {
 	budget, release := budgetOf(ctx, cl.conn.timeout(cl.bytes))
 	defer release()
-	defer cl.place.end()
-	cl.progress = progress{open: cl.repeat}
+	defer cl.permit.release()
+	cl.progress = progress{maybeExecuted: cl.repeat}
 	if cl.repeat {
 		cl.attempts = 1
 	}
@@ -121,8 +121,8 @@ func (cl *call) do(ctx context.Context, f sendFunc) error {
 		}
 	}
 	err := cl.result(budget)
-	if tell := cl.conn.cfg.OnCall; tell != nil {
-		tell(Call{Op: cl.op, Key: cl.key, Attempts: int(cl.attempts), Took: time.Since(began), FromCopy: cl.fromCopy, Err: err})
+	if onCall := cl.conn.cfg.OnCall; onCall != nil {
+		onCall(Call{Op: cl.op, Key: cl.key, Attempts: int(cl.attempts), Took: time.Since(began), FromCopy: cl.fromCache, Err: err})
 	}
 	return err
 }
@@ -130,8 +130,8 @@ func (cl *call) do(ctx context.Context, f sendFunc) error {
 // queue waits for a permit from the window, if the call needs one.
 func (cl *call) queue(ctx context.Context) callState {
 	err := ctx.Err()
-	if err == nil && cl.queues && cl.bytes <= record.MaxInline {
-		cl.place, err = cl.conn.window.enter(ctx, cl.bytes)
+	if err == nil && cl.throttled && cl.bytes <= record.MaxInline {
+		cl.permit, err = cl.conn.window.acquire(ctx, cl.bytes)
 	}
 	if err != nil {
 		return callEnded
@@ -139,20 +139,20 @@ func (cl *call) queue(ctx context.Context) callState {
 	return callChecking
 }
 
-// check determines the client's cluster with [conn.contact]. It delays a call that would create
+// check determines the client's cluster with [conn.discoverCluster]. It delays a call that would create
 // something while that cluster is unconfirmed.
 func (cl *call) check(ctx context.Context) callState {
-	err := cl.conn.contact(ctx, int(cl.attempts), cl.aboutNode)
+	err := cl.conn.discoverCluster(ctx, int(cl.attempts), cl.aboutNode)
 	if err == nil {
-		err = cl.checkNew(ctx)
+		err = cl.checkCreate(ctx)
 	}
 	if err == nil {
 		return callSending
 	}
-	cl.place.end()
+	cl.permit.release()
 	cl.attempts++
 	cl.verdict = classify(err, false)
-	if _, lasts := errors.AsType[*lastingError](err); lasts {
+	if _, lasts := errors.AsType[*permanentError](err); lasts {
 		cl.verdict.retry = hawser.RetryNever
 	} else if cl.verdict.retry != hawser.RetryNever {
 		cl.verdict.retry = hawser.RetryBackoff // all endpoints were already queried
@@ -164,27 +164,27 @@ func (cl *call) check(ctx context.Context) callState {
 // attempt to the window, the router and the endpoint's adaptive timeout.
 func (cl *call) send(budget *countdown, f sendFunc) callState {
 	c := cl.conn
-	defer cl.place.end()
-	e, alone, err := c.router.pick(&cl.tour)
+	defer cl.permit.release()
+	e, alone, err := c.router.pick(&cl.order)
 	if err != nil {
 		cl.last = err
 		return callEnded
 	}
-	at := &attempt{to: e, alone: alone}
+	at := &attempt{endpoint: e, alone: alone}
 	cl.at = at
 	began := time.Now()
 	header, met, err := cl.exchange(budget, f)
 	cl.at = nil
 	cl.attempts++
-	took := time.Since(began) - cl.slow - transferTime(cl.bytes) // the node's delay, without the expected work
+	took := time.Since(began) - cl.workTime - transferTime(cl.bytes) // the node's delay, without the expected work
 	silenced := at.unlisten != nil && at.unlisten()
 	if err == nil {
-		cl.done, cl.place.answered = true, true
+		cl.done, cl.permit.answered = true, true
 		if cl.shape == unary { // the duration of a stream does not measure the node's latency
-			e.patience.Answered(max(0, took))
+			e.timeout.Answered(max(0, took))
 		}
-		c.learn(header)
-		c.clock.learn(header)
+		c.updateGeneration(header)
+		c.clock.update(header)
 		c.router.succeeded(e, header, silenced)
 		return callEnded
 	}
@@ -192,29 +192,29 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	c.cfg.Logger.Debug("attempt failed", "op", cl.op, "key", cl.key, "endpoint", e.address, "attempt", cl.attempts, "error", err)
 	v := classify(err, at.peer.Addr != nil && !at.unfinished)
 	code := hawser.CodeOf(v.err)
-	cl.open = cl.open || met && v.executed && cl.kind != readOnly
-	cl.place.late = code == hawser.CodeOverloaded && !isAgentsLimit(v.err)
-	if took >= cl.tour.patience-answerTime {
-		e.patience.Missed(cl.tour.patience)
-		cl.place.late = true
+	cl.maybeExecuted = cl.maybeExecuted || met && v.executed && cl.kind != readOnly
+	cl.permit.late = code == hawser.CodeOverloaded && !isAgentRateLimit(v.err)
+	if took >= cl.order.timeout-responseMargin {
+		e.timeout.Missed(cl.order.timeout)
+		cl.permit.late = true
 		cl.stalled = cl.stalled || cl.shape == transfers && cl.kind != readOnly && code == hawser.CodeDeadline
 	}
 	switch {
 	case v.answered:
-		c.router.answered(e, &cl.tour, wire.HintOf(err), code == hawser.CodeUnavailable || code == hawser.CodeOutcomeUnknown)
+		c.router.rejected(e, &cl.order, wire.HintOf(err), code == hawser.CodeUnavailable || code == hawser.CodeOutcomeUnknown)
 	case v.retry == hawser.RetryNever, errors.Is(budget.Err(), context.Canceled): // the endpoint is not at fault
-		c.router.answered(e, &cl.tour, wire.Leader{}, false)
+		c.router.rejected(e, &cl.order, wire.Leader{}, false)
 	default:
 		c.router.failed(e)
 	}
 
-	switch d := c.doubtFor(budget); {
-	case d != nil && code == hawser.CodeNotFound && cl.presumes.missingIsNew && !c.cfg.Stale:
-		v.err, v.retry = cl.doubt(d), hawser.RetryBackoff
+	switch d := c.unconfirmedFor(budget); {
+	case d != nil && code == hawser.CodeNotFound && cl.risk.missingIsNew && !c.cfg.Stale:
+		v.err, v.retry = cl.unconfirmedError(d), hawser.RetryBackoff
 	case v.retry == hawser.RetryNever && cl.amend != nil && cl.amend(v.err):
-		cl.tour.backTo(e)
+		cl.order.retryAt(e)
 		return callQueued
-	case alone && c.router.cluster().IsZero() && isLasting(err):
+	case alone && c.router.cluster().IsZero() && isPermanent(err):
 		v.retry = hawser.RetryNever
 	}
 	cl.verdict = v
@@ -224,11 +224,11 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 // exchange runs f if the attempt's node belongs to the client's cluster. The request names the
 // cluster, so a node of another cluster rejects it. If met is false, nothing was sent.
 func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met bool, err error) {
-	c, e := cl.conn, cl.at.to
+	c, e := cl.conn, cl.at.endpoint
 	ctx, cancel := cl.attemptContext(budget)
 	defer cancel()
 	if !cl.aboutNode {
-		if err := c.meet(ctx, e); err != nil {
+		if err := c.verifyEndpoint(ctx, e); err != nil {
 			return nil, false, err
 		}
 	}
@@ -238,12 +238,12 @@ func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met
 	h, err = f(wire.ForCluster(ctx, c.router.cluster()))
 	switch {
 	case err == nil:
-		err = c.admit(e, h)
-	case !cl.aboutNode && wire.Detailed(err) && !c.router.met(e):
+		err = c.checkCluster(e, h)
+	case !cl.aboutNode && wire.Detailed(err) && !c.router.isVerified(e):
 		// The connection is new. If it leads to another cluster, report that instead of the node's
 		// error.
-		if stranger := c.meet(ctx, e); hawser.CodeOf(wire.FromStatus(stranger)) == hawser.CodeWrongCluster {
-			err = stranger
+		if verifyErr := c.verifyEndpoint(ctx, e); hawser.CodeOf(wire.FromStatus(verifyErr)) == hawser.CodeWrongCluster {
+			err = verifyErr
 		}
 	}
 	return h, true, err
@@ -252,20 +252,20 @@ func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met
 // decide chooses whether and when a failed call is retried.
 func (cl *call) decide(ctx context.Context) callState {
 	v, router := cl.verdict, cl.conn.router
-	code, isSure := hawser.CodeOf(v.err), router.doubt.Load() == nil
-	cl.heard = cl.heard || v.answered
+	code, isSure := hawser.CodeOf(v.err), router.unconfirmed.Load() == nil
+	cl.responded = cl.responded || v.answered
 	// Keep an earlier response or an unconfirmed-cluster error as the last error. Both are more
 	// informative than a timeout.
-	if cl.last == nil || ctx.Err() == nil && (isSure || !cl.doubted) && code != hawser.CodeDeadline && code != hawser.CodeCanceled {
+	if cl.last == nil || ctx.Err() == nil && (isSure || !cl.unconfirmed) && code != hawser.CodeDeadline && code != hawser.CodeCanceled {
 		cl.last = v.err
 	}
-	switch _, allStrangers := router.strangers(); {
-	case v.retry == hawser.RetryNever, code == hawser.CodeWrongCluster && allStrangers && isSure:
+	switch _, allForeign := router.foreignEndpoints(); {
+	case v.retry == hawser.RetryNever, code == hawser.CodeWrongCluster && allForeign && isSure:
 		cl.final = v.err
 		return callEnded
-	case ctx.Err() != nil, cl.kind == onlyOnce && cl.open, router.isClosed():
+	case ctx.Err() != nil, cl.kind == onlyOnce && cl.maybeExecuted, router.isClosed():
 		return callEnded
-	case v.retry != hawser.RetryBackoff && router.more(&cl.tour):
+	case v.retry != hawser.RetryBackoff && router.hasUntried(&cl.order):
 		return callQueued
 	}
 	return callPaused
@@ -286,11 +286,11 @@ func (cl *call) result(ctx context.Context) error {
 	}
 	cause := joinCause(ctx.Err(), cl.last)
 	switch {
-	case cl.final != nil && (!cl.open || cl.isSettled()):
+	case cl.final != nil && (!cl.maybeExecuted || cl.isSettled()):
 		return cl.final
 	case cl.final != nil:
 		return cl.unknown(cl.final)
-	case cl.open:
+	case cl.maybeExecuted:
 		return cl.unknown(cause)
 	case cl.conn.router.isClosed():
 		return errClosed
@@ -302,10 +302,10 @@ func (cl *call) result(ctx context.Context) error {
 		code = hawser.CodeUnavailable // no node responded, or no leader did
 	}
 	msg := fmt.Sprintf("not executed in %d attempts", cl.attempts)
-	if strangers, _ := cl.conn.router.strangers(); len(strangers) > 0 {
+	if foreign, _ := cl.conn.router.foreignEndpoints(); len(foreign) > 0 {
 		code = hawser.CodeUnavailable // the other endpoints do not respond
-		msg += "; not asked, because they belong to another cluster: " + strings.Join(strangers, ", ")
-	} else if !cl.heard && code == hawser.CodeUnavailable {
+		msg += "; not asked, because they belong to another cluster: " + strings.Join(foreign, ", ")
+	} else if !cl.responded && code == hawser.CodeUnavailable {
 		msg = "no node answers; is the cluster running? The call was " + msg
 	}
 	return &hawser.Error{Code: code, Op: cl.op, Key: cl.key, Msg: msg, Err: cause}

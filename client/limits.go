@@ -68,9 +68,9 @@ func (c *Cluster) setLimits(ctx context.Context, r *hawserv1.SetLimitsRequest) e
 	}
 }
 
-// isAgentsLimit reports whether err comes from one agent's save rate limit. The client must not
+// isAgentRateLimit reports whether err comes from one agent's save rate limit. The client must not
 // slow down other agents because of it.
-func isAgentsLimit(err error) bool {
+func isAgentRateLimit(err error) bool {
 	refusal, ok := errors.AsType[*hawser.Error](err)
 	return ok && refusal.Op == wire.OpLimitSaves
 }

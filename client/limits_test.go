@@ -18,7 +18,7 @@ import (
 
 // Claim: after rejections by an overloaded node, a client sends fewer concurrent saves. Rejections
 // by one agent's own limit do not reduce the concurrency, so other agents keep their speed.
-func TestSave_AnAgentsLimitDoesNotSlowItsCrew(t *testing.T) {
+func TestSave_AgentRateLimitDoesNotSlowOthers(t *testing.T) {
 	for op, want := range map[string]int32{"propose": 4, wire.OpLimitSaves: 16} {
 		bubble(t, func(t *testing.T) {
 			cluster, c := start(t, 1)

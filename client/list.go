@@ -22,21 +22,21 @@ import (
 // the first error.
 func (a *Agent) Versions(ctx context.Context, opts ...ListOption) iter.Seq2[hawser.Version, error] {
 	if a.err != nil {
-		return failed[hawser.Version](a.err)
+		return errorSeq[hawser.Version](a.err)
 	}
 	o := listOptions(opts)
 	return list(o, func(limit uint32, token string) ([]hawser.Version, string, error) {
 		req := &hawserv1.VersionsRequest{Agent: wire.AgentToProto(a.id), Limit: limit, PageToken: token, Read: o.proto(), Labels: o.labels, Before: o.before}
 		resp, err := hawserv1.NewStateClient(a.client.read("versions", a.id.String(), o)).Versions(ctx, req)
 		versions := slices.DeleteFunc(convert(resp.GetVersions(), wire.VersionFromProto), func(v hawser.Version) bool {
-			return !o.wants(v.Labels) || o.before != 0 && v.Number >= o.before // nodes of 0.0.1 ignore the filters
+			return !o.matchesLabels(v.Labels) || o.before != 0 && v.Number >= o.before // nodes of 0.0.1 ignore the filters
 		})
 		return versions, resp.GetNextPageToken(), err
 	})
 }
 
-// wants reports whether labels match every [HasLabel] option.
-func (o readOptions) wants(labels map[string]string) bool {
+// matchesLabels reports whether labels match every [HasLabel] option.
+func (o readOptions) matchesLabels(labels map[string]string) bool {
 	for key, value := range o.labels {
 		if has, ok := labels[key]; !ok || has != value {
 			return false
@@ -75,7 +75,7 @@ func (c *Client) Heads(ctx context.Context, agents []hawser.AgentID, opts ...Rea
 func (c *Client) Agents(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.Agent, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {
-		return failed[hawser.Agent](err)
+		return errorSeq[hawser.Agent](err)
 	}
 	return c.agentsOf(ctx, c.cfg.Namespace, prefix, listOptions(opts))
 }
@@ -98,14 +98,14 @@ func (c *Client) namespaces(ctx context.Context, o readOptions) iter.Seq2[string
 func (c *Client) AllAgents(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.Agent, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {
-		return failed[hawser.Agent](err)
+		return errorSeq[hawser.Agent](err)
 	}
 	o := listOptions(opts)
 	return func(yield func(hawser.Agent, error) bool) {
 		o.rest = nil
-		every, n := o, 0
-		every.limit = 0
-		for namespace, err := range c.namespaces(ctx, every) {
+		unlimited, n := o, 0
+		unlimited.limit = 0
+		for namespace, err := range c.namespaces(ctx, unlimited) {
 			if err != nil {
 				yield(hawser.Agent{}, err)
 				return
@@ -165,7 +165,7 @@ func list[T any](o readOptions, fetch page[T]) iter.Seq2[T, error] {
 			if o.rest != nil {
 				*o.rest = next
 			}
-			if next != "" && o.looked != nil && !o.looked(pageEnd(next)) {
+			if next != "" && o.onProgress != nil && !o.onProgress(pageEnd(next)) {
 				return
 			}
 			if left -= len(items); next == "" || o.limit > 0 && left <= 0 {
@@ -202,7 +202,7 @@ func pageEnd(token string) string {
 	return ""
 }
 
-func failed[T any](err error) iter.Seq2[T, error] {
+func errorSeq[T any](err error) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
 		yield(none, err)

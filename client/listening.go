@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// listenEvery is the interval at which the client probes a node that has receive-only streams.
+	// probeInterval is the interval at which the client probes a node that has receive-only streams.
 	// A frozen node leaves its connections open, and gRPC takes 15 s to notice.
-	listenEvery = time.Second
-	// maxSilence is the timeout of a probe.
-	maxSilence = 2 * time.Second
+	probeInterval = time.Second
+	// probeTimeout is the timeout of a probe.
+	probeTimeout = 2 * time.Second
 )
 
 // listen calls end when the node at e stops responding. The returned function cancels that, and
@@ -27,12 +27,12 @@ const (
 func (c *conn) listen(e *endpoint, end func()) (unlisten func() (silenced bool)) {
 	c.router.mu.Lock()
 	defer c.router.mu.Unlock()
-	if e.listeners++; e.heeded == nil {
+	if e.listeners++; e.probeCtx == nil {
 		heeded, silence := context.WithCancel(context.Background())
-		e.heeded = heeded
-		c.goSome(func() { c.heed(e, silence) })
+		e.probeCtx = heeded
+		c.spawn(func() { c.probeLoop(e, silence) })
 	}
-	stop := context.AfterFunc(e.heeded, end)
+	stop := context.AfterFunc(e.probeCtx, end)
 	return func() bool {
 		silenced := !stop()
 		c.router.mu.Lock()
@@ -42,24 +42,24 @@ func (c *conn) listen(e *endpoint, end func()) (unlisten func() (silenced bool))
 	}
 }
 
-// heed probes the node at e until it stops responding or has no more listeners.
-func (c *conn) heed(e *endpoint, silence context.CancelFunc) {
-	for over := false; !over && async.Sleep(c.ctx, listenEvery); {
-		silent := !c.isThere(e)
+// probeLoop probes the node at e until it stops responding or has no more listeners.
+func (c *conn) probeLoop(e *endpoint, silence context.CancelFunc) {
+	for over := false; !over && async.Sleep(c.ctx, probeInterval); {
+		silent := !c.probe(e)
 		c.router.mu.Lock()
 		if over = silent || e.listeners == 0; over {
-			e.heeded = nil //nolint:fatcontext // nothing is nested
+			e.probeCtx = nil //nolint:fatcontext // nothing is nested
 			silence()
 		}
 		c.router.mu.Unlock()
 	}
 }
 
-// isThere reports whether the node at e responds at all, even with an error. On a slow connection
+// probe reports whether the node at e responds at all, even with an error. On a slow connection
 // the response queues behind stream data, so any bytes from the node count too.
-func (c *conn) isThere(e *endpoint) bool {
-	ctx, cancel := context.WithTimeout(c.ctx, maxSilence)
+func (c *conn) probe(e *endpoint) bool {
+	ctx, cancel := context.WithTimeout(c.ctx, probeTimeout)
 	defer cancel()
 	_, err := grpc_health_v1.NewHealthClient(e.conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
-	return status.Code(err) != codes.DeadlineExceeded || time.Since(e.lastHeard()) < maxSilence
+	return status.Code(err) != codes.DeadlineExceeded || time.Since(e.lastReceived()) < probeTimeout
 }

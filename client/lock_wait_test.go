@@ -28,7 +28,7 @@ func (a awaitedLine) Write(line []byte) (int, error) {
 }
 
 // Claim: a caller that waits for a lock that it already holds logs the lock's name.
-func TestLock_WithinItselfIsLogged(t *testing.T) {
+func TestLock_SelfDeadlockIsLogged(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()

@@ -16,24 +16,24 @@ type mailbox struct {
 	// full has capacity 1, and signals an unread update.
 	full chan struct{}
 
-	mu   sync.Mutex
-	word *hawserv1.ParticipateResponse // guarded by mu
+	mu     sync.Mutex
+	update *hawserv1.ParticipateResponse // guarded by mu
 	// turn is the transaction that is being prepared, and over cancels the preparation. Both are
 	// guarded by mu.
-	turn string
-	over context.CancelFunc
+	turn   string
+	cancel context.CancelFunc
 }
 
 func newMailbox() *mailbox { return &mailbox{full: make(chan struct{}, 1)} }
 
 // put stores an update. It cancels the preparation of a transaction that is no longer first in the
 // agent's queue.
-func (m *mailbox) put(word *hawserv1.ParticipateResponse) {
+func (m *mailbox) put(update *hawserv1.ParticipateResponse) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.word = word
-	if m.over != nil && word.GetTurn().GetId().GetId() != m.turn {
-		m.over()
+	m.update = update
+	if m.cancel != nil && update.GetTurn().GetId().GetId() != m.turn {
+		m.cancel()
 	}
 	select {
 	case m.full <- struct{}{}:
@@ -47,22 +47,22 @@ func (m *mailbox) next(ctx context.Context) (*hawserv1.ParticipateResponse, erro
 	case <-m.full:
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		return m.word, nil
+		return m.update, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
 }
 
 // watch calls over when txn is no longer first in the agent's queue, unless stop is called first.
-func (m *mailbox) watch(txn string, over context.CancelFunc) (stop func()) {
+func (m *mailbox) watch(txn string, cancel context.CancelFunc) (stop func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.turn, m.over = txn, over; m.word.GetTurn().GetId().GetId() != txn {
-		over()
+	if m.turn, m.cancel = txn, cancel; m.update.GetTurn().GetId().GetId() != txn {
+		cancel()
 	}
 	return func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.turn, m.over = "", nil
+		m.turn, m.cancel = "", nil
 	}
 }

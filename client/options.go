@@ -108,14 +108,14 @@ type readOptions struct {
 	version     uint64 // 0 for the head
 	limit       int    // 0 for all
 	rest        *string
-	looked      func(to string) bool
+	onProgress  func(to string) bool
 	noMessages  bool
 	isForCache  bool // the caller drops the state
 	labels      map[string]string
-	before      uint64     // 0 for all
-	base        *stateCopy // the version that the caller has
-	isDelta     bool       // return a delta against base instead of the state
-	baseSize    int64      // the size of base, whose state is absent if isDelta is set
+	before      uint64       // 0 for all
+	base        *cachedState // the version that the caller has
+	isDelta     bool         // return a delta against base instead of the state
+	baseSize    int64        // the size of base, whose state is absent if isDelta is set
 }
 
 type writeOption func(o *writeOptions)
@@ -312,5 +312,5 @@ func From(rest *string) ListOption {
 // which may scan many agents between two items. After each page except the last, the list calls
 // more with the last name scanned. If more returns false, the list stops, and [From] can resume it.
 func Looked(more func(to string) bool) ListOption {
-	return listOption(func(o *readOptions) { o.looked = more })
+	return listOption(func(o *readOptions) { o.onProgress = more })
 }

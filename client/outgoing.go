@@ -12,13 +12,13 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// packWhole is the size of the largest state that is compressed before it is sent. A larger state
+// maxPrecompressed is the size of the largest state that is compressed before it is sent. A larger state
 // is compressed while it is sent, again in each attempt, so that it is never in memory twice.
-const packWhole = 4 << 20
+const maxPrecompressed = 4 << 20
 
-// outgoing is a state that is being saved. It is hashed and encoded once for all attempts. Only the
+// outgoingState is a state that is being saved. It is hashed and encoded once for all attempts. Only the
 // delta is recomputed, if the base changes.
-type outgoing struct {
+type outgoingState struct {
 	state []byte
 	hash  hawser.Hash
 	marks *marks
@@ -30,31 +30,31 @@ type outgoing struct {
 	keyframe *record.Content
 	// delta is the delta against base, or nil if a delta is not worthwhile.
 	delta *record.Content
-	base  versionAt
+	base  versionMeta
 }
 
 // outgoing hashes state and prepares it for a save.
-func (a *Agent) outgoing(state []byte) *outgoing {
-	base := a.client.cache.borrow(a.id)
-	defer a.client.cache.giveBack(base)
-	o := &outgoing{state: state}
+func (a *Agent) outgoing(state []byte) *outgoingState {
+	base := a.client.cache.acquire(a.id)
+	defer a.client.cache.release(base)
+	o := &outgoingState{state: state}
 	o.hash, o.crc, o.marks = digest(state, base)
 	return o
 }
 
 // choose decides whether the request with this id sends a delta or the full state. It uses a delta
 // if the expected head is cached and the limits of the delta chain allow it.
-func (o *outgoing) choose(c *cache, id hawser.RequestID) {
-	base := c.borrow(id.Agent)
-	defer c.giveBack(base)
+func (o *outgoingState) choose(c *cache, id hawser.RequestID) {
+	base := c.acquire(id.Agent)
+	defer c.release(base)
 	if o.whole || base == nil || base.generation != id.Generation || id.Expect != nil && *id.Expect != base.number {
 		o.delta = nil
 		return
 	}
-	if o.base == base.versionAt {
+	if o.base == base.versionMeta {
 		return
 	}
-	o.base, o.delta = base.versionAt, nil
+	o.base, o.delta = base.versionMeta, nil
 	if base.chain.NeedsKeyframe(0) || record.Unrelated(base.state, o.state) {
 		return
 	}
@@ -66,16 +66,16 @@ func (o *outgoing) choose(c *cache, id hawser.RequestID) {
 
 // sendWhole makes later attempts send the full state. It returns false if the last attempt already
 // did.
-func (o *outgoing) sendWhole() bool {
+func (o *outgoingState) sendWhole() bool {
 	changed := o.delta != nil
 	o.whole, o.delta = true, nil
 	return changed
 }
 
 // fill puts the state into req, and sets the call's size and shape.
-func (o *outgoing) fill(cl *call, req *hawserv1.SaveRequest) {
+func (o *outgoingState) fill(cl *call, req *hawserv1.SaveRequest) {
 	req.Payload, req.StateSize, cl.shape = o.payload(), 0, unary
-	if cl.fromCopy = o.delta != nil; cl.fromCopy {
+	if cl.fromCache = o.delta != nil; cl.fromCache {
 		req.StateSize = uint64(len(o.state))
 	}
 	if cl.bytes = cmp.Or(len(req.GetPayload().GetData()), len(o.state)); cl.bytes > record.MaxInline {
@@ -85,13 +85,13 @@ func (o *outgoing) fill(cl *call, req *hawserv1.SaveRequest) {
 
 // payload returns the payload of an attempt. If it has no data and the state is not empty, the
 // state must be compressed while it is sent.
-func (o *outgoing) payload() *hawserv1.Payload {
+func (o *outgoingState) payload() *hawserv1.Payload {
 	switch {
 	case o.delta != nil:
 		p := wire.ContentToProto(*o.delta)
 		p.Base = wire.BaseToProto(o.base.number, o.base.sha)
 		return p
-	case len(o.state) > packWhole:
+	case len(o.state) > maxPrecompressed:
 		return &hawserv1.Payload{Encoding: hawserv1.Encoding(record.PackEncoding(o.state)), Size: uint64(len(o.state))}
 	case o.keyframe == nil:
 		keyframe := record.EncodeKeyframe(o.state)

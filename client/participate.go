@@ -97,27 +97,27 @@ func (a *Agent) participate(ctx context.Context, p Participant, fence uint64) er
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	w := &attendant{agent: a, fence: fence, participant: p, news: newMailbox()}
+	w := &participantRunner{agent: a, fence: fence, participant: p, updates: newMailbox()}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		cancel(w.listen(ctx))
 	}()
-	err := w.attend(ctx)
+	err := w.run(ctx)
 	cancel(err)
 	<-done
 	return err
 }
 
-// attendant runs a [Participant] for one agent. Its methods listen and [attendant.attend] each run
+// participantRunner runs a [Participant] for one agent. Its methods listen and [participantRunner.run] each run
 // in their own goroutine.
-type attendant struct {
+type participantRunner struct {
 	agent       *Agent
 	fence       uint64
 	participant Participant
-	news        *mailbox
+	updates     *mailbox
 
-	// The fields below belong to the goroutine that runs [attendant.attend].
+	// The fields below belong to the goroutine that runs [participantRunner.run].
 
 	// voted is the last transaction in which the agent voted. staged is the state sent with a yes
 	// vote, or nil.
@@ -138,34 +138,34 @@ func keyOf(t hawser.TxnInfo) txnKey { return txnKey{t.ID.ID, t.BegunAt.UnixNano(
 // stagedState is the state that a vote has staged.
 type stagedState struct {
 	txn string
-	// asked is the revision of the update that requested the vote. At that revision, the
+	// askedRevision is the revision of the update that requested the vote. At that revision, the
 	// transaction was first in the agent's queue.
-	asked uint64
-	state []byte
-	at    versionAt // without the version number
+	askedRevision uint64
+	state         []byte
+	at            versionMeta // without the version number
 	// answered is set once the response to the vote has supplied at.chain.
 	answered bool
 }
 
 // listen passes updates from the cluster to the mailbox, until ctx ends or a permanent error
 // occurs.
-func (w *attendant) listen(ctx context.Context) error {
+func (w *participantRunner) listen(ctx context.Context) error {
 	req := &hawserv1.ParticipateRequest{Agent: wire.AgentToProto(w.agent.id)}
 	cl := w.agent.client.read("participate", w.agent.id.String(), readOptions{})
 	for m, err := range resume(ctx, cl, hawserv1.NewTransactionsClient(cl).Participate, req) {
 		if err != nil {
 			return err
 		}
-		w.news.put(m)
+		w.updates.put(m)
 	}
 	return nil
 }
 
-// attend processes updates until ctx ends or a permanent error occurs.
-func (w *attendant) attend(ctx context.Context) error {
+// run processes updates until ctx ends or a permanent error occurs.
+func (w *participantRunner) run(ctx context.Context) error {
 	w.finished = make(map[txnKey]bool)
 	for {
-		m, err := w.news.next(ctx)
+		m, err := w.updates.next(ctx)
 		if err != nil {
 			return err
 		}
@@ -177,7 +177,7 @@ func (w *attendant) attend(ctx context.Context) error {
 				return err
 			}
 		}
-		w.tidy(m)
+		w.pruneFinished(m)
 		if err := w.vote(ctx, m); err != nil {
 			return err
 		}
@@ -186,53 +186,53 @@ func (w *attendant) attend(ctx context.Context) error {
 
 // adopt moves the handle to the version that a commit created from the staged state. It discards
 // the staged state if the transaction ended without creating that version.
-func (w *attendant) adopt(ctx context.Context, m *hawserv1.ParticipateResponse) error {
+func (w *participantRunner) adopt(ctx context.Context, m *hawserv1.ParticipateResponse) error {
 	if w.staged == nil {
 		return nil
 	}
 	v := wire.VersionFromProto(m.GetHead())
 	if v.Txn != w.staged.txn || v.SHA256 != w.staged.at.sha {
-		if m.GetTurn().GetId().GetId() != w.staged.txn && m.GetHeader().GetRevision() >= w.staged.asked {
+		if m.GetTurn().GetId().GetId() != w.staged.txn && m.GetHeader().GetRevision() >= w.staged.askedRevision {
 			w.staged = nil
 		}
 		return nil
 	}
-	if err := w.agent.take(ctx, "participate"); err != nil {
+	if err := w.agent.lock(ctx, "participate"); err != nil {
 		return err
 	}
 	w.agent.adopt(v, w.staged.at.generation)
-	w.agent.give()
+	w.agent.unlock()
 	at := w.staged.at
 	at.number = v.Number
 	if w.staged.answered {
-		w.agent.client.cache.keep(at, w.staged.state)
+		w.agent.client.cache.put(at, w.staged.state)
 	}
 	w.staged = nil
 	return nil
 }
 
-// tidy forgets the decisions that the update no longer lists.
-func (w *attendant) tidy(m *hawserv1.ParticipateResponse) {
-	told := make(map[txnKey]bool, len(m.GetOpen()))
+// pruneFinished forgets the decisions that the update no longer lists.
+func (w *participantRunner) pruneFinished(m *hawserv1.ParticipateResponse) {
+	listed := make(map[txnKey]bool, len(m.GetOpen()))
 	for _, t := range m.GetOpen() {
-		told[txnKey{t.GetId().GetId(), t.GetBegunAt().AsTime().UnixNano()}] = true
+		listed[txnKey{t.GetId().GetId(), t.GetBegunAt().AsTime().UnixNano()}] = true
 	}
-	maps.DeleteFunc(w.finished, func(t txnKey, _ bool) bool { return !told[t] })
+	maps.DeleteFunc(w.finished, func(t txnKey, _ bool) bool { return !listed[t] })
 }
 
 // finish applies a decision and acknowledges it.
-func (w *attendant) finish(ctx context.Context, t hawser.TxnInfo, generation uint64) error {
+func (w *participantRunner) finish(ctx context.Context, t hawser.TxnInfo, generation uint64) error {
 	if w.finished[keyOf(t)] {
 		return nil
 	}
-	if err := w.insist(ctx, t.ID, func() error { return w.act(ctx, t) }); err != nil {
+	if err := w.retry(ctx, t.ID, func() error { return w.applyDecision(ctx, t) }); err != nil {
 		return err
 	}
 	req := &hawserv1.AcknowledgeRequest{
 		Id: wire.TxnIDToProto(t.ID), Agent: wire.AgentToProto(w.agent.id), Committed: t.State == hawser.TxnCommitted, Fence: w.fence,
 		Generation: generation,
 	}
-	err := insist(ctx, isPassing, func() error {
+	err := retry(ctx, isRetryable, func() error {
 		_, err := hawserv1.NewTransactionsClient(w.agent.client.change("acknowledge", t.ID.String())).Acknowledge(ctx, req)
 		return err
 	})
@@ -243,7 +243,7 @@ func (w *attendant) finish(ctx context.Context, t hawser.TxnInfo, generation uin
 	return nil
 }
 
-func (w *attendant) act(ctx context.Context, t hawser.TxnInfo) error {
+func (w *participantRunner) applyDecision(ctx context.Context, t hawser.TxnInfo) error {
 	if t.State == hawser.TxnAborted {
 		return w.rollback(ctx, t.ID)
 	}
@@ -259,7 +259,7 @@ func (w *attendant) act(ctx context.Context, t hawser.TxnInfo) error {
 	return w.participant.Commit(ctx, t.ID, version)
 }
 
-func (w *attendant) rollback(ctx context.Context, id hawser.TxnID) error {
+func (w *participantRunner) rollback(ctx context.Context, id hawser.TxnID) error {
 	if w.participant.Rollback == nil {
 		return nil
 	}
@@ -268,12 +268,12 @@ func (w *attendant) rollback(ctx context.Context, id hawser.TxnID) error {
 
 // vote votes in the transaction that is first in the agent's queue, unless the agent has already
 // voted.
-func (w *attendant) vote(ctx context.Context, m *hawserv1.ParticipateResponse) error {
+func (w *participantRunner) vote(ctx context.Context, m *hawserv1.ParticipateResponse) error {
 	t := wire.TxnFromProto(m.GetTurn())
 	if m.GetTurn() == nil || t.State.Decided() || keyOf(t) == w.voted {
 		return nil
 	}
-	if w.bound(t) {
+	if w.hasVoted(t) {
 		return nil
 	}
 	left := t.DeadlineAt.Sub(m.GetHeader().GetMachineTime().AsTime())
@@ -281,9 +281,9 @@ func (w *attendant) vote(ctx context.Context, m *hawserv1.ParticipateResponse) e
 	defer end()
 	preparing, cancel := context.WithCancel(voting)
 	defer cancel()
-	defer w.news.watch(t.ID.ID, cancel)()
+	defer w.updates.watch(t.ID.ID, cancel)()
 	b := &ballot{
-		w: w, id: t.ID, generation: hawser.Generation(m.GetHeader().GetGeneration()), asked: m.GetHeader().GetRevision(),
+		w: w, id: t.ID, generation: hawser.Generation(m.GetHeader().GetGeneration()), askedRevision: m.GetHeader().GetRevision(),
 		req: TxnRequest{ID: t.ID, Payload: m.GetPayload(), Deadline: t.DeadlineAt, Prepared: w.prepared(m, t.ID), Head: m.GetHead().GetNumber()},
 	}
 	cast, err := b.cast(preparing, voting)
@@ -293,20 +293,20 @@ func (w *attendant) vote(ctx context.Context, m *hawserv1.ParticipateResponse) e
 		return nil
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case err != nil && preparing.Err() == nil && !over(err):
+	case err != nil && preparing.Err() == nil && !isVoteTooLate(err):
 		return err
 	}
 	w.voted = keyOf(t)
-	return w.settle(ctx, t.ID, b.generation)
+	return w.rollbackIfAborted(ctx, t.ID, b.generation)
 }
 
-// settle handles a transaction in which no vote is known to have been accepted. If the transaction
+// rollbackIfAborted handles a transaction in which no vote is known to have been accepted. If the transaction
 // was aborted without this agent's vote, settle rolls back the prepared work. But the response to
 // the vote may have been lost, or a previous owner may have voted. That yes vote is binding, so
 // settle must not roll back, and the decision arrives as a normal update.
-func (w *attendant) settle(ctx context.Context, id hawser.TxnID, generation hawser.Generation) error {
+func (w *participantRunner) rollbackIfAborted(ctx context.Context, id hawser.TxnID, generation hawser.Generation) error {
 	aborted := false
-	err := insist(ctx, isPassing, func() error {
+	err := retry(ctx, isRetryable, func() error {
 		t, err := w.agent.client.showTxn(ctx, id.ID, &hawserv1.ShowTransactionRequest{Past: true, Read: &hawserv1.ReadOptions{
 			Consistency: hawserv1.Consistency_CONSISTENCY_LINEARIZABLE, Generation: uint64(generation), // a lagging node may not have the transaction yet
 		}})
@@ -314,7 +314,7 @@ func (w *attendant) settle(ctx context.Context, id hawser.TxnID, generation haws
 		case errors.Is(err, hawser.ErrNotFound) || err == nil && t.State == hawser.TxnAborted:
 			aborted = true
 			return nil
-		case err == nil && t.State == hawser.TxnPending && !w.bound(t):
+		case err == nil && t.State == hawser.TxnPending && !w.hasVoted(t):
 			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "settle", Key: id.String(), Msg: "it is not decided"}
 		}
 		return err
@@ -322,40 +322,40 @@ func (w *attendant) settle(ctx context.Context, id hawser.TxnID, generation haws
 	if err != nil || !aborted {
 		return err
 	}
-	return w.insist(ctx, id, func() error { return w.rollback(ctx, id) })
+	return w.retry(ctx, id, func() error { return w.rollback(ctx, id) })
 }
 
-// bound reports whether the agent has voted.
-func (w *attendant) bound(t hawser.TxnInfo) bool {
+// hasVoted reports whether the agent has voted.
+func (w *participantRunner) hasVoted(t hawser.TxnInfo) bool {
 	return slices.ContainsFunc(t.Participants, func(p hawser.TxnParticipant) bool {
 		return p.Agent == w.agent.id && p.Vote != hawser.VoteNone
 	})
 }
 
-func (w *attendant) prepared(m *hawserv1.ParticipateResponse, id hawser.TxnID) hawser.PreparedID {
+func (w *participantRunner) prepared(m *hawserv1.ParticipateResponse, id hawser.TxnID) hawser.PreparedID {
 	var cluster [16]byte
 	copy(cluster[:], m.GetHeader().GetClusterId())
 	_, epoch := hawser.SplitToken(w.fence)
 	return hawser.NewPreparedID(cluster, hawser.Generation(m.GetHeader().GetGeneration()), id, w.agent.id, epoch)
 }
 
-// over reports whether err means that a vote came too late.
-func over(err error) bool {
+// isVoteTooLate reports whether err means that a vote came too late.
+func isVoteTooLate(err error) bool {
 	return errors.Is(err, hawser.ErrRefused) || errors.Is(err, hawser.ErrNotFound) || errors.Is(err, hawser.ErrRequestMismatch)
 }
 
-// insist retries f, a participant callback for transaction id, until it succeeds or ctx ends.
-func (w *attendant) insist(ctx context.Context, id hawser.TxnID, f func() error) error {
+// retry retries f, a participant callback for transaction id, until it succeeds or ctx ends.
+func (w *participantRunner) retry(ctx context.Context, id hawser.TxnID, f func() error) error {
 	failures := 0
-	return insist(ctx, func(err error) bool {
+	return retry(ctx, func(err error) bool {
 		failures++
-		w.complain(id, failures, err)
+		w.logFailure(id, failures, err)
 		return true
 	}, f)
 }
 
-// complain logs a participant's failure if the count of consecutive failures is a power of two.
-func (w *attendant) complain(id hawser.TxnID, failures int, err error) {
+// logFailure logs a participant's failure if the count of consecutive failures is a power of two.
+func (w *participantRunner) logFailure(id hawser.TxnID, failures int, err error) {
 	if failures&(failures-1) != 0 {
 		return
 	}

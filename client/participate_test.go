@@ -12,8 +12,8 @@ import (
 // Claim: the state staged with a yes vote is kept only while the transaction may commit. The next
 // update that names another transaction discards it. Updates from before the vote, sent by a
 // lagging node, are ignored.
-func TestAttendant_ForgetsWhatCameToNothing(t *testing.T) {
-	word := func(revision uint64, turn string) *hawserv1.ParticipateResponse {
+func TestParticipantRunner_DiscardsStagedState(t *testing.T) {
+	update := func(revision uint64, turn string) *hawserv1.ParticipateResponse {
 		m := &hawserv1.ParticipateResponse{Header: &hawserv1.Header{Revision: revision}, Head: &hawserv1.Version{Number: 3, Txn: "before"}}
 		if turn != "" {
 			m.Turn = &hawserv1.Transaction{Id: &hawserv1.TransactionID{Id: turn}}
@@ -24,13 +24,13 @@ func TestAttendant_ForgetsWhatCameToNothing(t *testing.T) {
 		word *hawserv1.ParticipateResponse
 		kept bool
 	}{
-		"its turn":              {word(9, "t"), true},
-		"before it was begun":   {word(6, ""), true},
-		"aborted":               {word(9, ""), false},
-		"aborted, another turn": {word(9, "u"), false},
+		"its turn":              {update(9, "t"), true},
+		"before it was begun":   {update(6, ""), true},
+		"aborted":               {update(9, ""), false},
+		"aborted, another turn": {update(9, "u"), false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := &attendant{staged: &stagedState{txn: "t", asked: 7, state: make([]byte, 1)}}
+			w := &participantRunner{staged: &stagedState{txn: "t", askedRevision: 7, state: make([]byte, 1)}}
 			if err := w.adopt(t.Context(), c.word); err != nil || (w.staged != nil) != c.kept {
 				t.Errorf("%v, kept %t, want %t", err, w.staged != nil, c.kept)
 			}

@@ -33,9 +33,9 @@ type partsStream struct {
 // sendParts streams req, whose payload is too large for one message. It sends the payload's data if
 // there is any, and otherwise compresses state while sending it.
 func sendParts(ctx context.Context, cl *call, req *hawserv1.SaveRequest, state []byte) (*hawserv1.SaveResponse, error) {
-	cl.mark(req)
+	cl.setAttempt(req)
 	cl.at.unfinished = true
-	stream, err := hawserv1.NewStateClient(cl).SaveParts(wire.WithPatience(ctx, cl.at.patience))
+	stream, err := hawserv1.NewStateClient(cl).SaveParts(wire.WithPatience(ctx, cl.at.stallTimeout))
 	if err != nil {
 		return nil, err
 	}

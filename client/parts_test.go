@@ -198,7 +198,7 @@ func TestRestore_BrokenAtEveryMessage(t *testing.T) {
 }
 
 // A malformed response stream is reported as corrupt, and is not retried.
-func TestRestore_SenselessStreams(t *testing.T) {
+func TestRestore_MalformedStreams(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const part = record.PartSize
 		type response = hawserv1.RestoreResponse

@@ -23,9 +23,9 @@ const (
 	// labelAnswers marks an answer. Its value is the id of the question.
 	labelAnswers = "hawser.answers"
 
-	// lookAfter is the interval at which a waiting question checks that its recipient can still
+	// recipientCheckInterval is the interval at which a waiting question checks that its recipient can still
 	// answer.
-	lookAfter = 5 * time.Second
+	recipientCheckInterval = 5 * time.Second
 	// askerTTL is how long a caller of [Client.Ask] may be paused without losing its answer.
 	askerTTL = 30 * time.Second
 )
@@ -82,15 +82,15 @@ type Questions struct {
 	claim *Claim
 	// base is the number of the agent's last save when the first question was asked.
 	base uint64
-	// looking is a lock that is held while the inbox is scanned.
-	looking chan struct{}
+	// scanSem is a lock that is held while the inbox is scanned.
+	scanSem chan struct{}
 
 	mu sync.Mutex // guards the fields below
-	// looked is set once the inbox was scanned. there holds the answers that the scan found, and
+	// scanned is set once the inbox was scanned. there holds the answers that the scan found, and
 	// newest is the number of the last message that it saw.
-	looked bool
-	there  map[hawser.MessageID]hawser.Message
-	newest uint64
+	scanned bool
+	found   map[hawser.MessageID]hawser.Message
+	newest  uint64
 	// answered counts the answers to each distinct question.
 	answered map[hawser.Hash]int
 	taken    []uint64
@@ -100,7 +100,7 @@ type Questions struct {
 // Questions returns a tracker for the questions that the agent asks before its next save.
 func (c *Claim) Questions() *Questions {
 	return &Questions{
-		claim: c, base: c.agent.position().lastSave(), looking: make(chan struct{}, 1),
+		claim: c, base: c.agent.position().lastSave(), scanSem: make(chan struct{}, 1),
 		answered: make(map[hawser.Hash]int), sessions: make(map[hawser.SessionID]struct{}),
 	}
 }
@@ -146,7 +146,7 @@ func (q *Questions) message(agent string, payload []byte, opts []MessageOption) 
 }
 
 func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message, error) {
-	if err := q.look(ctx); err != nil {
+	if err := q.scanInbox(ctx); err != nil {
 		return hawser.Message{}, unanswered(ctx, m.to, err)
 	}
 	digest := m.digest()
@@ -154,7 +154,7 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 	if ok {
 		return answer, nil
 	}
-	err := q.claim.client().checkAnswerer(ctx, m.to)
+	err := q.claim.client().checkRecipient(ctx, m.to)
 	if err == nil {
 		err = q.claim.client().sendOnce(ctx, m, id.Session)
 	}
@@ -170,33 +170,33 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 	return answer, nil
 }
 
-// look scans the inbox once, before the first question, for answers to the questions of a dead
+// scanInbox scans the inbox once, before the first question, for answers to the questions of a dead
 // process and to abandoned questions.
-func (q *Questions) look(ctx context.Context) error {
+func (q *Questions) scanInbox(ctx context.Context) error {
 	select {
-	case q.looking <- struct{}{}:
-		defer func() { <-q.looking }()
+	case q.scanSem <- struct{}{}:
+		defer func() { <-q.scanSem }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	q.mu.Lock()
-	looked := q.looked
+	scanned := q.scanned
 	q.mu.Unlock()
-	if looked {
+	if scanned {
 		return nil
 	}
-	there, newest := make(map[hawser.MessageID]hawser.Message), uint64(0)
+	found, newest := make(map[hawser.MessageID]hawser.Message), uint64(0)
 	for m, err := range q.claim.agent.Messages(ctx) {
 		if err != nil {
 			return err
 		}
 		if newest = m.Number; !Answers(m).IsZero() {
-			there[Answers(m)] = m
+			found[Answers(m)] = m
 		}
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.there, q.newest, q.looked = there, newest, true
+	q.found, q.newest, q.scanned = found, newest, true
 	return nil
 }
 
@@ -209,14 +209,14 @@ func (q *Questions) find(digest hawser.Hash) (id hawser.MessageID, answer hawser
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", digest, q.base, q.answered[digest]))
 	id = hawser.MessageID{Session: hawser.SessionID(sum[:len(id.Session)]), Sequence: 1}
 	q.sessions[id.Session] = struct{}{}
-	if answer, ok = q.there[id]; ok {
+	if answer, ok = q.found[id]; ok {
 		q.takeLocked(digest, answer)
 	}
 	return id, answer, ok
 }
 
 func (q *Questions) takeLocked(digest hawser.Hash, answer hawser.Message) {
-	delete(q.there, Answers(answer))
+	delete(q.found, Answers(answer))
 	if !slices.Contains(q.taken, answer.Number) { // two goroutines may have asked the same question at once
 		q.taken = append(q.taken, answer.Number)
 		q.answered[digest]++
@@ -230,8 +230,8 @@ func (q *Questions) wait(ctx context.Context, to hawser.AgentID, id hawser.Messa
 	defer watching.Wait()
 	defer cancel(nil)
 	watching.Go(func() {
-		for async.Sleep(ctx, lookAfter) {
-			if err := q.claim.client().checkAnswerer(ctx, to); err != nil {
+		for async.Sleep(ctx, recipientCheckInterval) {
+			if err := q.claim.client().checkRecipient(ctx, to); err != nil {
 				cancel(err)
 			}
 		}
@@ -272,7 +272,7 @@ func (q *Questions) addAnswers(to []uint64) []uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	numbers := slices.Clone(q.taken)
-	for _, late := range q.there {
+	for _, late := range q.found {
 		numbers = append(numbers, late.Number)
 	}
 	slices.Sort(numbers[len(q.taken):])
@@ -284,8 +284,8 @@ func (q *Questions) addAnswers(to []uint64) []uint64 {
 	return to
 }
 
-// forget closes the sessions of the questions in the background.
-func (q *Questions) forget() {
+// closeSessions closes the sessions of the questions in the background.
+func (q *Questions) closeSessions() {
 	q.mu.Lock()
 	sessions := slices.Collect(maps.Keys(q.sessions))
 	clear(q.sessions)
@@ -316,21 +316,21 @@ func (c *Client) Ask(ctx context.Context, agent string, question []byte, opts ..
 	}
 	defer c.background(own.Release)
 	q := own.Questions()
-	defer q.forget()
+	defer q.closeSessions()
 	return q.Ask(ctx, agent, question, opts...)
 }
 
-// absentError reports that no process runs the recipient. It is transient, because cooperating
+// notRunningError reports that no process runs the recipient. It is transient, because cooperating
 // agents do not all start at once.
-type absentError struct{ error }
+type notRunningError struct{ error }
 
-func (absentError) Transient() bool { return true }
-func (e absentError) Unwrap() error { return e.error }
+func (notRunningError) Transient() bool { return true }
+func (e notRunningError) Unwrap() error { return e.error }
 
-// checkAnswerer returns an error if a question to the agent will never be answered: the agent does
+// checkRecipient returns an error if a question to the agent will never be answered: the agent does
 // not exist or has finished, and it has no owner or waiter. It returns nil if it cannot determine
 // that.
-func (c *Client) checkAnswerer(ctx context.Context, to hawser.AgentID) error {
+func (c *Client) checkRecipient(ctx context.Context, to hawser.AgentID) error {
 	a := c.Agent(to.Name)
 	why := "there is no such agent, and nobody runs it"
 	head, err := a.ShowVersion(ctx, 0)
@@ -344,7 +344,7 @@ func (c *Client) checkAnswerer(ctx context.Context, to hawser.AgentID) error {
 	if err != nil || len(owner.Holders) > 0 || owner.Waiting > 0 {
 		return nil //nolint:nilerr // as above
 	}
-	return absentError{&hawser.Error{Code: hawser.CodeNotFound, Op: "ask", Key: to.String(), Msg: why}}
+	return notRunningError{&hawser.Error{Code: hawser.CodeNotFound, Op: "ask", Key: to.String(), Msg: why}}
 }
 
 // unanswered returns the error for a question that got no answer.
@@ -356,7 +356,7 @@ func unanswered(ctx context.Context, to hawser.AgentID, err error) error {
 	case cause != nil:
 		return fmt.Errorf("ask %q: %w", to, cause)
 	case errors.Is(err, hawser.ErrNotFound):
-		return absentError{err}
+		return notRunningError{err}
 	}
 	return err
 }

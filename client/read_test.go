@@ -81,7 +81,7 @@ func TestRestore_DeclaredSizeIsBounded(t *testing.T) {
 }
 
 // Reads are retried after any fault, and never have an unknown outcome.
-func TestRestore_IsRepeated(t *testing.T) {
+func TestRestore_IsRetried(t *testing.T) {
 	for name, fault := range map[string]fakecluster.Fault{
 		"broke": fakecluster.Break, "no answer": fakecluster.Hang, "unavailable": fakecluster.Refuse(hawser.CodeUnavailable),
 	} {

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// recordTime is how long [Agent.Effect] tries to record an outcome while the cluster is
+	// recordTimeout is how long [Agent.Effect] tries to record an outcome while the cluster is
 	// unavailable.
-	recordTime = 5 * time.Minute
+	recordTimeout = 5 * time.Minute
 	// maxReceipts and maxReceiptBytes bound the receipts of a client.
 	maxReceipts     = 10_000
 	maxReceiptBytes = 64 << 20
@@ -74,9 +74,9 @@ func (r *receipt) begin(ctx context.Context, a *Agent, id string, policy hawser.
 // record records an outcome, and retries while the cluster is unavailable.
 func (r *receipt) record(ctx context.Context, a *Agent, end *hawserv1.EffectEnd, o effectOptions) (err error) {
 	r.stage, r.end = notRecorded, end
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
-	_ = insist(ctx, isPassing, func() error { // the last attempt's error is more informative than the timeout
+	_ = retry(ctx, isRetryable, func() error { // the last attempt's error is more informative than the timeout
 		err = r.finish(ctx, a, o)
 		return err
 	})
@@ -124,9 +124,9 @@ func (s *receipts) takeLocked(effect string) *receipt {
 	return r
 }
 
-// keep stores r unless it is empty. At the size limits, it evicts the oldest receipt of the lowest
+// put stores r unless it is empty. At the size limits, it evicts the oldest receipt of the lowest
 // stage. That effect's policy then decides, as after a crash.
-func (s *receipts) keep(effect string, r *receipt) {
+func (s *receipts) put(effect string, r *receipt) {
 	if r.stage == nothingKnown {
 		return
 	}

@@ -14,14 +14,14 @@ import (
 func TestReceipts_DropTheCheapestFirst(t *testing.T) {
 	var s receipts
 	large := &hawserv1.EffectEnd{Result: make([]byte, maxReceiptBytes/2)}
-	s.keep("paid", &receipt{stage: notRecorded, end: &hawserv1.EffectEnd{Result: []byte("receipt")}})
-	s.keep("old", &receipt{stage: notKept, end: large})
-	s.keep("new", &receipt{stage: notKept, end: large})
+	s.put("paid", &receipt{stage: notRecorded, end: &hawserv1.EffectEnd{Result: []byte("receipt")}})
+	s.put("old", &receipt{stage: notKept, end: large})
+	s.put("new", &receipt{stage: notKept, end: large})
 	if s.kept["old"] != nil || s.kept["new"] == nil {
 		t.Errorf("%d receipts with %d bytes", len(s.kept), s.bytes)
 	}
 	for i := range maxReceipts + 1 {
-		s.keep(fmt.Sprint(i), &receipt{stage: notCalled})
+		s.put(fmt.Sprint(i), &receipt{stage: notCalled})
 	}
 	if len(s.kept) != maxReceipts || s.kept["1"] != nil || s.take("paid").stage != notRecorded || s.bytes != 0 {
 		t.Errorf("%d receipts with %d bytes", len(s.kept), s.bytes)

@@ -13,22 +13,22 @@ import (
 
 // Claim: a lease that ends because its token was revoked reports that reason, unless a later
 // renewal was confirmed.
-func TestLease_SaysWhyItWasRefused(t *testing.T) {
+func TestLease_ReportsAuthFailure(t *testing.T) {
 	l := &lease{ctx: t.Context()}
-	l.refuse(&hawser.Error{Code: hawser.CodeUnavailable, Msg: "no leader"})
-	if why := l.unconfirmed(); strings.Contains(why, "no leader") {
+	l.recordAuthError(&hawser.Error{Code: hawser.CodeUnavailable, Msg: "no leader"})
+	if why := l.expiryReason(); strings.Contains(why, "no leader") {
 		t.Errorf("a node that was away: %s", why)
 	}
 	revoked := &hawser.Error{Code: hawser.CodeUnauthenticated, Msg: "the token was revoked"}
-	l.refuse(revoked)
+	l.recordAuthError(revoked)
 	if soon, later := pauseAfter(hawser.ErrUnavailable, time.Second), pauseAfter(revoked, time.Second); soon != renewPause || later != time.Second {
 		t.Errorf("the next renewal goes after %s if no node answers, after %s if they refuse", soon, later)
 	}
-	if why := l.unconfirmed(); !strings.Contains(why, "the token was revoked") {
+	if why := l.expiryReason(); !strings.Contains(why, "the token was revoked") {
 		t.Errorf("a refusal: %s", why)
 	}
 	l.confirm(bootNow())
-	if why := l.unconfirmed(); strings.Contains(why, "revoked") {
+	if why := l.expiryReason(); strings.Contains(why, "revoked") {
 		t.Errorf("after a confirmation: %s", why)
 	}
 }

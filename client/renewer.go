@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// renewals is the number of renewals per TTL.
-	renewals = 6
+	// renewalsPerTTL is the number of renewals per TTL.
+	renewalsPerTTL = 6
 	// maxFollowed limits the hints in one message, which must not exceed 512 KiB.
 	maxFollowed = 256
-	// renewTimeout is the initial timeout of a renewal; see [renewStream.patience]. renewPause is
+	// renewTimeout is the initial timeout of a renewal; see [keepAliveStream.timeout]. renewPause is
 	// the pause after a failed renewal.
 	renewTimeout = 500 * time.Millisecond
 	renewPause   = 50 * time.Millisecond
@@ -30,25 +30,25 @@ const (
 	maxRenewed = 4096
 )
 
-// renewer renews all leases of a client on one stream, one message at a time. Its goroutine runs
+// keepAlive renews all leases of a client on one stream, one message at a time. Its goroutine runs
 // while the client has leases.
-type renewer struct {
+type keepAlive struct {
 	client *Client
 	wake   chan struct{}
 
-	mu      sync.Mutex
-	leases  map[hawser.LeaseID]*lease
-	every   time.Duration // the current interval between renewals
-	running bool
-	closed  bool
+	mu       sync.Mutex
+	leases   map[hawser.LeaseID]*lease
+	interval time.Duration // the current interval between renewals
+	running  bool
+	closed   bool
 }
 
-func newRenewer(c *Client) *renewer {
-	return &renewer{client: c, wake: make(chan struct{}, 1), leases: make(map[hawser.LeaseID]*lease)}
+func newKeepAlive(c *Client) *keepAlive {
+	return &keepAlive{client: c, wake: make(chan struct{}, 1), leases: make(map[hawser.LeaseID]*lease)}
 }
 
 // add starts renewing l, which is valid for the duration confirmed.
-func (r *renewer) add(l *lease, confirmed time.Duration) error {
+func (r *keepAlive) add(l *lease, confirmed time.Duration) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
@@ -57,9 +57,9 @@ func (r *renewer) add(l *lease, confirmed time.Duration) error {
 	r.leases[l.id] = l
 	if !r.running {
 		r.running = true
-		r.client.goSome(r.run)
+		r.client.spawn(r.run)
 	}
-	if confirmed > 2*r.every && r.every > 0 {
+	if confirmed > 2*r.interval && r.interval > 0 {
 		return nil // the next round renews it in time
 	}
 	select {
@@ -69,21 +69,21 @@ func (r *renewer) add(l *lease, confirmed time.Duration) error {
 	return nil
 }
 
-func (r *renewer) remove(l *lease) {
+func (r *keepAlive) remove(l *lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.leases, l.id)
 }
 
 // loseAll ends all leases locally, without notifying the cluster.
-func (r *renewer) loseAll(why string) {
+func (r *keepAlive) loseAll(why string) {
 	for _, l := range r.clear(false) {
 		l.lose(why)
 	}
 }
 
 // close ends all leases, and notifies the cluster in the background.
-func (r *renewer) close() {
+func (r *keepAlive) close() {
 	for _, l := range r.clear(true) {
 		if idle := l.lose("the client was closed"); idle { // otherwise a function may still be running under it
 			r.client.background(l.end)
@@ -92,7 +92,7 @@ func (r *renewer) close() {
 }
 
 // clear removes and returns all leases. If closed is set, no lease can be added afterward.
-func (r *renewer) clear(closed bool) map[hawser.LeaseID]*lease {
+func (r *keepAlive) clear(closed bool) map[hawser.LeaseID]*lease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.closed = r.closed || closed
@@ -103,43 +103,43 @@ func (r *renewer) clear(closed bool) map[hawser.LeaseID]*lease {
 
 // next returns the leases to renew and the interval until the next round. If ok is false, there are
 // no leases and the goroutine must exit.
-func (r *renewer) next() (leases []*lease, every time.Duration, ok bool) {
+func (r *keepAlive) next() (leases []*lease, interval time.Duration, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.leases) == 0 || r.closed {
 		r.running = false
 		return nil, 0, false
 	}
-	every = hawser.MaxTTL
+	interval = hawser.MaxTTL
 	for _, l := range r.leases {
 		leases = append(leases, l)
-		if every = min(every, l.ttl/renewals); l.reports() {
-			every = min(every, reportEvery)
+		if interval = min(interval, l.ttl/renewalsPerTTL); l.hasReporters() {
+			interval = min(interval, reportInterval)
 		}
 	}
-	r.every = every
-	return leases, every, true
+	r.interval = interval
+	return leases, interval, true
 }
 
-func (r *renewer) run() {
-	s := &renewStream{client: r.client, tour: tour{leader: true}}
+func (r *keepAlive) run() {
+	s := &keepAliveStream{client: r.client, tour: attemptOrder{leader: true}}
 	defer s.closeSpare()
 	defer s.end()
 	for {
-		leases, every, ok := r.next()
+		leases, interval, ok := r.next()
 		if !ok {
 			return
 		}
-		pause := every
+		pause := interval
 		for len(leases) > 0 {
 			n := min(maxRenewed, len(leases))
 			again, err := s.renew(r.client.ctx, leases[:n])
 			if err != nil {
 				r.client.cfg.Logger.Debug("leases were not renewed", "error", err)
 				for _, l := range leases {
-					l.refuse(err)
+					l.recordAuthError(err)
 				}
-				pause = pauseAfter(err, every)
+				pause = pauseAfter(err, interval)
 				break
 			}
 			leases = append(leases[n:], again...)
@@ -155,51 +155,51 @@ func (r *renewer) run() {
 
 // pauseAfter returns the pause after a failed renewal. An unresponsive node can cost a lease, so
 // the next node is tried soon. After an authorization error, a quick retry would be useless.
-func pauseAfter(err error, every time.Duration) time.Duration {
-	if isRefusal(err) {
-		return every
+func pauseAfter(err error, interval time.Duration) time.Duration {
+	if isAuthError(err) {
+		return interval
 	}
-	return min(every, renewPause)
+	return min(interval, renewPause)
 }
 
-// renewStream is the stream on which leases are renewed.
-type renewStream struct {
+// keepAliveStream is the stream on which leases are renewed.
+type keepAliveStream struct {
 	client   *Client
-	tour     tour
+	tour     attemptOrder
 	endpoint *endpoint
 	stream   grpc.BidiStreamingClient[hawserv1.KeepAliveRequest, hawserv1.KeepAliveResponse]
 	cancel   context.CancelFunc
 	sequence uint64
 	// late counts the renewals that timed out since the last fast response.
 	late int
-	// spare is a second connection to a node, or nil; see [renewStream.way].
+	// spare is a second connection to a node, or nil; see [keepAliveStream.connFor].
 	spare *endpoint
 }
 
-// patience returns the timeout of one renewal. It starts short, so that a frozen node does not cost
+// timeout returns the timeout of one renewal. It starts short, so that a frozen node does not cost
 // a lease. It doubles after every two timeouts, up to a third of the shortest TTL, so that a slow
 // cluster does not cost all leases.
-func (r *renewStream) patience(leases []*lease) time.Duration {
-	most := hawser.MaxTTL
+func (r *keepAliveStream) timeout(leases []*lease) time.Duration {
+	limit := hawser.MaxTTL
 	for _, l := range leases {
-		most = min(most, l.ttl/3)
+		limit = min(limit, l.ttl/3)
 	}
-	return max(renewTimeout, min(renewTimeout<<min(r.late/2, 10), most))
+	return max(renewTimeout, min(renewTimeout<<min(r.late/2, 10), limit))
 }
 
 // renew renews leases, and opens a stream if necessary. It returns the leases whose reports did not
 // all fit into the message.
-func (r *renewStream) renew(ctx context.Context, leases []*lease) (again []*lease, err error) {
-	patience := r.patience(leases)
+func (r *keepAliveStream) renew(ctx context.Context, leases []*lease) (again []*lease, err error) {
+	timeout := r.timeout(leases)
 	if r.stream == nil {
-		if err := r.open(ctx, patience); err != nil {
+		if err := r.open(ctx, timeout); err != nil {
 			return nil, err
 		}
 	}
 	if r.endpoint.conn.GetState() == connectivity.Shutdown { // the client has left the node, so stop using the spare too
 		r.cancel()
 	}
-	guard := time.AfterFunc(patience, r.cancel)
+	guard := time.AfterFunc(timeout, r.cancel)
 	defer guard.Stop()
 	r.sequence++
 	req := &hawserv1.KeepAliveRequest{Sequence: r.sequence}
@@ -216,7 +216,7 @@ func (r *renewStream) renew(ctx context.Context, leases []*lease) (again []*leas
 		asked = append(asked, l)
 		req.Leases = append(req.Leases, l.id[:]...)
 		// These are only hints, so they must not make the message too large.
-		for id, version := range l.follows {
+		for id, version := range l.cachedVersions {
 			if len(req.GetFollowed()) == maxFollowed {
 				break
 			}
@@ -245,13 +245,13 @@ func (r *renewStream) renew(ctx context.Context, leases []*lease) (again []*leas
 		return nil, err
 	}
 	r.client.router.succeededStream(resp.GetHeader())
-	r.take(resp, asked, sent)
+	r.apply(resp, asked, sent)
 	return again, nil
 }
 
-// take applies a renewal response. It ends the expired leases and the revoked holds, and confirms
+// apply applies a renewal response. It ends the expired leases and the revoked holds, and confirms
 // the other leases.
-func (r *renewStream) take(resp *hawserv1.KeepAliveResponse, asked []*lease, sent time.Duration) {
+func (r *keepAliveStream) apply(resp *hawserv1.KeepAliveResponse, asked []*lease, sent time.Duration) {
 	expired := make(map[hawser.LeaseID]bool)
 	const size = len(hawser.LeaseID{})
 	for packed := resp.GetExpired(); len(packed) >= size; packed = packed[size:] {
@@ -275,17 +275,17 @@ func (r *renewStream) take(resp *hawserv1.KeepAliveResponse, asked []*lease, sen
 	}
 }
 
-func (r *renewStream) open(ctx context.Context, patience time.Duration) error {
+func (r *keepAliveStream) open(ctx context.Context, timeout time.Duration) error {
 	e, _, err := r.client.router.pick(&r.tour)
 	if err != nil {
 		return err
 	}
 	ctx, r.cancel = context.WithCancel(ctx)
-	guard := time.AfterFunc(patience, r.cancel)
+	guard := time.AfterFunc(timeout, r.cancel)
 	defer guard.Stop()
 	var stream grpc.BidiStreamingClient[hawserv1.KeepAliveRequest, hawserv1.KeepAliveResponse]
-	way := r.way(e)
-	if err = r.client.meet(ctx, way); err == nil {
+	way := r.connFor(e)
+	if err = r.client.verifyEndpoint(ctx, way); err == nil {
 		stream, err = hawserv1.NewCoordinationClient(way.conn).KeepAlive(wire.ForCluster(ctx, r.client.router.cluster()))
 	}
 	if err != nil {
@@ -302,10 +302,10 @@ func (r *renewStream) open(ctx context.Context, patience time.Duration) error {
 	return nil
 }
 
-// way returns the connection on which to renew at e. On a slow connection, a renewal can queue
+// connFor returns the connection on which to renew at e. On a slow connection, a renewal can queue
 // behind megabytes of a state. After a timeout during a transfer, renewals therefore get their own
 // connection.
-func (r *renewStream) way(e *endpoint) *endpoint {
+func (r *keepAliveStream) connFor(e *endpoint) *endpoint {
 	isClogged := r.late > 0 && r.client.router.transfers.Load() > 0
 	if !isClogged || r.spare != nil && (r.spare.address != e.address || r.spare.index != e.index) {
 		r.closeSpare()
@@ -318,7 +318,7 @@ func (r *renewStream) way(e *endpoint) *endpoint {
 	return cmp.Or(r.spare, e)
 }
 
-func (r *renewStream) closeSpare() {
+func (r *keepAliveStream) closeSpare() {
 	if r.spare != nil {
 		r.spare.close()
 		r.spare = nil
@@ -327,9 +327,9 @@ func (r *renewStream) closeSpare() {
 
 // drop abandons the stream after err. The next stream goes to the leader that err names, or to
 // another node.
-func (r *renewStream) drop(err error) {
+func (r *keepAliveStream) drop(err error) {
 	if wire.Detailed(err) {
-		r.client.router.answered(r.endpoint, &r.tour, wire.HintOf(err), false)
+		r.client.router.rejected(r.endpoint, &r.tour, wire.HintOf(err), false)
 	} else {
 		r.client.router.failed(r.endpoint)
 	}
@@ -338,10 +338,10 @@ func (r *renewStream) drop(err error) {
 }
 
 // end closes a healthy stream.
-func (r *renewStream) end() {
+func (r *keepAliveStream) end() {
 	if r.stream == nil {
 		return
 	}
 	r.cancel()
-	r.client.router.answered(r.endpoint, &r.tour, wire.Leader{}, false)
+	r.client.router.rejected(r.endpoint, &r.tour, wire.Leader{}, false)
 }

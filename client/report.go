@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// reportEvery is the maximum interval between renewals that carry reports.
-	reportEvery = time.Second
+	// reportInterval is the maximum interval between renewals that carry reports.
+	reportInterval = time.Second
 	// maxReports and maxReported limit the number and the total bytes of the reports in one
 	// message.
 	maxReports  = 1024
@@ -39,8 +39,8 @@ type Reporter struct {
 // Set queues a report, which is sent once, within about a second. It replaces any unsent report.
 // Long texts are truncated, and metrics without a name or a finite value are dropped.
 func (r *Reporter) Set(report hawser.HealthReport) {
-	report.Problem, report.LastOdd = cut(report.Problem, hawser.MaxProblem), cut(report.LastOdd, hawser.MaxProblem)
-	report.WaitsFor = cut(report.WaitsFor, hawser.MaxProblem)
+	report.Problem, report.LastOdd = truncate(report.Problem, hawser.MaxProblem), truncate(report.LastOdd, hawser.MaxProblem)
+	report.WaitsFor = truncate(report.WaitsFor, hawser.MaxProblem)
 	report.Metrics = reportable(report.Metrics)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -50,7 +50,7 @@ func (r *Reporter) Set(report hawser.HealthReport) {
 // reportable returns a copy of the metrics that the cluster accepts.
 func reportable(metrics []hawser.Metric) (list []hawser.Metric) {
 	for _, m := range metrics {
-		m.Name = cut(m.Name, hawser.MaxMetricName)
+		m.Name = truncate(m.Name, hawser.MaxMetricName)
 		if m.Name != "" && !math.IsNaN(m.Value) && !math.IsInf(m.Value, 0) && len(list) < hawser.MaxMetrics {
 			list = append(list, m)
 		}
@@ -58,8 +58,8 @@ func reportable(metrics []hawser.Metric) (list []hawser.Metric) {
 	return list
 }
 
-// cut returns text as valid UTF-8, truncated to limit bytes.
-func cut(text string, limit int) string {
+// truncate returns text as valid UTF-8, truncated to limit bytes.
+func truncate(text string, limit int) string {
 	text = strings.ToValidUTF8(text, "?")
 	if len(text) > limit {
 		text = strings.ToValidUTF8(text[:limit], "")
@@ -84,8 +84,8 @@ func (r *Reporter) take() hawser.HealthReport {
 // a time. Locks ignore this option.
 func Reports(r *Reporter) HoldOption { return func(o *holdOptions) { o.reporter = r } }
 
-// reporting associates a reporter with its agent.
-type reporting struct {
+// agentReporter associates a reporter with its agent.
+type agentReporter struct {
 	agent    hawser.AgentID
 	reporter *Reporter
 }
@@ -95,7 +95,7 @@ func (h *hold) report(r *Reporter) (stop func()) {
 	if r == nil || h.lease == nil {
 		return func() {}
 	}
-	l, added := h.lease, &reporting{agent: h.resource.Name, reporter: r}
+	l, added := h.lease, &agentReporter{agent: h.resource.Name, reporter: r}
 	l.mu.Lock()
 	l.reporting = append(l.reporting, added)
 	l.mu.Unlock()
@@ -118,8 +118,8 @@ func (h *hold) report(r *Reporter) (stop func()) {
 // the [Reports] option.
 func (c *Claim) Report(r *Reporter) (stop func()) { return c.report(r) }
 
-// reports reports whether the lease has any reporter.
-func (l *lease) reports() bool {
+// hasReporters reports whether the lease has any reporter.
+func (l *lease) hasReporters() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.reporting) > 0

@@ -58,17 +58,17 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 		cp, _, err := a.restore(ctx, o)
 		return cp, err
 	}
-	if err := a.take(ctx, "restore"); err != nil {
+	if err := a.lock(ctx, "restore"); err != nil {
 		return Checkpoint{}, err
 	}
-	defer a.give()
+	defer a.unlock()
 	cp, generation, err := a.restore(ctx, o)
 	switch {
 	case err == nil:
 		a.setPosition(positionAt(cp.Version, generation))
 	case errors.Is(err, hawser.ErrNotFound) && !o.stale:
 		p := a.position()
-		p.head, p.open = 0, nil
+		p.head, p.pending = 0, nil
 		a.setPosition(p)
 	}
 	return cp, err
@@ -79,7 +79,7 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 // versions efficiently, restore them oldest first and pass each as the base of the next.
 func FromBase(cp Checkpoint) RestoreOption {
 	return restoreOption(func(o *readOptions) {
-		o.base = &stateCopy{versionAt: versionAt{agent: cp.Version.Agent, number: cp.Version.Number, sha: cp.Version.SHA256}, state: cp.State}
+		o.base = &cachedState{versionMeta: versionMeta{agent: cp.Version.Agent, number: cp.Version.Number, sha: cp.Version.SHA256}, state: cp.State}
 	})
 }
 
@@ -90,15 +90,15 @@ func FromBase(cp Checkpoint) RestoreOption {
 // state.
 func DeltaFrom(v hawser.Version) RestoreOption {
 	return restoreOption(func(o *readOptions) {
-		o.base = &stateCopy{versionAt: versionAt{agent: v.Agent, number: v.Number, sha: v.SHA256}}
+		o.base = &cachedState{versionMeta: versionMeta{agent: v.Agent, number: v.Number, sha: v.SHA256}}
 		o.baseSize, o.isDelta = v.Size, true
 	})
 }
 
 // nearest returns the best base for a restore: kept, which is the cached version, the version that
 // the caller supplied, or nil.
-func (o readOptions) nearest(agent hawser.AgentID, kept *stateCopy) *stateCopy {
-	fits := func(h *stateCopy) bool {
+func (o readOptions) nearest(agent hawser.AgentID, kept *cachedState) *cachedState {
+	fits := func(h *cachedState) bool {
 		return h != nil && h.agent == agent && (o.version == 0 || h.number <= o.version)
 	}
 	if fits(o.base) && (o.isDelta || !fits(kept) || kept.number < o.base.number) {
@@ -113,25 +113,25 @@ func (o readOptions) nearest(agent hawser.AgentID, kept *stateCopy) *stateCopy {
 // restore fetches a version, as deltas against a local base if possible. If the content is corrupt,
 // it retries without the base, and then on other nodes.
 func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.Generation, error) {
-	kept := a.client.cache.borrow(a.id)
-	defer a.client.cache.giveBack(kept)
+	kept := a.client.cache.acquire(a.id)
+	defer a.client.cache.release(kept)
 	base := o.nearest(a.id, kept)
-	var t tour
+	var t attemptOrder
 	cp, at, err := a.fetch(ctx, o, base, &t)
 	if base != nil && errors.Is(err, hawser.ErrCorrupt) {
-		a.client.cache.drop(base) // either side may be corrupt, and a full fetch needs no base
-		t = tour{}
+		a.client.cache.evict(base) // either side may be corrupt, and a full fetch needs no base
+		t = attemptOrder{}
 		cp, at, err = a.fetch(ctx, o, nil, &t)
 	}
 	if errors.Is(err, hawser.ErrCorrupt) {
-		cp, at, err = a.fetchElsewhere(ctx, o, &t, err)
+		cp, at, err = a.fetchFromOtherNodes(ctx, o, &t, err)
 	}
 	return cp, at.generation, err
 }
 
 // fetch requests a version, starting at the endpoint that t selects. It rebuilds the state from the
 // response and base, which may be nil, and caches it.
-func (a *Agent) fetch(ctx context.Context, o readOptions, base *stateCopy, t *tour) (Checkpoint, versionAt, error) {
+func (a *Agent) fetch(ctx context.Context, o readOptions, base *cachedState, t *attemptOrder) (Checkpoint, versionMeta, error) {
 	req := &hawserv1.RestoreRequest{Agent: wire.AgentToProto(a.id), Version: o.version, Read: o.proto(), Messages: o.version == 0 && !o.noMessages, Effects: true}
 	if base != nil {
 		req.Base = wire.BaseToProto(base.number, base.sha)
@@ -140,38 +140,38 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *stateCopy, t *to
 	if size := a.position().size; base == nil && size > mux.MaxAnswer {
 		opts = append(opts, mux.Alone())
 	}
-	var in *incoming
+	var in *restoreReceiver
 	defer func() { in.end(false) }()
 	cl := a.client.read("restore", a.id.String(), o)
-	cl.bytes, cl.shape, cl.presumes.missingIsNew, cl.queues = int(a.position().size), transfers, true, true
-	cl.tour.tried, cl.tour.hint = t.tried, t.hint
+	cl.bytes, cl.shape, cl.risk.missingIsNew, cl.throttled = int(a.position().size), transfers, true, true
+	cl.order.tried, cl.order.hint = t.tried, t.hint
 	err := cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 		stream, err := hawserv1.NewStateClient(cl).Restore(ctx, req, opts...)
 		if err != nil {
 			return nil, err
 		}
 		in.end(false) // releases the previous attempt's memory
-		in, cl.fromCopy = &incoming{room: flowcontrol.RoomOf(ctx)}, false
+		in, cl.fromCache = &restoreReceiver{room: flowcontrol.RoomOf(ctx)}, false
 		err = in.receive(stream, cl)
 		return in.header, err
 	})
-	*t = cl.tour
+	*t = cl.order
 	if err == nil {
-		err = in.damage
+		err = in.err
 	}
 	if err != nil {
-		return Checkpoint{}, versionAt{}, err
+		return Checkpoint{}, versionMeta{}, err
 	}
 	state, difference, err := a.verify(in, o, base)
 	if err != nil {
-		return Checkpoint{}, versionAt{}, err
+		return Checkpoint{}, versionMeta{}, err
 	}
 	v := in.version
-	at := versionAt{
+	at := versionMeta{
 		agent: a.id, number: v.Number, generation: hawser.Generation(in.header.GetGeneration()), sha: v.SHA256, chain: in.stored,
 	}
 	if difference == nil {
-		a.client.cache.keep(at, state)
+		a.client.cache.put(at, state)
 		in.end(!o.isForCache)
 	}
 	return Checkpoint{
@@ -183,7 +183,7 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *stateCopy, t *to
 // verify rebuilds the state from the response, and checks its version number and SHA-256. If the
 // caller asked for a delta, it returns the unverified delta instead. The caller may modify the
 // result.
-func (a *Agent) verify(in *incoming, o readOptions, base *stateCopy) (state, difference []byte, err error) {
+func (a *Agent) verify(in *restoreReceiver, o readOptions, base *cachedState) (state, difference []byte, err error) {
 	v := in.version
 	corrupt := func(msg string, err error) error {
 		return &hawser.Error{Code: hawser.CodeCorrupt, Op: "restore", Key: fmt.Sprintf("%s@%d", a.id, v.Number), Msg: msg, Err: err}
@@ -192,7 +192,7 @@ func (a *Agent) verify(in *incoming, o readOptions, base *stateCopy) (state, dif
 		return nil, nil, corrupt(fmt.Sprintf("the node answered with version %d of %q", v.Number, v.Agent), nil)
 	}
 	if o.isDelta && in.based && base == o.base {
-		if difference, err = in.difference(o.baseSize); err != nil {
+		if difference, err = in.joinDeltas(o.baseSize); err != nil {
 			return nil, nil, corrupt("what the node sent as differences", err)
 		}
 		return nil, difference, nil
@@ -201,7 +201,7 @@ func (a *Agent) verify(in *incoming, o readOptions, base *stateCopy) (state, dif
 	if err != nil {
 		return nil, nil, corrupt("the content that the node sent cannot be unpacked", err)
 	}
-	if in.based && len(in.chain) == 0 && base.vouchesFor(state, v.SHA256) {
+	if in.based && len(in.chain) == 0 && base.matchesHash(state, v.SHA256) {
 		return state, nil, nil
 	}
 	if got := hawser.Hash(sha256.Sum256(state)); got != v.SHA256 {

@@ -44,11 +44,11 @@ func resume[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 				}
 			}
 			isFinal := func(err error) bool { return errors.Is(ended, err) }
-			if ended != nil && (!isPassing(ended) || slices.ContainsFunc(final, isFinal)) {
+			if ended != nil && (!isRetryable(ended) || slices.ContainsFunc(final, isFinal)) {
 				yield(nil, ended)
 				return
 			}
-			breathe(ctx)
+			sleepJitter(ctx)
 		}
 		yield(nil, notStarted(cl.op, cl.key, ctx.Err()))
 	}
@@ -60,7 +60,7 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 	return func(yield func(P, error) bool) {
 		var broken error
 		left := false
-		cl.shape, cl.tour = listens, tour{leader: cl.tour.leader}
+		cl.shape, cl.order = listens, attemptOrder{leader: cl.order.leader}
 		err := cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 			if left { // the client has switched clusters since the previous attempt
 				return nil, nil
@@ -97,9 +97,9 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 	}
 }
 
-// breathe sleeps briefly before a stream is reopened, so that a stream that keeps ending
+// sleepJitter sleeps briefly before a stream is reopened, so that a stream that keeps ending
 // immediately does not cause a busy loop.
-func breathe(ctx context.Context) { async.Sleep(ctx, rand.N(firstBackoff)) }
+func sleepJitter(ctx context.Context) { async.Sleep(ctx, rand.N(firstBackoff)) }
 
 // endOf converts io.EOF before a stream's first message into an Unavailable error.
 func endOf(err error) error {

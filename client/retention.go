@@ -69,12 +69,12 @@ func (c *Client) setRetention(ctx context.Context, op, prefix string, rules *haw
 	}
 	req := &hawserv1.SetRetentionRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Rules: rules, DryRun: o.dryRun}
 	cl := c.change(op, prefix)
-	cl.presumes.creates = true
+	cl.risk.creates = true
 	if o.dryRun {
 		cl = c.read(op, prefix, readOptions{})
-		cl.slow = dryRunTime
+		cl.workTime = dryRunTime
 	}
-	budget, cancel := budgetOf(ctx, c.timeout(0)+cl.slow)
+	budget, cancel := budgetOf(ctx, c.timeout(0)+cl.workTime)
 	defer cancel()
 	resp, err := hawserv1.NewStateClient(cl).SetRetention(budget, req) //nolint:contextcheck // it derives from ctx
 	return Pruning{Agents: resp.GetAgents(), Versions: resp.GetVersions(), Bytes: int64(resp.GetBytes())}, err

@@ -34,10 +34,10 @@ func (a *Agent) Rollback(ctx context.Context, number uint64, opts ...WriteOption
 	}
 	ctx, cancel := a.client.budget(ctx, 0)
 	defer cancel()
-	if err := a.take(ctx, "rollback"); err != nil {
+	if err := a.lock(ctx, "rollback"); err != nil {
 		return hawser.Version{}, err
 	}
-	defer a.give()
+	defer a.unlock()
 	return a.write(ctx, hawser.RequestRollback, &o, func(ctx context.Context, id hawser.RequestID, repeat bool) (hawser.Version, error) {
 		return a.sendRollback(ctx, number, &o, id, repeat)
 	})
@@ -61,18 +61,18 @@ func (a *Agent) sendRollback(ctx context.Context, number uint64, o *writeOptions
 	resp, err := hawserv1.NewStateClient(a.client.request("rollback", id, repeat)).Rollback(ctx, req)
 	v := wire.VersionFromProto(resp.GetVersion())
 	if err == nil {
-		err = checkMade(id, v)
+		err = checkCreated(id, v)
 	}
 	if err != nil {
-		a.remember(id, err)
+		a.recordPending(id, err)
 		return hawser.Version{}, err
 	}
 	a.adopt(v, hawser.Generation(resp.GetHeader().GetGeneration()))
 	return v, nil
 }
 
-// checkMade checks that a node responded with a version of the requested agent.
-func checkMade(id hawser.RequestID, v hawser.Version) error {
+// checkCreated checks that a node responded with a version of the requested agent.
+func checkCreated(id hawser.RequestID, v hawser.Version) error {
 	if v.Agent == id.Agent && v.Number != 0 {
 		return nil
 	}

@@ -160,7 +160,7 @@ func redirectFrom(node int, address string) fakecluster.Fault {
 }
 
 // A hanging endpoint costs the first call one attempt timeout, and later calls nothing.
-func TestRoute_FailedEndpointIsPutBehind(t *testing.T) {
+func TestRoute_FailedEndpointIsTriedLast(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		cluster.Lead(1)
@@ -207,7 +207,7 @@ func TestRoute_HintsInCirclesAreBounded(t *testing.T) {
 }
 
 // A node that accepts calls and does not respond is not retried immediately.
-func TestRoute_HangingNodeIsPutBehind(t *testing.T) {
+func TestRoute_HangingNodeIsTriedLast(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")

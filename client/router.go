@@ -28,8 +28,8 @@ type router struct {
 	dial dialFunc
 	// only is [Config.OnlyEndpoints].
 	only bool
-	// doubt is nil if the client's cluster is confirmed or not yet chosen.
-	doubt atomic.Pointer[doubt]
+	// unconfirmed is nil if the client's cluster is confirmed or not yet chosen.
+	unconfirmed atomic.Pointer[unconfirmedCluster]
 	// transfers counts the in-flight attempts that stream a state.
 	transfers atomic.Int32
 
@@ -46,8 +46,8 @@ type router struct {
 	closed     bool
 }
 
-// tour tracks the endpoints that one call has tried, and which to try next.
-type tour struct {
+// attemptOrder tracks the endpoints that one call has tried, and which to try next.
+type attemptOrder struct {
 	// leader is set if the call prefers the leader.
 	leader bool
 	// hint is the endpoint to which the last response redirected the call, or nil.
@@ -55,12 +55,12 @@ type tour struct {
 	// tried lists the endpoints tried in this round. rounds counts the completed rounds.
 	tried  []*endpoint
 	rounds int
-	// patience is the response timeout of the current attempt's endpoint.
-	patience time.Duration
+	// timeout is the response timeout of the current attempt's endpoint.
+	timeout time.Duration
 }
 
-// backTo makes e the endpoint of the next attempt.
-func (t *tour) backTo(e *endpoint) {
+// retryAt makes e the endpoint of the next attempt.
+func (t *attemptOrder) retryAt(e *endpoint) {
 	t.hint = e
 	t.tried = slices.DeleteFunc(t.tried, func(tried *endpoint) bool { return tried == e })
 }
@@ -84,13 +84,13 @@ func newRouter(addresses []string, dial dialFunc) (*router, error) {
 
 // pick returns the endpoint of the next attempt, and whether it is the only candidate. The caller
 // must report the result with succeeded, answered or failed.
-func (r *router) pick(t *tour) (e *endpoint, alone bool, err error) {
+func (r *router) pick(t *attemptOrder) (e *endpoint, alone bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
 		return nil, false, errClosed
 	}
-	if !r.moreLocked(t) {
+	if !r.hasUntriedLocked(t) {
 		t.tried = nil
 		t.rounds++
 	}
@@ -109,16 +109,16 @@ func (r *router) pick(t *tour) (e *endpoint, alone bool, err error) {
 	}
 	t.hint = nil
 	t.tried = append(t.tried, e)
-	t.patience = e.patience.Limit()
+	t.timeout = e.timeout.Limit()
 	e.calls++
 	return e, candidates == 1, nil
 }
 
-func (r *router) isCandidateLocked(t *tour, e *endpoint) bool {
+func (r *router) isCandidateLocked(t *attemptOrder, e *endpoint) bool {
 	return e.configured || e == r.leader || e == t.hint
 }
 
-func (r *router) bestLocked(t *tour, candidates []*endpoint) *endpoint {
+func (r *router) bestLocked(t *attemptOrder, candidates []*endpoint) *endpoint {
 	anyReady := slices.ContainsFunc(candidates, (*endpoint).ready)
 	now := time.Now()
 	rank := func(e *endpoint) int {
@@ -127,7 +127,7 @@ func (r *router) bestLocked(t *tour, candidates []*endpoint) *endpoint {
 			return -1
 		case !e.foreign.IsZero():
 			return 6
-		case now.Before(e.behind):
+		case now.Before(e.penaltyUntil):
 			return 5
 		case !e.configured && !e.ready():
 			return 4
@@ -141,23 +141,23 @@ func (r *router) bestLocked(t *tour, candidates []*endpoint) *endpoint {
 			return 1
 		}
 	}
-	best, least := candidates[0], rank(candidates[0])
+	best, bestRank := candidates[0], rank(candidates[0])
 	for _, e := range candidates[1:] {
-		if n := rank(e); n < least {
-			best, least = e, n
+		if n := rank(e); n < bestRank {
+			best, bestRank = e, n
 		}
 	}
 	return best
 }
 
-// more reports whether a candidate endpoint remains untried in this round.
-func (r *router) more(t *tour) bool {
+// hasUntried reports whether a candidate endpoint remains untried in this round.
+func (r *router) hasUntried(t *attemptOrder) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.moreLocked(t)
+	return r.hasUntriedLocked(t)
 }
 
-func (r *router) moreLocked(t *tour) bool {
+func (r *router) hasUntriedLocked(t *attemptOrder) bool {
 	return slices.ContainsFunc(r.endpoints, func(e *endpoint) bool { return r.isCandidateLocked(t, e) && !slices.Contains(t.tried, e) })
 }
 
@@ -167,10 +167,10 @@ func (r *router) succeeded(e *endpoint, h *hawserv1.Header, silenced bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if silenced {
-		defer e.fail(time.Now())
+		defer e.penalize(time.Now())
 	}
 	e.calls--
-	e.failures, e.behind = 0, time.Time{}
+	e.failures, e.penaltyUntil = 0, time.Time{}
 	if h.GetNode() == "" {
 		return
 	}
@@ -188,19 +188,19 @@ func (r *router) succeeded(e *endpoint, h *hawserv1.Header, silenced bool) {
 	}
 	if leader != r.leader || h.GetTerm() != r.term {
 		// Failures from before the node became the leader do not count against it.
-		leader.failures, leader.behind = 0, time.Time{}
+		leader.failures, leader.penaltyUntil = 0, time.Time{}
 	}
 	r.leader, r.generation, r.term = leader, h.GetGeneration(), h.GetTerm()
 	leader.connect()
 }
 
-// answered records that a node rejected an attempt, and redirects the call to the leader in hint.
-func (r *router) answered(e *endpoint, t *tour, hint wire.Leader, putBehind bool) {
+// rejected records that a node rejected an attempt, and redirects the call to the leader in hint.
+func (r *router) rejected(e *endpoint, t *attemptOrder, hint wire.Leader, penalize bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e.calls--
-	if putBehind { // the node is up and may serve again soon, so use the shortest penalty
-		e.behind = time.Now().Add(firstPenalty)
+	if penalize { // the node is up and may serve again soon, so use the shortest penalty
+		e.penaltyUntil = time.Now().Add(firstPenalty)
 	}
 	if hint == (wire.Leader{}) {
 		return
@@ -220,7 +220,7 @@ func (r *router) failed(e *endpoint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e.calls--
-	e.fail(time.Now())
+	e.penalize(time.Now())
 }
 
 // lookupLocked returns the endpoint of a node that another node named, and creates it if necessary.
@@ -235,7 +235,7 @@ func (r *router) lookupLocked(leader wire.Leader) *endpoint {
 	if i >= 0 {
 		return r.endpoints[i]
 	}
-	if r.closed || r.only || checkEndpoint(leader.Address) != nil || !r.makeRoomLocked() {
+	if r.closed || r.only || checkEndpoint(leader.Address) != nil || !r.evictHintedLocked() {
 		return nil
 	}
 	e, err := r.newEndpoint(leader.Address, 0)
@@ -247,9 +247,9 @@ func (r *router) lookupLocked(leader wire.Leader) *endpoint {
 	return e
 }
 
-// makeRoomLocked evicts an unused learned endpoint if their number is at the limit. It reports
+// evictHintedLocked evicts an unused learned endpoint if their number is at the limit. It reports
 // whether another can be added.
-func (r *router) makeRoomLocked() bool {
+func (r *router) evictHintedLocked() bool {
 	hinted := 0
 	unused := -1
 	for i, e := range r.endpoints {

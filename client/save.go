@@ -47,18 +47,18 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 	if err := o.checkHash(a.id, out); err != nil {
 		return hawser.Version{}, err
 	}
-	if err := a.take(ctx, "save"); err != nil {
+	if err := a.lock(ctx, "save"); err != nil {
 		return hawser.Version{}, err
 	}
-	defer a.give()
-	a.copyBase(ctx, &o, len(state))
+	defer a.unlock()
+	a.fetchBase(ctx, &o, len(state))
 	for {
 		v, err := a.write(ctx, hawser.RequestSave, &o.writeOptions, func(ctx context.Context, id hawser.RequestID, repeat bool) (hawser.Version, error) {
 			return a.sendSave(ctx, out, req, id, repeat)
 		})
 		if err == nil {
 			for _, q := range asked {
-				q.forget()
+				q.closeSessions()
 			}
 		}
 		if err == nil || !o.dropAnswers(a.id.Namespace, err) {
@@ -106,14 +106,14 @@ func (o *saveOptions) check(a *Agent, size int) error {
 			return refuse(hawser.CodeInvalid, "derived from %q, which is no version", ref)
 		}
 	}
-	if err := checkEnds(agent, o.effects); err != nil {
+	if err := checkOutcomes(agent, o.effects); err != nil {
 		return err
 	}
 	return o.checkID(hawser.RequestSave, agent)
 }
 
 // checkHash returns an error if the state does not have the hash given to [ExpectSHA256].
-func (o *saveOptions) checkHash(agent hawser.AgentID, out *outgoing) error {
+func (o *saveOptions) checkHash(agent hawser.AgentID, out *outgoingState) error {
 	if o.sha == (hawser.Hash{}) || o.sha == out.hash {
 		return nil
 	}
@@ -155,12 +155,12 @@ func (a *Agent) saveRequest(o *saveOptions) *hawserv1.SaveRequest {
 
 // sendState sends out under id, with retries.
 func (a *Agent) sendState(
-	ctx context.Context, out *outgoing, req *hawserv1.SaveRequest, id hawser.RequestID, repeat bool,
+	ctx context.Context, out *outgoingState, req *hawserv1.SaveRequest, id hawser.RequestID, repeat bool,
 ) (resp *hawserv1.SaveResponse, err error) {
 	out.choose(a.client.cache, id)
 	req.Request, req.ExpectVersion, req.Sha256 = wire.RequestToProto(id, 0), id.Expect, out.hash[:]
 	cl := a.client.request("save", id, repeat)
-	cl.presumes.needs, cl.queues = mayCreate(id), true
+	cl.risk.needs, cl.throttled = mayCreate(id), true
 	out.fill(cl, req)
 	if out.delta != nil {
 		cl.amend = func(err error) bool {
@@ -184,14 +184,14 @@ func (a *Agent) sendState(
 }
 
 // sendSave saves out under id.
-func (a *Agent) sendSave(ctx context.Context, out *outgoing, req *hawserv1.SaveRequest, id hawser.RequestID, repeat bool) (hawser.Version, error) {
+func (a *Agent) sendSave(ctx context.Context, out *outgoingState, req *hawserv1.SaveRequest, id hawser.RequestID, repeat bool) (hawser.Version, error) {
 	resp, err := a.sendState(ctx, out, req, id, repeat)
 	v := wire.VersionFromProto(resp.GetVersion())
 	if err == nil {
 		err = checkSaved(out, a.id, id, v)
 	}
 	if err != nil {
-		a.remember(id, err)
+		a.recordPending(id, err)
 		return hawser.Version{}, err
 	}
 	a.saved(out, v, resp.GetHeader(), resp.GetChain())
@@ -199,16 +199,16 @@ func (a *Agent) sendSave(ctx context.Context, out *outgoing, req *hawserv1.SaveR
 }
 
 // saved moves the handle to v, the version created from out, and caches the state.
-func (a *Agent) saved(out *outgoing, v hawser.Version, h *hawserv1.Header, chain *hawserv1.Chain) {
+func (a *Agent) saved(out *outgoingState, v hawser.Version, h *hawserv1.Header, chain *hawserv1.Chain) {
 	generation := hawser.Generation(h.GetGeneration())
 	a.adopt(v, generation)
-	a.client.cache.keep(versionAt{
+	a.client.cache.put(versionMeta{
 		agent: a.id, number: v.Number, generation: generation, sha: v.SHA256, chain: wire.ChainFromProto(chain), marks: out.marks, crc: out.crc,
 	}, out.state)
 }
 
 // checkSaved checks that the version in a node's response matches the state that was sent.
-func checkSaved(out *outgoing, agent hawser.AgentID, id hawser.RequestID, v hawser.Version) error {
+func checkSaved(out *outgoingState, agent hawser.AgentID, id hawser.RequestID, v hawser.Version) error {
 	if v.Agent == agent && v.Number != 0 && v.SHA256 == out.hash {
 		return nil
 	}

@@ -48,16 +48,16 @@ func SaveOf(target Saver, state []byte, opts ...SaveOption) Saving {
 // SaveAll is for agents that one process saves. For agents with different owners, use
 // [Client.Transact].
 func (c *Client) SaveAll(ctx context.Context, saves ...Saving) ([]hawser.Version, error) {
-	j, err := c.joint(saves)
+	j, err := c.newJointSave(saves)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := c.budget(ctx, j.size)
 	defer cancel()
-	if err := j.take(ctx); err != nil {
+	if err := j.lock(ctx); err != nil {
 		return nil, err
 	}
-	defer j.give()
+	defer j.unlock()
 	return j.write(ctx)
 }
 
@@ -87,19 +87,19 @@ type jointSave struct {
 	repeat bool
 	// size is the total size of the states.
 	size int
-	// refused is the error if the states are too large to be sent in full.
-	refused error
+	// sizeErr is the error if the states are too large to be sent in full.
+	sizeErr error
 }
 
 type jointPart struct {
 	agent *Agent
 	o     saveOptions
-	out   *outgoing
+	out   *outgoingState
 	req   *hawserv1.SaveRequest
 	id    hawser.RequestID
 }
 
-func (c *Client) joint(saves []Saving) (*jointSave, error) {
+func (c *Client) newJointSave(saves []Saving) (*jointSave, error) {
 	refuse := func(format string, args ...any) (*jointSave, error) {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "save all", Msg: fmt.Sprintf(format, args...)}
 	}
@@ -147,15 +147,15 @@ func (c *Client) joint(saves []Saving) (*jointSave, error) {
 	return j, nil
 }
 
-// take acquires the locks of all handles, in name order so that two calls cannot deadlock.
-func (j *jointSave) take(ctx context.Context) error {
+// lock acquires the locks of all handles, in name order so that two calls cannot deadlock.
+func (j *jointSave) lock(ctx context.Context) error {
 	ordered := slices.SortedFunc(slices.Values(j.parts), func(a, b *jointPart) int {
 		return cmp.Or(cmp.Compare(a.agent.id.Namespace, b.agent.id.Namespace), cmp.Compare(a.agent.id.Name, b.agent.id.Name))
 	})
 	for i, p := range ordered {
-		if err := p.agent.take(ctx, "save all"); err != nil {
+		if err := p.agent.lock(ctx, "save all"); err != nil {
 			for _, taken := range ordered[:i] {
-				taken.agent.give()
+				taken.agent.unlock()
 			}
 			return err
 		}
@@ -163,9 +163,9 @@ func (j *jointSave) take(ctx context.Context) error {
 	return nil
 }
 
-func (j *jointSave) give() {
+func (j *jointSave) unlock() {
 	for _, p := range j.parts {
-		p.agent.give()
+		p.agent.unlock()
 	}
 }
 
@@ -174,22 +174,22 @@ func (j *jointSave) give() {
 func (j *jointSave) write(ctx context.Context) ([]hawser.Version, error) {
 	for _, p := range j.parts {
 		if p.o.id == nil && p.o.condition == conditionHandle {
-			if err := p.agent.settle(ctx, "save all"); err != nil {
+			if err := p.agent.resolvePending(ctx, "save all"); err != nil {
 				return nil, err
 			}
 		}
-		p.agent.copyBase(ctx, &p.o, len(p.out.state))
+		p.agent.fetchBase(ctx, &p.o, len(p.out.state))
 	}
 	for renewals := 0; ; renewals++ {
 		versions, err := j.send(ctx)
-		if err == nil || renewals == maxRenewals*len(j.parts) { // each new id resolves the error of one part
+		if err == nil || renewals == maxReissues*len(j.parts) { // each new id resolves the error of one part
 			return versions, err
 		}
-		p := j.blamed(err)
+		p := j.partFor(err)
 		if p == nil {
 			return nil, err
 		}
-		again, renewErr := p.agent.renew(ctx, hawser.RequestSave, &p.o.writeOptions, err)
+		again, renewErr := p.agent.shouldReissue(ctx, hawser.RequestSave, &p.o.writeOptions, err)
 		if renewErr != nil {
 			return nil, renewErr
 		}
@@ -199,8 +199,8 @@ func (j *jointSave) write(ctx context.Context) ([]hawser.Version, error) {
 	}
 }
 
-// blamed returns the part that err refers to, or nil.
-func (j *jointSave) blamed(err error) *jointPart {
+// partFor returns the part that err refers to, or nil.
+func (j *jointSave) partFor(err error) *jointPart {
 	var agent string
 	if e, ok := errors.AsType[*hawser.ConflictError](err); ok {
 		agent = e.Agent.String()
@@ -244,7 +244,7 @@ func (j *jointSave) prepare(req *hawserv1.SaveAllRequest) (size int, err error) 
 // send sends the saves, with retries.
 func (j *jointSave) send(ctx context.Context) ([]hawser.Version, error) {
 	for _, p := range j.parts {
-		if p.id = p.agent.mint(hawser.RequestSave, &p.o.writeOptions); p.o.id != nil {
+		if p.id = p.agent.newRequestID(hawser.RequestSave, &p.o.writeOptions); p.o.id != nil {
 			p.id = *p.o.id
 		}
 	}
@@ -254,21 +254,21 @@ func (j *jointSave) send(ctx context.Context) ([]hawser.Version, error) {
 		return nil, err
 	}
 	cl := j.client.request("save all", first, j.repeat && !j.parts[0].o.first)
-	cl.bytes, cl.queues = size, true
+	cl.bytes, cl.throttled = size, true
 	for _, p := range j.parts {
-		cl.presumes.needs = append(cl.presumes.needs, mayCreate(p.id)...)
+		cl.risk.needs = append(cl.risk.needs, mayCreate(p.id)...)
 	}
 	cl.amend = func(err error) bool {
-		p := j.blamed(err)
+		p := j.partFor(err)
 		if !errors.Is(err, hawser.ErrKeyframeNeeded) || p == nil || !p.out.sendWhole() {
 			return false
 		}
-		cl.bytes, j.refused = j.prepare(req)
-		return j.refused == nil
+		cl.bytes, j.sizeErr = j.prepare(req)
+		return j.sizeErr == nil
 	}
 	resp, err := hawserv1.NewStateClient(cl).SaveAll(ctx, req)
-	if j.refused != nil && errors.Is(err, hawser.ErrKeyframeNeeded) {
-		err = j.refused
+	if j.sizeErr != nil && errors.Is(err, hawser.ErrKeyframeNeeded) {
+		err = j.sizeErr
 	}
 	if err == nil {
 		return j.adopt(resp)
@@ -285,7 +285,7 @@ func (j *jointSave) failed(err error) error {
 	unknown := &UnknownSavesError{Err: err}
 	for _, p := range j.parts {
 		unknown.IDs = append(unknown.IDs, p.id)
-		p.agent.remember(p.id, err)
+		p.agent.recordPending(p.id, err)
 	}
 	return unknown
 }

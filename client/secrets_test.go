@@ -40,7 +40,7 @@ func TestDial_TokenForms(t *testing.T) {
 				return
 			}
 			defer c.Close()
-			if got := newBearer(c.conn.cfg).now(); got != tc.Want {
+			if got := newBearer(c.conn.cfg).current(); got != tc.Want {
 				t.Errorf("%s: token %q, want %q", tc.Name, got, tc.Want)
 			}
 			if text := fmt.Sprintf("%v %+v %#v %+v", cfg, &cfg, cfg, c); strings.Contains(text, "SECRET") {

@@ -28,26 +28,26 @@ import (
 // [Sender.Close] ends the session.
 type Sender struct {
 	client *Client
-	// turn is the sender's lock, which is held during a call. It guards the fields below.
-	turn chan struct{}
+	// sem is the sender's lock, which is held during a call. It guards the fields below.
+	sem chan struct{}
 
 	session    hawser.SessionID // zero until a session is opened
 	generation uint64
 	// sequence is the number of the last message that was sent.
 	sequence uint64
-	// open is the digest of a message that may have been sent with the next sequence number, or
+	// pending is the digest of a message that may have been sent with the next sequence number, or
 	// zero.
-	open hawser.Hash
+	pending hawser.Hash
 }
 
 // Sender returns a new sender. It does not contact the cluster.
-func (c *Client) Sender() *Sender { return &Sender{client: c, turn: make(chan struct{}, 1)} }
+func (c *Client) Sender() *Sender { return &Sender{client: c, sem: make(chan struct{}, 1)} }
 
 const (
-	// openingTime is how long a request to open a session may be retried.
-	openingTime = 30 * time.Second
-	// maxOpenings limits how many sessions one Send opens.
-	maxOpenings = 3
+	// openSessionTimeout is how long a request to open a session may be retried.
+	openSessionTimeout = 30 * time.Second
+	// maxSessionOpens limits how many sessions one Send opens.
+	maxSessionOpens = 3
 )
 
 // Send appends a message to an agent's inbox, and returns the message without its labels and
@@ -80,19 +80,19 @@ func (s *Sender) Send(ctx context.Context, agent string, payload []byte, opts ..
 	if o.id != nil {
 		return s.client.sendMessage(ctx, m, *o.id, s.client.generation.Load(), !o.first)
 	}
-	if err := s.take(ctx, to.String()); err != nil {
+	if err := s.lock(ctx, to.String()); err != nil {
 		return hawser.Message{}, err
 	}
-	defer func() { <-s.turn }()
+	defer func() { <-s.sem }()
 	return s.send(ctx, m)
 }
 
-func (s *Sender) take(ctx context.Context, key string) error {
+func (s *Sender) lock(ctx context.Context, key string) error {
 	if err := ctx.Err(); err != nil {
 		return notStarted("send", key, err)
 	}
 	select {
-	case s.turn <- struct{}{}:
+	case s.sem <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return notStarted("send", key, ctx.Err())
@@ -127,24 +127,24 @@ func (s *Sender) send(ctx context.Context, m *outgoingMessage) (hawser.Message, 
 				return hawser.Message{}, err
 			}
 		}
-		repeat := s.open == digest
+		repeat := s.pending == digest
 		id := hawser.MessageID{Session: s.session, Sequence: s.sequence + 1}
 		sent, err := s.client.sendMessage(ctx, m, id, s.generation, repeat)
 		switch {
 		case err == nil:
-			s.sequence, s.open = id.Sequence, hawser.Hash{}
+			s.sequence, s.pending = id.Sequence, hawser.Hash{}
 			return sent, nil
-		case errors.Is(err, hawser.ErrRequestMismatch) && s.open != hawser.Hash{}:
-			s.sequence, s.open = id.Sequence, hawser.Hash{} // the earlier message with the unknown outcome was sent
+		case errors.Is(err, hawser.ErrRequestMismatch) && s.pending != hawser.Hash{}:
+			s.sequence, s.pending = id.Sequence, hawser.Hash{} // the earlier message with the unknown outcome was sent
 			continue
 		case errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrWrongGeneration):
 			// The session has ended. Retry in a new session if m was certainly not sent.
-			s.session, s.sequence, s.open = hawser.SessionID{}, 0, hawser.Hash{}
-			if !repeat && openings < maxOpenings && !errors.Is(err, hawser.ErrOutcomeUnknown) {
+			s.session, s.sequence, s.pending = hawser.SessionID{}, 0, hawser.Hash{}
+			if !repeat && openings < maxSessionOpens && !errors.Is(err, hawser.ErrOutcomeUnknown) {
 				continue
 			}
 		case errors.Is(err, hawser.ErrOutcomeUnknown):
-			s.open = digest
+			s.pending = digest
 		}
 		return hawser.Message{}, err
 	}
@@ -155,7 +155,7 @@ func (s *Sender) openSession(ctx context.Context) error {
 	c := s.client
 	for openings := 0; ; openings++ {
 		if openings > 0 || c.clock.now().IsZero() {
-			if err := c.askTime(ctx); err != nil {
+			if err := c.syncClock(ctx); err != nil {
 				return err
 			}
 		}
@@ -163,9 +163,9 @@ func (s *Sender) openSession(ctx context.Context) error {
 		err := c.openSession(ctx, session, generation)
 		switch {
 		case err == nil:
-			s.session, s.generation, s.sequence, s.open = session, generation, 0, hawser.Hash{}
+			s.session, s.generation, s.sequence, s.pending = session, generation, 0, hawser.Hash{}
 			return nil
-		case openings < maxOpenings && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrWrongGeneration)):
+		case openings < maxSessionOpens && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrWrongGeneration)):
 			continue // the client's clock estimate or generation was stale
 		case errors.Is(err, hawser.ErrOutcomeUnknown): // only the session's outcome; no message was sent
 			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "send", Key: session.String(), Msg: "nothing was sent: no session could be opened", Err: errors.New(err.Error())}
@@ -179,12 +179,12 @@ func (s *Sender) openSession(ctx context.Context) error {
 func (c *Client) OpenSession(ctx context.Context, session hawser.SessionID) error {
 	for openings := 0; ; openings++ {
 		if openings > 0 || c.clock.now().IsZero() {
-			if err := c.askTime(ctx); err != nil {
+			if err := c.syncClock(ctx); err != nil {
 				return err
 			}
 		}
 		err := c.openSession(ctx, session, c.generation.Load())
-		if openings == maxOpenings || !errors.Is(err, hawser.ErrRequestExpired) && !errors.Is(err, hawser.ErrWrongGeneration) {
+		if openings == maxSessionOpens || !errors.Is(err, hawser.ErrRequestExpired) && !errors.Is(err, hawser.ErrWrongGeneration) {
 			return err
 		} // otherwise the client's clock estimate or generation may be stale
 	}
@@ -195,10 +195,10 @@ func (c *Client) OpenSession(ctx context.Context, session hawser.SessionID) erro
 func (c *Client) openSession(ctx context.Context, session hawser.SessionID, generation uint64) error {
 	req := &hawserv1.OpenSessionRequest{
 		Namespace: c.cfg.Namespace, Session: session[:], Instance: c.cfg.Instance,
-		Deadline: timestamppb.New(c.clock.now().Add(openingTime)), Generation: generation,
+		Deadline: timestamppb.New(c.clock.now().Add(openSessionTimeout)), Generation: generation,
 	}
 	cl := c.change("open session", session.String())
-	cl.queues = true
+	cl.throttled = true
 	_, err := hawserv1.NewMessagesClient(cl).OpenSession(ctx, req)
 	return err
 }
@@ -216,7 +216,7 @@ func (c *Client) closeSession(ctx context.Context, session hawser.SessionID, gen
 func (c *Client) sendOnce(ctx context.Context, m *outgoingMessage, session hawser.SessionID) error {
 	for attempts := 0; ; attempts++ {
 		if attempts > 0 || c.clock.now().IsZero() {
-			if err := c.askTime(ctx); err != nil && !isPassing(err) {
+			if err := c.syncClock(ctx); err != nil && !isRetryable(err) {
 				return err
 			}
 		}
@@ -227,14 +227,14 @@ func (c *Client) sendOnce(ctx context.Context, m *outgoingMessage, session hawse
 			_, err = c.sendMessage(ctx, m, hawser.MessageID{Session: session, Sequence: 1}, generation, false)
 		}
 		switch {
-		case err == nil, isClosed && attempts >= maxOpenings:
+		case err == nil, isClosed && attempts >= maxSessionOpens:
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case !isPassing(err) && !errors.Is(err, hawser.ErrRequestExpired) && !errors.Is(err, hawser.ErrWrongGeneration):
+		case !isRetryable(err) && !errors.Is(err, hawser.ErrRequestExpired) && !errors.Is(err, hawser.ErrWrongGeneration):
 			return err
 		}
-		breathe(ctx)
+		sleepJitter(ctx)
 	}
 }
 
@@ -247,7 +247,7 @@ func (c *Client) sendMessage(
 		From: m.from, Fence: m.fence,
 	}
 	cl := c.change("send", m.to.String())
-	cl.repeat, cl.bytes, cl.presumes.needs, cl.queues = repeat, len(m.payload), []hawser.AgentID{m.to}, true
+	cl.repeat, cl.bytes, cl.risk.needs, cl.throttled = repeat, len(m.payload), []hawser.AgentID{m.to}, true
 	cl.settledBy = hawser.ErrRequestMismatch
 	resp, err := hawserv1.NewMessagesClient(cl).Send(ctx, req)
 	if errors.Is(err, hawser.ErrOutcomeUnknown) {
@@ -266,16 +266,16 @@ func (c *Client) sendMessage(
 func (s *Sender) Close(ctx context.Context) error {
 	ctx, cancel := s.client.budget(ctx, 0)
 	defer cancel()
-	if err := s.take(ctx, "session"); err != nil {
+	if err := s.lock(ctx, "session"); err != nil {
 		return err
 	}
-	defer func() { <-s.turn }()
+	defer func() { <-s.sem }()
 	if s.session.IsZero() {
 		return nil
 	}
 	err := s.client.closeSession(ctx, s.session, s.generation)
 	if err == nil || errors.Is(err, hawser.ErrWrongGeneration) {
-		s.session, s.sequence, s.open = hawser.SessionID{}, 0, hawser.Hash{}
+		s.session, s.sequence, s.pending = hawser.SessionID{}, 0, hawser.Hash{}
 		return nil
 	}
 	return err
@@ -284,27 +284,27 @@ func (s *Sender) Close(ctx context.Context) error {
 const (
 	// maxSenders is the maximum number of messages that [Client.Send] sends concurrently.
 	maxSenders = 8
-	// maxDoubtful is the maximum number of sessions that stay open for the retry of a message with
+	// maxUnresolved is the maximum number of sessions that stay open for the retry of a message with
 	// an unknown outcome.
-	maxDoubtful = 64
+	maxUnresolved = 64
 )
 
-// senders is a LIFO pool of senders.
-type senders struct {
+// senderPool is a LIFO pool of senders.
+type senderPool struct {
 	client *Client
-	// lent is a semaphore with one token for each sender in use.
-	lent chan struct{}
+	// sem is a semaphore with one token for each sender in use.
+	sem chan struct{}
 
-	mu       sync.Mutex
-	idle     []*Sender // guarded by mu
-	doubtful []*Sender // guarded by mu; oldest first
+	mu         sync.Mutex
+	idle       []*Sender // guarded by mu
+	unresolved []*Sender // guarded by mu; oldest first
 }
 
-func newSenders(c *Client) *senders {
-	return &senders{client: c, lent: make(chan struct{}, maxSenders)}
+func newSenderPool(c *Client) *senderPool {
+	return &senderPool{client: c, sem: make(chan struct{}, maxSenders)}
 }
 
-func (s *senders) take() *Sender {
+func (s *senderPool) get() *Sender {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.idle) == 0 {
@@ -316,25 +316,25 @@ func (s *senders) take() *Sender {
 	return sender
 }
 
-// give returns a sender to the pool. A sender whose last message has an unknown outcome is not
+// put returns a sender to the pool. A sender whose last message has an unknown outcome is not
 // reused, because it would mistake an identical message from another caller for a retry. Its
 // session stays open for a while, so that the message can be retried by id.
-func (s *senders) give(sender *Sender) {
+func (s *senderPool) put(sender *Sender) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if sender.open == (hawser.Hash{}) {
+	if sender.pending == (hawser.Hash{}) {
 		s.idle = append(s.idle, sender)
 		return
 	}
-	if s.doubtful = append(s.doubtful, sender); len(s.doubtful) > maxDoubtful {
-		s.client.background(s.doubtful[0].Close)
-		s.doubtful = slices.Delete(s.doubtful, 0, 1)
+	if s.unresolved = append(s.unresolved, sender); len(s.unresolved) > maxUnresolved {
+		s.client.background(s.unresolved[0].Close)
+		s.unresolved = slices.Delete(s.unresolved, 0, 1)
 	}
 }
 
 // close ends the sessions of the idle senders in the background, so that short-lived processes do
 // not leave sessions behind for a day.
-func (s *senders) close() {
+func (s *senderPool) close() {
 	s.mu.Lock()
 	idle := s.idle
 	s.idle = nil
@@ -349,12 +349,12 @@ func (s *senders) close() {
 // message without duplicating it.
 func (c *Client) Send(ctx context.Context, agent string, payload []byte, opts ...MessageOption) (hawser.Message, error) {
 	select {
-	case c.senders.lent <- struct{}{}:
+	case c.senders.sem <- struct{}{}:
 	case <-ctx.Done():
 		return hawser.Message{}, notStarted("send", agent, ctx.Err())
 	}
-	defer func() { <-c.senders.lent }()
-	sender := c.senders.take()
-	defer c.senders.give(sender)
+	defer func() { <-c.senders.sem }()
+	sender := c.senders.get()
+	defer c.senders.put(sender)
 	return sender.Send(ctx, agent, payload, opts...)
 }

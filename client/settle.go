@@ -11,24 +11,24 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// settle queries the outcome of the handle's unresolved write, if there is one. If the write was
+// resolvePending queries the outcome of the handle's unresolved write, if there is one. If the write was
 // executed, the position moves to its result. Otherwise the position stays and the write remains
 // unresolved. If it arrives later, it has the same condition as the next write, so only one of them
 // is executed.
 //
 // An error means that the query failed, and that the operation op was not sent.
-func (a *Agent) settle(ctx context.Context, op string) error {
-	open := a.position().open
+func (a *Agent) resolvePending(ctx context.Context, op string) error {
+	open := a.position().pending
 	if open == nil {
 		return nil
 	}
 	out, err := a.client.outcome(ctx, *open)
 	switch {
 	case err == nil:
-	case hawser.CodeOf(err).Retry() == hawser.RetryNever && !ended(err):
+	case hawser.CodeOf(err).Retry() == hawser.RetryNever && !isLocalError(err):
 		// The outcome can never be determined, for example because the cluster was restored. Rely
 		// on the condition of the next write.
-		a.forget()
+		a.clearPending()
 		return nil
 	default:
 		return &hawser.Error{
@@ -38,16 +38,16 @@ func (a *Agent) settle(ctx context.Context, op string) error {
 	}
 	switch out.State {
 	case OutcomeDone:
-		a.settled(*open, out)
+		a.applyOutcome(*open, out)
 	case OutcomeExpired:
-		a.forget()
+		a.clearPending()
 	case OutcomeNotDone:
 	}
 	return nil
 }
 
-// settled moves the position to the result of the write open.
-func (a *Agent) settled(open hawser.RequestID, out Outcome) {
+// applyOutcome moves the position to the result of the write open.
+func (a *Agent) applyOutcome(open hawser.RequestID, out Outcome) {
 	if !open.Kind.MakesVersion() {
 		a.setPosition(position{seen: out.Number, generation: out.Generation})
 		return
@@ -55,14 +55,14 @@ func (a *Agent) settled(open hawser.RequestID, out Outcome) {
 	a.setPosition(positionAt(out.Version, out.Generation))
 }
 
-func (a *Agent) forget() {
+func (a *Agent) clearPending() {
 	p := a.position()
-	p.open = nil
+	p.pending = nil
 	a.setPosition(p)
 }
 
-// ended reports whether err comes from the caller's context or a closed client, rather than from
+// isLocalError reports whether err comes from the caller's context or a closed client, rather than from
 // the cluster.
-func ended(err error) bool {
+func isLocalError(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errClosed)
 }

@@ -117,7 +117,7 @@ func TestDelete_UnknownOutcome(t *testing.T) {
 
 // If the previous outcome cannot be queried, the next save sends nothing and is not reported as
 // unknown.
-func TestSave_WhileTheOpenOutcomeCannotBeAsked(t *testing.T) {
+func TestSave_PendingOutcomeUnavailable(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")
@@ -166,7 +166,7 @@ func TestSave_RepeatOfAnEarlierRequest(t *testing.T) {
 
 // Property: under arbitrary network faults, every save succeeds, fails without being executed, or
 // has an unknown outcome. It is executed at most once, and the handle remains usable.
-func TestSave_EveryEndIsTrue(t *testing.T) {
+func TestSave_ReportedOutcomeIsAccurate(t *testing.T) {
 	seed := testutil.Seed(t)
 	bubble(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))

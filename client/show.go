@@ -55,6 +55,6 @@ func (c *Client) show(ctx context.Context, agent hawser.AgentID) (hawser.Agent, 
 func (c *Client) showCall(ctx context.Context, agent hawser.AgentID, number uint64, o readOptions) (*hawserv1.ShowResponse, error) {
 	req := &hawserv1.ShowRequest{Agent: wire.AgentToProto(agent), Version: number, Read: o.proto()}
 	cl := c.read("show", agent.String(), o)
-	cl.presumes.missingIsNew = true
+	cl.risk.missingIsNew = true
 	return hawserv1.NewStateClient(cl).Show(ctx, req)
 }

@@ -14,16 +14,16 @@ import (
 
 // traffic records when an endpoint has connected and when its node last sent bytes. It is safe for concurrent use.
 type traffic struct {
-	born time.Time
+	created time.Time
 	// handshakes counts the connections. After a new one the client asks the node for its cluster again.
 	handshakes atomic.Uint64
-	// heard is the time from born to the latest received bytes. Any bytes show that a slow
+	// received is the time from born to the latest received bytes. Any bytes show that a slow
 	// connection is alive.
-	heard atomic.Int64
+	received atomic.Int64
 }
 
-// lastHeard returns when bytes last arrived from the node.
-func (t *traffic) lastHeard() time.Time { return t.born.Add(time.Duration(t.heard.Load())) }
+// lastReceived returns when bytes last arrived from the node.
+func (t *traffic) lastReceived() time.Time { return t.created.Add(time.Duration(t.received.Load())) }
 
 // recordingCredentials wraps transport credentials to record the traffic. gRPC passes every new
 // connection through them, also a connection without TLS or from the program's own dialer.
@@ -53,7 +53,7 @@ type recordingConn struct {
 func (c recordingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
-		c.seen.heard.Store(int64(time.Since(c.seen.born)))
+		c.seen.received.Store(int64(time.Since(c.seen.created)))
 	}
 	return n, err //nolint:wrapcheck // gRPC reads it
 }

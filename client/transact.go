@@ -97,12 +97,12 @@ func (x *initiator) run(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 			return x.info, &hawser.TxnAbortedError{Txn: x.info}
 		case hawser.TxnPending, hawser.TxnPrepared:
 		}
-		if (err == nil || isPassing(err)) && x.client.clock.now().Before(x.deadline.Add(decisionSlack)) &&
+		if (err == nil || isRetryable(err)) && x.client.clock.now().Before(x.deadline.Add(decisionSlack)) &&
 			async.Sleep(ctx, firstBackoff/2+rand.N(firstBackoff)) {
 			continue
 		}
-		if !x.open && ctx.Err() == nil && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrInvalid)) && !x.renewed {
-			x.renewed = true // the client's clock estimate was stale; nothing was begun
+		if !x.maybeBegun && ctx.Err() == nil && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrInvalid)) && !x.deadlineFixed {
+			x.deadlineFixed = true // the client's clock estimate was stale; nothing was begun
 			if err = x.schedule(ctx, t.Timeout, true); err == nil {
 				continue
 			}
@@ -118,10 +118,10 @@ type initiator struct {
 	agents   []hawser.AgentID
 	request  *hawserv1.TransactRequest
 	deadline time.Time // on the cluster's clock
-	// open is set if the transaction may have begun. renewed is set if the deadline must not be
+	// maybeBegun is set if the transaction may have begun. renewed is set if the deadline must not be
 	// recomputed.
-	open, renewed bool
-	info          hawser.TxnInfo
+	maybeBegun, deadlineFixed bool
+	info                      hawser.TxnInfo
 }
 
 func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
@@ -155,8 +155,8 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 	if size > hawser.MaxTxnPayload {
 		return refuse(hawser.CodeTooLarge, "its payloads have %d bytes, %d are possible", size, hawser.MaxTxnPayload)
 	}
-	if x.renewed = !t.Deadline.IsZero(); x.renewed {
-		x.fix(t.Deadline)
+	if x.deadlineFixed = !t.Deadline.IsZero(); x.deadlineFixed {
+		x.setDeadline(t.Deadline)
 		return x, nil
 	}
 	return x, x.schedule(ctx, t.Timeout, c.clock.now().IsZero())
@@ -165,28 +165,28 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 // schedule sets the deadline. If ask is set, it first reads the cluster time from the leader.
 func (x *initiator) schedule(ctx context.Context, timeout time.Duration, ask bool) error {
 	if ask {
-		if err := x.client.askTime(ctx); err != nil {
+		if err := x.client.syncClock(ctx); err != nil {
 			return err
 		}
 	}
 	timeout = cmp.Or(timeout, hawser.DefaultTxnTimeout)
-	x.fix(x.client.clock.now().Add(timeout))
+	x.setDeadline(x.client.clock.now().Add(timeout))
 	return nil
 }
 
-func (x *initiator) fix(deadline time.Time) {
+func (x *initiator) setDeadline(deadline time.Time) {
 	x.deadline = deadline
 	x.request.Deadline, x.request.Generation = timestamppb.New(deadline), x.client.generation.Load()
 }
 
 // Now returns the cluster time, which it reads from the leader.
 func (c *Client) Now(ctx context.Context) (time.Time, error) {
-	err := c.askTime(ctx)
+	err := c.syncClock(ctx)
 	return c.clock.now(), err
 }
 
-// askTime updates the clock estimate with a call to the leader.
-func (c *conn) askTime(ctx context.Context) error {
+// syncClock updates the clock estimate with a call to the leader.
+func (c *conn) syncClock(ctx context.Context) error {
 	_, err := hawserv1.NewClusterClient(c.read("ask for the time", "", readOptions{})).Status(ctx, &hawserv1.StatusRequest{})
 	return err
 }
@@ -197,10 +197,10 @@ func (x *initiator) follow(ctx context.Context) error {
 	cl := x.client.change("transact", x.id.String())
 	for m, err := range follow(ctx, cl, hawserv1.NewTransactionsClient(cl).Transact, x.request) {
 		if err != nil {
-			x.open = x.open || errors.Is(err, hawser.ErrOutcomeUnknown)
+			x.maybeBegun = x.maybeBegun || errors.Is(err, hawser.ErrOutcomeUnknown)
 			return err
 		}
-		x.open, x.info = true, wire.TxnFromProto(m.GetTransaction())
+		x.maybeBegun, x.info = true, wire.TxnFromProto(m.GetTransaction())
 		if x.info.State != hawser.TxnPending {
 			return nil
 		}
@@ -228,12 +228,12 @@ func (x *initiator) decide(ctx context.Context, ask func(context.Context, hawser
 
 // failure returns the error for a transaction whose decision was not observed.
 func (x *initiator) failure(ctx context.Context, err error) error {
-	if !x.open {
+	if !x.maybeBegun {
 		if ctx.Err() != nil && hawser.CodeOf(err) != hawser.CodeOutcomeUnknown {
 			return notStarted("begin transaction", x.id.String(), joinCause(ctx.Err(), err))
 		}
 		if errors.Is(err, hawser.ErrRequestMismatch) && x.followsUnattended(ctx) {
-			return absentError{err}
+			return notRunningError{err}
 		}
 		return err
 	}

@@ -114,7 +114,7 @@ func TestSave_UnknownOutcome(t *testing.T) {
 
 // A conflict that a later state of the agent may resolve does not decide an unknown outcome, and
 // the error does not match ErrConflict.
-func TestSave_ConflictThatMayPassAfterALostAnswer(t *testing.T) {
+func TestSave_TransientConflictAfterLostResponse(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		cluster.SetFault(fakecluster.Script("Save", fakecluster.BreakAfter, fakecluster.Refuse(hawser.CodeConflict)))

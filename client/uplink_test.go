@@ -70,7 +70,7 @@ func (c bufferedConn) carry(ctx context.Context, line chan struct{}, bytesPerSec
 
 // Claim: a client with several endpoints can save over an uplink of 1 Mbit/s or less. A node
 // acknowledges only every 128 KiB, and the data of an abandoned attempt delays the next attempt.
-func TestSlowLine_UplinkWithSeveralEndpoints(t *testing.T) {
+func TestSlowLink_UplinkWithSeveralEndpoints(t *testing.T) {
 	for _, tt := range []struct{ kbit, size int }{{1000, 100 << 10}, {1000, 300 << 10}, {1000, 1 << 20}, {1000, 4 << 20}, {600, 1 << 20}} {
 		bubble(t, func(t *testing.T) {
 			listener, line := bufconn.Listen(1<<20), make(chan struct{}, 1)

@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// verdict is the classification of one attempt's error.
-type verdict struct {
+// errorClass is the classification of one attempt's error.
+type errorClass struct {
 	err error
 	// executed is set if the attempt, or a node's forwarded copy of it, may have been executed or
 	// may still be.
@@ -29,8 +29,8 @@ type verdict struct {
 
 // classify classifies the error of an attempt. sent is false if the request never reached a
 // connection.
-func classify(err error, sent bool) verdict {
-	v := verdict{err: wire.FromStatus(err), answered: wire.Detailed(err), executed: wire.Open(err)}
+func classify(err error, sent bool) errorClass {
+	v := errorClass{err: wire.FromStatus(err), answered: wire.Detailed(err), executed: wire.Open(err)}
 	code, transport := hawser.CodeOf(v.err), status.Code(err)
 	switch {
 	case v.answered && (code == hawser.CodeOutcomeUnknown || code == hawser.CodeInternal): // a bug may strike after the execution
@@ -49,11 +49,11 @@ func classify(err error, sent bool) verdict {
 	return v
 }
 
-// isLasting reports whether err persists until a certificate or a setting changes, so that retries
+// isPermanent reports whether err persists until a certificate or a setting changes, so that retries
 // are useless. It matches text because gRPC preserves nothing else of such errors. A node that
 // closes each new connection may require TLS, but a proxy does the same while its node is starting,
 // so that error is retried.
-func isLasting(err error) bool {
+func isPermanent(err error) bool {
 	text := err.Error()
 	if !strings.Contains(text, "connection error: ") {
 		return false
@@ -61,12 +61,12 @@ func isLasting(err error) bool {
 	return strings.Contains(text, "x509: ") || strings.Contains(text, "first record does not look like a TLS handshake")
 }
 
-// lastingError is the error of a first contact in which every endpoint failed with a permanent
+// permanentError is the error of a first contact in which every endpoint failed with a permanent
 // connection error.
-type lastingError struct{ error }
+type permanentError struct{ error }
 
 // Unwrap returns the error of one endpoint.
-func (l *lastingError) Unwrap() error { return l.error }
+func (l *permanentError) Unwrap() error { return l.error }
 
 // notStarted returns the error for a call that ended before it sent anything executable.
 func notStarted(op, key string, cause error) error {

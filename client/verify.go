@@ -34,7 +34,7 @@ type BadVersion struct {
 func (c *Client) Verify(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[Verification, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {
-		return failed[Verification](err)
+		return errorSeq[Verification](err)
 	}
 	o := showOptions(opts)
 	return func(yield func(Verification, error) bool) {

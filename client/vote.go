@@ -36,11 +36,11 @@ func (a *Agent) VoteYes(ctx context.Context, txn string, state []byte, quiet boo
 	}
 	ctx, cancel := a.client.budget(ctx, len(state))
 	defer cancel()
-	if err := a.take(ctx, "vote"); err != nil {
+	if err := a.lock(ctx, "vote"); err != nil {
 		return err
 	}
-	defer a.give()
-	a.copyBase(ctx, &o, len(state))
+	defer a.unlock()
+	a.fetchBase(ctx, &o, len(state))
 	req := a.saveRequest(&o)
 	req.Vote = &hawserv1.StagedVote{Txn: txn, Quiet: quiet}
 	out := a.outgoing(state)

@@ -17,7 +17,7 @@ import (
 func (c *Client) Waiting(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.Waiting, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {
-		return failed[hawser.Waiting](err)
+		return errorSeq[hawser.Waiting](err)
 	}
 	o := listOptions(opts)
 	return list(o, func(limit uint32, token string) ([]hawser.Waiting, string, error) {

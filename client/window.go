@@ -15,12 +15,12 @@ const (
 	callWeight = 16 << 10
 	// A window initially admits 16 small calls. It can shrink to 4, and grow to the maximum that a
 	// node accepts.
-	firstWindow = 16 * callWeight
-	leastWindow = 4 * callWeight
-	maxWindow   = 4096 * callWeight
-	// A response within quickAnswer shows that the nodes have spare capacity. After a slower
+	initialWindow = 16 * callWeight
+	minWindow     = 4 * callWeight
+	maxWindow     = 4096 * callWeight
+	// A response within fastResponse shows that the nodes have spare capacity. After a slower
 	// response the window grows less, because the nodes may be busy or merely distant.
-	quickAnswer = 200 * time.Millisecond
+	fastResponse = 200 * time.Millisecond
 )
 
 // window is a congestion window for the calls that many agents make at once. Excess calls wait in
@@ -29,21 +29,21 @@ const (
 type window struct {
 	mu         sync.Mutex
 	size, used int64
-	// cut is when the window was last halved.
-	cut     time.Time
-	waiting []*entrant
+	// halvedAt is when the window was last halved.
+	halvedAt time.Time
+	waiting  []*waiter
 }
 
-// entrant is a call that is waiting for capacity in a window.
-type entrant struct {
+// waiter is a call that is waiting for capacity in a window.
+type waiter struct {
 	weight  int64
 	entered chan struct{}
 }
 
-func newWindow() *window { return &window{size: firstWindow} }
+func newWindow() *window { return &window{size: initialWindow} }
 
-// stay is a call's reservation in a window. The zero value is for a call that needs none.
-type stay struct {
+// permit is a call's reservation in a window. The zero value is for a call that needs none.
+type permit struct {
 	window *window
 	weight int64
 	began  time.Time
@@ -52,31 +52,31 @@ type stay struct {
 	answered, late bool
 }
 
-// end releases the reservation. It may be called more than once.
-func (s *stay) end() {
+// release releases the reservation. It may be called more than once.
+func (s *permit) release() {
 	if s.window != nil {
-		s.window.leave(s)
+		s.window.release(s)
 		s.window = nil
 	}
 }
 
-// enter waits until the window has capacity for a call of the given size.
-func (w *window) enter(ctx context.Context, bytes int) (stay, error) {
+// acquire waits until the window has capacity for a call of the given size.
+func (w *window) acquire(ctx context.Context, bytes int) (permit, error) {
 	weight := int64(bytes) + callWeight
 	if err := w.wait(ctx, weight); err != nil {
-		return stay{}, err
+		return permit{}, err
 	}
-	return stay{window: w, weight: weight, began: time.Now()}, nil
+	return permit{window: w, weight: weight, began: time.Now()}, nil
 }
 
 func (w *window) wait(ctx context.Context, weight int64) error {
 	w.mu.Lock()
-	if len(w.waiting) == 0 && w.hasRoomLocked(weight) {
+	if len(w.waiting) == 0 && w.hasCapacityLocked(weight) {
 		w.used += weight
 		w.mu.Unlock()
 		return nil
 	}
-	e := &entrant{weight, make(chan struct{})}
+	e := &waiter{weight, make(chan struct{})}
 	w.waiting = append(w.waiting, e)
 	w.mu.Unlock()
 	select {
@@ -90,35 +90,35 @@ func (w *window) wait(ctx context.Context, weight int64) error {
 	case <-e.entered: // admitted concurrently with the cancellation
 		w.used -= weight
 	default:
-		w.waiting = slices.DeleteFunc(w.waiting, func(other *entrant) bool { return other == e })
+		w.waiting = slices.DeleteFunc(w.waiting, func(other *waiter) bool { return other == e })
 	}
 	w.admitLocked()
 	return ctx.Err()
 }
 
-func (w *window) leave(s *stay) {
+func (w *window) release(s *permit) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.used -= s.weight
 	switch {
 	case s.answered && len(w.waiting) > 0:
 		growth := s.weight
-		if time.Since(s.began) > quickAnswer {
+		if time.Since(s.began) > fastResponse {
 			growth /= 8
 		}
 		w.size = min(w.size+growth, maxWindow)
-	case s.late && s.began.After(w.cut): // ignore calls that were sent before the last halving
-		w.size, w.cut = max(w.size/2, leastWindow), time.Now()
+	case s.late && s.began.After(w.halvedAt): // ignore calls that were sent before the last halving
+		w.size, w.halvedAt = max(w.size/2, minWindow), time.Now()
 	}
 	w.admitLocked()
 }
 
-// hasRoomLocked reports whether a call of the given weight may start. A call that is larger than
+// hasCapacityLocked reports whether a call of the given weight may start. A call that is larger than
 // the window runs alone.
-func (w *window) hasRoomLocked(weight int64) bool { return w.used == 0 || w.used+weight <= w.size }
+func (w *window) hasCapacityLocked(weight int64) bool { return w.used == 0 || w.used+weight <= w.size }
 
 func (w *window) admitLocked() {
-	for len(w.waiting) > 0 && w.hasRoomLocked(w.waiting[0].weight) {
+	for len(w.waiting) > 0 && w.hasCapacityLocked(w.waiting[0].weight) {
 		e := w.waiting[0]
 		w.waiting = w.waiting[1:]
 		w.used += e.weight

@@ -22,36 +22,36 @@ func TestWindow_FollowsTheNode(t *testing.T) {
 		const calls = 4000
 		var p flowcontrol.Patience
 		var mu sync.Mutex
-		queue, late, most := 0, 0, 0
+		queue, late, peak := 0, 0, 0
 		var agents sync.WaitGroup
 		for range calls {
 			agents.Go(func() {
-				place, err := w.enter(t.Context(), 0)
+				place, err := w.acquire(t.Context(), 0)
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				defer place.end()
+				defer place.release()
 				mu.Lock()
 				queue++
-				most = max(most, queue)
-				wait, limit := time.Duration(queue)*time.Millisecond, p.Limit()
+				peak = max(peak, queue)
+				wait, peak := time.Duration(queue)*time.Millisecond, p.Limit()
 				mu.Unlock()
 				time.Sleep(wait)
 				mu.Lock()
 				defer mu.Unlock()
 				queue--
-				if place.answered, place.late = wait <= limit, wait > limit; place.late {
+				if place.answered, place.late = wait <= peak, wait > peak; place.late {
 					late++
-					p.Missed(limit)
+					p.Missed(peak)
 				} else {
 					p.Answered(wait)
 				}
 			})
 		}
 		agents.Wait()
-		if late > calls/4 || most <= 2*firstWindow/callWeight {
-			t.Errorf("%d of %d calls were late, and %d were under way at most", late, calls, most)
+		if late > calls/4 || peak <= 2*initialWindow/callWeight {
+			t.Errorf("%d of %d calls were late, and %d were under way at most", late, calls, peak)
 		}
 		if w.used != 0 || len(w.waiting) != 0 {
 			t.Errorf("at the end %d bytes are under way, and %d calls wait", w.used, len(w.waiting))
@@ -66,13 +66,13 @@ func TestWindow_Opens(t *testing.T) {
 		var agents sync.WaitGroup
 		for range 4096 {
 			agents.Go(func() {
-				place, err := w.enter(t.Context(), 0)
+				place, err := w.acquire(t.Context(), 0)
 				if err != nil {
 					t.Error(err)
 				}
 				time.Sleep(100 * time.Millisecond)
 				place.answered = true
-				place.end()
+				place.release()
 			})
 		}
 		agents.Wait()
@@ -82,10 +82,10 @@ func TestWindow_Opens(t *testing.T) {
 	})
 }
 
-func TestWindow_TakesTurns(t *testing.T) {
+func TestWindow_AdmitsInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWindow()
-		large, err := w.enter(t.Context(), maxWindow) // larger than the window, so it runs alone
+		large, err := w.acquire(t.Context(), maxWindow) // larger than the window, so it runs alone
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +96,7 @@ func TestWindow_TakesTurns(t *testing.T) {
 			ctx  context.Context
 		}{{"first", t.Context()}, {"gone", gone}, {"second", t.Context()}} {
 			go func() {
-				place, err := w.enter(c.ctx, maxWindow/2)
+				place, err := w.acquire(c.ctx, maxWindow/2)
 				if c.name == "gone" {
 					if !errors.Is(err, context.Canceled) {
 						t.Errorf("who left got %v", err)
@@ -107,8 +107,8 @@ func TestWindow_TakesTurns(t *testing.T) {
 					t.Error(err)
 				}
 				order = append(order, c.name)
-				place.end()
-				place.end() // does nothing
+				place.release()
+				place.release() // does nothing
 			}()
 			synctest.Wait()
 		}
@@ -117,7 +117,7 @@ func TestWindow_TakesTurns(t *testing.T) {
 		if len(order) != 0 {
 			t.Fatalf("%v did not wait for the large one", order)
 		}
-		large.end()
+		large.release()
 		synctest.Wait()
 		if len(order) != 2 || order[0] != "first" || w.used != 0 {
 			t.Errorf("entered: %v; %d bytes are left", order, w.used)

@@ -15,7 +15,7 @@ import (
 // StartExample starts a single-node cluster for an example function. An example has no test to
 // fail, so errors cause a panic. Call stop to shut the cluster down.
 func StartExample() (endpoint string, stop func()) {
-	cluster, stop := StartExampleCluster(1, WithConfig(aloneAtOnce))
+	cluster, stop := StartExampleCluster(1, WithConfig(fastElection))
 	return cluster.Endpoint(0), stop
 }
 

@@ -121,9 +121,9 @@ func (f *Flaky) take() (Trouble, <-chan struct{}) {
 	return t, f.over
 }
 
-// meet takes the next fault, waits if it is Slow or Frozen, and returns the fault that remains to
+// await takes the next fault, waits if it is Slow or Frozen, and returns the fault that remains to
 // be injected. Its only error is ctx.Err().
-func (f *Flaky) meet(ctx context.Context) (Trouble, error) {
+func (f *Flaky) await(ctx context.Context) (Trouble, error) {
 	t, over := f.take()
 	var slow <-chan time.Time
 	switch t {
@@ -164,9 +164,9 @@ type flakyTransport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t *flakyTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	trouble, err := t.flaky.meet(req.Context())
+	trouble, err := t.flaky.await(req.Context())
 	if trouble == Away {
-		err = broken("dial", "connect", syscall.ECONNREFUSED)
+		err = netError("dial", "connect", syscall.ECONNREFUSED)
 	}
 	if (err != nil || trouble == Busy) && req.Body != nil {
 		_ = req.Body.Close() // a RoundTripper must always close the body
@@ -186,11 +186,11 @@ func (t *flakyTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	_, _ = io.Copy(io.Discard, resp.Body) // let the service finish the request
 	_ = resp.Body.Close()
-	return nil, broken("read", "read", syscall.ECONNRESET)
+	return nil, netError("read", "read", syscall.ECONNRESET)
 }
 
-// broken returns the error that package net reports for a refused or reset connection.
-func broken(op, call string, cause syscall.Errno) error {
+// netError returns the error that package net reports for a refused or reset connection.
+func netError(op, call string, cause syscall.Errno) error {
 	return &net.OpError{Op: op, Net: "tcp", Err: os.NewSyscallError(call, cause)}
 }
 
@@ -198,20 +198,20 @@ func broken(op, call string, cause syscall.Errno) error {
 // client. Put it last in a chain.
 func (f *Flaky) UnaryInterceptor() grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoker grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		trouble, err := f.meet(ctx)
+		trouble, err := f.await(ctx)
 		if err != nil {
 			return status.FromContextError(err).Err()
 		}
 		switch trouble {
 		case Away:
-			return status.Error(codes.Unavailable, broken("dial", "connect", syscall.ECONNREFUSED).Error())
+			return status.Error(codes.Unavailable, netError("dial", "connect", syscall.ECONNREFUSED).Error())
 		case Busy:
 			return status.Error(codes.ResourceExhausted, "the service is busy")
 		case Well, Slow, Frozen, Broken:
 		}
 		err = invoker(ctx, method, req, reply, conn, opts...)
 		if err == nil && trouble == Broken {
-			err = status.Error(codes.Unavailable, broken("read", "read", syscall.ECONNRESET).Error())
+			err = status.Error(codes.Unavailable, netError("read", "read", syscall.ECONNRESET).Error())
 		}
 		return err
 	}
@@ -222,14 +222,14 @@ func (f *Flaky) UnaryInterceptor() grpc.UnaryClientInterceptor {
 // the request.
 func (f *Flaky) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		trouble, err := f.meet(r.Context())
+		trouble, err := f.await(r.Context())
 		switch {
 		case err != nil || trouble == Away:
 			panic(http.ErrAbortHandler)
 		case trouble == Busy:
 			http.Error(w, "the service is busy", http.StatusServiceUnavailable)
 		case trouble == Broken:
-			next.ServeHTTP(&unheard{http.Header{}}, r)
+			next.ServeHTTP(&discardWriter{http.Header{}}, r)
 			panic(http.ErrAbortHandler)
 		default:
 			next.ServeHTTP(w, r)
@@ -237,9 +237,9 @@ func (f *Flaky) Handler(next http.Handler) http.Handler {
 	})
 }
 
-// unheard is a ResponseWriter that discards the response.
-type unheard struct{ header http.Header }
+// discardWriter is a ResponseWriter that discards the response.
+type discardWriter struct{ header http.Header }
 
-func (u *unheard) Header() http.Header         { return u.header }
-func (u *unheard) Write(b []byte) (int, error) { return len(b), nil }
-func (u *unheard) WriteHeader(int)             {}
+func (u *discardWriter) Header() http.Header         { return u.header }
+func (u *discardWriter) Write(b []byte) (int, error) { return len(b), nil }
+func (u *discardWriter) WriteHeader(int)             {}

@@ -43,20 +43,20 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
-// readyTime bounds every wait for the cluster. It is generous enough for a busy machine, because a
+// readyTimeout bounds every wait for the cluster. It is generous enough for a busy machine, because a
 // long timeout only delays a test that fails anyway.
-const readyTime = 2 * time.Minute
+const readyTimeout = 2 * time.Minute
 
 // Start starts a cluster of one node and returns a client for it. That takes a fraction of a
 // second; the test fails if it takes longer than two minutes.
 func Start(t testing.TB) *client.Client {
 	t.Helper()
-	return StartCluster(t, 1, WithConfig(aloneAtOnce)).Client()
+	return StartCluster(t, 1, WithConfig(fastElection)).Client()
 }
 
-// aloneAtOnce shortens the Raft timeouts of a single-node cluster, so that the node elects itself
+// fastElection shortens the Raft timeouts of a single-node cluster, so that the node elects itself
 // quickly.
-func aloneAtOnce(cfg *cluster.Config) {
+func fastElection(cfg *cluster.Config) {
 	cfg.Tuning.Raft = consensus.Timeouts{Heartbeat: 20 * time.Millisecond, Lease: 20 * time.Millisecond}
 }
 
@@ -259,8 +259,8 @@ func (c *Cluster) Eventually(what string, check func() error) {
 		if err == nil {
 			return
 		}
-		if time.Since(began) > readyTime {
-			c.t.Fatalf("hawsertest: %s: not within %v: %v", what, readyTime, err)
+		if time.Since(began) > readyTimeout {
+			c.t.Fatalf("hawsertest: %s: not within %v: %v", what, readyTimeout, err)
 		}
 		time.Sleep(min(10*time.Millisecond+time.Since(began)/10, 250*time.Millisecond)) // a long wait needs fewer checks
 	}

@@ -24,8 +24,8 @@ import (
 // its agents after the lease's TTL. The program itself keeps running, and should notice that it has
 // lost them.
 type Link struct {
-	mu     sync.Mutex
-	mended chan struct{} // closed by Mend; nil while the link works
+	mu       sync.Mutex
+	restored chan struct{} // closed by Mend; nil while the link works
 	// held is the set of connections that were written to or closed while the link is cut.
 	held map[*linkConn]struct{}
 }
@@ -34,8 +34,8 @@ type Link struct {
 func (l *Link) Cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mended == nil {
-		l.mended = make(chan struct{})
+	if l.restored == nil {
+		l.restored = make(chan struct{})
 	}
 }
 
@@ -43,13 +43,13 @@ func (l *Link) Cut() {
 func (l *Link) Mend() {
 	l.mu.Lock()
 	held := l.held
-	if l.held = nil; l.mended != nil {
-		close(l.mended)
-		l.mended = nil
+	if l.held = nil; l.restored != nil {
+		close(l.restored)
+		l.restored = nil
 	}
 	l.mu.Unlock()
 	for c := range held {
-		_ = c.settle() // the connection's user sees the error on its next call
+		_ = c.flush() // the connection's user sees the error on its next call
 	}
 }
 
@@ -57,14 +57,14 @@ func (l *Link) Mend() {
 func (l *Link) state() <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mended
+	return l.restored
 }
 
 // hold registers c so that Mend flushes it. It returns false if the link is not cut.
 func (l *Link) hold(c *linkConn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mended == nil {
+	if l.restored == nil {
 		return false
 	}
 	if l.held == nil {
@@ -128,24 +128,24 @@ type linkConn struct {
 	path   path
 	once   sync.Once
 	closed chan struct{}
-	// readBy and writeBy are the deadlines in Unix nanoseconds, or 0 if unset.
-	readBy, writeBy atomic.Int64
+	// readDeadline and writeBy are the deadlines in Unix nanoseconds, or 0 if unset.
+	readDeadline, writeDeadline atomic.Int64
 
-	reading sync.Mutex // guards the data received while a link was cut
-	come    []byte
-	comeErr error
-	writing sync.Mutex // guards the data written while a link was cut
-	sent    []byte
+	readMu      sync.Mutex // guards the data received while a link was cut
+	received    []byte
+	receivedErr error
+	writeMu     sync.Mutex // guards the data written while a link was cut
+	buffered    []byte
 }
 
 const (
-	// linkLook is the interval at which a blocked connection checks its deadlines.
-	linkLook = 5 * time.Millisecond
-	// maxSent is the number of bytes that a connection buffers while a link is cut. Further writes
+	// deadlinePollInterval is the interval at which a blocked connection checks its deadlines.
+	deadlinePollInterval = 5 * time.Millisecond
+	// maxBuffered is the number of bytes that a connection buffers while a link is cut. Further writes
 	// block, as with a full socket buffer.
-	maxSent = 256 << 10
-	// settleTime is the timeout for flushing the buffer after the link is restored.
-	settleTime = time.Second
+	maxBuffered = 256 << 10
+	// flushTimeout is the timeout for flushing the buffer after the link is restored.
+	flushTimeout = time.Second
 )
 
 // await blocks until no link is cut, the connection is closed, or the deadline passes.
@@ -155,7 +155,7 @@ func (c *linkConn) await(deadline *atomic.Int64) error {
 		case <-cut:
 		case <-c.closed:
 			return net.ErrClosed
-		case <-time.After(linkLook):
+		case <-time.After(deadlinePollInterval):
 			if by := deadline.Load(); by != 0 && time.Now().UnixNano() >= by {
 				return os.ErrDeadlineExceeded
 			}
@@ -166,24 +166,24 @@ func (c *linkConn) await(deadline *atomic.Int64) error {
 
 // Read implements net.Conn.
 func (c *linkConn) Read(b []byte) (int, error) {
-	c.reading.Lock()
-	defer c.reading.Unlock()
-	if len(c.come) == 0 && c.comeErr == nil {
+	c.readMu.Lock()
+	defer c.readMu.Unlock()
+	if len(c.received) == 0 && c.receivedErr == nil {
 		n, err := c.Conn.Read(b)
 		if c.path.state() == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			return n, err
 		}
-		c.come, c.comeErr = append(c.come, b[:n]...), err
+		c.received, c.receivedErr = append(c.received, b[:n]...), err
 	}
-	if err := c.await(&c.readBy); err != nil {
+	if err := c.await(&c.readDeadline); err != nil {
 		return 0, err
 	}
-	n := copy(b, c.come)
-	if c.come = c.come[n:]; len(c.come) > 0 {
+	n := copy(b, c.received)
+	if c.received = c.received[n:]; len(c.received) > 0 {
 		return n, nil
 	}
-	err := c.comeErr
-	c.comeErr = nil
+	err := c.receivedErr
+	c.receivedErr = nil
 	return n, err
 }
 
@@ -193,7 +193,7 @@ func (c *linkConn) Write(b []byte) (int, error) {
 		if c.isClosed() {
 			return 0, net.ErrClosed
 		}
-		taken, err := c.take(b)
+		taken, err := c.buffer(b)
 		if err != nil {
 			return 0, err
 		}
@@ -203,19 +203,19 @@ func (c *linkConn) Write(b []byte) (int, error) {
 		if c.path.state() == nil {
 			return c.Conn.Write(b)
 		}
-		if err := c.await(&c.writeBy); err != nil {
+		if err := c.await(&c.writeDeadline); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// take buffers b if a link is cut and b fits, and reports whether it did. If no link is cut, it
+// buffer buffers b if a link is cut and b fits, and reports whether it did. If no link is cut, it
 // flushes the buffer.
-func (c *linkConn) take(b []byte) (taken bool, err error) {
-	c.writing.Lock()
-	defer c.writing.Unlock()
-	if len(c.sent)+len(b) <= maxSent && c.hold() {
-		c.sent = append(c.sent, b...)
+func (c *linkConn) buffer(b []byte) (taken bool, err error) {
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
+	if len(c.buffered)+len(b) <= maxBuffered && c.hold() {
+		c.buffered = append(c.buffered, b...)
 		return true, nil
 	}
 	if c.path.state() == nil {
@@ -232,27 +232,27 @@ func (c *linkConn) hold() bool {
 
 // sendLocked flushes the data that was written while a link was cut.
 func (c *linkConn) sendLocked() error {
-	if len(c.sent) == 0 {
+	if len(c.buffered) == 0 {
 		return nil
 	}
-	_ = c.Conn.SetWriteDeadline(time.Now().Add(settleTime)) // Write reports a broken connection
-	_, err := c.Conn.Write(c.sent)
-	c.sent = nil
+	_ = c.Conn.SetWriteDeadline(time.Now().Add(flushTimeout)) // Write reports a broken connection
+	_, err := c.Conn.Write(c.buffered)
+	c.buffered = nil
 	by := time.Time{}
-	if n := c.writeBy.Load(); n != 0 {
+	if n := c.writeDeadline.Load(); n != 0 {
 		by = time.Unix(0, n)
 	}
 	return errors.Join(err, c.Conn.SetWriteDeadline(by))
 }
 
-// settle performs the writes and the close that a cut link deferred.
-func (c *linkConn) settle() error {
+// flush performs the writes and the close that a cut link deferred.
+func (c *linkConn) flush() error {
 	if c.hold() {
 		return nil
 	}
-	c.writing.Lock()
+	c.writeMu.Lock()
 	err := c.sendLocked()
-	c.writing.Unlock()
+	c.writeMu.Unlock()
 	if c.isClosed() {
 		return c.Conn.Close()
 	}
@@ -275,13 +275,13 @@ func (c *linkConn) SetDeadline(t time.Time) error {
 
 // SetReadDeadline implements net.Conn.
 func (c *linkConn) SetReadDeadline(t time.Time) error {
-	c.readBy.Store(unixNano(t))
+	c.readDeadline.Store(unixNano(t))
 	return c.Conn.SetReadDeadline(t)
 }
 
 // SetWriteDeadline implements net.Conn.
 func (c *linkConn) SetWriteDeadline(t time.Time) error {
-	c.writeBy.Store(unixNano(t))
+	c.writeDeadline.Store(unixNano(t))
 	return c.Conn.SetWriteDeadline(t)
 }
 

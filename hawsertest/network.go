@@ -87,7 +87,7 @@ func (n *network) join(i int, cfg cluster.Config) cluster.Network {
 	for _, address := range []string{cfg.PeerAddr, cfg.GossipAddr} {
 		n.ports[portOf(address)] = i
 	}
-	return &side{network: n, node: i, dialer: dialerOf(cfg)}
+	return &nodeNetwork{network: n, node: i, dialer: dialerOf(cfg)}
 }
 
 func portOf(address string) string {
@@ -95,8 +95,8 @@ func portOf(address string) string {
 	return port
 }
 
-// side is one node's view of the network.
-type side struct {
+// nodeNetwork is one node's view of the network.
+type nodeNetwork struct {
 	*network
 
 	node   int
@@ -117,7 +117,7 @@ func dialerOf(cfg cluster.Config) dialer {
 }
 
 // to returns the path from the node to address.
-func (s *side) to(address string) path {
+func (s *nodeNetwork) to(address string) path {
 	s.mu.Lock()
 	other, known := s.ports[portOf(address)]
 	s.mu.Unlock()
@@ -128,15 +128,15 @@ func (s *side) to(address string) path {
 }
 
 // DialContext implements cluster.Network.
-func (s *side) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+func (s *nodeNetwork) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	return s.to(address).dial(ctx, s.dialer, network, address)
 }
 
 // Delivers implements cluster.Network.
-func (s *side) Delivers(address string) bool { return s.to(address).state() == nil }
+func (s *nodeNetwork) Delivers(address string) bool { return s.to(address).state() == nil }
 
 // Listener implements cluster.Network.
-func (s *side) Listener(l net.Listener) net.Listener {
+func (s *nodeNetwork) Listener(l net.Listener) net.Listener {
 	return &linkListener{Listener: l, path: path{s.frozen(s.node)}, closed: make(chan struct{})}
 }
 
