@@ -6,10 +6,15 @@ package client
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
+	"iter"
 	"strconv"
 	"sync"
 
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // Agent is a handle for one agent. Create one with [Client.Agent]. The handle remembers the head
@@ -161,4 +166,195 @@ func (a *Agent) newRequestID(kind hawser.RequestKind, o *writeOptions) hawser.Re
 	case conditionNone:
 	}
 	return id
+}
+
+// Show returns the agent's metadata and its head, without content. For a deleted agent, it returns
+// the highest version number and no version. It does not move the handle's position. The error
+// matches hawser.ErrNotFound if the agent never existed.
+func (a *Agent) Show(ctx context.Context, opts ...ReadOption) (hawser.Agent, error) {
+	if a.err != nil {
+		return hawser.Agent{}, a.err
+	}
+	resp, err := a.client.showCall(ctx, a.id, 0, showOptions(opts))
+	if err != nil {
+		return hawser.Agent{}, err
+	}
+	return wire.AgentInfoFromProto(resp.GetAgent()), nil
+}
+
+// ShowVersion describes one version, without content; 0 is the head. It does
+// not move the handle's position. Errors: hawser.ErrNotFound,
+// hawser.ErrVersionGone.
+func (a *Agent) ShowVersion(ctx context.Context, number uint64, opts ...ReadOption) (hawser.Version, error) {
+	if a.err != nil {
+		return hawser.Version{}, a.err
+	}
+	resp, err := a.client.showCall(ctx, a.id, number, showOptions(opts))
+	return wire.VersionFromProto(resp.GetVersion()), err
+}
+
+func showOptions(opts []ReadOption) readOptions {
+	var o readOptions
+	for _, opt := range opts {
+		opt.applyRestore(&o)
+	}
+	return o
+}
+
+func (c *Client) show(ctx context.Context, agent hawser.AgentID) (hawser.Agent, hawser.Generation, error) {
+	resp, err := c.showCall(ctx, agent, 0, readOptions{})
+	if err != nil {
+		return hawser.Agent{}, hawser.Generation(c.generation.Load()), err
+	}
+	return wire.AgentInfoFromProto(resp.GetAgent()), hawser.Generation(resp.GetHeader().GetGeneration()), nil
+}
+
+func (c *Client) showCall(ctx context.Context, agent hawser.AgentID, number uint64, o readOptions) (*hawserv1.ShowResponse, error) {
+	req := &hawserv1.ShowRequest{Agent: wire.AgentToProto(agent), Version: number, Read: o.proto()}
+	cl := c.read("show", agent.String(), o)
+	cl.risk.missingIsNew = true
+	return hawserv1.NewStateClient(cl).Show(ctx, req)
+}
+
+// jsonContentType is recorded with versions saved by [SaveJSON].
+const jsonContentType = "application/json"
+
+// SaveJSON encodes value as JSON and saves it like [Agent.Save]. The content type is
+// application/json unless an option overrides it. The error matches hawser.ErrInvalid if value
+// cannot be encoded.
+func SaveJSON[T any](ctx context.Context, a *Agent, value T, opts ...SaveOption) (hawser.Version, error) {
+	return saveJSON(ctx, a.id, a.Save, value, opts)
+}
+
+// SaveJSON is the function [SaveJSON] under the claim.
+func (c *Claim) SaveJSON(ctx context.Context, value any, opts ...SaveOption) (hawser.Version, error) {
+	return saveJSON(ctx, c.agent.id, c.Save, value, opts)
+}
+
+func saveJSON(
+	ctx context.Context, agent hawser.AgentID, save func(context.Context, []byte, ...SaveOption) (hawser.Version, error), value any, opts []SaveOption,
+) (hawser.Version, error) {
+	state, err := json.Marshal(value)
+	if err != nil {
+		return hawser.Version{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Key: agent.String(), Msg: "the value has no JSON form", Err: err}
+	}
+	return save(ctx, state, append([]SaveOption{ContentType(jsonContentType)}, opts...)...)
+}
+
+// RestoreJSON restores a state like [Agent.Restore] and decodes it as JSON. If the state cannot be
+// decoded into T, the error matches hawser.ErrInvalid, and the handle's position still moves. To
+// also get the version, messages or open effects, call [Agent.Restore] and then
+// [Checkpoint.DecodeJSON].
+func RestoreJSON[T any](ctx context.Context, a *Agent, opts ...RestoreOption) (T, error) {
+	var value, none T
+	cp, err := a.Restore(ctx, opts...)
+	if err != nil {
+		return none, err
+	}
+	if err := cp.DecodeJSON(&value); err != nil {
+		return none, err
+	}
+	return value, nil
+}
+
+// DecodeJSON decodes the state as JSON into value, which must be a pointer. The error matches
+// hawser.ErrInvalid if decoding fails.
+func (c Checkpoint) DecodeJSON(value any) error {
+	if err := json.Unmarshal(c.State, value); err != nil {
+		return &hawser.Error{
+			Code: hawser.CodeInvalid, Op: "restore", Key: c.Version.Agent.String(),
+			Msg: "the state is not JSON of the wanted type; Restore returns it as it is", Err: err,
+		}
+	}
+	return nil
+}
+
+// labelFinished is the label of versions that were saved with [Finish].
+const labelFinished = "hawser.finished"
+
+// Finish marks the version as the agent's last, meaning that its work is done. [Finished] reads the
+// mark. The mark is a label, so it is omitted if the save already has hawser.MaxLabels labels.
+func Finish() SaveOption {
+	return saveOption(func(o *saveOptions) {
+		if len(o.labels) < hawser.MaxLabels {
+			o.labels = labelOption{labelFinished: "true"}.add(o.labels)
+		}
+	})
+}
+
+// Finished reports whether a version was saved with [Finish]. A version created by a rollback or a
+// fork is never finished, because the agent is meant to resume from it.
+func Finished(v hawser.Version) bool {
+	return v.Labels[labelFinished] != "" && v.Origin.IsZero()
+}
+
+// Follow tracks an agent that another process owns. It yields the newest state, and yields again
+// after each save. A slow reader skips intermediate states. If the same Client is also waiting in
+// Claim, it gets the agent before waiters of equal priority that are further behind.
+//
+// Follow yields nothing while the agent does not exist. It stops when ctx ends or an error occurs.
+func (a *Agent) Follow(ctx context.Context) iter.Seq2[Checkpoint, error] {
+	return func(yield func(Checkpoint, error) bool) {
+		if a.err != nil {
+			yield(Checkpoint{}, a.err)
+			return
+		}
+		// Use a separate handle, so that the caller's position does not move.
+		f := &follower{agent: a.client.Agent(a.id.Name), yield: yield}
+		for {
+			err := f.follow(ctx)
+			switch {
+			case f.stopped:
+				return
+			case errors.Is(err, hawser.ErrCompacted), errors.Is(err, hawser.ErrOverloaded), errors.Is(err, hawser.ErrWrongGeneration):
+				continue // the next restore covers the missed events
+			}
+			yield(Checkpoint{}, err)
+			return
+		}
+	}
+}
+
+type follower struct {
+	agent   *Agent
+	last    uint64
+	yield   func(Checkpoint, error) bool
+	stopped bool
+}
+
+func (f *follower) follow(ctx context.Context) error {
+	begun := false
+	for batch, err := range f.agent.client.Watch(ctx, Name(f.agent.id.Name), Kinds(hawser.EventVersionSaved)) {
+		if err != nil {
+			return err
+		}
+		if begun && len(batch.Events) == 0 {
+			continue
+		}
+		if !begun {
+			begun, f.last = true, 0 // after a full restore numbers may be lower
+		}
+		if n := len(batch.Events); n > 0 && batch.Events[n-1].Number <= f.last {
+			continue
+		}
+		if err := f.restore(ctx); err != nil || f.stopped {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (f *follower) restore(ctx context.Context) error {
+	cp, err := f.agent.Restore(ctx, WithoutMessages())
+	switch {
+	case errors.Is(err, hawser.ErrNotFound):
+		return nil
+	case err != nil:
+		return err
+	}
+	if cp.Version.Number != f.last {
+		f.last = cp.Version.Number
+		f.stopped = !f.yield(cp, nil)
+	}
+	return nil
 }

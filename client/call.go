@@ -146,3 +146,29 @@ func (cl *call) setAttempt(req any) {
 		m.GetRequest().Attempt = cl.attempts
 	}
 }
+
+// makeStale changes a linearizable read request into a stale one. Every request that has read
+// options keeps them in a field named "read".
+func makeStale(request any) {
+	m, ok := request.(proto.Message)
+	if !ok {
+		return
+	}
+	field := m.ProtoReflect().Descriptor().Fields().ByName("read")
+	if field == nil || field.Message() == nil {
+		return
+	}
+	read, ok := m.ProtoReflect().Mutable(field).Message().Interface().(*hawserv1.ReadOptions)
+	if ok && read.GetConsistency() == hawserv1.Consistency_CONSISTENCY_LINEARIZABLE {
+		read.Consistency = hawserv1.Consistency_CONSISTENCY_STALE
+	}
+}
+
+// staleSender is a stream that applies makeStale to its requests.
+type staleSender struct{ grpc.ClientStream }
+
+// SendMsg implements grpc.ClientStream.
+func (s staleSender) SendMsg(m any) error {
+	makeStale(m)
+	return s.ClientStream.SendMsg(m)
+}

@@ -5,7 +5,10 @@ package client
 
 import (
 	"context"
+	"errors"
+	"iter"
 	"slices"
+	"strings"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -149,4 +152,113 @@ func (a *Agent) Owner(ctx context.Context) (hawser.Holding, error) {
 		return hawser.Holding{}, a.err
 	}
 	return a.client.holding(ctx, claimOf(a.id))
+}
+
+// local returns the name of an agent within the client's namespace. That is name itself, except
+// for the value of HAWSER_AGENT under "hawser agent run", which begins with the namespace.
+func (c *Client) local(name string) string {
+	rest, ok := strings.CutPrefix(name, c.cfg.Namespace+"/")
+	if ok && c.cfg.inherited.Resource == hawser.ResourceClaim.String()+":"+name {
+		return rest
+	}
+	return name
+}
+
+// inherit returns the claim that "hawser agent run" holds for this process, or nil if that claim
+// has ended. Queuing for the agent instead would deadlock. The returned claim has no lease: the
+// parent process renews it, and stops this process if it is lost.
+func (a *Agent) inherit(ctx context.Context) (*Claim, error) {
+	found, err := a.Owner(ctx)
+	if err != nil || len(found.Holders) == 0 || found.Holders[0].Token != a.token || found.Holders[0].Ending {
+		return nil, err
+	}
+	c := &Claim{hold: &hold{resource: claimOf(a.id), grant: &hawserv1.AcquireResponse{Token: a.token}}, agent: a}
+	switch head, err := a.Restore(ctx, WithoutMessages()); {
+	case err == nil:
+		c.head = &head.Version
+	case !errors.Is(err, hawser.ErrNotFound) && !errors.Is(err, hawser.ErrCorrupt):
+		return nil, err
+	}
+	c.ctx, c.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	return c, nil
+}
+
+// ReleaseDead ends the lease of a dead instance (Config.Instance) that owns or waits for the agent,
+// so that its successor need not wait for the TTL. It reports whether the instance owned the agent.
+//
+// Call it only after observing that the process has exited, for example as its parent. If the
+// process is alive, its writes to the cluster are rejected, but its external actions may overlap
+// with those of its successor.
+func (a *Agent) ReleaseDead(ctx context.Context, instance string) (owned bool, err error) {
+	found, err := a.Owner(ctx)
+	if err != nil {
+		return false, err
+	}
+	for _, h := range found.Holders {
+		if h.Instance == instance {
+			return true, a.client.endLease(ctx, h.Lease)
+		}
+	}
+	for _, w := range found.Waiters {
+		if w.Instance == instance {
+			return false, a.client.endLease(ctx, w.Lease)
+		}
+	}
+	return false, nil
+}
+
+// endLease ends a lease of any process.
+func (c *Client) endLease(ctx context.Context, id hawser.LeaseID) error {
+	_, err := hawserv1.NewCoordinationClient(c.change("end lease", id.String())).EndLease(ctx, &hawserv1.EndLeaseRequest{Lease: id[:], Generation: c.generation.Load()})
+	return err
+}
+
+// Holdings lists the claims or locks that have a holder or waiter, sorted by name. It includes
+// names that start with the segments of prefix, or the whole namespace if prefix is empty.
+func (c *Client) Holdings(ctx context.Context, kind hawser.ResourceKind, prefix string) iter.Seq2[hawser.Holding, error] {
+	return list(readOptions{}, func(limit uint32, token string) ([]hawser.Holding, string, error) {
+		req := &hawserv1.HoldingsRequest{
+			Kind: hawserv1.ResourceKind(kind), Namespace: c.cfg.Namespace, Prefix: prefix, Limit: limit, PageToken: token,
+			Read: &hawserv1.ReadOptions{Consistency: hawserv1.Consistency_CONSISTENCY_LINEARIZABLE},
+		}
+		resp, err := hawserv1.NewCoordinationClient(c.readAnywhere("holdings", prefix)).Holdings(ctx, req)
+		return convert(resp.GetHoldings(), wire.HoldingFromProto), resp.GetNextPageToken(), err
+	})
+}
+
+// holding returns the current holders and waiters of a resource.
+func (c *Client) holding(ctx context.Context, name hawser.Resource) (hawser.Holding, error) {
+	cl, req := c.observe(name)
+	for m, err := range follow(ctx, cl, hawserv1.NewCoordinationClient(cl).Observe, req) {
+		if err != nil {
+			return hawser.Holding{}, err
+		}
+		return wire.HoldingFromProto(m.GetHolding()), nil
+	}
+	return hawser.Holding{}, nil // unreachable: follow yields a message or an error
+}
+
+// observe returns the call and the request for streaming a resource's current state and its
+// changes.
+func (c *Client) observe(name hawser.Resource) (*call, *hawserv1.ObserveRequest) {
+	return c.readAnywhere("observe", name.String()), &hawserv1.ObserveRequest{
+		Resource: wire.ResourceToProto(name), Read: &hawserv1.ReadOptions{Consistency: hawserv1.Consistency_CONSISTENCY_LINEARIZABLE},
+	}
+}
+
+// Observe yields the agent's current owner and waiters, and yields again whenever they change. If
+// the connection breaks, it resumes on another node and merges the changes that it missed. It stops
+// when ctx ends or an error occurs.
+func (a *Agent) Observe(ctx context.Context) iter.Seq2[hawser.Holding, error] {
+	if a.err != nil {
+		return errorSeq[hawser.Holding](a.err)
+	}
+	return func(yield func(hawser.Holding, error) bool) {
+		cl, req := a.client.observe(claimOf(a.id))
+		for m, err := range resume(ctx, cl, hawserv1.NewCoordinationClient(cl).Observe, req) {
+			if !yield(wire.HoldingFromProto(m.GetHolding()), err) {
+				return
+			}
+		}
+	}
 }

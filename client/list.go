@@ -11,6 +11,7 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -215,4 +216,60 @@ func convert[M, T any](messages []M, from func(M) T) []T {
 		items[i] = from(m)
 	}
 	return items
+}
+
+// NamespaceSize counts the agents, versions and bytes of a namespace.
+type NamespaceSize struct {
+	Namespace string
+	// Agents, Versions and StoredSize are totals over the live agents.
+	Agents, Versions uint64
+	StoredSize       int64
+	// DeletedSize is the number of bytes stored for deleted agents that [Agent.Undelete] can
+	// restore.
+	DeletedSize int64
+	// CountedAt is up to a minute old in a cluster with more than 10,000 agents. It is zero if the size
+	// is unknown: the caller may not read the whole namespace, or the node is of an older release.
+	CountedAt time.Time
+}
+
+// NamespaceSizes is [Client.Namespaces] with sizes. It also lists a namespace that has only deleted agents.
+func (c *Client) NamespaceSizes(ctx context.Context, opts ...ListOption) iter.Seq2[NamespaceSize, error] {
+	o := listOptions(opts)
+	return list(o, func(limit uint32, token string) ([]NamespaceSize, string, error) {
+		req := &hawserv1.NamespacesRequest{Limit: limit, PageToken: token, Read: o.proto(), Sizes: true}
+		resp, err := hawserv1.NewStateClient(c.read("namespaces", "", o)).Namespaces(ctx, req)
+		return convert(resp.GetNamespaces(), func(m *hawserv1.NamespaceInfo) NamespaceSize {
+			size := m.GetSize()
+			if size == nil {
+				return NamespaceSize{Namespace: m.GetName()}
+			}
+			return NamespaceSize{
+				Namespace: m.GetName(), Agents: size.GetAgents(), Versions: size.GetVersions(),
+				StoredSize: int64(size.GetStoredSize()), DeletedSize: int64(size.GetDeletedSize()), CountedAt: size.GetCountedAt().AsTime(),
+			}
+		}), resp.GetNextPageToken(), err
+	})
+}
+
+// Waiting lists the items that need a person's action in the agents under prefix, sorted by agent
+// name: questions, effects with an unknown outcome, transactions and quarantined agents. It pages
+// like [Agent.Versions]. Nodes of 0.0.1 return hawser.ErrUnimplemented.
+func (c *Client) Waiting(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.Waiting, error] {
+	prefix, err := hawser.NewPrefix(prefix)
+	if err != nil {
+		return errorSeq[hawser.Waiting](err)
+	}
+	o := listOptions(opts)
+	return list(o, func(limit uint32, token string) ([]hawser.Waiting, string, error) {
+		req := &hawserv1.ListWaitingRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Limit: limit, PageToken: token, Read: o.proto()}
+		resp, err := hawserv1.NewHealthClient(c.read("waiting", prefix, o)).ListWaiting(ctx, req)
+		return convert(resp.GetWaiting(), waitingFromProto), resp.GetNextPageToken(), err
+	})
+}
+
+func waitingFromProto(m *hawserv1.Waiting) hawser.Waiting {
+	return hawser.Waiting{
+		Kind: hawser.WaitingKind(min(m.GetKind(), 255)), Agent: hawser.AgentID{Namespace: m.GetAgent().GetNamespace(), Name: m.GetAgent().GetName()},
+		ID: m.GetId(), Number: m.GetNumber(), Since: m.GetSince().AsTime(), Text: m.GetText(), Key: m.GetKey(), Instance: m.GetInstance(),
+	}
 }

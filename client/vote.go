@@ -4,10 +4,14 @@
 package client
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"strconv"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // VoteYes votes yes in the transaction that is first in the agent's queue, and stages the state
@@ -71,4 +75,116 @@ func (a *Agent) voteID(o *saveOptions) (id hawser.RequestID, repeat bool, err er
 	}
 	o.condition, o.expect = conditionVersion, *id.Expect
 	return id, repeat, nil
+}
+
+// ballot is one agent's vote in one transaction.
+type ballot struct {
+	w          *participantRunner
+	id         hawser.TxnID
+	req        TxnRequest
+	generation hawser.Generation
+	// askedRevision is the revision of the update that requested the vote.
+	askedRevision uint64
+	// prepared is set once Prepare has succeeded.
+	prepared bool
+}
+
+// cast prepares and votes, and retries until the cluster accepts a vote. It returns false and an
+// error if ctx ends first or no vote is possible.
+//
+// Once a vote is sent, cast waits for the response until voting ends, even if ctx has ended. The
+// decision that cancels ctx is often caused by this very vote, and can arrive before the response.
+func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
+	b.req.Head = max(b.req.Head, b.w.agent.Head()) // this process may have saved since the update
+	for failures, pauses := 0, 0; ctx.Err() == nil; {
+		state, err := b.w.participant.Prepare(ctx, b.req)
+		if no, ok := errors.AsType[*voteNoError](err); ok {
+			err = b.voteNo(voting, no.reason)
+			return err == nil, err
+		}
+		if err == nil {
+			b.prepared = true
+			err = b.voteYes(voting, state)
+			conflict, isConflict := errors.AsType[*hawser.ConflictError](err)
+			if isConflict && conflict.Head.Number != b.req.Head {
+				b.req.Head = conflict.Head.Number
+				continue
+			}
+			if !isConflict && (err == nil || !isRetryableVote(err)) {
+				return err == nil, err
+			}
+		} else if failures++; ctx.Err() == nil {
+			b.w.logFailure(b.id, failures, err)
+		}
+		backOff(ctx, pauses, maxWorkBackoff)
+		pauses++
+	}
+	return false, context.Cause(ctx)
+}
+
+// isRetryableVote reports whether a vote that failed with err may still be accepted before the deadline.
+func isRetryableVote(err error) bool {
+	return isRetryable(err) || errors.Is(err, hawser.ErrTxnLocked) || errors.Is(err, hawser.ErrOverloaded) || errors.Is(err, hawser.ErrStorageFull)
+}
+
+// voteNo rolls back any earlier successful Prepare, and then votes no.
+func (b *ballot) voteNo(ctx context.Context, reason string) error {
+	if b.prepared {
+		if err := b.w.retry(ctx, b.id, func() error { return b.w.rollback(ctx, b.id) }); err != nil {
+			return err
+		}
+	}
+	return retry(ctx, isRetryable, func() error { return b.send(ctx, false, reasonOf(errors.New(reason))) })
+}
+
+// quiet reports whether the participant has nothing to do after the decision.
+func (b *ballot) quiet() bool {
+	return b.w.participant.Commit == nil && b.w.participant.Rollback == nil
+}
+
+// voteYes votes yes and stages next as the agent's new state. If next is nil, the state stays
+// unchanged.
+func (b *ballot) voteYes(ctx context.Context, next []byte) error {
+	if next == nil {
+		return retry(ctx, isRetryable, func() error { return b.send(ctx, true, "") })
+	}
+	a, p := b.w.agent, b.w.participant
+	o := &saveOptions{writeOptions: writeOptions{fence: b.w.fence}, schema: p.Schema, contentType: p.ContentType}
+	if at := a.position(); b.w.fence != 0 && at.head == b.req.Head {
+		o.labels = map[string]string{labelLastSave: strconv.FormatUint(at.lastSave(), 10)}
+	}
+	if err := o.check(a, len(next)); err != nil {
+		return err
+	}
+	out := a.outgoing(next)
+	req := a.saveRequest(o)
+	req.Vote = &hawserv1.StagedVote{Txn: b.id.ID, Quiet: b.quiet()}
+	head := b.req.Head
+	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestTxn, Agent: a.id, Generation: b.generation, Seen: head, Expect: &head}
+	// The decision may arrive before the response to the vote.
+	b.w.staged = &stagedState{txn: b.id.ID, askedRevision: b.askedRevision, state: bytes.Clone(next), at: versionMeta{agent: a.id, generation: b.generation, sha: out.hash, marks: out.marks}}
+	repeat := false
+	var resp *hawserv1.SaveResponse
+	err := retry(ctx, isRetryable, func() (err error) {
+		ctx, cancel := a.client.budget(ctx, len(next))
+		defer cancel()
+		resp, err = a.sendState(ctx, out, req, id, repeat)
+		repeat = true
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	b.w.staged.at.chain, b.w.staged.answered = wire.ChainFromProto(resp.GetChain()), true
+	return nil
+}
+
+// send votes without a state.
+func (b *ballot) send(ctx context.Context, yes bool, reason string) error {
+	req := &hawserv1.VoteRequest{
+		Id: wire.TxnIDToProto(b.id), Agent: wire.AgentToProto(b.w.agent.id), Yes: yes, Reason: reason, Fence: b.w.fence,
+		Quiet: yes && b.quiet(), Generation: uint64(b.generation),
+	}
+	_, err := hawserv1.NewTransactionsClient(b.w.agent.client.change("vote", b.id.String())).Vote(ctx, req)
+	return err
 }

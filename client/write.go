@@ -6,8 +6,11 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // maxReissues bounds how often one write gets a new request id.
@@ -130,4 +133,145 @@ func (a *Agent) recordPending(id hawser.RequestID, err error) {
 	p := a.position()
 	p.pending = &id
 	a.setPosition(p)
+}
+
+// resolvePending queries the outcome of the handle's unresolved write, if there is one. If the write was
+// executed, the position moves to its result. Otherwise the position stays and the write remains
+// unresolved. If it arrives later, it has the same condition as the next write, so only one of them
+// is executed.
+//
+// An error means that the query failed, and that the operation op was not sent.
+func (a *Agent) resolvePending(ctx context.Context, op string) error {
+	open := a.position().pending
+	if open == nil {
+		return nil
+	}
+	out, err := a.client.outcome(ctx, *open)
+	switch {
+	case err == nil:
+	case hawser.CodeOf(err).Retry() == hawser.RetryNever && !isLocalError(err):
+		// The outcome can never be determined, for example because the cluster was restored. Rely
+		// on the condition of the next write.
+		a.clearPending()
+		return nil
+	default:
+		return &hawser.Error{
+			Code: hawser.CodeOf(err), Op: op, Key: a.id.String(),
+			Msg: fmt.Sprintf("nothing was sent, because the outcome of the previous %s is still unknown", open.Kind), Err: err,
+		}
+	}
+	switch out.State {
+	case OutcomeDone:
+		a.applyOutcome(*open, out)
+	case OutcomeExpired:
+		a.clearPending()
+	case OutcomeNotDone:
+	}
+	return nil
+}
+
+// applyOutcome moves the position to the result of the write open.
+func (a *Agent) applyOutcome(open hawser.RequestID, out Outcome) {
+	if !open.Kind.MakesVersion() {
+		a.setPosition(position{seen: out.Number, generation: out.Generation})
+		return
+	}
+	a.setPosition(positionAt(out.Version, out.Generation))
+}
+
+func (a *Agent) clearPending() {
+	p := a.position()
+	p.pending = nil
+	a.setPosition(p)
+}
+
+// isLocalError reports whether err comes from the caller's context or a closed client, rather than from
+// the cluster.
+func isLocalError(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errClosed)
+}
+
+// OutcomeState indicates whether a request was executed.
+type OutcomeState uint8
+
+const (
+	// OutcomeDone means that the request was executed.
+	OutcomeDone OutcomeState = iota + 1
+	// OutcomeNotDone means that the request was not executed as of the response's revision. An
+	// attempt that is still in flight may execute it later.
+	OutcomeNotDone
+	// OutcomeExpired means that it is too late to determine the outcome.
+	OutcomeExpired
+)
+
+// String returns "done", "not done" or "expired".
+func (s OutcomeState) String() string {
+	switch s {
+	case OutcomeDone:
+		return "done"
+	case OutcomeNotDone:
+		return "not done"
+	case OutcomeExpired:
+		return "expired"
+	}
+	return fmt.Sprintf("outcome %d", uint8(s))
+}
+
+// Outcome reports whether a request was executed, and its result.
+type Outcome struct {
+	State OutcomeState
+	// Version is the version that a save, rollback or fork created. It is zero unless State is
+	// OutcomeDone.
+	Version hawser.Version
+	// Number is the version number that the request used up.
+	Number uint64
+	// Revision and Generation identify the state that the response reflects.
+	Revision   hawser.Revision
+	Generation hawser.Generation
+}
+
+// Outcome returns the outcome of a write whose response was lost, given the id from its
+// *hawser.UnknownOutcomeError. It does not execute the write.
+func (c *Client) Outcome(ctx context.Context, id hawser.RequestID) (Outcome, error) {
+	if id.Kind < hawser.RequestSave || id.Kind > hawser.RequestFork || id.Agent.IsZero() {
+		return Outcome{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "outcome", Msg: "the request id is of no kind that this client knows"}
+	}
+	return c.outcome(ctx, id)
+}
+
+func (c *Client) outcome(ctx context.Context, id hawser.RequestID) (Outcome, error) {
+	req := &hawserv1.OutcomeRequest{
+		Agent: wire.AgentToProto(id.Agent), Request: wire.RequestToProto(id, 0),
+		Kind: hawserv1.RequestKind(id.Kind), ExpectVersion: id.Expect,
+	}
+	resp, err := hawserv1.NewStateClient(c.read("outcome", id.Agent.String(), readOptions{})).Outcome(ctx, req)
+	if err != nil {
+		return Outcome{}, err
+	}
+	out := Outcome{
+		Version: wire.VersionFromProto(resp.GetVersion()), Number: resp.GetNumber(),
+		Revision:   hawser.Revision(resp.GetHeader().GetRevision()),
+		Generation: hawser.Generation(resp.GetHeader().GetGeneration()),
+	}
+	switch resp.GetOutcome() {
+	case hawserv1.OutcomeResponse_OUTCOME_DONE:
+		out.State = OutcomeDone
+	case hawserv1.OutcomeResponse_OUTCOME_NOT_DONE:
+		out.State = OutcomeNotDone
+	case hawserv1.OutcomeResponse_OUTCOME_EXPIRED:
+		out.State = OutcomeExpired
+	case hawserv1.OutcomeResponse_OUTCOME_UNSPECIFIED:
+		return Outcome{}, unknownAnswer("outcome", id.Agent)
+	default:
+		return Outcome{}, unknownAnswer("outcome", id.Agent)
+	}
+	out.Number = max(out.Number, out.Version.Number)
+	return out, nil
+}
+
+func unknownAnswer(op string, agent hawser.AgentID) error {
+	return &hawser.Error{
+		Code: hawser.CodeInternal, Op: op, Key: agent.String(),
+		Msg: "the node's answer is not one that this client knows; use a newer client",
+	}
 }

@@ -64,7 +64,7 @@ func Simulated() []Mutant {
 		{
 			Name: "unknown-told-as-failed", Defect: "a client reports a save as failed whose answer was lost",
 			By:   []string{"versions", "linearizable"},
-			File: "client/life.go", Change: []string{"return &hawser.UnknownOutcomeError{RequestID: cl.id, Err: cause}", "return hawser.ErrUnavailable"},
+			File: "client/retry.go", Change: []string{"return &hawser.UnknownOutcomeError{RequestID: cl.id, Err: cause}", "return hawser.ErrUnavailable"},
 			Faults: []string{"lost-answers", "unplug-clients", "power-all"},
 		},
 		{

@@ -4,6 +4,7 @@
 package hawser_test
 
 import (
+	"crypto/sha256"
 	"errors"
 	"strings"
 	"testing"
@@ -162,5 +163,24 @@ func checkRefusal(t *testing.T, err error, text string) {
 		t.Errorf("error %v, want ErrInvalid", err)
 	} else if !strings.Contains(err.Error(), text) {
 		t.Errorf("error %q does not say %q", err, text)
+	}
+}
+
+// Claim: a hash prints as sha256sum would print it.
+func TestHash_String(t *testing.T) {
+	const want = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"
+	if got := hawser.Hash(sha256.Sum256([]byte("abc"))).String(); got != want {
+		t.Errorf("prints %s, want %s", got, want)
+	}
+}
+
+// Claim: version states have the names that lists show.
+func TestVersionState_String(t *testing.T) {
+	for state, want := range map[hawser.VersionState]string{
+		hawser.VersionLive: "live", hawser.VersionGone: "gone", hawser.VersionBad: "bad", 0: "unknown", 9: "unknown",
+	} {
+		if got := state.String(); got != want {
+			t.Errorf("state %d prints as %q, want %q", state, got, want)
+		}
 	}
 }

@@ -10,10 +10,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
+	"time"
 
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client/internal/diff"
 	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // ChangeKind is the type of a [Change].
@@ -140,4 +144,111 @@ func changeFrom(c diff.Change) Change {
 
 func rangeFrom(r diff.Range) Range {
 	return Range{OldStart: r.Old.Start, OldEnd: r.Old.End, NewStart: r.New.Start, NewEnd: r.New.End}
+}
+
+// impactTime is the time that a loaded node needs for the largest Impact query.
+const impactTime = 5 * time.Second
+
+// Impact lists the agents that have versions derived from a given version.
+type Impact struct {
+	Affected []Affected
+	// Truncated is set if more agents are affected.
+	Truncated bool
+}
+
+// Affected is an agent that has versions derived from a given version.
+type Affected struct {
+	Agent hawser.AgentID
+	// Versions holds up to 1,000 of their numbers, in ascending order.
+	Versions []uint64
+	// Via is the version from which the first of them was computed.
+	Via hawser.VersionRef
+}
+
+// Impact returns the versions that were derived from ref, directly or indirectly: through
+// [DerivedFrom], messages that ref sent, forks, rollbacks, or later saves of the same agent.
+// Messages count only once all nodes run a release that tracks them. [Limit] sets the maximum
+// number of agents, 1,000 by default and 10,000 at most. ref may be a removed version.
+//
+// The error matches hawser.ErrNotFound if the agent does not exist, or if the agent never had the
+// version and no save has referred to it.
+func (c *Client) Impact(ctx context.Context, ref hawser.VersionRef, opts ...ListOption) (Impact, error) {
+	if err := checkNumber("impact", ref.Agent, ref.Number); err != nil {
+		return Impact{}, err
+	}
+	o := listOptions(opts)
+	req := &hawserv1.ImpactRequest{
+		Agent: wire.AgentToProto(ref.Agent), Version: ref.Number, Limit: uint32(max(o.limit, 0)), Read: o.proto(),
+	}
+	cl := c.read("impact", ref.String(), o)
+	cl.workTime = impactTime
+	resp, err := hawserv1.NewStateClient(cl).Impact(ctx, req)
+	if err != nil {
+		return Impact{}, err
+	}
+	return Impact{Affected: convert(resp.GetAffected(), affectedFromProto), Truncated: resp.GetTruncated()}, nil
+}
+
+func affectedFromProto(m *hawserv1.Affected) Affected {
+	return Affected{
+		Agent:    hawser.AgentID{Namespace: m.GetAgent().GetNamespace(), Name: m.GetAgent().GetName()},
+		Versions: m.GetVersions(),
+		Via: hawser.VersionRef{
+			Agent:  hawser.AgentID{Namespace: m.GetVia().GetAgent().GetNamespace(), Name: m.GetVia().GetAgent().GetName()},
+			Number: m.GetVia().GetNumber(),
+		},
+	}
+}
+
+// Verification is the result of [Client.Verify] for one agent.
+type Verification struct {
+	Agent hawser.AgentID
+	// Versions is the number of versions that were rebuilt and checked against their SHA-256. Bytes
+	// is their total size.
+	Versions uint64
+	Bytes    int64
+	// Bad lists the versions that failed the check.
+	Bad []BadVersion
+}
+
+// BadVersion is a version that cannot be restored.
+type BadVersion struct {
+	Number uint64
+	Reason string
+}
+
+// Verify makes one node rebuild every version of the agents that [Client.Agents] would list, and
+// check it against its SHA-256. It yields one item per agent, and stops at the first error. It
+// reads all stored content, so it can be slow; only ctx limits its duration.
+func (c *Client) Verify(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[Verification, error] {
+	prefix, err := hawser.NewPrefix(prefix)
+	if err != nil {
+		return errorSeq[Verification](err)
+	}
+	o := showOptions(opts)
+	return func(yield func(Verification, error) bool) {
+		req := &hawserv1.VerifyRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Read: o.proto()}
+		cl, complete := c.readAnywhere("verify", prefix), false
+		for m, err := range follow(ctx, cl, hawserv1.NewStateClient(cl).Verify, req) {
+			if complete = err == nil && m.GetAgent() == nil; complete { // the final summary
+				continue
+			}
+			if !yield(verificationFromProto(m), err) || err != nil {
+				return
+			}
+		}
+		if !complete {
+			yield(Verification{}, &hawser.Error{Code: hawser.CodeUnavailable, Op: "verify", Key: prefix, Msg: "the node stopped before the end"})
+		}
+	}
+}
+
+func verificationFromProto(m *hawserv1.VerifyResponse) Verification {
+	return Verification{
+		Agent:    hawser.AgentID{Namespace: m.GetAgent().GetNamespace(), Name: m.GetAgent().GetName()},
+		Versions: m.GetVersions(), Bytes: int64(m.GetBytes()),
+		Bad: convert(m.GetBad(), func(b *hawserv1.BadVersion) BadVersion {
+			return BadVersion{Number: b.GetNumber(), Reason: b.GetReason()}
+		}),
+	}
 }
