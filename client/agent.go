@@ -38,7 +38,7 @@ type Agent struct {
 	sem chan struct{}
 
 	mu  sync.Mutex
-	pos position // guarded by mu; written only while turn is held
+	pos position // guarded by mu; written only while sem is held
 }
 
 // position is a handle's view of its agent's version history.

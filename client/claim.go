@@ -247,7 +247,7 @@ func (c *Client) observe(name hawser.Resource) (*call, *hawserv1.ObserveRequest)
 }
 
 // Observe yields the agent's current owner and waiters, and yields again whenever they change. If
-// the connection breaks, it resumes on another node and merges the changes that it missed. It stops
+// the connection breaks, it resumes on another node and reports the missed changes as one. It stops
 // when ctx ends or an error occurs.
 func (a *Agent) Observe(ctx context.Context) iter.Seq2[hawser.Holding, error] {
 	if a.err != nil {

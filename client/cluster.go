@@ -199,11 +199,10 @@ type Status struct {
 	// leader, the most up-to-date one has the highest term, and then the highest index. Nodes of
 	// older releases report 0.
 	LastIndex, LastTerm uint64
-	// Leaderless is how long the node has been without a leader, or 0 if it has one.
+	// Leaderless is the time for which the node has had no leader, or 0 if it has one.
 	Leaderless time.Duration
 	// BackupEvery is the interval between scheduled backups, or 0 if they are disabled. BackupKeep
-	// is how long backups are retained, or 0 if all are kept. Nodes of older releases report
-	// neither.
+	// is their retention period, or 0 if all are kept. Nodes of older releases report neither.
 	BackupEvery, BackupKeep time.Duration
 }
 

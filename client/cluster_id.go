@@ -20,14 +20,14 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// discoveryTimeout is how long the first calls wait for more endpoints while fewer than half have
-// responded.
+// discoveryTimeout limits how long the first calls wait for more endpoints while fewer than half
+// have responded.
 const discoveryTimeout = 2 * time.Second
 
-// discoverCluster determines the client's cluster before its first call. With several endpoints, it chooses
-// the cluster of the majority rather than that of the first responder. round is the number of
-// earlier attempts. If hasty is set, contact does not wait for more endpoints; calls about nodes
-// set it, because operators make them while most nodes are down.
+// discoverCluster determines the client's cluster before its first call. With several endpoints, it
+// chooses the cluster of the majority rather than that of the first responder. round is the number
+// of earlier attempts. If noWait is set, it does not wait for more endpoints; calls about nodes set
+// it, because operators make them while most nodes are down.
 func (c *conn) discoverCluster(ctx context.Context, round int, noWait bool) error {
 	if !c.router.cluster().IsZero() {
 		return nil
@@ -86,7 +86,7 @@ type clusterPoll struct {
 	distinctNames bool
 	// answers holds the responses of the nodes that belong to a cluster.
 	answers []clusterReply
-	// silent lists the endpoints that did not respond, errs holds their errors, and silence is the
+	// silent lists the endpoints that did not respond, errs holds their errors, and lastErr is the
 	// last of those errors. answered is set if any node responded.
 	silent   []*endpoint
 	answered bool
@@ -326,10 +326,10 @@ func (r *router) isVerified(e *endpoint) bool {
 	return e.verifiedAt == handshakes+1 && e.foreign.IsZero() && e.ready()
 }
 
-// checkCluster compares the cluster in a response from e with the client's cluster. If the responding
-// cluster replaces the client's, the client switches to it and moved is true. For any other foreign
-// cluster, own is the client's cluster, and news reports whether the mismatch is new. Otherwise own
-// is zero.
+// checkCluster compares the cluster in a response from e with the client's cluster. If the
+// responding cluster replaces the client's, the client switches to it and moved is true. For any
+// other foreign cluster, own is the client's cluster, and isNew reports whether the mismatch is
+// new. Otherwise own is zero.
 func (r *router) checkCluster(e *endpoint, h *hawserv1.Header) (moved bool, own wire.ClusterID, isNew bool) {
 	id := wire.ClusterFromProto(h.GetClusterId())
 	if id.IsZero() {

@@ -18,8 +18,8 @@ import (
 type conn struct {
 	cfg    Config
 	router *router
-	// discoverSem is a lock that is held during [conn.discoverCluster]. It guards contacted, the time of the
-	// first contact attempt.
+	// discoverSem is a lock that is held during [conn.discoverCluster]. It guards discoverStart,
+	// the time of the first contact attempt.
 	discoverSem   chan struct{}
 	discoverStart time.Time
 	// generation is the generation in the latest response, or 0 before the first.
@@ -101,8 +101,8 @@ type clock struct {
 	mu sync.Mutex
 	// offset is the offset of the cluster's clock from bootNow, or 0 before the first response.
 	offset time.Duration // guarded by mu
-	// updated is the value of monotonicNow when ahead was last set from a leader's response, and
-	// term is that leader's term.
+	// updated is the value of monotonicNow when a leader's response last set offset. term is the
+	// term of that leader.
 	updated time.Duration // guarded by mu
 	term    uint64        // guarded by mu
 }

@@ -1,8 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package client saves and restores the states of AI agents in a Hawser
-// cluster.
+// Package client saves and restores the states of AI agents in a Hawser cluster.
 //
 //	c, err := client.Dial(client.Config{Endpoints: []string{"127.0.0.1:7420"}})
 //	agent := c.Agent("researcher-7")
@@ -11,30 +10,30 @@
 //
 // # Conditions
 //
-// A handle from [Client.Agent] tracks one line of work. [Agent.Save] succeeds only if the head is
-// still the version that this handle last restored or saved. A handle that has seen no version can
-// only create the agent. If another writer saved in between, Save returns a *hawser.ConflictError,
-// and the handle keeps its old position until it restores. [ExpectVersion] sets a different
-// condition, and [Overwrite] removes the condition.
+// A handle from [Client.Agent] tracks a single sequence of versions. [Agent.Save] succeeds only if
+// the head is still the version that this handle last restored or saved. A handle that has seen no
+// version can only create the agent. If another writer saved in between, Save returns a
+// *hawser.ConflictError, and the handle keeps its old position until it restores. [ExpectVersion]
+// sets a different condition, and [Overwrite] removes the condition.
 //
-// # Repeating and unknown outcomes
+// # Retries and unknown outcomes
 //
 // Every mutating call carries a request id. The client retries the call with the same id at another
-// node, and the cluster executes the call once. If time runs out after an attempt was sent but not
-// answered, the error is a *hawser.UnknownOutcomeError: the call may have been executed. The client
-// never reports such a call as failed. It never reports a call as unknown that was certainly not
-// executed. [Client.Outcome] asks whether the call was executed. [WithRequestID] retries the call,
-// also from another process.
+// node, and the cluster executes the call once. If the call times out after an attempt was sent but
+// not answered, the error is a *hawser.UnknownOutcomeError: the call may have been executed. The
+// client never reports such a call as failed. It never reports a call as unknown that was certainly
+// not executed. [Client.Outcome] asks whether the call was executed. [WithRequestID] retries the
+// call, also from another process.
 //
 // After a save, rollback or delete with an unknown outcome, the handle remembers only the request
 // id. The handle's next Save or Rollback first asks the cluster for that outcome. If the earlier
-// call was executed, the handle moves to the version that the call made. Otherwise the handle keeps
-// its position: both calls then expect the same head, so at most one can take effect. An agent that
-// continues after an unknown outcome therefore loses no step and does not conflict with itself.
-// (Keeping the content for a retry would reveal nothing more, and would cost each handle the memory
-// of a whole state.)
+// call was executed, the handle moves to the version that the call created. Otherwise the handle
+// keeps its position: both calls then expect the same head, so at most one can take effect. An
+// agent that continues after an unknown outcome therefore loses no step and does not conflict with
+// itself. (Keeping the content for a retry would reveal nothing more, and would cost each handle
+// the memory of a whole state.)
 //
-// # Differences and large states
+// # Deltas and large states
 //
 // A save sends only what changed. For each agent, the client caches the newest state that it saved
 // or restored, up to [Config.MaxCachedBytes] in total. The next save is a delta against the cached
@@ -45,7 +44,7 @@
 // A restore fetches only the changes since the cached state, and always checks the SHA-256 of the
 // whole state. Content above 128 KiB travels in parts.
 //
-// A save needs memory for the state, the old cached copy and the new cached copy. Packing and
+// A save needs memory for the state, the old cached copy and the new cached copy. Compressing and
 // sending a large state adds a few parts. A restore needs memory for two states and the cached
 // copy.
 //
@@ -66,10 +65,10 @@
 // # Nodes
 //
 // Any node accepts any call. List all nodes in Endpoints of the [Config]: a program that knows only
-// one node cannot start while that node is down. Every answer names the leader. Once the client is
-// connected to the leader, it sends writes and linearizable reads there. After an endpoint fails,
-// the client tries it last for a while. If a name has several addresses, each address counts as an
-// endpoint.
+// one node cannot start while that node is down. Every response names the leader. Once the client
+// is connected to the leader, it sends writes and linearizable reads there. After an endpoint
+// fails, the client tries it last for a while. If a name has several addresses, each address counts
+// as an endpoint.
 //
 // A client stays with one cluster: [Config.Cluster] if set, otherwise the cluster to which most
 // endpoints belong at the first call. If an endpoint later belongs to another cluster, the client
@@ -77,14 +76,14 @@
 // hawser.ErrWrongCluster. The client follows only a cluster that was restored as the replacement of
 // its own cluster; see [Client.Continue].
 //
-// A client with several endpoints is unsure of its cluster until more than half of them are known
-// to belong to that cluster. An unsure client reads, and works with agents that already exist. A
+// With several endpoints, the client's cluster is unconfirmed until more than half of them are
+// known to belong to it. Until then, the client reads, and works with agents that already exist. A
 // call that would create something, or would report an agent as not found, fails with
-// hawser.ErrUnavailable after the call's timeout. When more endpoints answer, the client either
-// becomes sure or switches to the cluster of the majority. After a switch, it has lost its claims
-// in the first cluster.
+// hawser.ErrUnavailable after the call's timeout. When more endpoints respond, the client either
+// confirms its cluster or switches to the cluster of the majority. After a switch, it has lost its
+// claims in the first cluster.
 //
 // All types are safe for concurrent use. [Client.Close] ends and joins the goroutines that the
-// client has started. These renew leases, read streams that only listen, and ask the endpoints
-// while the client is unsure of its cluster.
+// client has started. These renew leases, probe the nodes that serve receive-only streams, and poll
+// the endpoints while the cluster is unconfirmed.
 package client

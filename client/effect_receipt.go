@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// recordTimeout is how long [Agent.Effect] tries to record an outcome while the cluster is
+	// recordTimeout limits how long [Agent.Effect] tries to record an outcome while the cluster is
 	// unavailable.
 	recordTimeout = 5 * time.Minute
 	// maxReceipts and maxReceiptBytes bound the receipts of a client.

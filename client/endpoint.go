@@ -26,7 +26,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// endpoint is one address of a node, with its connection. All fields except conn, address, patience
+// endpoint is one address of a node, with its connection. All fields except conn, address, timeout
 // and traffic are guarded by the router's mutex.
 type endpoint struct {
 	address string
@@ -37,7 +37,7 @@ type endpoint struct {
 	configured bool
 	// node is the id of the node that last responded at this address.
 	node string
-	// failures counts the failures since the last success. Until the time behind, the endpoint is
+	// failures counts the failures since the last success. Until penaltyUntil, the endpoint is
 	// tried after the others.
 	failures     int
 	penaltyUntil time.Time
@@ -53,8 +53,8 @@ type endpoint struct {
 	verifiedAt uint64
 	// foreign is the node's cluster if that differs from the client's, and otherwise zero.
 	foreign wire.ClusterID
-	// listeners counts the receive-only streams to the node. heeded is canceled when the node stops
-	// responding; it is nil while the node is not being probed.
+	// listeners counts the receive-only streams to the node. probeCtx is canceled when the node
+	// stops responding; it is nil while the node is not being probed.
 	listeners int
 	probeCtx  context.Context //nolint:containedctx // notifies many streams at once
 	// verifySem is a lock that is held while the node's cluster id is being checked.
@@ -269,7 +269,7 @@ type traffic struct {
 	created time.Time
 	// handshakes counts the connections. After a new one the client asks the node for its cluster again.
 	handshakes atomic.Uint64
-	// received is the time from born to the latest received bytes. Any bytes show that a slow
+	// received is the time from created to the latest received bytes. Any bytes show that a slow
 	// connection is alive.
 	received atomic.Int64
 }

@@ -17,8 +17,8 @@ import (
 const (
 	// releaseRetryPause is the pause between retries of failed releases.
 	releaseRetryPause = time.Second
-	// lateAcquireWindow is how long an abandoned acquire request may still be executed. Nodes keep
-	// forwarding a client's request for 4 s.
+	// lateAcquireWindow is the time during which an abandoned acquire request may still be
+	// executed. Nodes keep forwarding a client's request for 4 s.
 	lateAcquireWindow = 5 * time.Second
 )
 

@@ -372,7 +372,7 @@ type mailbox struct {
 
 	mu     sync.Mutex
 	update *hawserv1.ParticipateResponse // guarded by mu
-	// turn is the transaction that is being prepared, and over cancels the preparation. Both are
+	// turn is the transaction that is being prepared, and cancel stops the preparation. Both are
 	// guarded by mu.
 	turn   string
 	cancel context.CancelFunc
@@ -407,7 +407,7 @@ func (m *mailbox) next(ctx context.Context) (*hawserv1.ParticipateResponse, erro
 	}
 }
 
-// watch calls over when txn is no longer first in the agent's queue, unless stop is called first.
+// watch calls cancel when txn is no longer first in the agent's queue, unless stop is called first.
 func (m *mailbox) watch(txn string, cancel context.CancelFunc) (stop func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

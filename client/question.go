@@ -26,7 +26,8 @@ const (
 	// recipientCheckInterval is the interval at which a waiting question checks that its recipient can still
 	// answer.
 	recipientCheckInterval = 5 * time.Second
-	// askerTTL is how long a caller of [Client.Ask] may be paused without losing its answer.
+	// askerTTL is the TTL of the claim in [Client.Ask]. A caller that is paused for longer loses
+	// its answer.
 	askerTTL = 30 * time.Second
 )
 
@@ -86,7 +87,7 @@ type Questions struct {
 	scanSem chan struct{}
 
 	mu sync.Mutex // guards the fields below
-	// scanned is set once the inbox was scanned. there holds the answers that the scan found, and
+	// scanned is set once the inbox was scanned. found holds the answers that the scan found, and
 	// newest is the number of the last message that it saw.
 	scanned bool
 	found   map[hawser.MessageID]hawser.Message

@@ -50,7 +50,7 @@ type restoreReceiver struct {
 	done func(keeps bool)
 }
 
-// receive reads the stream to its end. At a malformed message it sets damage and stops. It returns
+// receive reads the stream to its end. At a malformed message it sets in.err and stops. It returns
 // only errors of the stream itself.
 func (in *restoreReceiver) receive(stream grpc.ServerStreamingClient[hawserv1.RestoreResponse], cl *call) error {
 	for in.err == nil {
@@ -136,7 +136,7 @@ func (in *restoreReceiver) add(m *hawserv1.RestoreResponse) {
 	}
 }
 
-// content appends a payload to the chain. The payload may announce up to most parts.
+// content appends a payload to the chain. The payload may announce up to maxParts parts.
 func (in *restoreReceiver) content(kind record.Kind, p *hawserv1.Payload, maxParts uint32) {
 	switch {
 	case in.left > 0:

@@ -84,8 +84,8 @@ type attempt struct {
 	// unfinished is set while a request stream lacks its last message, so the node cannot have
 	// executed it.
 	unfinished bool
-	// countdown limits a stream, and is nil for a unary call. patience is how long the stream may
-	// stall.
+	// countdown limits a stream, and is nil for a unary call. stallTimeout limits a stall of the
+	// stream.
 	countdown    *countdown
 	stallTimeout time.Duration
 	// unlisten stops [conn.listen]. It is nil unless the attempt is a receive-only stream.
@@ -417,14 +417,14 @@ const (
 	maxWorkBackoff = time.Second
 )
 
-// backOff sleeps before a retry. The delay doubles with each earlier pause, up to longest, and has
-// a jitter of 25%.
+// backOff sleeps before a retry. The delay doubles with each retry, up to maxDelay, and has a
+// jitter of 25%.
 func backOff(ctx context.Context, retries int, maxDelay time.Duration) {
 	d := min(firstBackoff<<min(retries, 10), maxDelay)
 	async.Sleep(ctx, d*3/4+rand.N(d/2))
 }
 
-// retry calls f with backoff until f succeeds, ctx ends, or worth returns false for f's error.
+// retry calls f with backoff until f succeeds, ctx ends, or retryable returns false for f's error.
 func retry(ctx context.Context, retryable func(error) bool, f func() error) error {
 	for pauses := 0; ctx.Err() == nil; pauses++ {
 		if err := f(); err == nil || ctx.Err() == nil && !retryable(err) {

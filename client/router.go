@@ -83,7 +83,7 @@ func newRouter(addresses []string, dial dialFunc) (*router, error) {
 }
 
 // pick returns the endpoint of the next attempt, and whether it is the only candidate. The caller
-// must report the result with succeeded, answered or failed.
+// must report the result with succeeded, rejected or failed.
 func (r *router) pick(t *attemptOrder) (e *endpoint, alone bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

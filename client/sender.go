@@ -44,7 +44,7 @@ type Sender struct {
 func (c *Client) Sender() *Sender { return &Sender{client: c, sem: make(chan struct{}, 1)} }
 
 const (
-	// openSessionTimeout is how long a request to open a session may be retried.
+	// openSessionTimeout limits how long a request to open a session may be retried.
 	openSessionTimeout = 30 * time.Second
 	// maxSessionOpens limits how many sessions one Send opens.
 	maxSessionOpens = 3

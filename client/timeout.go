@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// statusTimeout is how long an endpoint may take to report its own status.
+	// statusTimeout is the timeout for an endpoint to report its own status.
 	statusTimeout = 500 * time.Millisecond
-	// responseMargin is the margin by which a node answers before the deadline of an attempt.
+	// responseMargin is the margin by which a node responds before the deadline of an attempt.
 	responseMargin = 60 * time.Millisecond
 	// bytesPerSecond is the slowest rate at which a client or a node is expected to process a state.
 	bytesPerSecond = 10 << 20
@@ -115,16 +115,17 @@ type countdown struct {
 	context.Context //nolint:containedctx // a countdown is a context
 	began           time.Time
 	// node is the traffic at the endpoint of an attempt; nil for a budget. A stream does not show
-	// that the last parts of a save are leaving the buffers, or that a long message is arriving.
-	// So any bytes from the node count as progress too, for the time unseen after each message.
+	// that the last parts of a save are leaving the buffers, or that a long message is arriving. So
+	// any bytes from the node count as progress too, for the duration grace after each message.
 	node  *traffic
 	grace time.Duration
-	// spare is how much of the budget is left beyond the limit of the attempt.
+	// spare is the budget that remains beyond the limit of the attempt.
 	spare time.Duration
 
-	mu    sync.Mutex // guards all below
+	mu    sync.Mutex // guards the fields below
 	limit time.Duration
-	// lastStep is the time from began to the newest message, plus 1 ns. It is 0 before the first message.
+	// lastStep is the time from began to the latest message, plus 1 ns. It is 0 before the first
+	// message.
 	lastStep time.Duration
 	err      error
 	// The first call of Done sets the fields below. inner ends when the parent ends or cancel is called.

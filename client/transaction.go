@@ -55,7 +55,7 @@ type TxnTask struct {
 	Payload []byte
 }
 
-// decisionSlack is how long after the deadline the initiator keeps querying for the decision.
+// decisionSlack limits how long after the deadline the initiator keeps querying for the decision.
 const decisionSlack = 5 * time.Second
 
 // Transact begins a transaction and waits until it is decided. After a commit, the result contains
@@ -118,8 +118,8 @@ type initiator struct {
 	agents   []hawser.AgentID
 	request  *hawserv1.TransactRequest
 	deadline time.Time // on the cluster's clock
-	// maybeBegun is set if the transaction may have begun. renewed is set if the deadline must not be
-	// recomputed.
+	// maybeBegun is set if the transaction may have begun. deadlineFixed is set if the deadline
+	// must not be recomputed.
 	maybeBegun, deadlineFixed bool
 	info                      hawser.TxnInfo
 }

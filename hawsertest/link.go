@@ -128,7 +128,7 @@ type linkConn struct {
 	path   path
 	once   sync.Once
 	closed chan struct{}
-	// readDeadline and writeBy are the deadlines in Unix nanoseconds, or 0 if unset.
+	// readDeadline and writeDeadline are the deadlines in Unix nanoseconds, or 0 if unset.
 	readDeadline, writeDeadline atomic.Int64
 
 	readMu      sync.Mutex // guards the data received while a link was cut
