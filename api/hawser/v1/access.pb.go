@@ -26,7 +26,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// AccessRole is what an identity may do. Each includes those before it.
+// AccessRole is a level of permission. Each role includes the preceding ones.
 type AccessRole int32
 
 const (
@@ -82,14 +82,14 @@ func (AccessRole) EnumDescriptor() ([]byte, []int) {
 	return file_hawser_v1_access_proto_rawDescGZIP(), []int{0}
 }
 
-// AccessRule gives an identity a role for some agents.
+// AccessRule grants an identity a role for a set of agents.
 type AccessRule struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Identity string                 `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	Role     AccessRole             `protobuf:"varint,2,opt,name=role,proto3,enum=hawser.v1.AccessRole" json:"role,omitempty"`
 	// Empty for the whole cluster.
 	Namespace string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// First segments of the agents' names; empty for all of the namespace.
+	// The leading segments of the agent names. Empty for the whole namespace.
 	Prefix        string `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -160,7 +160,7 @@ type AccessToken struct {
 	Id        []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Identity  string                 `protobuf:"bytes,2,opt,name=identity,proto3" json:"identity,omitempty"`
 	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	// On the cluster's clock; absent for never.
+	// A cluster time. Absent if the token never expires.
 	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -228,12 +228,13 @@ type CreateTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 8 random bytes, the same for every attempt.
 	Id []byte `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// SHA-256 of the token: "hwt_" and 52 characters for 32 random bytes.
+	// The SHA-256 of the token. A token is "hwt_" followed by 52 characters that encode 32 random
+	// bytes.
 	Sha256   []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	Identity string `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
 	// Absent for a token that does not expire.
 	Ttl *durationpb.Duration `protobuf:"bytes,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	// Make the identity an administrator, too.
+	// Also make the identity an administrator.
 	Admin         bool `protobuf:"varint,5,opt,name=admin,proto3" json:"admin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -350,7 +351,7 @@ func (x *CreateTokenResponse) GetHeader() *Header {
 
 type RevokeTokensRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty for all of the identity.
+	// The token to revoke. Empty to revoke all tokens of identity.
 	Id            []byte `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Identity      string `protobuf:"bytes,2,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -404,7 +405,7 @@ func (x *RevokeTokensRequest) GetIdentity() string {
 type RevokeTokensResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// How many there were.
+	// The number of tokens that were revoked.
 	Revoked       uint64 `protobuf:"varint,2,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -456,7 +457,7 @@ func (x *RevokeTokensResponse) GetRevoked() uint64 {
 
 type SetRuleRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Role NONE takes away the rule for exactly these agents.
+	// Role NONE removes the rule with the same identity, namespace and prefix.
 	Rule          *AccessRule `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -502,7 +503,7 @@ func (x *SetRuleRequest) GetRule() *AccessRule {
 type SetRuleResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// There was a rule for exactly these agents.
+	// Set if a rule with the same identity, namespace and prefix existed.
 	Replaced      bool `protobuf:"varint,2,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -554,7 +555,7 @@ func (x *SetRuleResponse) GetReplaced() bool {
 
 type ShowAccessRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty for all.
+	// Empty for all identities.
 	Identity      string `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -671,7 +672,7 @@ type ExplainRequest struct {
 	Identity string `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	// A call of this API in lower case, such as "save" or "rollback-to".
 	Action string `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
-	// What it is done to; empty for the whole cluster.
+	// The target of the action. Empty for the whole cluster.
 	Namespace     string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name          string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -740,10 +741,10 @@ type ExplainResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Header  *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Allowed bool                   `protobuf:"varint,2,opt,name=allowed,proto3" json:"allowed,omitempty"`
-	// The role that it takes, and whether that is needed for the whole cluster.
+	// The required role, and whether it must cover the whole cluster.
 	Needed       AccessRole `protobuf:"varint,3,opt,name=needed,proto3,enum=hawser.v1.AccessRole" json:"needed,omitempty"`
 	WholeCluster bool       `protobuf:"varint,4,opt,name=whole_cluster,json=wholeCluster,proto3" json:"whole_cluster,omitempty"`
-	// The rule that allows it.
+	// The rule that allows the call.
 	Rule          *AccessRule `protobuf:"bytes,5,opt,name=rule,proto3" json:"rule,omitempty"`
 	Identity      string      `protobuf:"bytes,6,opt,name=identity,proto3" json:"identity,omitempty"`
 	Enforced      bool        `protobuf:"varint,7,opt,name=enforced,proto3" json:"enforced,omitempty"`
@@ -833,7 +834,8 @@ func (x *ExplainResponse) GetEnforced() bool {
 type EnforceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	On    bool                   `protobuf:"varint,1,opt,name=on,proto3" json:"on,omitempty"`
-	// With on: the caller has restored the administrators from an archive, and need not be one.
+	// Set together with on if the administrators were restored from an archive. The caller then need
+	// not be an administrator.
 	Restored      bool `protobuf:"varint,2,opt,name=restored,proto3" json:"restored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -966,10 +968,9 @@ func (*ListStrangersRequest) Descriptor() ([]byte, []int) {
 type ListStrangersResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The newest first, 1,000 of each node at most. Who called several nodes is
-	// there once.
+	// Most recent first, with at most 1,000 per node. A caller that used several nodes appears once.
 	Strangers []*Stranger `protobuf:"bytes,2,rep,name=strangers,proto3" json:"strangers,omitempty"`
-	// Ids of nodes that did not answer: who called only them is missing.
+	// The ids of the nodes that did not respond. Callers that used only these nodes are missing.
 	Silent        []string `protobuf:"bytes,3,rep,name=silent,proto3" json:"silent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1026,14 +1027,14 @@ func (x *ListStrangersResponse) GetSilent() []string {
 	return nil
 }
 
-// Stranger is a caller that the rules would refuse.
+// Stranger describes a caller that the rules would reject.
 type Stranger struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Address  string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
 	Instance string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Empty for one that has not proved who it is.
+	// Empty for an unauthenticated caller.
 	Identity string `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
-	// The newest call that would be refused, and what it lacks.
+	// The most recent call that would be rejected, and the role that it requires.
 	Action        string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`
 	Needed        AccessRole             `protobuf:"varint,5,opt,name=needed,proto3,enum=hawser.v1.AccessRole" json:"needed,omitempty"`
 	At            *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=at,proto3" json:"at,omitempty"`

@@ -35,23 +35,23 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Access says who may do what. Any node takes any call. Every call is safe to
-// repeat. Until rules are enforced, everybody may make all of them.
+// Access manages tokens and access rules. Any node accepts any call, and every call is safe to
+// retry. Until rules are enforced, every caller may make all of these calls.
 type AccessClient interface {
-	// CreateToken stores the hash of a token that the caller has made.
+	// CreateToken stores the hash of a token that the caller generated.
 	CreateToken(ctx context.Context, in *CreateTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
-	// RevokeTokens ends one token, or all of an identity.
+	// RevokeTokens revokes one token, or all tokens of an identity.
 	RevokeTokens(ctx context.Context, in *RevokeTokensRequest, opts ...grpc.CallOption) (*RevokeTokensResponse, error)
-	// SetRule gives an identity a role for some agents, or takes it away.
+	// SetRule grants or revokes an identity's role for a set of agents.
 	SetRule(ctx context.Context, in *SetRuleRequest, opts ...grpc.CallOption) (*SetRuleResponse, error)
-	// ShowAccess lists tokens and rules, of one identity or of all.
+	// ShowAccess lists the tokens and rules of one identity or of all identities.
 	ShowAccess(ctx context.Context, in *ShowAccessRequest, opts ...grpc.CallOption) (*ShowAccessResponse, error)
-	// Explain says whether an identity may make a call, and by which rule.
+	// Explain reports whether an identity may make a call, and which rule allows it.
 	Explain(ctx context.Context, in *ExplainRequest, opts ...grpc.CallOption) (*ExplainResponse, error)
-	// Enforce has every caller need a rule for what it does, or no longer. Whoever
-	// switches it on must be an administrator, and show that by a token or a certificate.
+	// Enforce turns access control on or off. To turn it on, the caller must authenticate as an
+	// administrator with a token or a certificate.
 	Enforce(ctx context.Context, in *EnforceRequest, opts ...grpc.CallOption) (*EnforceResponse, error)
-	// ListStrangers lists callers of the last hour that the rules would refuse.
+	// ListStrangers lists the callers of the last hour that the rules would reject.
 	ListStrangers(ctx context.Context, in *ListStrangersRequest, opts ...grpc.CallOption) (*ListStrangersResponse, error)
 }
 
@@ -137,23 +137,23 @@ func (c *accessClient) ListStrangers(ctx context.Context, in *ListStrangersReque
 // All implementations must embed UnimplementedAccessServer
 // for forward compatibility.
 //
-// Access says who may do what. Any node takes any call. Every call is safe to
-// repeat. Until rules are enforced, everybody may make all of them.
+// Access manages tokens and access rules. Any node accepts any call, and every call is safe to
+// retry. Until rules are enforced, every caller may make all of these calls.
 type AccessServer interface {
-	// CreateToken stores the hash of a token that the caller has made.
+	// CreateToken stores the hash of a token that the caller generated.
 	CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error)
-	// RevokeTokens ends one token, or all of an identity.
+	// RevokeTokens revokes one token, or all tokens of an identity.
 	RevokeTokens(context.Context, *RevokeTokensRequest) (*RevokeTokensResponse, error)
-	// SetRule gives an identity a role for some agents, or takes it away.
+	// SetRule grants or revokes an identity's role for a set of agents.
 	SetRule(context.Context, *SetRuleRequest) (*SetRuleResponse, error)
-	// ShowAccess lists tokens and rules, of one identity or of all.
+	// ShowAccess lists the tokens and rules of one identity or of all identities.
 	ShowAccess(context.Context, *ShowAccessRequest) (*ShowAccessResponse, error)
-	// Explain says whether an identity may make a call, and by which rule.
+	// Explain reports whether an identity may make a call, and which rule allows it.
 	Explain(context.Context, *ExplainRequest) (*ExplainResponse, error)
-	// Enforce has every caller need a rule for what it does, or no longer. Whoever
-	// switches it on must be an administrator, and show that by a token or a certificate.
+	// Enforce turns access control on or off. To turn it on, the caller must authenticate as an
+	// administrator with a token or a certificate.
 	Enforce(context.Context, *EnforceRequest) (*EnforceResponse, error)
-	// ListStrangers lists callers of the last hour that the rules would refuse.
+	// ListStrangers lists the callers of the last hour that the rules would reject.
 	ListStrangers(context.Context, *ListStrangersRequest) (*ListStrangersResponse, error)
 	mustEmbedUnimplementedAccessServer()
 }

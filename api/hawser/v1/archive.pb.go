@@ -28,13 +28,13 @@ type ExportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty for all namespaces.
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// As in AgentsRequest; needs a namespace.
+	// As in AgentsRequest. Requires a namespace.
 	Prefix string       `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Read   *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
-	// The items of archives of format 2 are wanted: after the agents comes their work, such as
-	// messages and effects. Older nodes, and clusters in an upgrade, send those of format 1.
+	// Requests format 2, in which the agents are followed by their pending work, such as messages and
+	// effects. Older nodes, and clusters during an upgrade, send format 1.
 	Work bool `protobuf:"varint,4,opt,name=work,proto3" json:"work,omitempty"`
-	// Tokens and rules are wanted too, as the first items: format 3. It needs work and all namespaces.
+	// Requests format 3, which begins with tokens and rules. Requires work and all namespaces.
 	Access        bool `protobuf:"varint,5,opt,name=access,proto3" json:"access,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -107,23 +107,24 @@ func (x *ExportRequest) GetAccess() bool {
 
 type ExportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The first message only.
+	// Set in the first message only.
 	Header *Header `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Agents that follow in all; the first message only.
+	// The total number of agents. Set in the first message only.
 	Agents uint64 `protobuf:"varint,2,opt,name=agents,proto3" json:"agents,omitempty"`
 	// Encoded items, in order.
 	Items [][]byte `protobuf:"bytes,3,rep,name=items,proto3" json:"items,omitempty"`
-	// Set on the last message: nothing is missing.
+	// Set in the last message if the export is complete.
 	Complete bool `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`
-	// CONSISTENCY_LAST_COPY, the first message only: the items reflect the node's log up to
-	// last_index. It does not know whether what follows committed_index was acknowledged.
+	// Set in the first message with CONSISTENCY_LAST_COPY. The items reflect the node's log up to
+	// last_index. The node does not know whether the entries after committed_index were committed.
 	CommittedIndex uint64 `protobuf:"varint,5,opt,name=committed_index,json=committedIndex,proto3" json:"committed_index,omitempty"`
 	LastIndex      uint64 `protobuf:"varint,6,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
-	// The first message only: the items are those of format 2.
+	// Set in the first message if the items are in format 2.
 	Work bool `protobuf:"varint,7,opt,name=work,proto3" json:"work,omitempty"`
-	// The first message only: the items begin with tokens and rules, and are those of format 3.
+	// Set in the first message if the items are in format 3, and begin with tokens and rules.
 	Access bool `protobuf:"varint,8,opt,name=access,proto3" json:"access,omitempty"`
-	// The first message only: tokens and rules were wanted, and the caller is no administrator.
+	// Set in the first message if tokens and rules were requested but the caller is not an
+	// administrator.
 	AccessWithheld bool `protobuf:"varint,9,opt,name=access_withheld,json=accessWithheld,proto3" json:"access_withheld,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -224,12 +225,12 @@ func (x *ExportResponse) GetAccessWithheld() bool {
 
 type ImportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The first message only.
+	// Set in the first message only.
 	Start *ImportStart `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
-	// Tokens and rules among them are added to those of the cluster at the end. The import does
-	// not switch access control on.
+	// Encoded items, in order. Tokens and rules are added to those of the cluster when the import
+	// completes. The import does not turn access control on.
 	Items [][]byte `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"`
-	// The last message only.
+	// Set in the last message only.
 	End           *ImportEnd `protobuf:"bytes,3,opt,name=end,proto3" json:"end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -288,12 +289,12 @@ func (x *ImportRequest) GetEnd() *ImportEnd {
 
 type ImportStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// SHA-256 of the archive, which names the import.
+	// The SHA-256 of the archive. It identifies the import.
 	Archive []byte `protobuf:"bytes,1,opt,name=archive,proto3" json:"archive,omitempty"`
-	// The archive's generation and revision; the cluster goes on above them.
+	// The archive's generation and revision. The cluster continues with higher values.
 	Generation uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
 	Revision   uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The items are those of format 2.
+	// Set if the items are in format 2.
 	Work          bool `protobuf:"varint,4,opt,name=work,proto3" json:"work,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -471,7 +472,7 @@ func (x *ImportResponse) GetVersions() uint64 {
 
 type ContinueRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the cluster whose place it takes, 16 bytes.
+	// The id of the cluster to replace, 16 bytes.
 	ClusterId     []byte `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

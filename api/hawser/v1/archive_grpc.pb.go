@@ -31,16 +31,16 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Archive moves whole histories out of a cluster and into a new one. The items
-// are those of an archive file; snapshot/FORMAT.md describes them.
+// Archive exports full histories from a cluster and imports them into a new one. The items are
+// those of an archive file; see snapshot/FORMAT.md.
 type ArchiveClient interface {
-	// Export streams the agents that it is asked for as of one revision.
+	// Export streams the requested agents as of one revision.
 	Export(ctx context.Context, in *ExportRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportResponse], error)
-	// Import fills an empty cluster from an archive. Until the end is there, the
-	// cluster refuses all other reads and writes; repeating it goes on.
+	// Import fills an empty cluster from an archive. Until the import is complete, the cluster
+	// rejects all other reads and writes. Repeating the call resumes the import.
 	Import(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[ImportRequest, ImportResponse], error)
-	// Continue makes a cluster that was filled from an archive take the place of another
-	// one: clients of that go over to it. Repeating it changes nothing.
+	// Continue declares a restored cluster the replacement of another cluster, whose clients then
+	// switch to it. The call is idempotent.
 	Continue(ctx context.Context, in *ContinueRequest, opts ...grpc.CallOption) (*ContinueResponse, error)
 }
 
@@ -98,16 +98,16 @@ func (c *archiveClient) Continue(ctx context.Context, in *ContinueRequest, opts 
 // All implementations must embed UnimplementedArchiveServer
 // for forward compatibility.
 //
-// Archive moves whole histories out of a cluster and into a new one. The items
-// are those of an archive file; snapshot/FORMAT.md describes them.
+// Archive exports full histories from a cluster and imports them into a new one. The items are
+// those of an archive file; see snapshot/FORMAT.md.
 type ArchiveServer interface {
-	// Export streams the agents that it is asked for as of one revision.
+	// Export streams the requested agents as of one revision.
 	Export(*ExportRequest, grpc.ServerStreamingServer[ExportResponse]) error
-	// Import fills an empty cluster from an archive. Until the end is there, the
-	// cluster refuses all other reads and writes; repeating it goes on.
+	// Import fills an empty cluster from an archive. Until the import is complete, the cluster
+	// rejects all other reads and writes. Repeating the call resumes the import.
 	Import(grpc.ClientStreamingServer[ImportRequest, ImportResponse]) error
-	// Continue makes a cluster that was filled from an archive take the place of another
-	// one: clients of that go over to it. Repeating it changes nothing.
+	// Continue declares a restored cluster the replacement of another cluster, whose clients then
+	// switch to it. The call is idempotent.
 	Continue(context.Context, *ContinueRequest) (*ContinueResponse, error)
 	mustEmbedUnimplementedArchiveServer()
 }

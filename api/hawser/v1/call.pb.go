@@ -27,7 +27,7 @@ const (
 type ExchangeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Calls []*ExchangeCall        `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
-	// Numbers of calls whose answers nobody waits for any more.
+	// The numbers of the calls that the caller has canceled.
 	Canceled      []uint64 `protobuf:"varint,2,rep,packed,name=canceled,proto3" json:"canceled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -79,19 +79,18 @@ func (x *ExchangeRequest) GetCanceled() []uint64 {
 
 type ExchangeCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Made by the caller, another one for each call of the stream.
+	// Chosen by the caller, and unique within the stream.
 	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	// Such as "/hawser.v1.State/Save". A method whose answers can be long is
-	// refused as UNIMPLEMENTED: call it alone. So is a restore as OUT_OF_RANGE
-	// if its answer, all responses as one, is longer than 32 KiB. The answer to
-	// "/hawser.v1.Transactions/Transact" is the first response: unless it tells a
-	// decision, call alone for what follows.
+	// The full method name, such as "/hawser.v1.State/Save". A method that can have large responses
+	// is rejected with UNIMPLEMENTED; call it separately. A restore is rejected with OUT_OF_RANGE if
+	// its combined responses exceed 32 KiB. For "/hawser.v1.Transactions/Transact", only the first
+	// response is returned. Unless that contains a decision, call the method separately for the rest.
 	Method string `protobuf:"bytes,2,opt,name=method,proto3" json:"method,omitempty"`
-	// The request of that method, as protobuf.
+	// The method's request, encoded as protobuf.
 	Request []byte `protobuf:"bytes,3,opt,name=request,proto3" json:"request,omitempty"`
-	// In how many microseconds the caller wants the answer; 0 for no limit.
+	// The timeout in microseconds, or 0 for none.
 	Timeout uint64 `protobuf:"varint,4,opt,name=timeout,proto3" json:"timeout,omitempty"`
-	// The traceparent of the W3C, if the caller records a trace.
+	// The W3C traceparent, if the caller records a trace.
 	Trace         string `protobuf:"bytes,5,opt,name=trace,proto3" json:"trace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -164,10 +163,9 @@ func (x *ExchangeCall) GetTrace() string {
 
 type ExchangeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// None in the first message, which says that the node takes the calls.
+	// Empty in the first message, which confirms that the node accepts calls.
 	Answers []*ExchangeAnswer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
-	// The node is about to stop: send no more calls, and end the stream when all
-	// are answered.
+	// The node is about to stop. Send no more calls, and close the stream after the last response.
 	Closing       bool `protobuf:"varint,2,opt,name=closing,proto3" json:"closing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -219,11 +217,11 @@ func (x *ExchangeResponse) GetClosing() bool {
 
 type ExchangeAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// That of the call.
+	// The number of the call.
 	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	// The response of its method, as protobuf.
+	// The method's response, encoded as protobuf.
 	Response []byte `protobuf:"bytes,2,opt,name=response,proto3" json:"response,omitempty"`
-	// Of a call that failed: the gRPC status, as a call alone would have it.
+	// The gRPC status of a failed call, as a separate call would return it.
 	Status        uint32       `protobuf:"varint,3,opt,name=status,proto3" json:"status,omitempty"`
 	Message       string       `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
 	Detail        *ErrorDetail `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`

@@ -29,11 +29,11 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Calls carries short calls of the other services together.
+// Calls multiplexes short calls of the other services on one stream.
 type CallsClient interface {
-	// Exchange takes calls and gives their answers, each when it is there, in any
-	// order. Each call is executed, refused, timed and counted as if it had come
-	// alone. All have the metadata of the stream.
+	// Exchange accepts calls and returns each response as soon as it is ready, in any order. Each
+	// call is executed, rejected, timed and counted as if it had been sent separately. All calls
+	// share the metadata of the stream.
 	Exchange(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExchangeRequest, ExchangeResponse], error)
 }
 
@@ -62,11 +62,11 @@ type Calls_ExchangeClient = grpc.BidiStreamingClient[ExchangeRequest, ExchangeRe
 // All implementations must embed UnimplementedCallsServer
 // for forward compatibility.
 //
-// Calls carries short calls of the other services together.
+// Calls multiplexes short calls of the other services on one stream.
 type CallsServer interface {
-	// Exchange takes calls and gives their answers, each when it is there, in any
-	// order. Each call is executed, refused, timed and counted as if it had come
-	// alone. All have the metadata of the stream.
+	// Exchange accepts calls and returns each response as soon as it is ready, in any order. Each
+	// call is executed, rejected, timed and counted as if it had been sent separately. All calls
+	// share the metadata of the stream.
 	Exchange(grpc.BidiStreamingServer[ExchangeRequest, ExchangeResponse]) error
 	mustEmbedUnimplementedCallsServer()
 }

@@ -75,7 +75,7 @@ func (Role) EnumDescriptor() ([]byte, []int) {
 	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{0}
 }
 
-// Liveness is what gossip says of a node: a hint, never an authority.
+// Liveness is a node's status according to gossip. It is only a hint.
 type Liveness int32
 
 const (
@@ -143,7 +143,7 @@ type Member struct {
 	ClientAddress string   `protobuf:"bytes,7,opt,name=client_address,json=clientAddress,proto3" json:"client_address,omitempty"`
 	GossipAddress string   `protobuf:"bytes,8,opt,name=gossip_address,json=gossipAddress,proto3" json:"gossip_address,omitempty"`
 	HttpAddress   string   `protobuf:"bytes,9,opt,name=http_address,json=httpAddress,proto3" json:"http_address,omitempty"`
-	// Raft index applied by the node's machine, as it last told.
+	// The applied Raft index that the node last reported.
 	AppliedIndex  uint64 `protobuf:"varint,10,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	FeatureLevel  uint32 `protobuf:"varint,11,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	FreeBytes     uint64 `protobuf:"varint,12,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
@@ -275,7 +275,7 @@ func (x *Member) GetVersion() string {
 
 type StatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only what the node knows itself: the others are not asked for their conditions.
+	// Return only local information, without querying other nodes for their conditions.
 	Alone         bool `protobuf:"varint,1,opt,name=alone,proto3" json:"alone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -331,19 +331,19 @@ type StatusResponse struct {
 	FeatureLevel uint32                 `protobuf:"varint,8,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	StartedAt    *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=started_at,json=startedAt,proto3" json:"started_at,omitempty"`
 	Agents       uint64                 `protobuf:"varint,10,opt,name=agents,proto3" json:"agents,omitempty"`
-	// What the cluster is about to do about its members, or why it does not.
+	// Pending membership changes, or why they are blocked.
 	Notes []string `protobuf:"bytes,11,rep,name=notes,proto3" json:"notes,omitempty"`
-	// What hurts the nodes that could be asked, or the cluster.
+	// The current problems of the cluster and of the reachable nodes.
 	Conditions []*Condition `protobuf:"bytes,12,rep,name=conditions,proto3" json:"conditions,omitempty"`
-	// The last entry of the node's log, and its term. Of nodes without a leader, the one
-	// with the highest term has most, and among equals the one with the highest index.
+	// The index and term of the last entry in the node's log. Among nodes without a leader, the most
+	// up-to-date one has the highest term, and then the highest index.
 	LastIndex uint64 `protobuf:"varint,13,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	LastTerm  uint64 `protobuf:"varint,14,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"`
-	// For how long the node has known no leader; absent while it knows one.
+	// The time for which the node has had no leader. Absent if it has one.
 	Leaderless *durationpb.Duration `protobuf:"bytes,15,opt,name=leaderless,proto3" json:"leaderless,omitempty"`
-	// How often the cluster writes an archive of itself; absent if it writes none.
+	// The interval between scheduled backups. Absent if they are disabled.
 	BackupEvery *durationpb.Duration `protobuf:"bytes,16,opt,name=backup_every,json=backupEvery,proto3" json:"backup_every,omitempty"`
-	// How long it keeps these archives; absent if it keeps all.
+	// How long backups are retained. Absent if all are kept.
 	BackupKeep    *durationpb.Duration `protobuf:"bytes,17,opt,name=backup_keep,json=backupKeep,proto3" json:"backup_keep,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -498,16 +498,16 @@ func (x *StatusResponse) GetBackupKeep() *durationpb.Duration {
 	return nil
 }
 
-// Condition is something that hurts and stops nothing yet.
+// Condition is a current problem of a node or of the cluster.
 type Condition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stable, for alerts: "disk-slow".
+	// A stable identifier for alerts, such as "disk-slow".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Writes are refused.
+	// Set if the condition causes writes to be rejected.
 	Critical bool `protobuf:"varint,2,opt,name=critical,proto3" json:"critical,omitempty"`
-	// ServerID of the node that it is about, empty for the cluster.
+	// The ServerID of the affected node. Empty if the condition affects the cluster.
 	Node string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
-	// What is wrong and what to do.
+	// A description of the problem and its remedy.
 	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -693,9 +693,9 @@ func (x *MembersResponse) GetNextPageToken() string {
 
 type PromoteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// ServerID or, where only one node has it, name.
+	// The node's ServerID, or its name if that is unique.
 	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// The change is refused when the configuration has another index; 0: any.
+	// Reject the change unless the configuration has this index. 0 matches any index.
 	ExpectConfiguration uint64     `protobuf:"varint,2,opt,name=expect_configuration,json=expectConfiguration,proto3" json:"expect_configuration,omitempty"`
 	Request             *RequestID `protobuf:"bytes,3,opt,name=request,proto3" json:"request,omitempty"`
 	unknownFields       protoimpl.UnknownFields
@@ -802,7 +802,7 @@ type RemoveRequest struct {
 	Node                string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	ExpectConfiguration uint64                 `protobuf:"varint,2,opt,name=expect_configuration,json=expectConfiguration,proto3" json:"expect_configuration,omitempty"`
 	Request             *RequestID             `protobuf:"bytes,3,opt,name=request,proto3" json:"request,omitempty"`
-	// Remove even if too few live voters would be left by the policy.
+	// Remove the node even if too few live voters would remain.
 	Force         bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -912,7 +912,7 @@ func (x *RemoveResponse) GetHeader() *Header {
 
 type TransferLeadershipRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: the voter that follows best.
+	// The new leader. If empty, the most up-to-date voter is chosen.
 	Node          string     `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Request       *RequestID `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1134,11 +1134,11 @@ func (*TrendRequest) Descriptor() ([]byte, []int) {
 type TrendResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The time that a point covers.
+	// The interval that each point covers.
 	Step *durationpb.Duration `protobuf:"bytes,2,opt,name=step,proto3" json:"step,omitempty"`
-	// The oldest first. The last step is under way. Steps in which no node ran are missing.
+	// Oldest first. The last step is still in progress. Steps during which no node ran are omitted.
 	Points []*TrendPoint `protobuf:"bytes,3,rep,name=points,proto3" json:"points,omitempty"`
-	// ServerIDs of the nodes that did not answer. The points lack their numbers.
+	// The ServerIDs of the nodes that did not respond. The points do not include their data.
 	Missing       []string `protobuf:"bytes,4,rep,name=missing,proto3" json:"missing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1204,15 +1204,15 @@ func (x *TrendResponse) GetMissing() []string {
 
 type TrendPoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// When the step began.
+	// The start of the step.
 	UnixSeconds int64 `protobuf:"varint,1,opt,name=unix_seconds,json=unixSeconds,proto3" json:"unix_seconds,omitempty"`
-	// Calls that saved states and were acknowledged.
+	// The number of successful save calls.
 	Saves uint64 `protobuf:"varint,2,opt,name=saves,proto3" json:"saves,omitempty"`
-	// 99 % of these calls took at most so long, at the slowest node.
+	// The 99th percentile latency of these calls on the slowest node.
 	SaveP99Micros uint64 `protobuf:"varint,3,opt,name=save_p99_micros,json=saveP99Micros,proto3" json:"save_p99_micros,omitempty"`
-	// State and log of the node that has most.
+	// The largest size of state and log on any node.
 	UsedBytes uint64 `protobuf:"varint,4,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
-	// Free disk of the node that has least; 0 if unknown.
+	// The smallest free disk space on any node, or 0 if unknown.
 	FreeBytes     uint64 `protobuf:"varint,5,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1325,8 +1325,8 @@ type CompactResponse struct {
 	// Bytes on disk of the state machine's store and of the Raft log.
 	EngineBytes uint64 `protobuf:"varint,2,opt,name=engine_bytes,json=engineBytes,proto3" json:"engine_bytes,omitempty"`
 	LogBytes    uint64 `protobuf:"varint,3,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`
-	// Bytes ever appended to that log, as far as it reached back when the node
-	// started; the log itself is cut from time to time.
+	// The size of the log when the node started, plus all bytes appended since. Truncating the log
+	// does not reduce it.
 	LogAppendedBytes uint64 `protobuf:"varint,4,opt,name=log_appended_bytes,json=logAppendedBytes,proto3" json:"log_appended_bytes,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -1394,17 +1394,18 @@ func (x *CompactResponse) GetLogAppendedBytes() uint64 {
 type AuditRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Read  *ReadOptions           `protobuf:"bytes,1,opt,name=read,proto3" json:"read,omitempty"`
-	// Go on after this entry, which a response names.
+	// Resume after this sequence number; see AuditResponse.last.
 	After     uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
 	Since     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
 	Before    *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=before,proto3" json:"before,omitempty"`
 	Identity  string                 `protobuf:"bytes,5,opt,name=identity,proto3" json:"identity,omitempty"`
 	Namespace string                 `protobuf:"bytes,6,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// An agent or another name; one that ends with a slash selects all below it.
+	// An agent or other named object. A name that ends with a slash selects all names under that
+	// prefix.
 	Name string `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
-	// What concerns this version of the agent.
+	// Select the entries that affect this version of the agent.
 	Version uint64 `protobuf:"varint,8,opt,name=version,proto3" json:"version,omitempty"`
-	// Only calls that were refused.
+	// Select only rejected calls.
 	Refused       bool   `protobuf:"varint,9,opt,name=refused,proto3" json:"refused,omitempty"`
 	Limit         uint32 `protobuf:"varint,10,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1515,9 +1516,9 @@ type AuditResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Header  *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Entries []*AuditEntry          `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
-	// The newest entry that was looked at, for after.
+	// The sequence number of the last entry that was scanned. Pass it as after to continue.
 	Last uint64 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
-	// There are more now.
+	// Set if more entries are available.
 	More          bool           `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
 	Settings      *AuditSettings `protobuf:"bytes,5,opt,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1591,30 +1592,32 @@ func (x *AuditResponse) GetSettings() *AuditSettings {
 
 type AuditEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The order of the entries. Some may be gone.
+	// Orders the entries. The sequence may have gaps.
 	Sequence uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Time     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
 	Revision uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Who: a name that was proved, by "token" or "certificate". Both are empty without access control.
+	// The caller's authenticated name, and the method: "token" or "certificate". Both are empty
+	// without access control.
 	Identity string `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
 	Proof    string `protobuf:"bytes,5,opt,name=proof,proto3" json:"proof,omitempty"`
-	// From where: empty for what the cluster does by itself.
+	// The caller's network address. Empty for an action of the cluster itself.
 	Address string `protobuf:"bytes,6,opt,name=address,proto3" json:"address,omitempty"`
-	// What the caller calls itself.
+	// The instance name that the caller claimed.
 	Instance string `protobuf:"bytes,7,opt,name=instance,proto3" json:"instance,omitempty"`
-	// ServerID of the node that noted it, where it came without a command.
+	// The ServerID of the node that recorded the entry. Set if the call produced no replicated
+	// command.
 	Node string `protobuf:"bytes,8,opt,name=node,proto3" json:"node,omitempty"`
-	// What: "delete agent".
+	// The requested operation, such as "delete agent".
 	Action    string          `protobuf:"bytes,9,opt,name=action,proto3" json:"action,omitempty"`
 	Namespace string          `protobuf:"bytes,10,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string          `protobuf:"bytes,11,opt,name=name,proto3" json:"name,omitempty"`
 	Versions  []*VersionRange `protobuf:"bytes,12,rep,name=versions,proto3" json:"versions,omitempty"`
-	// The version that it has made.
+	// The version that the call created.
 	Number uint64 `protobuf:"varint,13,opt,name=number,proto3" json:"number,omitempty"`
 	Detail string `protobuf:"bytes,14,opt,name=detail,proto3" json:"detail,omitempty"`
-	// Number of hawser.Code, 0 for what was done.
+	// The hawser.Code of a rejection, or 0 if the call succeeded.
 	Code uint32 `protobuf:"varint,15,opt,name=code,proto3" json:"code,omitempty"`
-	// How many calls it stands for, 0 for one.
+	// The number of calls that the entry represents. 0 means 1.
 	Count         uint64 `protobuf:"varint,16,opt,name=count,proto3" json:"count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1818,7 +1821,7 @@ type AuditSettings struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	MaxAge   *durationpb.Duration   `protobuf:"bytes,1,opt,name=max_age,json=maxAge,proto3" json:"max_age,omitempty"`
 	MaxBytes uint64                 `protobuf:"varint,2,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
-	// Restores are noted too.
+	// Also record restores.
 	Reads         bool `protobuf:"varint,3,opt,name=reads,proto3" json:"reads,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1967,12 +1970,12 @@ func (x *SetAuditResponse) GetHeader() *Header {
 type HistoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Read  *ReadOptions           `protobuf:"bytes,1,opt,name=read,proto3" json:"read,omitempty"`
-	// Go on after this moment, which a response names.
+	// Resume after this sequence number; see HistoryResponse.last.
 	After     uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
 	Since     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
 	Before    *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=before,proto3" json:"before,omitempty"`
 	Namespace string                 `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// An agent; a name that ends with a slash selects all below it.
+	// An agent. A name that ends with a slash selects all agents under that prefix.
 	Name          string `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`
 	Limit         uint32 `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2062,9 +2065,9 @@ type HistoryResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Header  *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Moments []*Moment              `protobuf:"bytes,2,rep,name=moments,proto3" json:"moments,omitempty"`
-	// The newest moment that was looked at, for after.
+	// The sequence number of the last moment that was scanned. Pass it as after to continue.
 	Last uint64 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
-	// There are more now.
+	// Set if more moments are available.
 	More          bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2128,33 +2131,34 @@ func (x *HistoryResponse) GetMore() bool {
 	return false
 }
 
-// Moment is something that happened. Its kind decides which fields are set.
+// Moment is an entry in the cluster's history. Its kind determines which fields are set.
 type Moment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The order of the moments. Some may be gone.
+	// Orders the moments. The sequence may have gaps.
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// The cluster's clock, and the state after it.
+	// The cluster time of the event, and the revision after it.
 	Time     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
 	Revision uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Number of hawser.MomentKind.
+	// A hawser.MomentKind.
 	Kind uint32 `protobuf:"varint,4,opt,name=kind,proto3" json:"kind,omitempty"`
-	// For people: what happened, and the evidence.
+	// A human-readable description, including the evidence.
 	Text string `protobuf:"bytes,5,opt,name=text,proto3" json:"text,omitempty"`
-	// The ServerID of the node, or the agent, that it is about.
+	// The ServerID of the affected node, and the affected agent.
 	Node  string `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
 	Agent *Agent `protobuf:"bytes,7,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Who owns the agent, has lost it, or was refused.
+	// The instance that owns the agent, lost it, or had a write rejected.
 	Instance string `protobuf:"bytes,8,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Who came before or after that, or owns the agent instead; the leader before this one.
+	// That instance's predecessor or successor, or the actual owner. For an election, the previous
+	// leader.
 	Other string `protobuf:"bytes,9,opt,name=other,proto3" json:"other,omitempty"`
-	// A condition, or the version of a node's program.
+	// The name of a condition, or a node's software version.
 	Name string `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`
 	// A term, a feature level or a version.
 	Number uint64 `protobuf:"varint,11,opt,name=number,proto3" json:"number,omitempty"`
-	// When it began, if it has a length.
+	// The start of an event that has a duration.
 	Since  *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=since,proto3" json:"since,omitempty"`
 	Reason string                 `protobuf:"bytes,13,opt,name=reason,proto3" json:"reason,omitempty"`
-	// How many times it happened, until when.
+	// The number of occurrences, and the time of the last one.
 	Count         uint64                 `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`
 	Until         *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2296,18 +2300,18 @@ func (x *Moment) GetUntil() *timestamppb.Timestamp {
 	return nil
 }
 
-// LimitValues are limits; 0 is none.
+// LimitValues holds a set of limits. 0 means no limit.
 type LimitValues struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What the versions of a namespace have stored, and how many agents and versions there are.
+	// The storage quotas of a namespace: stored bytes, agents and versions.
 	Bytes    uint64 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Agents   uint64 `protobuf:"varint,2,opt,name=agents,proto3" json:"agents,omitempty"`
 	Versions uint64 `protobuf:"varint,3,opt,name=versions,proto3" json:"versions,omitempty"`
-	// What one node takes in a second, and how many streams it keeps open.
+	// The calls and bytes per second, and the open streams, on each node.
 	Requests uint64 `protobuf:"varint,4,opt,name=requests,proto3" json:"requests,omitempty"`
 	Traffic  uint64 `protobuf:"varint,5,opt,name=traffic,proto3" json:"traffic,omitempty"`
 	Streams  uint64 `protobuf:"varint,6,opt,name=streams,proto3" json:"streams,omitempty"`
-	// Saves a second of each agent, in the whole cluster. It needs feature level 3.
+	// The saves per second of each agent, across the cluster. Requires feature level 3.
 	Saves         uint64 `protobuf:"varint,7,opt,name=saves,proto3" json:"saves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2398,9 +2402,9 @@ type Limited struct {
 	Identity  string                 `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Limits    *LimitValues           `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"`
-	// Of a namespace that has a limit for what is stored.
+	// The storage usage of a namespace that has a storage quota.
 	Used *LimitValues `protobuf:"bytes,4,opt,name=used,proto3" json:"used,omitempty"`
-	// What is stored is still being counted, and not limited yet.
+	// Set while the usage is still being counted. The quota is not enforced until then.
 	Counting      bool `protobuf:"varint,5,opt,name=counting,proto3" json:"counting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2569,10 +2573,10 @@ func (x *LimitsResponse) GetLimited() []*Limited {
 
 type SetLimitsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of them.
+	// Set exactly one of identity and namespace.
 	Identity  string `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Absent to remove them.
+	// Absent to remove the limits.
 	Limits        *LimitValues `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

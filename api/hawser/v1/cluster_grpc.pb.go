@@ -41,37 +41,36 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Cluster shows and changes the set of nodes. Any node takes any call.
+// Cluster inspects and administers a cluster. Any node accepts any call.
 type ClusterClient interface {
-	// Status describes the answering node and what it knows of the cluster.
+	// Status describes the responding node and its view of the cluster.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
-	// Members lists the nodes of the configuration.
+	// Members lists the nodes in the cluster's configuration.
 	Members(ctx context.Context, in *MembersRequest, opts ...grpc.CallOption) (*MembersResponse, error)
-	// Promote makes a standby a voter. Promoting a voter changes nothing.
+	// Promote makes a standby a voter. Promoting a voter has no effect.
 	Promote(ctx context.Context, in *PromoteRequest, opts ...grpc.CallOption) (*PromoteResponse, error)
-	// Remove takes a node out of the configuration. Removing a node that is not
-	// there changes nothing.
+	// Remove removes a node from the configuration. Removing an unknown node has no effect.
 	Remove(ctx context.Context, in *RemoveRequest, opts ...grpc.CallOption) (*RemoveResponse, error)
-	// TransferLeadership hands the leadership to another voter.
+	// TransferLeadership transfers leadership to another voter.
 	TransferLeadership(ctx context.Context, in *TransferLeadershipRequest, opts ...grpc.CallOption) (*TransferLeadershipResponse, error)
-	// FinishUpgrade raises the feature level that nodes hold down with
-	// --hold-upgrade. It is refused while a member runs an earlier version.
-	// Finishing an upgrade that is final changes nothing.
+	// FinishUpgrade raises the feature level that nodes are holding back with --hold-upgrade. It
+	// fails while a member runs an earlier version. The call is idempotent.
 	FinishUpgrade(ctx context.Context, in *FinishUpgradeRequest, opts ...grpc.CallOption) (*FinishUpgradeResponse, error)
-	// Compact rewrites the answering node's store so that what was removed frees
-	// its space now, and says what the node has on disk. Nodes do that by
-	// themselves, in the background; the call is for measurements.
+	// Compact makes the responding node reclaim the space of removed data immediately, and returns
+	// its disk usage. It is meant for measurements, because nodes compact automatically in the
+	// background.
 	Compact(ctx context.Context, in *CompactRequest, opts ...grpc.CallOption) (*CompactResponse, error)
-	// Audit lists who did what, the oldest first, and says what is kept of that.
+	// Audit lists the audit log, oldest first, and returns its settings.
 	Audit(ctx context.Context, in *AuditRequest, opts ...grpc.CallOption) (*AuditResponse, error)
-	// SetAudit changes what is kept.
+	// SetAudit changes the settings of the audit log.
 	SetAudit(ctx context.Context, in *SetAuditRequest, opts ...grpc.CallOption) (*SetAuditResponse, error)
-	// History lists what happened by itself to nodes and agents, the oldest first. A caller hears
-	// only of agents that it may read.
+	// History lists the events of nodes and agents that no caller requested, oldest first. It
+	// includes only agents that the caller may read.
 	History(ctx context.Context, in *HistoryRequest, opts ...grpc.CallOption) (*HistoryResponse, error)
-	// Trend shows saves, their latency and the disks over the last day. The answering node asks the others.
+	// Trend returns the saves, their latency and the disk usage over the last day. The responding
+	// node queries the other nodes.
 	Trend(ctx context.Context, in *TrendRequest, opts ...grpc.CallOption) (*TrendResponse, error)
-	// Limits lists the limits of identities and namespaces, with what they use.
+	// Limits lists the limits and the usage of identities and namespaces.
 	Limits(ctx context.Context, in *LimitsRequest, opts ...grpc.CallOption) (*LimitsResponse, error)
 	// SetLimits sets the limits of an identity or a namespace, or removes them.
 	SetLimits(ctx context.Context, in *SetLimitsRequest, opts ...grpc.CallOption) (*SetLimitsResponse, error)
@@ -219,37 +218,36 @@ func (c *clusterClient) SetLimits(ctx context.Context, in *SetLimitsRequest, opt
 // All implementations must embed UnimplementedClusterServer
 // for forward compatibility.
 //
-// Cluster shows and changes the set of nodes. Any node takes any call.
+// Cluster inspects and administers a cluster. Any node accepts any call.
 type ClusterServer interface {
-	// Status describes the answering node and what it knows of the cluster.
+	// Status describes the responding node and its view of the cluster.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
-	// Members lists the nodes of the configuration.
+	// Members lists the nodes in the cluster's configuration.
 	Members(context.Context, *MembersRequest) (*MembersResponse, error)
-	// Promote makes a standby a voter. Promoting a voter changes nothing.
+	// Promote makes a standby a voter. Promoting a voter has no effect.
 	Promote(context.Context, *PromoteRequest) (*PromoteResponse, error)
-	// Remove takes a node out of the configuration. Removing a node that is not
-	// there changes nothing.
+	// Remove removes a node from the configuration. Removing an unknown node has no effect.
 	Remove(context.Context, *RemoveRequest) (*RemoveResponse, error)
-	// TransferLeadership hands the leadership to another voter.
+	// TransferLeadership transfers leadership to another voter.
 	TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error)
-	// FinishUpgrade raises the feature level that nodes hold down with
-	// --hold-upgrade. It is refused while a member runs an earlier version.
-	// Finishing an upgrade that is final changes nothing.
+	// FinishUpgrade raises the feature level that nodes are holding back with --hold-upgrade. It
+	// fails while a member runs an earlier version. The call is idempotent.
 	FinishUpgrade(context.Context, *FinishUpgradeRequest) (*FinishUpgradeResponse, error)
-	// Compact rewrites the answering node's store so that what was removed frees
-	// its space now, and says what the node has on disk. Nodes do that by
-	// themselves, in the background; the call is for measurements.
+	// Compact makes the responding node reclaim the space of removed data immediately, and returns
+	// its disk usage. It is meant for measurements, because nodes compact automatically in the
+	// background.
 	Compact(context.Context, *CompactRequest) (*CompactResponse, error)
-	// Audit lists who did what, the oldest first, and says what is kept of that.
+	// Audit lists the audit log, oldest first, and returns its settings.
 	Audit(context.Context, *AuditRequest) (*AuditResponse, error)
-	// SetAudit changes what is kept.
+	// SetAudit changes the settings of the audit log.
 	SetAudit(context.Context, *SetAuditRequest) (*SetAuditResponse, error)
-	// History lists what happened by itself to nodes and agents, the oldest first. A caller hears
-	// only of agents that it may read.
+	// History lists the events of nodes and agents that no caller requested, oldest first. It
+	// includes only agents that the caller may read.
 	History(context.Context, *HistoryRequest) (*HistoryResponse, error)
-	// Trend shows saves, their latency and the disks over the last day. The answering node asks the others.
+	// Trend returns the saves, their latency and the disk usage over the last day. The responding
+	// node queries the other nodes.
 	Trend(context.Context, *TrendRequest) (*TrendResponse, error)
-	// Limits lists the limits of identities and namespaces, with what they use.
+	// Limits lists the limits and the usage of identities and namespaces.
 	Limits(context.Context, *LimitsRequest) (*LimitsResponse, error)
 	// SetLimits sets the limits of an identity or a namespace, or removes them.
 	SetLimits(context.Context, *SetLimitsRequest) (*SetLimitsResponse, error)

@@ -85,7 +85,7 @@ const (
 	Hold_STATE_NONE   Hold_State = 1
 	Hold_STATE_QUEUED Hold_State = 2
 	Hold_STATE_HELD   Hold_State = 3
-	// Ended by somebody else; to be acknowledged with Release.
+	// Another caller ended the hold. Acknowledge that with Release.
 	Hold_STATE_ENDING Hold_State = 4
 )
 
@@ -134,8 +134,8 @@ func (Hold_State) EnumDescriptor() ([]byte, []int) {
 	return file_hawser_v1_coordination_proto_rawDescGZIP(), []int{15, 0}
 }
 
-// Resource is what can be held. The names of locks follow the rules of those of
-// agents, and have nothing to do with them.
+// Resource is an agent or a lock that can be held. Lock names follow the same rules as agent names,
+// but are unrelated to agents.
 type Resource struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          ResourceKind           `protobuf:"varint,1,opt,name=kind,proto3,enum=hawser.v1.ResourceKind" json:"kind,omitempty"`
@@ -193,9 +193,9 @@ type OpenLeaseRequest struct {
 	// 16 random bytes.
 	Lease []byte               `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
 	Ttl   *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	// Instance that the lease stands for.
+	// The instance that holds the lease.
 	Instance string `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Generation that the client knows, 0 for none.
+	// The generation known to the client, or 0 if it knows none.
 	Generation    uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -401,14 +401,14 @@ func (x *EndLeaseResponse) GetHeader() *Header {
 
 type KeepAliveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The ids of the leases, one after the other, 16 bytes each; at most 4,096.
+	// The concatenated ids of up to 4,096 leases, 16 bytes each.
 	Leases []byte `protobuf:"bytes,1,opt,name=leases,proto3" json:"leases,omitempty"`
-	// Comes back with the answer.
+	// Echoed in the response.
 	Sequence   uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Generation uint64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
-	// How far instances that wait for an agent follow it.
+	// The versions that waiting instances have cached.
 	Followed []*Followed `protobuf:"bytes,4,rep,name=followed,proto3" json:"followed,omitempty"`
-	// How instances do, of the leases above: at most 1,024.
+	// Up to 1,024 health reports for these leases.
 	Reports       []*HealthReport `protobuf:"bytes,5,rep,name=reports,proto3" json:"reports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -479,7 +479,7 @@ func (x *KeepAliveRequest) GetReports() []*HealthReport {
 	return nil
 }
 
-// Followed says which version of an agent an instance that waits for it has.
+// Followed reports which version of an agent a waiting instance has cached.
 type Followed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Lease         []byte                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
@@ -544,9 +544,9 @@ type KeepAliveResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Header   *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Sequence uint64                 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// Leases of the request that are not open: they must not be counted on.
+	// The concatenated ids of the requested leases that are no longer open.
 	Expired []byte `protobuf:"bytes,3,opt,name=expired,proto3" json:"expired,omitempty"`
-	// Holds of the request's leases that somebody else has ended. The others hold.
+	// The holds of the requested leases that another caller has ended. All other holds remain valid.
 	Ended         []*EndedHold `protobuf:"bytes,4,rep,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -610,8 +610,7 @@ func (x *KeepAliveResponse) GetEnded() []*EndedHold {
 	return nil
 }
 
-// EndedHold is a hold that was ended by somebody else and waits for its holder
-// to acknowledge that.
+// EndedHold is a hold that another caller has ended, and that its holder has not acknowledged yet.
 type EndedHold struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Lease         []byte                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
@@ -684,11 +683,12 @@ type AcquireRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Resource *Resource              `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
 	Lease    []byte                 `protobuf:"bytes,2,opt,name=lease,proto3" json:"lease,omitempty"`
-	// Higher ones are served first.
+	// Waiters with a higher priority are served first.
 	Priority int32 `protobuf:"zigzag32,3,opt,name=priority,proto3" json:"priority,omitempty"`
-	// Locks: how many may hold it at once, 0 for 1. All must say the same.
+	// For locks, the maximum number of holders; 0 means 1. All users of a lock must pass the same
+	// value.
 	Capacity uint32 `protobuf:"varint,4,opt,name=capacity,proto3" json:"capacity,omitempty"`
-	// Do not queue: fail when it is not free.
+	// Fail instead of queuing if the resource is not free.
 	NoWait        bool   `protobuf:"varint,5,opt,name=no_wait,json=noWait,proto3" json:"no_wait,omitempty"`
 	Generation    uint64 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -771,13 +771,12 @@ type AcquireResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Header  *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Granted bool                   `protobuf:"varint,2,opt,name=granted,proto3" json:"granted,omitempty"`
-	// When granted: the fence, generation<<32 | epoch or grant number.
+	// If granted, the fencing token: generation<<32 | epoch or grant number.
 	Token uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
-	// When granted: the head of the agent, absent when it has no version, and the
-	// newest number of its chain.
+	// If granted, the agent's head (absent if it has no version) and its highest version number.
 	Head *Version `protobuf:"bytes,4,opt,name=head,proto3" json:"head,omitempty"`
 	Seen uint64   `protobuf:"varint,5,opt,name=seen,proto3" json:"seen,omitempty"`
-	// When queued: how many are before it.
+	// If queued, the number of waiters ahead of this lease.
 	Position      uint32 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -859,7 +858,7 @@ type ReleaseRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Resource *Resource              `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
 	Lease    []byte                 `protobuf:"bytes,2,opt,name=lease,proto3" json:"lease,omitempty"`
-	// What is given back; 0 for whatever the lease has there.
+	// The token of the hold to release. 0 matches any hold or wait of the lease.
 	Token         uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
 	Generation    uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -927,7 +926,7 @@ func (x *ReleaseRequest) GetGeneration() uint64 {
 type ReleaseResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// False when there was nothing to give back.
+	// False if there was nothing to release.
 	Released      bool `protobuf:"varint,2,opt,name=released,proto3" json:"released,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -980,7 +979,7 @@ func (x *ReleaseResponse) GetReleased() bool {
 type ObserveRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Resource *Resource              `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
-	// Set: tell only what concerns this lease.
+	// If set, report only this lease's hold.
 	Lease         []byte       `protobuf:"bytes,2,opt,name=lease,proto3" json:"lease,omitempty"`
 	Read          *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1041,9 +1040,9 @@ func (x *ObserveRequest) GetRead() *ReadOptions {
 type ObserveResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Without a lease: the resource.
+	// The resource, if the request names no lease.
 	Holding *Holding `protobuf:"bytes,2,opt,name=holding,proto3" json:"holding,omitempty"`
-	// With a lease: what it has there.
+	// The lease's hold, if the request names a lease.
 	Hold          *Hold `protobuf:"bytes,3,opt,name=hold,proto3" json:"hold,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1100,15 +1099,15 @@ func (x *ObserveResponse) GetHold() *Hold {
 	return nil
 }
 
-// Hold is what one lease has in one resource.
+// Hold is the state of one lease in one resource.
 type Hold struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	State Hold_State             `protobuf:"varint,1,opt,name=state,proto3,enum=hawser.v1.Hold_State" json:"state,omitempty"`
 	Token uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
-	// Held claims: as in AcquireResponse, at the grant.
+	// For a held claim, the values of AcquireResponse at the time of the grant.
 	Head *Version `protobuf:"bytes,3,opt,name=head,proto3" json:"head,omitempty"`
 	Seen uint64   `protobuf:"varint,4,opt,name=seen,proto3" json:"seen,omitempty"`
-	// Ending: why.
+	// For an ending hold, the reason.
 	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1179,19 +1178,19 @@ func (x *Hold) GetReason() string {
 	return ""
 }
 
-// Holding describes a resource with those who hold it and wait for it.
+// Holding describes a resource, its holders and its waiters.
 type Holding struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Resource *Resource              `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
-	// How many may hold it at once.
+	// The maximum number of simultaneous holders.
 	Capacity uint32    `protobuf:"varint,2,opt,name=capacity,proto3" json:"capacity,omitempty"`
 	Holders  []*Holder `protobuf:"bytes,3,rep,name=holders,proto3" json:"holders,omitempty"`
-	// The first of those that wait, at most 100, and how many there are.
+	// The first 100 waiters at most, and the total number of waiters.
 	Waiters []*Waiter `protobuf:"bytes,4,rep,name=waiters,proto3" json:"waiters,omitempty"`
 	Waiting uint32    `protobuf:"varint,5,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// Claims: the epoch. Locks: grants so far.
+	// For a claim, the epoch. For a lock, the number of grants.
 	Epoch uint64 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Claims: writes without a fence are refused.
+	// For a claim, set if writes without a fence are rejected.
 	Fenced        bool `protobuf:"varint,7,opt,name=fenced,proto3" json:"fenced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1283,10 +1282,10 @@ type Holder struct {
 	Token    uint64                 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
 	Ttl      *durationpb.Duration   `protobuf:"bytes,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	Since    *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
-	// Ended by somebody else, not acknowledged yet.
+	// Set if another caller ended the hold and the holder has not acknowledged that yet.
 	Ending bool   `protobuf:"varint,6,opt,name=ending,proto3" json:"ending,omitempty"`
 	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Of the owner of an agent: as a leader last told the log.
+	// The health of an agent's owner, as the leader last recorded it in the log.
 	Health        HealthState `protobuf:"varint,8,opt,name=health,proto3,enum=hawser.v1.HealthState" json:"health,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1449,9 +1448,9 @@ func (x *Waiter) GetSince() *timestamppb.Timestamp {
 type HandoverRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Epoch of the claim that is to end.
+	// The epoch of the claim to end.
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Instance that waits for the agent.
+	// The new owner, which must be waiting for the agent.
 	To            string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
 	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	Generation    uint64 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -1571,7 +1570,8 @@ func (x *HandoverResponse) GetHeader() *Header {
 type UnclaimRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Epoch that the caller saw; another one is refused with a fenced error.
+	// The epoch that the caller observed. If the agent has a different epoch, the call fails as
+	// fenced.
 	Epoch         uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	Generation    uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -1829,12 +1829,12 @@ type ClaimAnyRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Lease     []byte                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Whole segments: "crew" is crew and crew/a, "crew/" is crew/a only.
+	// Whole segments: "crew" matches crew and crew/a, and "crew/" matches only crew/a.
 	Prefix string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// How many agents below the prefix the caller knows that the lease holds or
-	// waits for.
+	// The number of agents under the prefix that the lease holds or waits for, as far as the caller
+	// knows.
 	Known uint32 `protobuf:"varint,4,opt,name=known,proto3" json:"known,omitempty"`
-	// How many more it is to hold, at most; one call claims 256.
+	// The maximum number of additional agents to claim. One call claims at most 256.
 	More          uint32 `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
 	Generation    uint64 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1916,10 +1916,9 @@ func (x *ClaimAnyRequest) GetGeneration() uint64 {
 type ClaimAnyResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Those that were claimed. When the lease had another number of agents below
-	// the prefix than known: all that it holds there.
+	// The newly claimed agents. If known was wrong, all agents under the prefix that the lease holds.
 	Claims []*ClaimedAgent `protobuf:"bytes,2,rep,name=claims,proto3" json:"claims,omitempty"`
-	// How many agents below the prefix have a version.
+	// The number of agents under the prefix that have a version.
 	Agents        uint64 `protobuf:"varint,3,opt,name=agents,proto3" json:"agents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -38,39 +38,36 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Coordination grants the ownership of agents, and locks, to whoever shows
-// signs of life. Any node takes any call. Every call names what it wants to be
-// so, and is safe to repeat.
+// Coordination manages leases, and the claims and locks that are held under them. Any node accepts
+// any call. Every call specifies a desired state, so it is safe to retry.
 type CoordinationClient interface {
-	// OpenLease opens a lease under an id that the client made. Opening one that
-	// is open changes nothing.
+	// OpenLease opens a lease with an id that the client generated. Opening an open lease has no
+	// effect.
 	OpenLease(ctx context.Context, in *OpenLeaseRequest, opts ...grpc.CallOption) (*OpenLeaseResponse, error)
-	// EndLease ends a lease, and with it all that it holds and waits for. Ending
-	// one that is not open changes nothing.
+	// EndLease ends a lease, with all its holds and waits. Ending a lease that is not open has no
+	// effect.
 	EndLease(ctx context.Context, in *EndLeaseRequest, opts ...grpc.CallOption) (*EndLeaseResponse, error)
-	// KeepAlive renews leases, many on one stream. Each request gets one answer,
-	// in order, which says that what it renewed was still open after the request
-	// was received.
+	// KeepAlive renews many leases on one stream. Each request gets one response, in order. The
+	// response confirms that the renewed leases were still open after the request was received.
 	KeepAlive(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[KeepAliveRequest, KeepAliveResponse], error)
-	// Acquire asks for a resource under a lease: it is granted at once when it is
-	// free, else the lease is queued for it.
+	// Acquire requests a resource under a lease. A free resource is granted immediately. Otherwise
+	// the lease is queued for it.
 	Acquire(ctx context.Context, in *AcquireRequest, opts ...grpc.CallOption) (*AcquireResponse, error)
-	// Release gives back what a lease holds, or takes it out of the queue, or
-	// acknowledges that its hold was ended by somebody else.
+	// Release releases a resource, removes the lease from its queue, or acknowledges that another
+	// caller ended the hold.
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*ReleaseResponse, error)
-	// Observe follows a resource: first as it is, then whenever it changes.
+	// Observe streams the current state of a resource, and then each change.
 	Observe(ctx context.Context, in *ObserveRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ObserveResponse], error)
-	// Handover ends a claim and gives the agent to another instance that waits
-	// for it.
+	// Handover ends a claim and grants the agent to another instance that is waiting for it.
 	Handover(ctx context.Context, in *HandoverRequest, opts ...grpc.CallOption) (*HandoverResponse, error)
-	// Unclaim ends a claim, if there is one, and opens the agent to writes
-	// without a fence until it is claimed again.
+	// Unclaim ends the current claim, if any, and allows writes without a fence until the agent is
+	// claimed again.
 	Unclaim(ctx context.Context, in *UnclaimRequest, opts ...grpc.CallOption) (*UnclaimResponse, error)
-	// Holdings lists resources that are held or waited for, by name.
+	// Holdings lists the resources that have a holder or waiter, sorted by name.
 	Holdings(ctx context.Context, in *HoldingsRequest, opts ...grpc.CallOption) (*HoldingsResponse, error)
-	// ClaimAny claims agents below a prefix for a lease, whichever are free: that
-	// have a version, no owner and nobody who waits. The call names how many the
-	// lease is to have at most, and does nothing more when it is repeated.
+	// ClaimAny claims free agents under a prefix for a lease. An agent is free if it has a version,
+	// no owner and no waiter. The request specifies the maximum number that the lease should hold, so
+	// a retry claims no extra agents.
 	ClaimAny(ctx context.Context, in *ClaimAnyRequest, opts ...grpc.CallOption) (*ClaimAnyResponse, error)
 }
 
@@ -198,39 +195,36 @@ func (c *coordinationClient) ClaimAny(ctx context.Context, in *ClaimAnyRequest, 
 // All implementations must embed UnimplementedCoordinationServer
 // for forward compatibility.
 //
-// Coordination grants the ownership of agents, and locks, to whoever shows
-// signs of life. Any node takes any call. Every call names what it wants to be
-// so, and is safe to repeat.
+// Coordination manages leases, and the claims and locks that are held under them. Any node accepts
+// any call. Every call specifies a desired state, so it is safe to retry.
 type CoordinationServer interface {
-	// OpenLease opens a lease under an id that the client made. Opening one that
-	// is open changes nothing.
+	// OpenLease opens a lease with an id that the client generated. Opening an open lease has no
+	// effect.
 	OpenLease(context.Context, *OpenLeaseRequest) (*OpenLeaseResponse, error)
-	// EndLease ends a lease, and with it all that it holds and waits for. Ending
-	// one that is not open changes nothing.
+	// EndLease ends a lease, with all its holds and waits. Ending a lease that is not open has no
+	// effect.
 	EndLease(context.Context, *EndLeaseRequest) (*EndLeaseResponse, error)
-	// KeepAlive renews leases, many on one stream. Each request gets one answer,
-	// in order, which says that what it renewed was still open after the request
-	// was received.
+	// KeepAlive renews many leases on one stream. Each request gets one response, in order. The
+	// response confirms that the renewed leases were still open after the request was received.
 	KeepAlive(grpc.BidiStreamingServer[KeepAliveRequest, KeepAliveResponse]) error
-	// Acquire asks for a resource under a lease: it is granted at once when it is
-	// free, else the lease is queued for it.
+	// Acquire requests a resource under a lease. A free resource is granted immediately. Otherwise
+	// the lease is queued for it.
 	Acquire(context.Context, *AcquireRequest) (*AcquireResponse, error)
-	// Release gives back what a lease holds, or takes it out of the queue, or
-	// acknowledges that its hold was ended by somebody else.
+	// Release releases a resource, removes the lease from its queue, or acknowledges that another
+	// caller ended the hold.
 	Release(context.Context, *ReleaseRequest) (*ReleaseResponse, error)
-	// Observe follows a resource: first as it is, then whenever it changes.
+	// Observe streams the current state of a resource, and then each change.
 	Observe(*ObserveRequest, grpc.ServerStreamingServer[ObserveResponse]) error
-	// Handover ends a claim and gives the agent to another instance that waits
-	// for it.
+	// Handover ends a claim and grants the agent to another instance that is waiting for it.
 	Handover(context.Context, *HandoverRequest) (*HandoverResponse, error)
-	// Unclaim ends a claim, if there is one, and opens the agent to writes
-	// without a fence until it is claimed again.
+	// Unclaim ends the current claim, if any, and allows writes without a fence until the agent is
+	// claimed again.
 	Unclaim(context.Context, *UnclaimRequest) (*UnclaimResponse, error)
-	// Holdings lists resources that are held or waited for, by name.
+	// Holdings lists the resources that have a holder or waiter, sorted by name.
 	Holdings(context.Context, *HoldingsRequest) (*HoldingsResponse, error)
-	// ClaimAny claims agents below a prefix for a lease, whichever are free: that
-	// have a version, no owner and nobody who waits. The call names how many the
-	// lease is to have at most, and does nothing more when it is repeated.
+	// ClaimAny claims free agents under a prefix for a lease. An agent is free if it has a version,
+	// no owner and no waiter. The request specifies the maximum number that the lease should hold, so
+	// a retry claims no extra agents.
 	ClaimAny(context.Context, *ClaimAnyRequest) (*ClaimAnyResponse, error)
 	mustEmbedUnimplementedCoordinationServer()
 }

@@ -28,20 +28,20 @@ const (
 // Cut describes a cut.
 type Cut struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The rules are those of the names of agents.
+	// Cut names follow the same rules as agent names.
 	Name  *Agent `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Label string `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
-	// It was made of all agents under prefix that had a version.
+	// Set if the cut was created from all agents under prefix that had a version.
 	ByPrefix  bool                   `protobuf:"varint,3,opt,name=by_prefix,json=byPrefix,proto3" json:"by_prefix,omitempty"`
 	Prefix    string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	// At which all versions were current.
+	// The revision at which all the versions were current.
 	Revision uint64 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
-	// How many agents there are in it.
+	// The number of agents in the cut.
 	Size uint32 `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"`
-	// In the order of their names; a list leaves them out.
+	// Sorted by name. Empty in a list of cuts.
 	Agents []*CutAgent `protobuf:"bytes,8,rep,name=agents,proto3" json:"agents,omitempty"`
-	// How often agents were rolled back to it, and the newest of these.
+	// The number of rollbacks to the cut, and the most recent ones.
 	RolledBack    uint64         `protobuf:"varint,9,opt,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`
 	Rollbacks     []*CutRollback `protobuf:"bytes,10,rep,name=rollbacks,proto3" json:"rollbacks,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -152,7 +152,7 @@ type CutAgent struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Agent  *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Number uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	// Why it cannot be restored any more.
+	// Why the version can no longer be restored.
 	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -301,20 +301,20 @@ func (x *CutRollback) GetLeftOut() uint32 {
 	return 0
 }
 
-// AgentRollback is what is, or would be, done to one agent.
+// AgentRollback describes how a rollback affects, or would affect, one agent.
 type AgentRollback struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// The version in the cut, and the newest one before.
+	// The version in the cut, and the newest version before the rollback.
 	Number uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	Head   uint64 `protobuf:"varint,3,opt,name=head,proto3" json:"head,omitempty"`
-	// The version that was made; 0 for none.
+	// The version that the rollback created, or 0.
 	Made uint64 `protobuf:"varint,4,opt,name=made,proto3" json:"made,omitempty"`
-	// The agent's after it.
+	// The agent's epoch after the rollback.
 	Epoch uint64 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Instance whose claim is ended.
+	// The instance whose claim the rollback ends.
 	Owner string `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Undecided transactions that are aborted.
+	// The undecided transactions that the rollback aborts.
 	Txns []string `protobuf:"bytes,7,rep,name=txns,proto3" json:"txns,omitempty"`
 	// Why the agent cannot be rolled back.
 	Problem       string `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`
@@ -413,7 +413,7 @@ type MakeCutRequest struct {
 	Name  *Agent                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Names of 1 to 250 agents of the cut's namespace. Each must have a version.
 	Agents []string `protobuf:"bytes,2,rep,name=agents,proto3" json:"agents,omitempty"`
-	// Instead of them: all agents under prefix that have a version.
+	// Select all agents under prefix that have a version, instead of listing agents.
 	ByPrefix      bool   `protobuf:"varint,3,opt,name=by_prefix,json=byPrefix,proto3" json:"by_prefix,omitempty"`
 	Prefix        string `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Label         string `protobuf:"bytes,5,opt,name=label,proto3" json:"label,omitempty"`
@@ -498,7 +498,7 @@ type MakeCutResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Cut    *Cut                   `protobuf:"bytes,2,opt,name=cut,proto3" json:"cut,omitempty"`
-	// It was there.
+	// Set if the cut already existed.
 	Repeated      bool `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -843,7 +843,7 @@ type PlanRollbackResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Agents []*AgentRollback       `protobuf:"bytes,2,rep,name=agents,proto3" json:"agents,omitempty"`
-	// Why it would be refused, beside the problems of agents.
+	// Why the rollback would be rejected, apart from the problems of individual agents.
 	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -903,12 +903,12 @@ func (x *PlanRollbackResponse) GetProblem() string {
 type RollbackToRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  *Agent                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Cut.revision, so that another cut of that name is not taken for it.
+	// Cut.revision, which distinguishes the cut from another with the same name.
 	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Seen is Cut.rolled_back.
+	// Set request.seen to Cut.rolled_back.
 	Request *RequestID `protobuf:"bytes,3,opt,name=request,proto3" json:"request,omitempty"`
-	// Agents that cannot be rolled back are left as they are; else nothing is
-	// done if there is one.
+	// Skip agents that cannot be rolled back. Without this flag, any such agent fails the whole
+	// rollback.
 	LeaveOut      bool   `protobuf:"varint,4,opt,name=leave_out,json=leaveOut,proto3" json:"leave_out,omitempty"`
 	Instance      string `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
 	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -1120,7 +1120,7 @@ func (x *DeleteCutRequest) GetGeneration() uint64 {
 type DeleteCutResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// It was there.
+	// Set if the cut existed.
 	Deleted       bool `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -34,18 +34,18 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Cuts record the versions of several agents that were current at one revision,
-// and roll the agents back to them together. Any node takes any call.
+// Cuts records the versions of several agents at one revision, and rolls the agents back to them
+// together. Any node accepts any call.
 type CutsClient interface {
-	// MakeCut makes a cut. Repeated, it returns the first outcome.
+	// MakeCut creates a cut. A retry returns the original result.
 	MakeCut(ctx context.Context, in *MakeCutRequest, opts ...grpc.CallOption) (*MakeCutResponse, error)
-	// ListCuts lists the cuts of a namespace by their names.
+	// ListCuts lists the cuts of a namespace, sorted by name.
 	ListCuts(ctx context.Context, in *ListCutsRequest, opts ...grpc.CallOption) (*ListCutsResponse, error)
 	// ShowCut describes a cut.
 	ShowCut(ctx context.Context, in *ShowCutRequest, opts ...grpc.CallOption) (*ShowCutResponse, error)
-	// PlanRollback tells what RollbackTo would do at this moment.
+	// PlanRollback reports what RollbackTo would do now.
 	PlanRollback(ctx context.Context, in *PlanRollbackRequest, opts ...grpc.CallOption) (*PlanRollbackResponse, error)
-	// RollbackTo rolls the agents of a cut back, all at one revision or none.
+	// RollbackTo atomically rolls back the agents of a cut.
 	RollbackTo(ctx context.Context, in *RollbackToRequest, opts ...grpc.CallOption) (*RollbackToResponse, error)
 	// DeleteCut removes a cut. Its versions are subject to retention again.
 	DeleteCut(ctx context.Context, in *DeleteCutRequest, opts ...grpc.CallOption) (*DeleteCutResponse, error)
@@ -123,18 +123,18 @@ func (c *cutsClient) DeleteCut(ctx context.Context, in *DeleteCutRequest, opts .
 // All implementations must embed UnimplementedCutsServer
 // for forward compatibility.
 //
-// Cuts record the versions of several agents that were current at one revision,
-// and roll the agents back to them together. Any node takes any call.
+// Cuts records the versions of several agents at one revision, and rolls the agents back to them
+// together. Any node accepts any call.
 type CutsServer interface {
-	// MakeCut makes a cut. Repeated, it returns the first outcome.
+	// MakeCut creates a cut. A retry returns the original result.
 	MakeCut(context.Context, *MakeCutRequest) (*MakeCutResponse, error)
-	// ListCuts lists the cuts of a namespace by their names.
+	// ListCuts lists the cuts of a namespace, sorted by name.
 	ListCuts(context.Context, *ListCutsRequest) (*ListCutsResponse, error)
 	// ShowCut describes a cut.
 	ShowCut(context.Context, *ShowCutRequest) (*ShowCutResponse, error)
-	// PlanRollback tells what RollbackTo would do at this moment.
+	// PlanRollback reports what RollbackTo would do now.
 	PlanRollback(context.Context, *PlanRollbackRequest) (*PlanRollbackResponse, error)
-	// RollbackTo rolls the agents of a cut back, all at one revision or none.
+	// RollbackTo atomically rolls back the agents of a cut.
 	RollbackTo(context.Context, *RollbackToRequest) (*RollbackToResponse, error)
 	// DeleteCut removes a cut. Its versions are subject to retention again.
 	DeleteCut(context.Context, *DeleteCutRequest) (*DeleteCutResponse, error)

@@ -27,18 +27,18 @@ const (
 type BeginEffectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Made by the caller, 1 to 128 bytes.
+	// Chosen by the caller, 1 to 128 bytes.
 	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	// 16 random bytes, the same for every attempt of one call: by them a caller
-	// whose answer was lost is told from another one.
+	// 16 random bytes, the same for every attempt of one call. They distinguish a retry from a
+	// different caller.
 	Nonce       []byte       `protobuf:"bytes,3,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	Policy      EffectPolicy `protobuf:"varint,4,opt,name=policy,proto3,enum=hawser.v1.EffectPolicy" json:"policy,omitempty"`
 	Description string       `protobuf:"bytes,5,opt,name=description,proto3" json:"description,omitempty"`
-	// SHA-256 of what the call is made with. Begun again with another one, it is
-	// refused; empty says nothing.
+	// The SHA-256 of the call's input. Beginning the effect again with a different hash fails.
+	// Optional.
 	Input    []byte `protobuf:"bytes,6,opt,name=input,proto3" json:"input,omitempty"`
 	Instance string `protobuf:"bytes,7,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Fence of the claim under which it is begun.
+	// The fencing token of the caller's claim.
 	Fence         uint64 `protobuf:"varint,8,opt,name=fence,proto3" json:"fence,omitempty"`
 	Generation    uint64 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -142,7 +142,7 @@ type BeginEffectResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Effect *Effect                `protobuf:"bytes,2,opt,name=effect,proto3" json:"effect,omitempty"`
-	// The caller may run it, and then says how it ended.
+	// Set if the caller may run the effect. It must then record the outcome.
 	Run           bool `protobuf:"varint,3,opt,name=run,proto3" json:"run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -205,12 +205,12 @@ type FinishEffectRequest struct {
 	End        *EffectEnd             `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
 	Fence      uint64                 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
 	Generation uint64                 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
-	// The nonce with which the caller began the effect. With it the end is taken
-	// after the caller's claim has ended, unless the agent was claimed again.
+	// The nonce with which the caller began the effect. With it, the outcome is accepted even after
+	// the caller's claim has ended, unless the agent was claimed again.
 	Nonce []byte `protobuf:"bytes,5,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// Set if end.result is a piece of a result of up to 1,000,000 bytes. Send
-	// pieces of 256 KiB in order; the last one may be shorter, and ends the
-	// effect. A cluster that is not upgraded refuses the first as too large.
+	// Set if end.result is a piece of a result of up to 1,000,000 bytes. Send pieces of 256 KiB in
+	// order. The last piece may be shorter, and finishes the effect. A cluster that is not upgraded
+	// rejects the first piece as too large.
 	Piece         *EffectPiece `protobuf:"bytes,6,opt,name=piece,proto3" json:"piece,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -290,9 +290,9 @@ func (x *FinishEffectRequest) GetPiece() *EffectPiece {
 
 type EffectPiece struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where the piece begins in the result.
+	// The offset of the piece in the result.
 	Offset uint64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Of the whole result.
+	// The size and hash of the whole result.
 	Size          uint64 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
 	Sha256        []byte `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -353,7 +353,7 @@ func (x *EffectPiece) GetSha256() []byte {
 type FinishEffectResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Without its result if that came in pieces.
+	// The result is omitted if it was sent in pieces.
 	Effect        *Effect `protobuf:"bytes,2,opt,name=effect,proto3" json:"effect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -409,11 +409,11 @@ type ResolveEffectRequest struct {
 	Id    string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// Done, failed or retry.
 	State EffectState `protobuf:"varint,3,opt,name=state,proto3,enum=hawser.v1.EffectState" json:"state,omitempty"`
-	// Of one that is done.
+	// The result, if state is done.
 	Result []byte `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
 	// Required.
 	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Also while the one that began it still owns the agent, and may be running
+	// Resolve the effect even if the instance that began it still owns the agent and may be running
 	// it.
 	Force         bool   `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`
 	Generation    uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -555,7 +555,7 @@ func (x *ResolveEffectResponse) GetEffect() *Effect {
 type ForgetEffectsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Those that ended with, or before, this version, and that it reflects.
+	// Forget the effects that finished at or before this version and that it reflects.
 	Version       uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	Fence         uint64 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
 	Generation    uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -625,7 +625,7 @@ type ForgetEffectsResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Header    *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Forgotten uint64                 `protobuf:"varint,2,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
-	// There are more.
+	// Set if more effects remain to be forgotten.
 	More          bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -34,27 +34,26 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Effects keeps the journals of agents: which calls to the world outside they
-// have begun, and how those ended. A journal is never rolled back. Any node
-// takes any call. Every call is safe to repeat.
+// Effects manages the journals in which agents record their calls to external systems, and the
+// outcomes. A journal is never rolled back. Any node accepts any call, and every call is safe to
+// retry.
 type EffectsClient interface {
-	// BeginEffect asks whether the caller may run an effect. It may if nobody has
-	// begun it, if it is to be retried, or if it is open and the caller's policy
-	// is to retry; else the answer says what is known of it. The call
-	// fails with the code "effect result gone" if the effect is done and the
-	// journal does not have its result.
+	// BeginEffect asks whether the caller may run an effect. It may if the effect is new, is marked
+	// for retry, or is open and the caller's policy is to retry. Otherwise the response contains the
+	// recorded state. The call fails with the code "effect result gone" if the effect is done and the
+	// journal lacks its result.
 	BeginEffect(ctx context.Context, in *BeginEffectRequest, opts ...grpc.CallOption) (*BeginEffectResponse, error)
-	// FinishEffect records how an effect ended. To record that together with a
-	// save, see SaveRequest.effects.
+	// FinishEffect records an effect's outcome. To record it together with a save, see
+	// SaveRequest.effects.
 	FinishEffect(ctx context.Context, in *FinishEffectRequest, opts ...grpc.CallOption) (*FinishEffectResponse, error)
-	// ResolveEffect does so in the place of an agent that cannot tell, or lets
-	// the next one run it.
+	// ResolveEffect records an outcome on behalf of an agent that cannot determine it, or marks the
+	// effect for retry.
 	ResolveEffect(ctx context.Context, in *ResolveEffectRequest, opts ...grpc.CallOption) (*ResolveEffectResponse, error)
 	// ForgetEffects removes effects that ended before a version, 1,000 at a time.
 	ForgetEffects(ctx context.Context, in *ForgetEffectsRequest, opts ...grpc.CallOption) (*ForgetEffectsResponse, error)
-	// ListEffects lists an agent's effects by their ids, without results.
+	// ListEffects lists an agent's effects by id, without results.
 	ListEffects(ctx context.Context, in *ListEffectsRequest, opts ...grpc.CallOption) (*ListEffectsResponse, error)
-	// ShowEffect describes one, with its result.
+	// ShowEffect returns one effect with its result.
 	ShowEffect(ctx context.Context, in *ShowEffectRequest, opts ...grpc.CallOption) (*ShowEffectResponse, error)
 }
 
@@ -130,27 +129,26 @@ func (c *effectsClient) ShowEffect(ctx context.Context, in *ShowEffectRequest, o
 // All implementations must embed UnimplementedEffectsServer
 // for forward compatibility.
 //
-// Effects keeps the journals of agents: which calls to the world outside they
-// have begun, and how those ended. A journal is never rolled back. Any node
-// takes any call. Every call is safe to repeat.
+// Effects manages the journals in which agents record their calls to external systems, and the
+// outcomes. A journal is never rolled back. Any node accepts any call, and every call is safe to
+// retry.
 type EffectsServer interface {
-	// BeginEffect asks whether the caller may run an effect. It may if nobody has
-	// begun it, if it is to be retried, or if it is open and the caller's policy
-	// is to retry; else the answer says what is known of it. The call
-	// fails with the code "effect result gone" if the effect is done and the
-	// journal does not have its result.
+	// BeginEffect asks whether the caller may run an effect. It may if the effect is new, is marked
+	// for retry, or is open and the caller's policy is to retry. Otherwise the response contains the
+	// recorded state. The call fails with the code "effect result gone" if the effect is done and the
+	// journal lacks its result.
 	BeginEffect(context.Context, *BeginEffectRequest) (*BeginEffectResponse, error)
-	// FinishEffect records how an effect ended. To record that together with a
-	// save, see SaveRequest.effects.
+	// FinishEffect records an effect's outcome. To record it together with a save, see
+	// SaveRequest.effects.
 	FinishEffect(context.Context, *FinishEffectRequest) (*FinishEffectResponse, error)
-	// ResolveEffect does so in the place of an agent that cannot tell, or lets
-	// the next one run it.
+	// ResolveEffect records an outcome on behalf of an agent that cannot determine it, or marks the
+	// effect for retry.
 	ResolveEffect(context.Context, *ResolveEffectRequest) (*ResolveEffectResponse, error)
 	// ForgetEffects removes effects that ended before a version, 1,000 at a time.
 	ForgetEffects(context.Context, *ForgetEffectsRequest) (*ForgetEffectsResponse, error)
-	// ListEffects lists an agent's effects by their ids, without results.
+	// ListEffects lists an agent's effects by id, without results.
 	ListEffects(context.Context, *ListEffectsRequest) (*ListEffectsResponse, error)
-	// ShowEffect describes one, with its result.
+	// ShowEffect returns one effect with its result.
 	ShowEffect(context.Context, *ShowEffectRequest) (*ShowEffectResponse, error)
 	mustEmbedUnimplementedEffectsServer()
 }

@@ -78,31 +78,31 @@ func (HealthState) EnumDescriptor() ([]byte, []int) {
 	return file_hawser_v1_health_proto_rawDescGZIP(), []int{0}
 }
 
-// HealthReport is what an instance that owns an agent, or waits for it, tells of itself.
+// HealthReport is the status that an instance sends while it owns or waits for an agent.
 type HealthReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lease []byte                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
 	Agent *Agent                 `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
-	// In answers: the token of the claim, 0 while it waits.
+	// In responses, the claim's fencing token, or 0 for a waiting instance.
 	Token uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
 	Steps uint64 `protobuf:"varint,4,opt,name=steps,proto3" json:"steps,omitempty"`
-	// No step is to be expected now.
+	// Set while no step is expected.
 	Waiting bool `protobuf:"varint,5,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// How long there may be no step otherwise, absent for ever.
+	// The maximum time without a step unless waiting is set. Absent means no limit.
 	Limit *durationpb.Duration `protobuf:"bytes,6,opt,name=limit,proto3" json:"limit,omitempty"`
-	// What is wrong, at most 256 bytes, and how long the slowest check took.
+	// A description of the problem, at most 256 bytes, and the duration of the slowest check.
 	Problem string               `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`
 	Took    *durationpb.Duration `protobuf:"bytes,8,opt,name=took,proto3" json:"took,omitempty"`
 	// At most 16.
 	Metrics []*Metric `protobuf:"bytes,9,rep,name=metrics,proto3" json:"metrics,omitempty"`
-	// How many vectors of metrics were judged of late, how many of them were odd, and
-	// what made the last of those odd, at most 256 bytes.
+	// The number of recently evaluated metric vectors, the number of anomalies among them, and a
+	// description of the last anomaly, at most 256 bytes.
 	Observed uint64 `protobuf:"varint,10,opt,name=observed,proto3" json:"observed,omitempty"`
 	Odd      uint64 `protobuf:"varint,11,opt,name=odd,proto3" json:"odd,omitempty"`
 	LastOdd  string `protobuf:"bytes,12,opt,name=last_odd,json=lastOdd,proto3" json:"last_odd,omitempty"`
-	// The agent is to be handed over to a healthy instance while this one is unhealthy.
+	// Requests a handover to a healthy instance while this instance is unhealthy.
 	Yield bool `protobuf:"varint,13,opt,name=yield,proto3" json:"yield,omitempty"`
-	// What the step waits for, such as a service that is away, at most 256 bytes.
+	// What the step is waiting for, such as an unavailable service. At most 256 bytes.
 	WaitsFor      string `protobuf:"bytes,14,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -236,7 +236,7 @@ func (x *HealthReport) GetWaitsFor() string {
 	return ""
 }
 
-// Metric is a number, under a name of at most 64 bytes.
+// Metric is a named number. The name has at most 64 bytes.
 type Metric struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -295,7 +295,7 @@ type ListHealthRequest struct {
 	Prefix    string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Limit     uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	PageToken string                 `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Set: of this agent alone, and with the results that are kept.
+	// If set, return only this agent's instances, with their recent results.
 	Name          string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -428,7 +428,7 @@ func (x *ListHealthResponse) GetNextPageToken() string {
 
 type InstanceHealth struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The newest report, with the instance's lease, agent and token.
+	// The latest report, with the instance's lease, agent and token.
 	Report   *HealthReport `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"`
 	Instance string        `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
 	State    HealthState   `protobuf:"varint,3,opt,name=state,proto3,enum=hawser.v1.HealthState" json:"state,omitempty"`
@@ -437,7 +437,7 @@ type InstanceHealth struct {
 	Sample   uint32        `protobuf:"varint,6,opt,name=sample,proto3" json:"sample,omitempty"`
 	Share    float64       `protobuf:"fixed64,7,opt,name=share,proto3" json:"share,omitempty"`
 	AtLeast  float64       `protobuf:"fixed64,8,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
-	// How long ago the newest report came, and since when there was no step.
+	// The time since the latest report, and the time since the last step.
 	Age           *durationpb.Duration `protobuf:"bytes,9,opt,name=age,proto3" json:"age,omitempty"`
 	Idle          *durationpb.Duration `protobuf:"bytes,10,opt,name=idle,proto3" json:"idle,omitempty"`
 	Results       []*HealthResult      `protobuf:"bytes,11,rep,name=results,proto3" json:"results,omitempty"`
@@ -616,12 +616,12 @@ type ListFindingsRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Prefix    string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// How many agents are looked at for a page, 100 at most.
+	// The number of agents to scan for one page, at most 100.
 	Limit     uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	PageToken string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Set: of this agent alone.
+	// If set, return only this agent's findings.
 	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
-	// Lists only the findings of the detector "metrics", and looks at no other agent.
+	// List only the findings of the "metrics" detector, and scan no other agents.
 	OnlyMetrics   bool `protobuf:"varint,6,opt,name=only_metrics,json=onlyMetrics,proto3" json:"only_metrics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1008,22 +1008,22 @@ func (x *ListWaitingResponse) GetNextPageToken() string {
 	return ""
 }
 
-// Waiting is something that goes on only when a person has done something.
+// Waiting describes work that is blocked until a person acts.
 type Waiting struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Number of hawser.WaitingKind.
+	// A hawser.WaitingKind.
 	Kind uint32 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	// The effect or transaction.
+	// The id of the effect or transaction.
 	Id string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
-	// The number of the message, or of the version that asks.
+	// The number of the message, or of the version that asks the question.
 	Number uint64                 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
 	Since  *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
-	// What it is, as far as that can be said in a line.
+	// A one-line description.
 	Text string `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
-	// By which the other side of an effect recognises the call.
+	// The effect's idempotency key.
 	Key string `protobuf:"bytes,7,opt,name=key,proto3" json:"key,omitempty"`
-	// Who sent it, or began it.
+	// The instance that sent the message or began the effect.
 	Instance      string `protobuf:"bytes,8,opt,name=instance,proto3" json:"instance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1120,7 +1120,7 @@ type NoteRequest struct {
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	// One of the RUNTIME kinds, by its number in EventKind.
 	Kind uint32 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	// A version that it is about, 0 for none.
+	// The affected version, or 0.
 	Number        uint64 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
 	Instance      string `protobuf:"bytes,4,opt,name=instance,proto3" json:"instance,omitempty"`
 	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -1245,8 +1245,7 @@ func (x *NoteResponse) GetHeader() *Header {
 	return nil
 }
 
-// MetricSet is what an agent has measured at one time: 1 to 64 finite numbers, under names of
-// at most 64 bytes.
+// MetricSet is one measurement by an agent: 1 to 64 finite numbers, with names of at most 64 bytes.
 type MetricSet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Values        map[string]float64     `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
@@ -1399,9 +1398,9 @@ func (x *ObserveMetricsResponse) GetVerdicts() []*MetricVerdict {
 
 type MetricVerdict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// False while the agent has too few earlier sets.
+	// False while the agent has too few earlier sets to compare with.
 	Judged bool `protobuf:"varint,1,opt,name=judged,proto3" json:"judged,omitempty"`
-	// What is odd about the set, empty for nothing.
+	// A description of the anomaly. Empty if there is none.
 	Odd           string `protobuf:"bytes,2,opt,name=odd,proto3" json:"odd,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -34,28 +34,26 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Health tells how instances of agents do, as the leader judges what they report with
-// their signs of life (KeepAliveRequest.reports), and records what happens to agents
-// outside of the cluster. Any node takes any call.
+// Health reports the health of agent instances, which the leader evaluates from the reports in
+// their lease renewals (KeepAliveRequest.reports). It also records agent events that happen outside
+// the cluster. Any node accepts any call.
 type HealthClient interface {
-	// ListHealth lists instances by the names of their agents. It is answered from the
-	// leader's memory: after a change of the leader the states are unknown at first.
+	// ListHealth lists instances, sorted by agent name. The leader serves it from memory, so every
+	// state is initially unknown after a leader change.
 	ListHealth(ctx context.Context, in *ListHealthRequest, opts ...grpc.CallOption) (*ListHealthResponse, error)
-	// ListFindings lists what is odd about agents by what the store knows without their
-	// help. The node that is asked looks at what it has; of a page only those agents are in
-	// the answer of which there is something to tell.
+	// ListFindings lists the anomalies that the cluster detects from its stored data. The responding
+	// node scans its local state. Each page includes only the scanned agents that have findings.
 	ListFindings(ctx context.Context, in *ListFindingsRequest, opts ...grpc.CallOption) (*ListFindingsResponse, error)
-	// ListWaiting lists what waits for a person, by the names of the agents. A page may be short, or
-	// empty, although another one follows.
+	// ListWaiting lists the items that need a person's action, sorted by agent name. A page may be
+	// short or empty even if another page follows.
 	ListWaiting(ctx context.Context, in *ListWaitingRequest, opts ...grpc.CallOption) (*ListWaitingResponse, error)
-	// Note records an event of an agent. It is not safe to repeat: an event is recorded
-	// once more.
+	// Note records an event of an agent. It is not idempotent: a retry records the event again.
 	Note(ctx context.Context, in *NoteRequest, opts ...grpc.CallOption) (*NoteResponse, error)
-	// ObserveMetrics has the leader judge sets of metrics by the earlier sets of an agent, and
-	// keeps them. The agent need not exist. A repetition keeps the sets twice. Below feature
-	// level 3 the answer is UNIMPLEMENTED.
+	// ObserveMetrics makes the leader compare sets of metrics with an agent's earlier sets, and store
+	// them. The agent need not exist. A retry stores the sets twice. Below feature level 3, the call
+	// fails with UNIMPLEMENTED.
 	ObserveMetrics(ctx context.Context, in *ObserveMetricsRequest, opts ...grpc.CallOption) (*ObserveMetricsResponse, error)
-	// UsualMetrics returns the sets by which the next set of an agent is judged.
+	// UsualMetrics returns the sets with which an agent's next set is compared.
 	UsualMetrics(ctx context.Context, in *UsualMetricsRequest, opts ...grpc.CallOption) (*UsualMetricsResponse, error)
 }
 
@@ -131,28 +129,26 @@ func (c *healthClient) UsualMetrics(ctx context.Context, in *UsualMetricsRequest
 // All implementations must embed UnimplementedHealthServer
 // for forward compatibility.
 //
-// Health tells how instances of agents do, as the leader judges what they report with
-// their signs of life (KeepAliveRequest.reports), and records what happens to agents
-// outside of the cluster. Any node takes any call.
+// Health reports the health of agent instances, which the leader evaluates from the reports in
+// their lease renewals (KeepAliveRequest.reports). It also records agent events that happen outside
+// the cluster. Any node accepts any call.
 type HealthServer interface {
-	// ListHealth lists instances by the names of their agents. It is answered from the
-	// leader's memory: after a change of the leader the states are unknown at first.
+	// ListHealth lists instances, sorted by agent name. The leader serves it from memory, so every
+	// state is initially unknown after a leader change.
 	ListHealth(context.Context, *ListHealthRequest) (*ListHealthResponse, error)
-	// ListFindings lists what is odd about agents by what the store knows without their
-	// help. The node that is asked looks at what it has; of a page only those agents are in
-	// the answer of which there is something to tell.
+	// ListFindings lists the anomalies that the cluster detects from its stored data. The responding
+	// node scans its local state. Each page includes only the scanned agents that have findings.
 	ListFindings(context.Context, *ListFindingsRequest) (*ListFindingsResponse, error)
-	// ListWaiting lists what waits for a person, by the names of the agents. A page may be short, or
-	// empty, although another one follows.
+	// ListWaiting lists the items that need a person's action, sorted by agent name. A page may be
+	// short or empty even if another page follows.
 	ListWaiting(context.Context, *ListWaitingRequest) (*ListWaitingResponse, error)
-	// Note records an event of an agent. It is not safe to repeat: an event is recorded
-	// once more.
+	// Note records an event of an agent. It is not idempotent: a retry records the event again.
 	Note(context.Context, *NoteRequest) (*NoteResponse, error)
-	// ObserveMetrics has the leader judge sets of metrics by the earlier sets of an agent, and
-	// keeps them. The agent need not exist. A repetition keeps the sets twice. Below feature
-	// level 3 the answer is UNIMPLEMENTED.
+	// ObserveMetrics makes the leader compare sets of metrics with an agent's earlier sets, and store
+	// them. The agent need not exist. A retry stores the sets twice. Below feature level 3, the call
+	// fails with UNIMPLEMENTED.
 	ObserveMetrics(context.Context, *ObserveMetricsRequest) (*ObserveMetricsResponse, error)
-	// UsualMetrics returns the sets by which the next set of an agent is judged.
+	// UsualMetrics returns the sets with which an agent's next set is compared.
 	UsualMetrics(context.Context, *UsualMetricsRequest) (*UsualMetricsResponse, error)
 	mustEmbedUnimplementedHealthServer()
 }

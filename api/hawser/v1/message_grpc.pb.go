@@ -35,26 +35,24 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Messages are durable inputs of agents. They are sent in sessions, or with a
-// save (SaveRequest.emit), and stay until a save of the agent consumes them
-// (SaveRequest.consume). Any node takes any call.
+// Messages manages the durable inputs of agents. A message is sent in a session or with a save
+// (SaveRequest.emit), and stays in the inbox until a save of the recipient consumes it
+// (SaveRequest.consume). Any node accepts any call.
 type MessagesClient interface {
 	// OpenSession opens a session, in which a sender numbers its messages.
 	OpenSession(ctx context.Context, in *OpenSessionRequest, opts ...grpc.CallOption) (*OpenSessionResponse, error)
-	// CloseSession ends one that is not needed any more. One that nobody has used
-	// for a day ends by itself.
+	// CloseSession ends a session. A session also expires after a day without use.
 	CloseSession(ctx context.Context, in *CloseSessionRequest, opts ...grpc.CallOption) (*CloseSessionResponse, error)
-	// EndSessions closes the sessions of an identity in a namespace, up to 512 in
-	// one call. Repeat it while the answer says that there may be more.
+	// EndSessions closes up to 512 of an identity's sessions in a namespace. Repeat the call while
+	// the response sets more.
 	EndSessions(ctx context.Context, in *EndSessionsRequest, opts ...grpc.CallOption) (*EndSessionsResponse, error)
-	// Send appends a message to an agent's inbox. Repeated with the same session
-	// and sequence it is sent once.
+	// Send appends a message to an agent's inbox. A retry with the same session and sequence does not
+	// duplicate it.
 	Send(ctx context.Context, in *SendRequest, opts ...grpc.CallOption) (*SendResponse, error)
-	// Inbox delivers the messages of an agent that are not consumed, oldest first,
-	// and then each that it gets.
+	// Inbox streams an agent's unconsumed messages, oldest first, and then new messages as they
+	// arrive.
 	Inbox(ctx context.Context, in *InboxRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[InboxResponse], error)
-	// ListMessages lists the messages of an agent that are not consumed, oldest
-	// first.
+	// ListMessages lists an agent's unconsumed messages, oldest first.
 	ListMessages(ctx context.Context, in *ListMessagesRequest, opts ...grpc.CallOption) (*ListMessagesResponse, error)
 	// DropMessage removes a message from an inbox without a save. It needs feature
 	// level 3.
@@ -152,26 +150,24 @@ func (c *messagesClient) DropMessage(ctx context.Context, in *DropMessageRequest
 // All implementations must embed UnimplementedMessagesServer
 // for forward compatibility.
 //
-// Messages are durable inputs of agents. They are sent in sessions, or with a
-// save (SaveRequest.emit), and stay until a save of the agent consumes them
-// (SaveRequest.consume). Any node takes any call.
+// Messages manages the durable inputs of agents. A message is sent in a session or with a save
+// (SaveRequest.emit), and stays in the inbox until a save of the recipient consumes it
+// (SaveRequest.consume). Any node accepts any call.
 type MessagesServer interface {
 	// OpenSession opens a session, in which a sender numbers its messages.
 	OpenSession(context.Context, *OpenSessionRequest) (*OpenSessionResponse, error)
-	// CloseSession ends one that is not needed any more. One that nobody has used
-	// for a day ends by itself.
+	// CloseSession ends a session. A session also expires after a day without use.
 	CloseSession(context.Context, *CloseSessionRequest) (*CloseSessionResponse, error)
-	// EndSessions closes the sessions of an identity in a namespace, up to 512 in
-	// one call. Repeat it while the answer says that there may be more.
+	// EndSessions closes up to 512 of an identity's sessions in a namespace. Repeat the call while
+	// the response sets more.
 	EndSessions(context.Context, *EndSessionsRequest) (*EndSessionsResponse, error)
-	// Send appends a message to an agent's inbox. Repeated with the same session
-	// and sequence it is sent once.
+	// Send appends a message to an agent's inbox. A retry with the same session and sequence does not
+	// duplicate it.
 	Send(context.Context, *SendRequest) (*SendResponse, error)
-	// Inbox delivers the messages of an agent that are not consumed, oldest first,
-	// and then each that it gets.
+	// Inbox streams an agent's unconsumed messages, oldest first, and then new messages as they
+	// arrive.
 	Inbox(*InboxRequest, grpc.ServerStreamingServer[InboxResponse]) error
-	// ListMessages lists the messages of an agent that are not consumed, oldest
-	// first.
+	// ListMessages lists an agent's unconsumed messages, oldest first.
 	ListMessages(context.Context, *ListMessagesRequest) (*ListMessagesResponse, error)
 	// DropMessage removes a message from an inbox without a save. It needs feature
 	// level 3.

@@ -32,11 +32,11 @@ type Consistency int32
 const (
 	// Reflects every write that was acknowledged before the read was sent.
 	Consistency_CONSISTENCY_LINEARIZABLE Consistency = 0
-	// Whatever the answering node has; the header names the revision.
+	// Reads the responding node's local state. The header contains its revision.
 	Consistency_CONSISTENCY_STALE Consistency = 1
-	// For a node that may be all that is left of its cluster. An export also has what stands
-	// in the node's log and is not known to be committed, since it may have been acknowledged.
-	// Other reads are stale, and so is an export of a node that does not know this value.
+	// For a node that may be the last survivor of its cluster. An export also includes the log
+	// entries that are not known to be committed, because they may have been acknowledged. Other
+	// reads are stale, as is an export from a node that does not know this value.
 	Consistency_CONSISTENCY_LAST_COPY Consistency = 2
 )
 
@@ -81,7 +81,7 @@ func (Consistency) EnumDescriptor() ([]byte, []int) {
 	return file_hawser_v1_state_proto_rawDescGZIP(), []int{0}
 }
 
-// RequestKind is the kind of command that a request id was made for.
+// RequestKind is the kind of command that a request id belongs to.
 type RequestKind int32
 
 const (
@@ -90,9 +90,9 @@ const (
 	RequestKind_REQUEST_KIND_DELETE      RequestKind = 2
 	RequestKind_REQUEST_KIND_ROLLBACK    RequestKind = 3
 	RequestKind_REQUEST_KIND_FORK        RequestKind = 4
-	// A vote, whose state a transaction made a version of.
+	// A vote whose staged state a transaction committed as a version.
 	RequestKind_REQUEST_KIND_TRANSACTION RequestKind = 5
-	// Agents that were rolled back to a cut; the request names the cut.
+	// A rollback to a cut. The request names the cut instead of an agent.
 	RequestKind_REQUEST_KIND_CUT_ROLLBACK RequestKind = 6
 )
 
@@ -149,12 +149,12 @@ type OutcomeResponse_Outcome int32
 
 const (
 	OutcomeResponse_OUTCOME_UNSPECIFIED OutcomeResponse_Outcome = 0
-	// It was executed; version or number says with what result.
+	// The request was executed. version or number holds its result.
 	OutcomeResponse_OUTCOME_DONE OutcomeResponse_Outcome = 1
-	// It was not executed up to the header's revision. An attempt that is
-	// still on its way may execute it later.
+	// The request was not executed as of the header's revision. An attempt that is still in flight
+	// may execute it later.
 	OutcomeResponse_OUTCOME_NOT_DONE OutcomeResponse_Outcome = 2
-	// Too long ago to tell.
+	// It is too late to determine the outcome.
 	OutcomeResponse_OUTCOME_EXPIRED OutcomeResponse_Outcome = 3
 )
 
@@ -207,10 +207,10 @@ type SaveRequest struct {
 	Request *RequestID             `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
 	// The whole state.
 	Payload *Payload `protobuf:"bytes,3,opt,name=payload,proto3" json:"payload,omitempty"`
-	// SHA-256 of the unpacked state, 32 bytes.
+	// The SHA-256 of the uncompressed state, 32 bytes.
 	Sha256 []byte `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	// Save only if the agent's newest version has this number. 0: only if the
-	// agent has no version. Absent: whatever the head is.
+	// Save only if the agent's head has this number. 0 requires that the agent has no version. If
+	// absent, the save is unconditional.
 	ExpectVersion *uint64           `protobuf:"varint,5,opt,name=expect_version,json=expectVersion,proto3,oneof" json:"expect_version,omitempty"`
 	Instance      string            `protobuf:"bytes,6,opt,name=instance,proto3" json:"instance,omitempty"`
 	Labels        map[string]string `protobuf:"bytes,7,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -218,22 +218,22 @@ type SaveRequest struct {
 	Schema        string            `protobuf:"bytes,9,opt,name=schema,proto3" json:"schema,omitempty"`
 	// Versions that the state was computed from, at most 16.
 	DerivedFrom []*VersionRef `protobuf:"bytes,11,rep,name=derived_from,json=derivedFrom,proto3" json:"derived_from,omitempty"`
-	// Length of the whole state. 0 with a keyframe: payload.size.
+	// The length of the full state. For a keyframe, 0 means payload.size.
 	StateSize uint64 `protobuf:"varint,17,opt,name=state_size,json=stateSize,proto3" json:"state_size,omitempty"`
-	// Fence of the claim under which it is saved, generation<<32 | epoch; 0 for
-	// none. An agent that is or was claimed takes only the live one.
+	// The fencing token of the caller's claim, generation<<32 | epoch, or 0 without a claim. An agent
+	// that is or was claimed accepts only the current claim's token.
 	Fence uint64 `protobuf:"varint,10,opt,name=fence,proto3" json:"fence,omitempty"`
-	// End whatever claim there is, instead of carrying its fence.
+	// End any claim on the agent, instead of presenting its fence.
 	Force bool `protobuf:"varint,18,opt,name=force,proto3" json:"force,omitempty"`
-	// Do not save it, but stage it as the agent's yes in a transaction, which
-	// makes it the next version when it commits. expect_version is required.
+	// Stage the state as the agent's yes vote in a transaction, instead of saving it. It becomes the
+	// next version if the transaction commits. Requires expect_version.
 	Vote *StagedVote `protobuf:"bytes,19,opt,name=vote,proto3" json:"vote,omitempty"`
-	// Numbers of messages of the agent's inbox that the save consumes, at most 100;
-	// none twice. All must be there.
+	// The numbers of up to 100 distinct messages that the save consumes. All of them must be in the
+	// agent's inbox.
 	Consume []uint64 `protobuf:"varint,12,rep,packed,name=consume,proto3" json:"consume,omitempty"`
 	// Messages that are sent with the save, at most 100 and 96 KiB together.
 	Emit []*Emission `protobuf:"bytes,13,rep,name=emit,proto3" json:"emit,omitempty"`
-	// How effects ended, recorded if the version is saved; not with a vote.
+	// Effect outcomes to record atomically with the save. Not allowed with a vote.
 	Effects       []*EffectEnd `protobuf:"bytes,14,rep,name=effects,proto3" json:"effects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -391,7 +391,7 @@ func (x *SaveRequest) GetEffects() []*EffectEnd {
 // Emission is a message that a save sends.
 type Emission struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of the saver's namespace.
+	// The recipient, in the sender's namespace.
 	Agent  *Agent            `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// At most 64 KiB.
@@ -456,7 +456,7 @@ type StagedVote struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the transaction, in the agent's namespace.
 	Txn string `protobuf:"bytes,1,opt,name=txn,proto3" json:"txn,omitempty"`
-	// There is nothing to do after the decision: it need not be acknowledged.
+	// Set if the agent has nothing to do after the decision, so it need not acknowledge it.
 	Quiet         bool `protobuf:"varint,2,opt,name=quiet,proto3" json:"quiet,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -506,7 +506,8 @@ func (x *StagedVote) GetQuiet() bool {
 	return false
 }
 
-// SavePartsRequest: first the save, then the parts, then the end.
+// SavePartsRequest is one message of a SaveParts stream: first the save, then the parts, then the
+// end.
 type SavePartsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Message:
@@ -588,13 +589,13 @@ type isSavePartsRequest_Message interface {
 }
 
 type SavePartsRequest_Save struct {
-	// payload has encoding, size and, for a delta, base; neither data nor
-	// crc32c, and parts may be 0.
+	// The payload has encoding, size and, for a delta, base. It has neither data nor crc32c, and
+	// parts may be 0.
 	Save *SaveRequest `protobuf:"bytes,1,opt,name=save,proto3,oneof"`
 }
 
 type SavePartsRequest_Part struct {
-	// Packed bytes, 128 KiB each but for the last.
+	// Encoded bytes. Every part except the last has 128 KiB.
 	Part []byte `protobuf:"bytes,2,opt,name=part,proto3,oneof"`
 }
 
@@ -608,7 +609,7 @@ func (*SavePartsRequest_Part) isSavePartsRequest_Message() {}
 
 func (*SavePartsRequest_End) isSavePartsRequest_Message() {}
 
-// PartsEnd says what was sent.
+// PartsEnd summarizes the parts that were sent.
 type PartsEnd struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Parts uint32                 `protobuf:"varint,1,opt,name=parts,proto3" json:"parts,omitempty"`
@@ -665,9 +666,9 @@ func (x *PartsEnd) GetCrc32C() uint32 {
 type SaveResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Absent of a vote.
+	// Absent for a vote.
 	Version *Version `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	// True when an earlier attempt with the same request id had made it.
+	// Set if an earlier attempt with the same request id created the version.
 	Repeated bool `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	// How the version is stored.
 	Chain         *Chain `protobuf:"bytes,4,opt,name=chain,proto3" json:"chain,omitempty"`
@@ -735,8 +736,8 @@ func (x *SaveResponse) GetChain() *Chain {
 
 type SaveAllRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 1 to 64, each of another agent, none a vote. Each has a request id of its
-	// own. Payloads of 192 KiB in all.
+	// 1 to 64 saves of distinct agents, each with its own request id. Votes are not allowed. The
+	// payloads are limited to 192 KiB in total.
 	Saves         []*SaveRequest `protobuf:"bytes,1,rep,name=saves,proto3" json:"saves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -784,7 +785,7 @@ type SaveAllResponse struct {
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// In the order of the request, without headers.
 	Saves []*SaveResponse `protobuf:"bytes,2,rep,name=saves,proto3" json:"saves,omitempty"`
-	// True when an earlier attempt had made them all.
+	// Set if an earlier attempt created the versions.
 	Repeated      bool `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -841,11 +842,11 @@ func (x *SaveAllResponse) GetRepeated() bool {
 	return false
 }
 
-// ReadOptions bound how old an answer may be.
+// ReadOptions limits how stale a response may be.
 type ReadOptions struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Consistency Consistency            `protobuf:"varint,1,opt,name=consistency,proto3,enum=hawser.v1.Consistency" json:"consistency,omitempty"`
-	// Stale reads: wait until the node has at least this revision.
+	// For stale reads, wait until the node has applied this revision.
 	MinRevision uint64 `protobuf:"varint,2,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
 	// Generation of min_revision; 0 accepts any.
 	Generation    uint64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -910,12 +911,12 @@ type RestoreRequest struct {
 	// Number of the version; 0 for the head.
 	Version uint64       `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	Read    *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
-	// A version whose content the caller holds. When the one asked for is stored
-	// as deltas after it, only those are sent.
+	// A version whose content the caller has. If the requested version is stored as deltas after it,
+	// only those deltas are sent.
 	Base *Base `protobuf:"bytes,4,opt,name=base,proto3" json:"base,omitempty"`
-	// Of the head: the inbox too, as it was at the same moment.
+	// When restoring the head, also return the inbox as of the same revision.
 	Messages bool `protobuf:"varint,6,opt,name=messages,proto3" json:"messages,omitempty"`
-	// Tell which effects are open, and which ended after the version.
+	// Also return the open effects, and those that finished after the version.
 	Effects       bool `protobuf:"varint,5,opt,name=effects,proto3" json:"effects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -993,29 +994,28 @@ func (x *RestoreRequest) GetEffects() bool {
 	return false
 }
 
-// RestoreResponse is one message of a version. Whoever reads them all has a
-// keyframe and the deltas to apply to it, oldest first.
+// RestoreResponse is one message of a restore. Together, the messages contain a keyframe and the
+// deltas to apply to it, oldest first.
 type RestoreResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The first message only.
+	// Set in the first message only.
 	Header  *Header  `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Version *Version `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	// The keyframe, in the first message. Absent: the deltas follow the base
-	// that the caller named.
+	// The keyframe, in the first message. If it is absent, the deltas follow the caller's base.
 	Keyframe *Payload `protobuf:"bytes,3,opt,name=keyframe,proto3" json:"keyframe,omitempty"`
-	// Further deltas. One with parts is the last of its message.
+	// Further deltas. A delta that has parts is the last one in its message.
 	Deltas []*Payload `protobuf:"bytes,4,rep,name=deltas,proto3" json:"deltas,omitempty"`
 	// The next part of the newest payload that has parts.
 	Part []byte `protobuf:"bytes,7,opt,name=part,proto3" json:"part,omitempty"`
 	// How the version is stored; first message only.
 	Chain *Chain `protobuf:"bytes,8,opt,name=chain,proto3" json:"chain,omitempty"`
-	// The oldest messages of the inbox, at most 100 and 256 KiB of them but one if
-	// there is any; first message only.
+	// The oldest messages in the inbox: up to 100 messages or 256 KiB, but at least one if there are
+	// any. Set in the first message only.
 	Messages []*Message `protobuf:"bytes,6,rep,name=messages,proto3" json:"messages,omitempty"`
-	// There are others after them.
+	// Set if the inbox has more messages.
 	MoreMessages bool `protobuf:"varint,9,opt,name=more_messages,json=moreMessages,proto3" json:"more_messages,omitempty"`
-	// Effects that are open, and those that ended after the version; after its
-	// content, in as many messages as it takes.
+	// The open effects, and those that finished after the version. They follow the content, and may
+	// span several messages.
 	Effects       []*Effect `protobuf:"bytes,5,rep,name=effects,proto3" json:"effects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1117,10 +1117,9 @@ func (x *RestoreResponse) GetEffects() []*Effect {
 type AgentsRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Only names that start with these segments: "crew" finds crew and crew/a,
-	// not crewman.
+	// Select names that start with these segments: "crew" matches crew and crew/a, but not crewman.
 	Prefix string `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// At most this many; 0 for 100, never more than 1,000.
+	// The page size, at most 1,000. 0 means 100.
 	Limit         uint32       `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	PageToken     string       `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	Read          *ReadOptions `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
@@ -1331,7 +1330,7 @@ func (x *DeletedAgentsRequest) GetRead() *ReadOptions {
 	return nil
 }
 
-// DeletedAgent sums up the deleted agents of one name.
+// DeletedAgent summarizes the deleted agents with one name.
 type DeletedAgent struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Agent      *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
@@ -1473,7 +1472,7 @@ func (x *DeletedAgentsResponse) GetNextPageToken() string {
 
 type NamespacesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most this many; 0 for 100, never more than 1,000.
+	// The page size, at most 1,000. 0 means 100.
 	Limit     uint32       `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
 	PageToken string       `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	Read      *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
@@ -1600,7 +1599,7 @@ type NamespaceSize struct {
 	Versions uint64                 `protobuf:"varint,2,opt,name=versions,proto3" json:"versions,omitempty"`
 	// Bytes stored for the versions of live agents.
 	StoredSize uint64 `protobuf:"varint,3,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"`
-	// Bytes stored for the versions of deleted agents that can come back.
+	// Bytes stored for the versions of deleted agents that can be restored.
 	DeletedSize uint64 `protobuf:"varint,4,opt,name=deleted_size,json=deletedSize,proto3" json:"deleted_size,omitempty"`
 	// In a cluster with more than 10,000 agents a node reuses a count for a minute.
 	CountedAt     *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=counted_at,json=countedAt,proto3" json:"counted_at,omitempty"`
@@ -1740,10 +1739,10 @@ type VersionsRequest struct {
 	Limit     uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	PageToken string                 `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	Read      *ReadOptions           `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
-	// Only versions with all of these. A page may then be short, or empty, although
-	// another one follows.
+	// Select versions that have all these labels. A page may then be short or empty even if another
+	// page follows.
 	Labels map[string]string `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Only versions with lower numbers than this; 0 for all. A page token says more.
+	// Select versions with lower numbers; 0 selects all. A page token takes precedence.
 	Before        uint64 `protobuf:"varint,6,opt,name=before,proto3" json:"before,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1936,7 +1935,7 @@ func (x *HeadsRequest) GetRead() *ReadOptions {
 
 type HeadsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// With the revision at which it was so.
+	// Contains the revision at which the heads were current.
 	Header *Header `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// In the order of the request, 0 for an agent that has no version.
 	Versions      []uint64 `protobuf:"varint,2,rep,packed,name=versions,proto3" json:"versions,omitempty"`
@@ -2112,13 +2111,13 @@ func (x *ShowResponse) GetVersion() *Version {
 type DeleteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// request.seen is the head that the caller saw; the delete is refused with
-	// a conflict when the head is another.
+	// request.seen is the head that the caller observed. The delete fails with a conflict if the head
+	// has changed.
 	Request *RequestID `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
-	// 0 ends whatever claim there is; else the delete is refused unless it is
-	// that of the live claim.
+	// The fencing token of the current claim; any other token is rejected. 0 ends any claim on the
+	// agent.
 	Fence uint64 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
-	// The agent cannot come back.
+	// Delete permanently, so that the agent cannot be undeleted.
 	Purge         bool `protobuf:"varint,11,opt,name=purge,proto3" json:"purge,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2229,7 +2228,7 @@ func (x *UndeleteRequest) GetAgent() *Agent {
 type UndeleteResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The newest.
+	// The agent's newest version.
 	Version       *Version `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2282,7 +2281,7 @@ func (x *UndeleteResponse) GetVersion() *Version {
 type DeleteResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Number that the delete took in the chain.
+	// The version number that the delete used up.
 	Number        uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	Repeated      bool   `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2633,15 +2632,15 @@ func (x *RollbackResponse) GetRepeated() bool {
 
 type ForkRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The agent to make, which must not have a version.
+	// The agent to create. It must not have a version.
 	Agent   *Agent     `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Request *RequestID `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
-	// What its first version repeats.
+	// The agent to copy from.
 	Source *Agent `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
-	// 0 for the source's head at that moment.
+	// 0 means the source's current head.
 	SourceVersion uint64 `protobuf:"varint,4,opt,name=source_version,json=sourceVersion,proto3" json:"source_version,omitempty"`
 	Instance      string `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Of a claim of the agent to make; as for a save.
+	// The fencing token of a claim on the new agent, as for a save.
 	Fence         uint64 `protobuf:"varint,6,opt,name=fence,proto3" json:"fence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2783,7 +2782,7 @@ type PinRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Agent   *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Version uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	// False ends the pin.
+	// False unpins the version.
 	Pinned        bool `protobuf:"varint,3,opt,name=pinned,proto3" json:"pinned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2993,7 +2992,7 @@ type ImpactRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Agent   *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Version uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	// At most this many agents; 0 for 1,000, never more than 10,000.
+	// The maximum number of agents, at most 10,000. 0 means 1,000.
 	Limit         uint32       `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	Read          *ReadOptions `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3061,9 +3060,9 @@ func (x *ImpactRequest) GetRead() *ReadOptions {
 type ImpactResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Agents with versions that rest on the one asked for.
+	// The agents that have versions derived from the requested one.
 	Affected []*Affected `protobuf:"bytes,2,rep,name=affected,proto3" json:"affected,omitempty"`
-	// There are more than the limit.
+	// Set if more agents are affected than the limit allows.
 	Truncated     bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3120,13 +3119,13 @@ func (x *ImpactResponse) GetTruncated() bool {
 	return false
 }
 
-// Affected is one agent with versions that rest on a given one.
+// Affected is an agent that has versions derived from a given version.
 type Affected struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	// Numbers of the versions, ascending; at most 1,000.
 	Versions []uint64 `protobuf:"varint,2,rep,packed,name=versions,proto3" json:"versions,omitempty"`
-	// What the first of them was computed from.
+	// The version from which the first of them was derived.
 	Via           *VersionRef `protobuf:"bytes,3,opt,name=via,proto3" json:"via,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3244,16 +3243,16 @@ func (x *VerifyRequest) GetRead() *ReadOptions {
 	return nil
 }
 
-// VerifyResponse is about one agent; the last one is about none and sums up. Others
-// about none have a header only: the work goes on.
+// VerifyResponse reports on one agent. The last response has no agent and contains the totals.
+// Other responses without an agent have only a header, and show that the work continues.
 type VerifyResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Agent  *Agent                 `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Versions that were rebuilt and compared, and their bytes.
+	// The number and total size of the versions that were rebuilt and checked.
 	Versions uint64 `protobuf:"varint,3,opt,name=versions,proto3" json:"versions,omitempty"`
 	Bytes    uint64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// Versions that do not match.
+	// The versions that failed the check.
 	Bad           []*BadVersion `protobuf:"bytes,5,rep,name=bad,proto3" json:"bad,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3376,7 +3375,7 @@ func (x *BadVersion) GetReason() string {
 	return ""
 }
 
-// RetentionRules says which versions are kept: those that any rule keeps.
+// RetentionRules specifies which versions are kept. A version is kept if any rule keeps it.
 type RetentionRules struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	KeepLast   uint64                 `protobuf:"varint,1,opt,name=keep_last,json=keepLast,proto3" json:"keep_last,omitempty"`
@@ -3384,7 +3383,7 @@ type RetentionRules struct {
 	KeepHourly uint64                 `protobuf:"varint,3,opt,name=keep_hourly,json=keepHourly,proto3" json:"keep_hourly,omitempty"`
 	KeepDaily  uint64                 `protobuf:"varint,4,opt,name=keep_daily,json=keepDaily,proto3" json:"keep_daily,omitempty"`
 	KeepWeekly uint64                 `protobuf:"varint,5,opt,name=keep_weekly,json=keepWeekly,proto3" json:"keep_weekly,omitempty"`
-	// Delete agents that nobody has changed for so long and that nobody needs.
+	// Delete agents that have not changed for this duration and are not in use.
 	ExpireAfter   *durationpb.Duration `protobuf:"bytes,6,opt,name=expire_after,json=expireAfter,proto3" json:"expire_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3466,7 +3465,7 @@ func (x *RetentionRules) GetExpireAfter() *durationpb.Duration {
 type RetentionPolicy struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Empty for the whole namespace; the longest prefix counts.
+	// Empty for the whole namespace. The policy with the longest matching prefix applies.
 	Prefix        string          `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Rules         *RetentionRules `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3528,9 +3527,9 @@ type SetRetentionRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Prefix    string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Absent removes the policy. Rules without any value keep everything.
+	// If absent, the policy is removed. Empty rules keep everything.
 	Rules *RetentionRules `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
-	// Change nothing, but say what would be removed.
+	// Report what would be removed, without changing anything.
 	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3597,8 +3596,8 @@ func (x *SetRetentionRequest) GetDryRun() bool {
 type SetRetentionResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Dry run: how many agents lose how many versions, and the bytes stored for
-	// those. Versions that share what they are stored in free less.
+	// For a dry run, the number of agents that would lose versions, the number of those versions, and
+	// their stored size. Less space is freed if they share content with other versions.
 	Agents        uint64 `protobuf:"varint,2,opt,name=agents,proto3" json:"agents,omitempty"`
 	Versions      uint64 `protobuf:"varint,3,opt,name=versions,proto3" json:"versions,omitempty"`
 	Bytes         uint64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
@@ -3667,7 +3666,7 @@ func (x *SetRetentionResponse) GetBytes() uint64 {
 type RetentionRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// The agents whose policy is asked for; empty for the namespace.
+	// The prefix whose effective policy is requested. Empty for the namespace.
 	Prefix        string       `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Read          *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3730,8 +3729,8 @@ type RetentionResponse struct {
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// All policies of the namespace, by prefix.
 	Policies []*RetentionPolicy `protobuf:"bytes,2,rep,name=policies,proto3" json:"policies,omitempty"`
-	// The rules that count for prefix, and whose they are: absent for the
-	// default.
+	// The rules that apply to prefix, and the policy that supplies them. source is absent if the
+	// default applies.
 	Rules         *RetentionRules  `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
 	Source        *RetentionPolicy `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -49,17 +49,16 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// State saves and restores the states of agents. Any node takes any call.
+// State saves and restores the states of agents. Any node accepts any call.
 type StateClient interface {
-	// Save appends a version to an agent's chain.
+	// Save appends a version to an agent's history.
 	Save(ctx context.Context, in *SaveRequest, opts ...grpc.CallOption) (*SaveResponse, error)
-	// SaveParts is Save for a payload that is too long for one message. The
-	// answer comes after the last part.
+	// SaveParts is Save for a payload that is too large for one message. The response follows the
+	// last part.
 	SaveParts(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[SavePartsRequest, SaveResponse], error)
-	// SaveAll is Save of several agents at one revision, or of none of them.
+	// SaveAll saves several agents atomically, at one revision.
 	SaveAll(ctx context.Context, in *SaveAllRequest, opts ...grpc.CallOption) (*SaveAllResponse, error)
-	// Restore returns one version with its content: a keyframe and the deltas
-	// after it, in as many messages as it takes.
+	// Restore streams one version with its content, as a keyframe and the deltas after it.
 	Restore(ctx context.Context, in *RestoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RestoreResponse], error)
 	// Agents lists agents by name.
 	Agents(ctx context.Context, in *AgentsRequest, opts ...grpc.CallOption) (*AgentsResponse, error)
@@ -67,39 +66,39 @@ type StateClient interface {
 	Namespaces(ctx context.Context, in *NamespacesRequest, opts ...grpc.CallOption) (*NamespacesResponse, error)
 	// Versions lists the versions of an agent, newest first.
 	Versions(ctx context.Context, in *VersionsRequest, opts ...grpc.CallOption) (*VersionsResponse, error)
-	// Heads tells the newest versions of several agents at one revision.
+	// Heads returns the head versions of several agents at one revision.
 	Heads(ctx context.Context, in *HeadsRequest, opts ...grpc.CallOption) (*HeadsResponse, error)
 	// Show describes an agent, or one version of it, without content.
 	Show(ctx context.Context, in *ShowRequest, opts ...grpc.CallOption) (*ShowResponse, error)
 	// Delete removes an agent and every version of it.
 	Delete(ctx context.Context, in *DeleteRequest, opts ...grpc.CallOption) (*DeleteResponse, error)
-	// Undelete brings back an agent that was deleted within the last 7 days, with its
-	// versions. If a new agent has the name, they come back before its versions, and
-	// its newest version stays the newest.
+	// Undelete restores an agent that was deleted within the last 7 days, with its versions. If a new
+	// agent has the same name, the deleted versions are restored before the new ones, and the head
+	// does not change.
 	Undelete(ctx context.Context, in *UndeleteRequest, opts ...grpc.CallOption) (*UndeleteResponse, error)
-	// DeletedAgents lists the agents that Undelete can bring back, by name.
+	// DeletedAgents lists the agents that Undelete can restore, sorted by name.
 	DeletedAgents(ctx context.Context, in *DeletedAgentsRequest, opts ...grpc.CallOption) (*DeletedAgentsResponse, error)
-	// Outcome tells what became of a request whose answer was lost.
+	// Outcome returns the outcome of a request whose response was lost.
 	Outcome(ctx context.Context, in *OutcomeRequest, opts ...grpc.CallOption) (*OutcomeResponse, error)
-	// Rollback appends a version equal to an older one.
+	// Rollback appends a version with the content of an earlier one.
 	Rollback(ctx context.Context, in *RollbackRequest, opts ...grpc.CallOption) (*RollbackResponse, error)
-	// Fork makes an agent whose first version is a version of another one.
+	// Fork creates an agent whose first version copies a version of another agent.
 	Fork(ctx context.Context, in *ForkRequest, opts ...grpc.CallOption) (*ForkResponse, error)
-	// Pin protects a version from retention, or ends that. The last call wins,
-	// also when that is the repetition of one whose answer was lost.
+	// Pin protects a version from retention, or removes that protection. The last call wins, even if
+	// it is a retry of a call whose response was lost.
 	Pin(ctx context.Context, in *PinRequest, opts ...grpc.CallOption) (*PinResponse, error)
-	// RemoveVersions removes versions for good, all that are named or none. Those
-	// that are gone already are no reason to refuse.
+	// RemoveVersions permanently removes all the given versions, or none. It ignores versions that
+	// are already removed.
 	RemoveVersions(ctx context.Context, in *RemoveVersionsRequest, opts ...grpc.CallOption) (*RemoveVersionsResponse, error)
-	// Impact lists what was computed from a version, directly or not.
+	// Impact lists the versions that were derived from a version, directly or indirectly.
 	Impact(ctx context.Context, in *ImpactRequest, opts ...grpc.CallOption) (*ImpactResponse, error)
-	// Verify rebuilds every version of the agents that it is asked for and
-	// compares it with its SHA-256, on the node that answers.
+	// Verify rebuilds every version of the requested agents on the responding node, and checks it
+	// against its SHA-256.
 	Verify(ctx context.Context, in *VerifyRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[VerifyResponse], error)
-	// SetRetention sets or removes a retention policy. The last call wins, also
-	// when that is the repetition of one whose answer was lost.
+	// SetRetention sets or removes a retention policy. The last call wins, even if it is a retry of a
+	// call whose response was lost.
 	SetRetention(ctx context.Context, in *SetRetentionRequest, opts ...grpc.CallOption) (*SetRetentionResponse, error)
-	// Retention lists the policies of a namespace, and which one counts.
+	// Retention lists the policies of a namespace, and returns the one that applies to a prefix.
 	Retention(ctx context.Context, in *RetentionRequest, opts ...grpc.CallOption) (*RetentionResponse, error)
 }
 
@@ -346,17 +345,16 @@ func (c *stateClient) Retention(ctx context.Context, in *RetentionRequest, opts 
 // All implementations must embed UnimplementedStateServer
 // for forward compatibility.
 //
-// State saves and restores the states of agents. Any node takes any call.
+// State saves and restores the states of agents. Any node accepts any call.
 type StateServer interface {
-	// Save appends a version to an agent's chain.
+	// Save appends a version to an agent's history.
 	Save(context.Context, *SaveRequest) (*SaveResponse, error)
-	// SaveParts is Save for a payload that is too long for one message. The
-	// answer comes after the last part.
+	// SaveParts is Save for a payload that is too large for one message. The response follows the
+	// last part.
 	SaveParts(grpc.ClientStreamingServer[SavePartsRequest, SaveResponse]) error
-	// SaveAll is Save of several agents at one revision, or of none of them.
+	// SaveAll saves several agents atomically, at one revision.
 	SaveAll(context.Context, *SaveAllRequest) (*SaveAllResponse, error)
-	// Restore returns one version with its content: a keyframe and the deltas
-	// after it, in as many messages as it takes.
+	// Restore streams one version with its content, as a keyframe and the deltas after it.
 	Restore(*RestoreRequest, grpc.ServerStreamingServer[RestoreResponse]) error
 	// Agents lists agents by name.
 	Agents(context.Context, *AgentsRequest) (*AgentsResponse, error)
@@ -364,39 +362,39 @@ type StateServer interface {
 	Namespaces(context.Context, *NamespacesRequest) (*NamespacesResponse, error)
 	// Versions lists the versions of an agent, newest first.
 	Versions(context.Context, *VersionsRequest) (*VersionsResponse, error)
-	// Heads tells the newest versions of several agents at one revision.
+	// Heads returns the head versions of several agents at one revision.
 	Heads(context.Context, *HeadsRequest) (*HeadsResponse, error)
 	// Show describes an agent, or one version of it, without content.
 	Show(context.Context, *ShowRequest) (*ShowResponse, error)
 	// Delete removes an agent and every version of it.
 	Delete(context.Context, *DeleteRequest) (*DeleteResponse, error)
-	// Undelete brings back an agent that was deleted within the last 7 days, with its
-	// versions. If a new agent has the name, they come back before its versions, and
-	// its newest version stays the newest.
+	// Undelete restores an agent that was deleted within the last 7 days, with its versions. If a new
+	// agent has the same name, the deleted versions are restored before the new ones, and the head
+	// does not change.
 	Undelete(context.Context, *UndeleteRequest) (*UndeleteResponse, error)
-	// DeletedAgents lists the agents that Undelete can bring back, by name.
+	// DeletedAgents lists the agents that Undelete can restore, sorted by name.
 	DeletedAgents(context.Context, *DeletedAgentsRequest) (*DeletedAgentsResponse, error)
-	// Outcome tells what became of a request whose answer was lost.
+	// Outcome returns the outcome of a request whose response was lost.
 	Outcome(context.Context, *OutcomeRequest) (*OutcomeResponse, error)
-	// Rollback appends a version equal to an older one.
+	// Rollback appends a version with the content of an earlier one.
 	Rollback(context.Context, *RollbackRequest) (*RollbackResponse, error)
-	// Fork makes an agent whose first version is a version of another one.
+	// Fork creates an agent whose first version copies a version of another agent.
 	Fork(context.Context, *ForkRequest) (*ForkResponse, error)
-	// Pin protects a version from retention, or ends that. The last call wins,
-	// also when that is the repetition of one whose answer was lost.
+	// Pin protects a version from retention, or removes that protection. The last call wins, even if
+	// it is a retry of a call whose response was lost.
 	Pin(context.Context, *PinRequest) (*PinResponse, error)
-	// RemoveVersions removes versions for good, all that are named or none. Those
-	// that are gone already are no reason to refuse.
+	// RemoveVersions permanently removes all the given versions, or none. It ignores versions that
+	// are already removed.
 	RemoveVersions(context.Context, *RemoveVersionsRequest) (*RemoveVersionsResponse, error)
-	// Impact lists what was computed from a version, directly or not.
+	// Impact lists the versions that were derived from a version, directly or indirectly.
 	Impact(context.Context, *ImpactRequest) (*ImpactResponse, error)
-	// Verify rebuilds every version of the agents that it is asked for and
-	// compares it with its SHA-256, on the node that answers.
+	// Verify rebuilds every version of the requested agents on the responding node, and checks it
+	// against its SHA-256.
 	Verify(*VerifyRequest, grpc.ServerStreamingServer[VerifyResponse]) error
-	// SetRetention sets or removes a retention policy. The last call wins, also
-	// when that is the repetition of one whose answer was lost.
+	// SetRetention sets or removes a retention policy. The last call wins, even if it is a retry of a
+	// call whose response was lost.
 	SetRetention(context.Context, *SetRetentionRequest) (*SetRetentionResponse, error)
-	// Retention lists the policies of a namespace, and which one counts.
+	// Retention lists the policies of a namespace, and returns the one that applies to a prefix.
 	Retention(context.Context, *RetentionRequest) (*RetentionResponse, error)
 	mustEmbedUnimplementedStateServer()
 }

@@ -30,7 +30,7 @@ type TransactionState int32
 const (
 	TransactionState_TRANSACTION_STATE_UNSPECIFIED TransactionState = 0
 	TransactionState_TRANSACTION_STATE_PENDING     TransactionState = 1
-	// All have voted yes, the initiator decides.
+	// All participants have voted yes, and the initiator must decide.
 	TransactionState_TRANSACTION_STATE_PREPARED  TransactionState = 2
 	TransactionState_TRANSACTION_STATE_COMMITTED TransactionState = 3
 	TransactionState_TRANSACTION_STATE_ABORTED   TransactionState = 4
@@ -188,19 +188,19 @@ type Transaction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    *TransactionID         `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	State TransactionState       `protobuf:"varint,2,opt,name=state,proto3,enum=hawser.v1.TransactionState" json:"state,omitempty"`
-	// All have acknowledged the decision.
+	// Set once all participants have acknowledged the decision.
 	Done   bool `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
 	Manual bool `protobuf:"varint,4,opt,name=manual,proto3" json:"manual,omitempty"`
 	// On the cluster's clock.
 	BegunAt    *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=begun_at,json=begunAt,proto3" json:"begun_at,omitempty"`
 	DeadlineAt *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=deadline_at,json=deadlineAt,proto3" json:"deadline_at,omitempty"`
 	DecidedAt  *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=decided_at,json=decidedAt,proto3" json:"decided_at,omitempty"`
-	// Why it was aborted.
+	// Why the transaction was aborted.
 	Reason string `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Of the decision.
+	// The revision of the decision.
 	Revision     uint64                    `protobuf:"varint,9,opt,name=revision,proto3" json:"revision,omitempty"`
 	Participants []*TransactionParticipant `protobuf:"bytes,10,rep,name=participants,proto3" json:"participants,omitempty"`
-	// It was resolved by hand, and stays until it is forgotten.
+	// Set if the transaction was resolved manually. It is then retained until Forget.
 	Kept          bool `protobuf:"varint,11,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -317,15 +317,15 @@ type TransactionParticipant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Vote  TransactionVote        `protobuf:"varint,2,opt,name=vote,proto3,enum=hawser.v1.TransactionVote" json:"vote,omitempty"`
-	// Why it voted no, or was resolved.
+	// The reason for a no vote or a manual resolution.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Epoch under which it voted, 0 for none.
+	// The epoch under which the participant voted, or 0 without a claim.
 	Epoch uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Version that the commit made of its state, 0 for none.
+	// The version that the commit created, or 0.
 	Version      uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
 	Acknowledged bool   `protobuf:"varint,6,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
 	Resolved     bool   `protobuf:"varint,7,opt,name=resolved,proto3" json:"resolved,omitempty"`
-	// Another transaction that its agent has to decide first.
+	// The transaction that is ahead of this one in the agent's queue.
 	WaitingFor    string `protobuf:"bytes,8,opt,name=waiting_for,json=waitingFor,proto3" json:"waiting_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -424,8 +424,8 @@ type TransactRequest struct {
 	Participants []*TransactionTask `protobuf:"bytes,2,rep,name=participants,proto3" json:"participants,omitempty"`
 	// The initiator decides once all have voted yes.
 	Manual bool `protobuf:"varint,3,opt,name=manual,proto3" json:"manual,omitempty"`
-	// On the cluster's clock: Header.machine_time of the newest answer and the
-	// time that the transaction may take. Fixed at the first attempt.
+	// A cluster time: Header.machine_time of the latest response, plus the timeout. Fixed at the
+	// first attempt.
 	Deadline      *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=deadline,proto3" json:"deadline,omitempty"`
 	Generation    uint64                 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -497,8 +497,8 @@ func (x *TransactRequest) GetGeneration() uint64 {
 	return 0
 }
 
-// TransactionTask is what a participant is asked to do: whatever initiator and
-// participant agree on.
+// TransactionTask is one agent's part of a transaction. Only the initiator and the agent interpret
+// the payload.
 type TransactionTask struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Agent         *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
@@ -772,10 +772,10 @@ func (x *ParticipateRequest) GetAgent() *Agent {
 type ParticipateResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Decisions that the agent has not acknowledged, in their order, at most 100.
+	// Up to 100 decisions that the agent has not acknowledged, in order.
 	Open []*Transaction `protobuf:"bytes,2,rep,name=open,proto3" json:"open,omitempty"`
-	// The transaction whose turn it is, absent for none, and what it asks for.
-	// The agent may have voted already.
+	// The transaction that is first in the agent's queue, if any, and its payload for the agent. The
+	// agent may have voted already.
 	Turn    *Transaction `protobuf:"bytes,3,opt,name=turn,proto3" json:"turn,omitempty"`
 	Payload []byte       `protobuf:"bytes,4,opt,name=payload,proto3" json:"payload,omitempty"`
 	// The agent's newest version; absent for none.
@@ -854,11 +854,11 @@ type VoteRequest struct {
 	Id    *TransactionID         `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Agent *Agent                 `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
 	Yes   bool                   `protobuf:"varint,3,opt,name=yes,proto3" json:"yes,omitempty"`
-	// Why it votes no.
+	// The reason for a no vote.
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Fence of the claim under which it votes.
+	// The fencing token of the voter's claim.
 	Fence uint64 `protobuf:"varint,5,opt,name=fence,proto3" json:"fence,omitempty"`
-	// There is nothing to do after the decision: it need not be acknowledged.
+	// Set if the agent has nothing to do after the decision, so it need not acknowledge it.
 	Quiet         bool   `protobuf:"varint,6,opt,name=quiet,proto3" json:"quiet,omitempty"`
 	Generation    uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1000,7 +1000,7 @@ type AcknowledgeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    *TransactionID         `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Agent *Agent                 `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
-	// What the agent has done: refused if that is not what was decided.
+	// Whether the agent committed or rolled back. The call fails if that differs from the decision.
 	Committed     bool   `protobuf:"varint,5,opt,name=committed,proto3" json:"committed,omitempty"`
 	Fence         uint64 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
 	Generation    uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -1337,7 +1337,7 @@ type ShowTransactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    *TransactionID         `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Read  *ReadOptions           `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
-	// Also one that is committed and over, as long as it is remembered.
+	// Also return a finished, committed transaction, if the cluster still remembers it.
 	Past          bool `protobuf:"varint,3,opt,name=past,proto3" json:"past,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

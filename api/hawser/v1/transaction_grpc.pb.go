@@ -37,33 +37,31 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Transactions commit the states of several agents together or not at all. The
-// agents take part: their owners vote. Any node takes any call. Every call is
-// safe to repeat.
+// Transactions commits the states of several agents atomically. The owner of each agent votes. Any
+// node accepts any call, and every call is safe to retry.
 type TransactionsClient interface {
-	// Transact begins a transaction and tells how it stands whenever that
-	// changes, until it is decided. Repeated, it goes on telling.
+	// Transact begins a transaction and streams its state after each change, until it is decided. A
+	// retry resumes the stream.
 	Transact(ctx context.Context, in *TransactRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TransactResponse], error)
-	// Decide commits or aborts a manual transaction that has all votes, or
-	// aborts any that is not decided.
+	// Decide commits or aborts a manual transaction that has all its votes. It can also abort any
+	// undecided transaction.
 	Decide(ctx context.Context, in *DecideRequest, opts ...grpc.CallOption) (*DecideResponse, error)
-	// Participate tells what an agent has to do for transactions: first how it
-	// is, then whenever that changes.
+	// Participate streams an agent's pending transaction work: first the current state, and then each
+	// change.
 	Participate(ctx context.Context, in *ParticipateRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ParticipateResponse], error)
-	// Vote casts the vote of an agent whose state stays as it is. A yes with a
-	// state is a save: see SaveRequest.vote.
+	// Vote casts the vote of an agent whose state does not change. To vote yes with a new state, see
+	// SaveRequest.vote.
 	Vote(ctx context.Context, in *VoteRequest, opts ...grpc.CallOption) (*VoteResponse, error)
-	// Acknowledge says that an agent has done what the decision says.
+	// Acknowledge records that an agent has applied the decision.
 	Acknowledge(ctx context.Context, in *AcknowledgeRequest, opts ...grpc.CallOption) (*AcknowledgeResponse, error)
-	// Resolve says that in the place of an agent that nobody owns.
+	// Resolve acknowledges a decision on behalf of an agent that has no owner.
 	Resolve(ctx context.Context, in *ResolveRequest, opts ...grpc.CallOption) (*ResolveResponse, error)
-	// Forget removes a transaction that is kept because it was resolved.
+	// Forget removes a transaction that is retained because it was resolved manually.
 	Forget(ctx context.Context, in *ForgetRequest, opts ...grpc.CallOption) (*ForgetResponse, error)
-	// ShowTransaction describes a transaction. Not found: it was never begun, or
-	// is over and forgotten; if it was decided, it was as those who took part
-	// have acknowledged.
+	// ShowTransaction returns a transaction. "Not found" means that it never began, or that it was
+	// removed after all participants acknowledged the decision.
 	ShowTransaction(ctx context.Context, in *ShowTransactionRequest, opts ...grpc.CallOption) (*ShowTransactionResponse, error)
-	// ListTransactions lists those of a namespace by their ids.
+	// ListTransactions lists the transactions of a namespace, sorted by id.
 	ListTransactions(ctx context.Context, in *ListTransactionsRequest, opts ...grpc.CallOption) (*ListTransactionsResponse, error)
 }
 
@@ -187,33 +185,31 @@ func (c *transactionsClient) ListTransactions(ctx context.Context, in *ListTrans
 // All implementations must embed UnimplementedTransactionsServer
 // for forward compatibility.
 //
-// Transactions commit the states of several agents together or not at all. The
-// agents take part: their owners vote. Any node takes any call. Every call is
-// safe to repeat.
+// Transactions commits the states of several agents atomically. The owner of each agent votes. Any
+// node accepts any call, and every call is safe to retry.
 type TransactionsServer interface {
-	// Transact begins a transaction and tells how it stands whenever that
-	// changes, until it is decided. Repeated, it goes on telling.
+	// Transact begins a transaction and streams its state after each change, until it is decided. A
+	// retry resumes the stream.
 	Transact(*TransactRequest, grpc.ServerStreamingServer[TransactResponse]) error
-	// Decide commits or aborts a manual transaction that has all votes, or
-	// aborts any that is not decided.
+	// Decide commits or aborts a manual transaction that has all its votes. It can also abort any
+	// undecided transaction.
 	Decide(context.Context, *DecideRequest) (*DecideResponse, error)
-	// Participate tells what an agent has to do for transactions: first how it
-	// is, then whenever that changes.
+	// Participate streams an agent's pending transaction work: first the current state, and then each
+	// change.
 	Participate(*ParticipateRequest, grpc.ServerStreamingServer[ParticipateResponse]) error
-	// Vote casts the vote of an agent whose state stays as it is. A yes with a
-	// state is a save: see SaveRequest.vote.
+	// Vote casts the vote of an agent whose state does not change. To vote yes with a new state, see
+	// SaveRequest.vote.
 	Vote(context.Context, *VoteRequest) (*VoteResponse, error)
-	// Acknowledge says that an agent has done what the decision says.
+	// Acknowledge records that an agent has applied the decision.
 	Acknowledge(context.Context, *AcknowledgeRequest) (*AcknowledgeResponse, error)
-	// Resolve says that in the place of an agent that nobody owns.
+	// Resolve acknowledges a decision on behalf of an agent that has no owner.
 	Resolve(context.Context, *ResolveRequest) (*ResolveResponse, error)
-	// Forget removes a transaction that is kept because it was resolved.
+	// Forget removes a transaction that is retained because it was resolved manually.
 	Forget(context.Context, *ForgetRequest) (*ForgetResponse, error)
-	// ShowTransaction describes a transaction. Not found: it was never begun, or
-	// is over and forgotten; if it was decided, it was as those who took part
-	// have acknowledged.
+	// ShowTransaction returns a transaction. "Not found" means that it never began, or that it was
+	// removed after all participants acknowledged the decision.
 	ShowTransaction(context.Context, *ShowTransactionRequest) (*ShowTransactionResponse, error)
-	// ListTransactions lists those of a namespace by their ids.
+	// ListTransactions lists the transactions of a namespace, sorted by id.
 	ListTransactions(context.Context, *ListTransactionsRequest) (*ListTransactionsResponse, error)
 	mustEmbedUnimplementedTransactionsServer()
 }

@@ -25,7 +25,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Encoding says how the bytes of a payload are packed.
+// Encoding specifies how the bytes of a payload are compressed.
 type Encoding int32
 
 const (
@@ -75,7 +75,7 @@ func (Encoding) EnumDescriptor() ([]byte, []int) {
 	return file_hawser_v1_types_proto_rawDescGZIP(), []int{0}
 }
 
-// VersionState says whether a version's content can be restored.
+// VersionState indicates whether a version's content can be restored.
 type VersionState int32
 
 const (
@@ -130,17 +130,17 @@ func (VersionState) EnumDescriptor() ([]byte, []int) {
 	return file_hawser_v1_types_proto_rawDescGZIP(), []int{1}
 }
 
-// EffectState says what is known of an effect.
+// EffectState is the recorded state of an effect.
 type EffectState int32
 
 const (
 	EffectState_EFFECT_STATE_UNSPECIFIED EffectState = 0
-	// Begun, and nobody has said how it ended.
+	// The effect has begun, and no outcome is recorded.
 	EffectState_EFFECT_STATE_OPEN EffectState = 1
 	EffectState_EFFECT_STATE_DONE EffectState = 2
 	// Known not to have happened.
 	EffectState_EFFECT_STATE_FAILED EffectState = 3
-	// Known not to have happened, and to be run by the next one that begins it.
+	// Known not to have happened. The next caller that begins the effect runs it.
 	EffectState_EFFECT_STATE_RETRY EffectState = 4
 )
 
@@ -189,8 +189,7 @@ func (EffectState) EnumDescriptor() ([]byte, []int) {
 	return file_hawser_v1_types_proto_rawDescGZIP(), []int{2}
 }
 
-// EffectPolicy says what becomes of an effect of which nobody knows whether it
-// has run.
+// EffectPolicy specifies how to handle an effect whose outcome is unknown.
 type EffectPolicy int32
 
 const (
@@ -243,17 +242,17 @@ func (EffectPolicy) EnumDescriptor() ([]byte, []int) {
 	return file_hawser_v1_types_proto_rawDescGZIP(), []int{3}
 }
 
-// Header is part of every response. It tells which node answered, what it
-// knew, and where the leader is, so that a client can go there next time.
+// Header is part of every response. It identifies the responding node, its state and the leader, so
+// that a client can send its next call to the leader.
 type Header struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of the cluster's life; another generation is another history.
+	// Identifies one lifetime of the cluster. Different generations have different histories.
 	Generation uint64 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
-	// Revision that the answer reflects (for a write: the revision it made).
+	// The revision that the response reflects. For a write, the revision that it created.
 	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The state machine's clock.
 	MachineTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=machine_time,json=machineTime,proto3" json:"machine_time,omitempty"`
-	// ServerID of the node that answered, "name-xxxxxxxx".
+	// The ServerID of the responding node, "name-xxxxxxxx".
 	Node string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
 	// ServerID of the leader, empty when the node knows none.
 	Leader string `protobuf:"bytes,5,opt,name=leader,proto3" json:"leader,omitempty"`
@@ -263,8 +262,8 @@ type Header struct {
 	Term uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
 	// Random id of the cluster, 16 bytes.
 	ClusterId []byte `protobuf:"bytes,8,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// Id of the cluster that this one continues: it was restored from an archive to take
-	// that one's place, and clients of that one go over to it. Empty for none.
+	// The id of the cluster that this one replaced after a restore from an archive, if any. Clients
+	// of that cluster switch to this one.
 	Continues     []byte `protobuf:"bytes,9,opt,name=continues,proto3" json:"continues,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -416,18 +415,18 @@ func (x *Agent) GetName() string {
 	return ""
 }
 
-// RequestID makes a mutating call safe to repeat: it is made once by the
-// client and sent unchanged with every attempt. Target, kind and expected
-// version are part of its identity and stand in the request itself.
+// RequestID makes a mutating call safe to retry. The client generates it once and sends it with
+// every attempt. The target, kind and expected version are also part of the request's identity, but
+// are fields of the request itself.
 type RequestID struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 16 random bytes.
 	Nonce []byte `protobuf:"bytes,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	// Generation that the client knew at the first attempt, 0 when it knew none.
 	Generation uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
-	// Newest number of the agent's chain that the client had seen, 0 for none.
+	// The agent's highest version number known to the client, or 0.
 	Seen uint64 `protobuf:"varint,3,opt,name=seen,proto3" json:"seen,omitempty"`
-	// 0 for the first attempt; repeats count up.
+	// 0 for the first attempt, and incremented for each retry.
 	Attempt       uint32 `protobuf:"varint,4,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -491,21 +490,20 @@ func (x *RequestID) GetAttempt() uint32 {
 	return 0
 }
 
-// Payload is a state on its way to or from a node.
+// Payload is an encoded state or delta.
 type Payload struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Encoding Encoding               `protobuf:"varint,1,opt,name=encoding,proto3,enum=hawser.v1.Encoding" json:"encoding,omitempty"`
-	// The packed bytes.
+	// The encoded bytes.
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
 	// CRC-32C of data.
 	Crc32C uint32 `protobuf:"fixed32,3,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
-	// Length of the unpacked bytes: of the state, or of the delta itself.
+	// The uncompressed length of the state, or of the delta itself.
 	Size uint64 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
-	// Set for a delta, which is never packed itself: the version that it is the
-	// difference to.
+	// The base version of a delta. A delta is never compressed.
 	Base *Base `protobuf:"bytes,5,opt,name=base,proto3" json:"base,omitempty"`
-	// Number of parts that follow in messages of their own, in order; data is
-	// then empty. Every part but the last has 128 KiB.
+	// The number of parts that follow in separate messages, in order; data is then empty. Every part
+	// except the last has 128 KiB.
 	Parts         uint32 `protobuf:"varint,6,opt,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -637,13 +635,13 @@ func (x *Base) GetSha256() []byte {
 	return nil
 }
 
-// Chain sums up how a version is stored: a keyframe and the deltas after it.
-// It tells a client whether its next save may be a delta.
+// Chain summarizes how a version is stored: as a keyframe and the deltas after it. A client uses it
+// to decide whether its next save may be a delta.
 type Chain struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Bytes of the keyframe as stored.
 	KeyframeBytes uint64 `protobuf:"varint,1,opt,name=keyframe_bytes,json=keyframeBytes,proto3" json:"keyframe_bytes,omitempty"`
-	// Deltas after it, and their bytes.
+	// The number and total size of the deltas after the keyframe.
 	Deltas        uint32 `protobuf:"varint,2,opt,name=deltas,proto3" json:"deltas,omitempty"`
 	DeltaBytes    uint64 `protobuf:"varint,3,opt,name=delta_bytes,json=deltaBytes,proto3" json:"delta_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -758,10 +756,9 @@ func (x *VersionRef) GetNumber() uint64 {
 type Message struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Place in the agent's inbox, never given again.
+	// The position in the agent's inbox. Numbers are never reused.
 	Number uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	// The version with whose save it was sent, or else the session in which it was,
-	// and its number there.
+	// The version whose save sent the message, or else the message's session and sequence number.
 	From     *VersionRef `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
 	Session  []byte      `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
 	Sequence uint64      `protobuf:"varint,5,opt,name=sequence,proto3" json:"sequence,omitempty"`
@@ -893,7 +890,7 @@ type Version struct {
 	Labels      map[string]string `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	ContentType string            `protobuf:"bytes,9,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
 	Schema      string            `protobuf:"bytes,10,opt,name=schema,proto3" json:"schema,omitempty"`
-	// Machine time of the save.
+	// The cluster time of the save.
 	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Revision  uint64                 `protobuf:"varint,12,opt,name=revision,proto3" json:"revision,omitempty"`
 	State     VersionState           `protobuf:"varint,13,opt,name=state,proto3,enum=hawser.v1.VersionState" json:"state,omitempty"`
@@ -901,11 +898,11 @@ type Version struct {
 	StoredSize uint64 `protobuf:"varint,14,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"`
 	// Pinned versions are not removed by retention.
 	Pinned bool `protobuf:"varint,15,opt,name=pinned,proto3" json:"pinned,omitempty"`
-	// What the saver computed it from.
+	// The versions from which this version was computed.
 	DerivedFrom []*VersionRef `protobuf:"bytes,16,rep,name=derived_from,json=derivedFrom,proto3" json:"derived_from,omitempty"`
-	// The version whose content it repeats, after a rollback or fork.
+	// The version whose content this version copies, after a rollback or fork.
 	Origin *VersionRef `protobuf:"bytes,18,opt,name=origin,proto3" json:"origin,omitempty"`
-	// Id of the transaction that made it, empty for none.
+	// The id of the transaction that created the version, if any.
 	Txn string `protobuf:"bytes,17,opt,name=txn,proto3" json:"txn,omitempty"`
 	// Whether its save consumed messages of the agent's inbox, or sent some.
 	MovedMessages bool `protobuf:"varint,25,opt,name=moved_messages,json=movedMessages,proto3" json:"moved_messages,omitempty"`
@@ -1080,11 +1077,11 @@ func (x *Version) GetMovedMessages() bool {
 type AgentInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Newest number of the chain.
+	// The agent's highest version number.
 	Head uint64 `protobuf:"varint,2,opt,name=head,proto3" json:"head,omitempty"`
 	// Head version; absent when the agent has no live version.
 	Version *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	// Live versions.
+	// The number of live versions.
 	Versions uint64 `protobuf:"varint,4,opt,name=versions,proto3" json:"versions,omitempty"`
 	// Bytes stored for its live versions.
 	StoredSize uint64                 `protobuf:"varint,5,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"`
@@ -1092,7 +1089,7 @@ type AgentInfo struct {
 	Epoch      uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Instance that owns the agent; empty for none.
 	Owner string `protobuf:"bytes,8,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Writes without a fence are refused.
+	// Set if writes without a fence are rejected.
 	Fenced        bool `protobuf:"varint,11,opt,name=fenced,proto3" json:"fenced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1191,33 +1188,33 @@ func (x *AgentInfo) GetFenced() bool {
 	return false
 }
 
-// ErrorDetail travels in the details of a gRPC status and carries what the
-// status code is too coarse for. The codes are those of the root package.
+// ErrorDetail is attached to a gRPC status, and carries the information that the status code cannot
+// express. The codes are those of the root package.
 type ErrorDetail struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Code    uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
 	Op      string                 `protobuf:"bytes,2,opt,name=op,proto3" json:"op,omitempty"`
 	Key     string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	Message string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
-	// Conflict: the head that was found.
+	// For a conflict, the actual head.
 	Head *Version `protobuf:"bytes,5,opt,name=head,proto3" json:"head,omitempty"`
-	// Printed request id whose outcome is unknown. With keyframe needed: an
-	// earlier attempt may still be executed.
+	// The string form of the request id whose outcome is unknown. With "keyframe needed", it means
+	// that an earlier attempt may still be executed.
 	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Not-leader: where to go.
+	// For "not the leader", the leader's id and address.
 	Leader        string `protobuf:"bytes,7,opt,name=leader,proto3" json:"leader,omitempty"`
 	LeaderAddress string `protobuf:"bytes,8,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
-	// Wrong generation: the generation of the node.
+	// For "wrong generation", the node's generation.
 	Generation uint64 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
-	// Conflict: the number that the call expected.
+	// For a conflict, the version number that the call expected.
 	ExpectVersion *uint64 `protobuf:"varint,10,opt,name=expect_version,json=expectVersion,proto3,oneof" json:"expect_version,omitempty"`
-	// Fenced: the epoch of the agent, and the instance that owns it.
+	// For "fenced", the agent's epoch and the instance that owns it.
 	Epoch uint64 `protobuf:"varint,11,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Owner string `protobuf:"bytes,14,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Compacted: a cursor from which a watch is possible.
+	// For "compacted", the earliest cursor from which a watch can start.
 	OldestCursor string `protobuf:"bytes,12,opt,name=oldest_cursor,json=oldestCursor,proto3" json:"oldest_cursor,omitempty"`
-	// Locked by a transaction, or its outcome is unknown: its id, and its
-	// deadline on the cluster's clock.
+	// For "locked by a transaction" or an unknown transaction outcome, the transaction's id and its
+	// deadline in cluster time.
 	Txn           string                 `protobuf:"bytes,13,opt,name=txn,proto3" json:"txn,omitempty"`
 	TxnDeadline   *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=txn_deadline,json=txnDeadline,proto3" json:"txn_deadline,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1363,37 +1360,38 @@ func (x *ErrorDetail) GetTxnDeadline() *timestamppb.Timestamp {
 type Effect struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Names it within the agent: 1 to 128 bytes.
+	// Identifies the effect within the agent, 1 to 128 bytes.
 	Id    string      `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	State EffectState `protobuf:"varint,3,opt,name=state,proto3,enum=hawser.v1.EffectState" json:"state,omitempty"`
-	// That of whoever began it last.
+	// The policy of the caller that last began the effect.
 	Policy EffectPolicy `protobuf:"varint,4,opt,name=policy,proto3,enum=hawser.v1.EffectPolicy" json:"policy,omitempty"`
-	// What the other side recognises a second call by.
+	// The idempotency key with which the external system can detect a duplicate call.
 	Key         string `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`
 	Description string `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"`
-	// SHA-256 of what the call is made with; empty if that was not said.
+	// The SHA-256 of the call's input, or empty if the caller supplied none.
 	Input []byte `protobuf:"bytes,7,opt,name=input,proto3" json:"input,omitempty"`
-	// How often somebody was let run it.
+	// The number of times that a caller was allowed to run the effect.
 	Attempts uint32 `protobuf:"varint,8,opt,name=attempts,proto3" json:"attempts,omitempty"`
-	// Of whoever began it last; head is the agent's newest version then.
+	// The instance that last began the effect, and the agent's epoch, its newest version and the time
+	// at that point.
 	Instance string                 `protobuf:"bytes,9,opt,name=instance,proto3" json:"instance,omitempty"`
 	Epoch    uint64                 `protobuf:"varint,10,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Head     uint64                 `protobuf:"varint,11,opt,name=head,proto3" json:"head,omitempty"`
 	BegunAt  *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=begun_at,json=begunAt,proto3" json:"begun_at,omitempty"`
-	// The version that was saved with its end, 0 for none.
+	// The version that was saved together with the outcome, or 0.
 	Version    uint64                 `protobuf:"varint,13,opt,name=version,proto3" json:"version,omitempty"`
 	FinishedAt *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=finished_at,json=finishedAt,proto3" json:"finished_at,omitempty"`
-	// Why it failed, or was resolved by hand.
+	// Why the effect failed or was resolved manually.
 	Reason   string `protobuf:"bytes,15,opt,name=reason,proto3" json:"reason,omitempty"`
 	Resolved bool   `protobuf:"varint,16,opt,name=resolved,proto3" json:"resolved,omitempty"`
-	// Left out where result_size says that there is one and it is empty.
+	// If result is empty and result_size is not 0, the result was omitted.
 	Result     []byte `protobuf:"bytes,17,opt,name=result,proto3" json:"result,omitempty"`
 	ResultSize uint64 `protobuf:"varint,18,opt,name=result_size,json=resultSize,proto3" json:"result_size,omitempty"`
 	Revision   uint64 `protobuf:"varint,19,opt,name=revision,proto3" json:"revision,omitempty"`
-	// A fork has it of its source.
+	// Set if a fork inherited the effect from its source.
 	Inherited bool `protobuf:"varint,20,opt,name=inherited,proto3" json:"inherited,omitempty"`
-	// It is done, and the journal does not have its result. result_size is not 0
-	// then, so that clients that lack this field take no empty result for it.
+	// Set if the effect is done but the journal lacks its result. result_size is then nonzero, so
+	// that clients without this field do not mistake the result for an empty one.
 	ResultGone    bool `protobuf:"varint,21,opt,name=result_gone,json=resultGone,proto3" json:"result_gone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1576,14 +1574,14 @@ func (x *Effect) GetResultGone() bool {
 	return false
 }
 
-// EffectEnd says how an effect ended.
+// EffectEnd is the outcome of an effect.
 type EffectEnd struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// It is known not to have happened, for this reason.
+	// Set if the effect is known not to have happened. reason explains why.
 	Failed bool   `protobuf:"varint,2,opt,name=failed,proto3" json:"failed,omitempty"`
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// At most 64 KiB, and all of a save together. For longer results see
+	// At most 64 KiB, which also limits the total of all results in a save. For larger results, see
 	// FinishEffectRequest.piece.
 	Result        []byte `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
 	unknownFields protoimpl.UnknownFields

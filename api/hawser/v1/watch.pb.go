@@ -53,7 +53,7 @@ const (
 	EventKind_EVENT_KIND_HEALTH_CHANGED    EventKind = 21
 	EventKind_EVENT_KIND_RUNTIME_STATE_BAD EventKind = 22
 	EventKind_EVENT_KIND_RUNTIME_RECOVERY  EventKind = 23
-	// A person is needed. reason is the name of the signal, a colon and a text.
+	// A person must act. reason consists of the signal's name, a colon and a description.
 	EventKind_EVENT_KIND_SIGNAL EventKind = 24
 )
 
@@ -145,14 +145,14 @@ func (EventKind) EnumDescriptor() ([]byte, []int) {
 type WatchRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// One agent or lock, by its whole name; or names that start with these
-	// segments; neither for all of the namespace.
+	// name selects one agent or lock. prefix selects the names that start with its segments. If both
+	// are empty, the whole namespace is watched.
 	Name   string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Prefix string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Empty for all.
+	// Empty for all kinds.
 	Kinds []EventKind `protobuf:"varint,4,rep,packed,name=kinds,proto3,enum=hawser.v1.EventKind" json:"kinds,omitempty"`
-	// Events after this point; empty for those after the call. An older point
-	// than the node keeps is refused, as is one of another generation.
+	// Deliver the events after this position, or only new events if it is empty. A cursor is rejected
+	// if it is older than the retained events or from another generation.
 	Cursor        string `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -226,9 +226,9 @@ func (x *WatchRequest) GetCursor() string {
 type WatchResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Events of one revision, or of several, whole; none in a bookmark.
+	// All events of one or more revisions. Empty in a bookmark.
 	Events []*Event `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
-	// Where another watch goes on after this message.
+	// The position from which another watch can resume after this message.
 	Cursor        string `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -285,7 +285,7 @@ func (x *WatchResponse) GetCursor() string {
 	return ""
 }
 
-// Event is one thing that happened, without content.
+// Event describes one change in the cluster. It carries no state or message content.
 type Event struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Kind     EventKind              `protobuf:"varint,1,opt,name=kind,proto3,enum=hawser.v1.EventKind" json:"kind,omitempty"`
@@ -293,25 +293,25 @@ type Event struct {
 	Time     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
 	// The agent, the lock or the cut.
 	Name *Agent `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
-	// Versions saved, pruned (the first of the range) or bad; messages sent, or
-	// consumed (the first of the range); of a cut how many agents.
+	// The version that was saved or found bad, the message that was sent, the start of a pruned or
+	// consumed range, or the number of agents in a cut.
 	Number uint64 `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"`
-	// Pruned, consumed: the last of the range.
+	// The end of a pruned or consumed range.
 	Last uint64 `protobuf:"varint,6,opt,name=last,proto3" json:"last,omitempty"`
-	// Saved: bytes of the content; sent: of the payload.
+	// The size in bytes of the saved state or of the sent payload.
 	Size uint64 `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"`
-	// Claims and locks, and saves under a claim: generation<<32 | epoch or grant
+	// The fencing token, for claims, locks and saves under a claim: generation<<32 | epoch or grant
 	// number.
 	Token uint64 `protobuf:"varint,8,opt,name=token,proto3" json:"token,omitempty"`
-	// Who saved, was granted it, or held it.
+	// The instance that saved the version or held the resource.
 	Instance string `protobuf:"bytes,9,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Ended: why.
+	// Why a hold or transaction ended.
 	Reason string `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Granted, ended: the lease.
+	// The holder's lease, in claim and lock events.
 	Lease []byte `protobuf:"bytes,11,opt,name=lease,proto3" json:"lease,omitempty"`
-	// Transactions, and versions that one made: its id.
+	// The transaction id, in transaction events and for versions that a transaction created.
 	Txn string `protobuf:"bytes,12,opt,name=txn,proto3" json:"txn,omitempty"`
-	// Effects: its id within the agent.
+	// The effect's id within the agent, in effect events.
 	Effect        string `protobuf:"bytes,13,opt,name=effect,proto3" json:"effect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

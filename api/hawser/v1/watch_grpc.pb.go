@@ -29,11 +29,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Watch tells what happens. Any node takes any call and serves it itself.
+// Watch streams events. Any node accepts any call and serves it locally.
 type WatchClient interface {
-	// Watch delivers events in the order of their revisions: none is left out,
-	// none comes twice, and those of one revision come in one message. A cursor
-	// goes on where another watch has ended, at any node.
+	// Watch delivers events in revision order, without gaps or duplicates. The events of one revision
+	// arrive in one message. A cursor resumes an earlier watch, on any node.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error)
 }
 
@@ -68,11 +67,10 @@ type Watch_WatchClient = grpc.ServerStreamingClient[WatchResponse]
 // All implementations must embed UnimplementedWatchServer
 // for forward compatibility.
 //
-// Watch tells what happens. Any node takes any call and serves it itself.
+// Watch streams events. Any node accepts any call and serves it locally.
 type WatchServer interface {
-	// Watch delivers events in the order of their revisions: none is left out,
-	// none comes twice, and those of one revision come in one message. A cursor
-	// goes on where another watch has ended, at any node.
+	// Watch delivers events in revision order, without gaps or duplicates. The events of one revision
+	// arrive in one message. A cursor resumes an earlier watch, on any node.
 	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error
 	mustEmbedUnimplementedWatchServer()
 }
