@@ -30,7 +30,7 @@ var ErrNotNeeded = errors.New("the replica has what the checkpoint holds")
 func Adopt(cfg Config, dir string, meta fsm.Meta) error {
 	cfg = cfg.withDefaults()
 	r := &Replica{cfg: cfg, logger: cfg.Logger}
-	r.latch = newLatch(cfg.FS, cfg.Dir, cfg.Timeouts.Hang, cfg.Logger, func(error) {})
+	r.failStop = newFailStop(cfg.FS, cfg.Dir, cfg.Timeouts.Hang, cfg.Logger, func(error) {})
 	err := r.open()
 	if err == nil {
 		r.logs.onConfiguration = nil
@@ -40,7 +40,7 @@ func Adopt(cfg Config, dir string, meta fsm.Meta) error {
 }
 
 func (r *Replica) adopt(dir string, meta fsm.Meta) error {
-	if err := r.adoptable(meta); err != nil {
+	if err := r.checkAdoptable(meta); err != nil {
 		return err
 	}
 	// The current term must not be below the checkpoint's. Raising it gives no vote.
@@ -59,7 +59,7 @@ func (r *Replica) adopt(dir string, meta fsm.Meta) error {
 func (r *Replica) swap(dir string, meta fsm.Meta) error {
 	cfg, id := r.cfg, entryID{meta.Index, meta.Term}
 	if err := writeIntent(cfg.FS, cfg.Dir, id); err != nil {
-		return r.latch.fail(halt.Wrap(halt.Engine, intentPath(cfg.Dir), err))
+		return r.failStop.fail(halt.Wrap(halt.Engine, intentPath(cfg.Dir), err))
 	}
 	if err := r.step("intent"); err != nil {
 		return err
@@ -67,7 +67,7 @@ func (r *Replica) swap(dir string, meta fsm.Meta) error {
 	if err := cfg.Machine.Swap(dir, meta); err != nil {
 		err = fmt.Errorf("install checkpoint at %d: %w", id.index, err)
 		if _, ok := errors.AsType[*halt.Error](err); ok {
-			return r.latch.fail(err)
+			return r.failStop.fail(err)
 		}
 		return errors.Join(err, removeIntent(cfg.FS, cfg.Dir)) // refused, nothing changed
 	}
@@ -85,7 +85,7 @@ func (r *Replica) swap(dir string, meta fsm.Meta) error {
 		err = removeIntent(cfg.FS, cfg.Dir)
 	}
 	if err != nil {
-		return r.latch.fail(halt.Wrap(halt.Log, cfg.Dir, fmt.Errorf("empty the log after a checkpoint: %w", err)))
+		return r.failStop.fail(halt.Wrap(halt.Log, cfg.Dir, fmt.Errorf("empty the log after a checkpoint: %w", err)))
 	}
 	return nil
 }
@@ -98,8 +98,8 @@ func (r *Replica) step(name string) error {
 	return r.cfg.afterStep(name)
 }
 
-// adoptable returns an error unless the checkpoint may replace machine and log.
-func (r *Replica) adoptable(meta fsm.Meta) error {
+// checkAdoptable returns an error unless the checkpoint may replace machine and log.
+func (r *Replica) checkAdoptable(meta fsm.Meta) error {
 	if _, err := decodeConfiguration(meta.Configuration); err != nil {
 		return err
 	}

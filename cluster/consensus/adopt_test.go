@@ -23,7 +23,7 @@ import (
 // that applied entries 1..index of a term.
 func checkpointDir(t testing.TB, base string, index, term uint64) (string, fsm.Meta) {
 	t.Helper()
-	m, err := fsm.Open(filepath.Join(base, "other"), fsm.Options{Keys: encrypting})
+	m, err := fsm.Open(filepath.Join(base, "other"), fsm.Options{Keys: testKeys})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func adopting(t *testing.T, kind string, stale uint64) (g *group, adopt func(dir
 		if err := a.replica.Bootstrap([]string{"A", "B", "C"}); err != nil {
 			t.Fatal(err)
 		}
-		s := &script{t, plain(t, g.hub, "C")}
+		s := &script{t, newPlainTransport(t, g.hub, "C")}
 		s.stale(stale)
 	}
 	g.stop("A")
@@ -111,7 +111,7 @@ func TestAdopt_SurvivesAKillAtEveryStep(t *testing.T) {
 					if exists(disk.OS, intentPath(a.dir)) {
 						t.Error("the intent stayed")
 					}
-					s := &script{t, plain(t, g.hub, "C")}
+					s := &script{t, newPlainTransport(t, g.hub, "C")}
 					eventually(t, "A follows", func() bool { return s.next(6) })
 					eventually(t, "A applies", func() bool { i, _ := a.machine.Applied(); return i == 6 })
 				})
@@ -150,9 +150,9 @@ func TestTransport_OffersItsState(t *testing.T) {
 	}{"the member fetches": {false, 300 * time.Millisecond}, "the member has fetched": {true, 0}} {
 		t.Run(name, func(t *testing.T) {
 			h := newHub()
-			ours(t, h, "A", &fakeReceiver{term: 3, applied: 8, adopted: c.adopted}) // its raft would never answer
-			from := ours(t, h, "B", &fakeReceiver{})
-			from.askInstall = 300 * time.Millisecond
+			newTestTransport(t, h, "A", &fakeReceiver{term: 3, applied: 8, adopted: c.adopted}) // its raft would never answer
+			from := newTestTransport(t, h, "B", &fakeReceiver{})
+			from.offerTimeout = 300 * time.Millisecond
 			req := &raft.InstallSnapshotRequest{
 				RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, SnapshotVersion: 1, Term: 3, LastLogIndex: 9, LastLogTerm: 3, Size: 5,
 			}
@@ -171,10 +171,10 @@ func TestTransport_OffersItsState(t *testing.T) {
 
 // A replica that got a checkpoint in another way says so, and the leader, which
 // had given up on its log, goes on from where it ends.
-func TestReplica_LeaderGoesOnAfterASkippedInstall(t *testing.T) {
+func TestReplica_LeaderResumesAfterSkippedInstall(t *testing.T) {
 	var asked atomic.Bool
 	g := newGroup(t, 3, func(c *Config) {
-		littleLog(c)
+		smallRetention(c)
 		if c.ID == "n3" {
 			c.OnOffer = func() bool { asked.Store(true); return true }
 		}
@@ -250,7 +250,7 @@ func TestReplica_StoresNoEntryThatItsCheckpointHas(t *testing.T) {
 // A replica that does not lead keeps the log from an entry that is held, and
 // cuts it when the hold is gone.
 func TestReplica_HoldKeepsTheLog(t *testing.T) {
-	g := newGroup(t, 3, func(c *Config) { littleLog(c); c.Retention.KeepBehindBytes = 1 << 30 })
+	g := newGroup(t, 3, func(c *Config) { smallRetention(c); c.Retention.KeepBehindBytes = 1 << 30 })
 	leader := g.leader()
 	g.propose(leader, 20, 1<<10)
 	g.same(leader)

@@ -9,23 +9,23 @@ const (
 	// maxBacklog is how many bytes of committed entries a follower lets wait for its machine
 	// before it takes new ones more slowly.
 	maxBacklog = 64 << 20
-	// backlogWait bounds the wait of one append. It is below the time in which the leader
+	// maxBacklogWait bounds the wait of one append. It is below the time in which the leader
 	// wants an answer.
-	backlogWait = time.Second
-	backlogPoll = 10 * time.Millisecond
+	maxBacklogWait = time.Second
+	backlogPoll    = 10 * time.Millisecond
 )
 
-// holdBack delays entries of a leader while the machine is far behind what is committed, as it is
+// throttle delays entries of a leader while the machine is far behind what is committed, as it is
 // while the engine waits for a slow disk. raft holds such entries in memory, up to 2,048 of
 // them, which is half a gigabyte. A leader is slowed down by its proposer, which waits until
 // its entries are applied.
 //
 // Raft's own goroutine must not wait: it answers heartbeats too, and a leader that needs
 // this replica for its majority would step down.
-func (t *transport) holdBack() {
-	for end := time.Now().Add(backlogWait); t.receiver.Behind() && time.Now().Before(end); {
+func (t *transport) throttle() {
+	for end := time.Now().Add(maxBacklogWait); t.receiver.Behind() && time.Now().Before(end); {
 		select {
-		case <-t.latch.stopped:
+		case <-t.failStop.stopped:
 			return
 		case <-t.stopping:
 			return

@@ -11,14 +11,14 @@ import (
 
 // Claim: entries wait for the machine of a follower that is far behind, and only for that; the
 // leader still gets an answer in time.
-func TestTransport_HoldsBackForTheMachine(t *testing.T) {
+func TestTransport_ThrottlesOnApplyBacklog(t *testing.T) {
 	const entry = 1 << 20
 	for _, tt := range []struct {
 		name string
 		at   fakeProgress
 		want time.Duration
 	}{
-		{"far behind", fakeProgress{applied: 10, commit: 90}, backlogWait},
+		{"far behind", fakeProgress{applied: 10, commit: 90}, maxBacklogWait},
 		{"a little behind", fakeProgress{applied: 40, commit: 90}, 0},
 		{"little is committed", fakeProgress{applied: 1, commit: 2}, 0},
 		{"leads", fakeProgress{applied: 10, commit: 90, leader: true}, 0},
@@ -30,9 +30,9 @@ func TestTransport_HoldsBackForTheMachine(t *testing.T) {
 				for i := uint64(1); i <= 100; i++ {
 					s.sizes.add(i, entry)
 				}
-				tr := &transport{latch: &latch{stopped: make(chan struct{})}, stopping: make(chan struct{}), receiver: (*inbound)(&Replica{logs: s})}
+				tr := &transport{failStop: &failStop{stopped: make(chan struct{})}, stopping: make(chan struct{}), receiver: (*inbound)(&Replica{logs: s})}
 				began := time.Now()
-				tr.holdBack()
+				tr.throttle()
 				if took := time.Since(began); took != tt.want {
 					t.Errorf("it waits %v, want %v", took, tt.want)
 				}

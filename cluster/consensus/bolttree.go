@@ -48,7 +48,7 @@ func (t *boltTree) check(id uint64, depth int) error {
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
-	below, err := boltBelow(b)
+	below, err := boltChildren(b)
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
@@ -86,8 +86,8 @@ func (t *boltTree) page(id uint64) ([]byte, error) {
 	return b, err
 }
 
-// boltBelow returns the pages that a page refers to.
-func boltBelow(b []byte) ([]uint64, error) {
+// boltChildren returns the pages that a page refers to.
+func boltChildren(b []byte) ([]uint64, error) {
 	if len(b) < boltHeaderSize {
 		return nil, errors.New("cut short")
 	}
@@ -133,7 +133,7 @@ func boltBucketRoots(value []byte) ([]uint64, error) {
 	if root := binary.LittleEndian.Uint64(value); root != 0 {
 		return []uint64{root}, nil
 	}
-	return boltBelow(value[boltBucketSize:])
+	return boltChildren(value[boltBucketSize:])
 }
 
 // boltBytes returns the size bytes that lie skip bytes behind position, which

@@ -9,7 +9,7 @@ import "testing"
 // replica that finds that at its start has no state, and is bootstrapped and
 // leads as if nothing had been. Without the cure it has state for ever, no
 // configuration, and can neither be bootstrapped nor elected.
-func TestReplica_HalfABootstrapIsTakenBack(t *testing.T) {
+func TestReplica_PartialBootstrapIsUndone(t *testing.T) {
 	g := newGroup(t, 0, nil)
 	m := g.start("n1")
 	if err := m.replica.stable.SetUint64([]byte(keyTerm), 1); err != nil { // what raft writes first
@@ -27,7 +27,7 @@ func TestReplica_HalfABootstrapIsTakenBack(t *testing.T) {
 }
 
 // Only exactly that is taken back: a vote, or a later term, stays.
-func TestReplica_RealStateIsNotTakenBack(t *testing.T) {
+func TestReplica_RealStateIsNotUndone(t *testing.T) {
 	for name, write := range map[string]func(*stableStore) error{
 		"later term": func(s *stableStore) error { return s.SetUint64([]byte(keyTerm), 2) },
 		"vote": func(s *stableStore) error {

@@ -31,7 +31,7 @@ func (r *Replica) Standing() Standing {
 	var s Standing
 	for {
 		s.Term, s.Leader = instance.CurrentTerm(), r.Leader()
-		s.Leads, s.Candidate = r.leads(), instance.State() == raft.Candidate
+		s.Leads, s.Candidate = r.isLeading(), instance.State() == raft.Candidate
 		if instance.CurrentTerm() == s.Term {
 			break
 		}
@@ -55,9 +55,9 @@ func (r *Replica) LastEntry() (term, index uint64) {
 	return entry.Term, last
 }
 
-// campaignWait bounds how long raft has to take up a Campaign: what waits for
+// campaignTimeout bounds how long raft has to take up a Campaign: what waits for
 // longer than that would come after another election.
-const campaignWait = 100 * time.Millisecond
+const campaignTimeout = 100 * time.Millisecond
 
 // Campaign makes this replica stand for election at once, without asking first
 // whether others would vote for it, if it follows in term. nil means that raft
@@ -72,14 +72,14 @@ func (r *Replica) Campaign(ctx context.Context, term uint64) error {
 	const op = "stand for election"
 	self, member := r.member(r.cfg.ID)
 	switch standing := r.Standing(); {
-	case r.latch.Err() != nil:
+	case r.failStop.Err() != nil:
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Key: r.cfg.ID, Msg: "this node stopped"}
 	case !member || !self.Voter:
 		return r.refuse(op, r.cfg.ID, "it is not a voter")
 	case standing.Term != term || standing.Leads || standing.Candidate:
 		return r.refuse(op, r.cfg.ID, fmt.Sprintf("it does not follow in term %d any more", term))
 	}
-	if err := r.handOver(ctx, r.timeoutNow()); err != nil {
+	if err := r.sendToSelf(ctx, r.timeoutNow()); err != nil {
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Key: r.cfg.ID, Err: err}
 	}
 	return nil
@@ -93,8 +93,8 @@ func (r *Replica) timeoutNow() *raft.TimeoutNowRequest {
 	}}
 }
 
-func (r *Replica) handOver(ctx context.Context, request *raft.TimeoutNowRequest) error {
-	ctx, cancel := context.WithTimeout(ctx, campaignWait)
+func (r *Replica) sendToSelf(ctx context.Context, request *raft.TimeoutNowRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, campaignTimeout)
 	defer cancel()
 	return r.trans.local(ctx, request)
 }

@@ -68,7 +68,7 @@ func TestCampaign_Refuses(t *testing.T) {
 			t.Errorf("%s: %v, want refused", name, err)
 		}
 	}
-	_ = follower.replica.latch.fail(errors.New("on purpose"))
+	_ = follower.replica.failStop.fail(errors.New("on purpose"))
 	if err := follower.replica.Campaign(t.Context(), term); !errors.Is(err, hawser.ErrUnavailable) {
 		t.Errorf("stopped: %v", err)
 	}
@@ -83,8 +83,8 @@ func TestCampaign_NeverComesLate(t *testing.T) {
 	trans := &transport{consumer: make(chan raft.RPC), stopping: make(chan struct{})}
 	r := &Replica{trans: trans}
 	begin := time.Now()
-	err := r.handOver(t.Context(), nil)
-	if took := time.Since(begin); err == nil || took < campaignWait || took > 10*campaignWait {
+	err := r.sendToSelf(t.Context(), nil)
+	if took := time.Since(begin); err == nil || took < campaignTimeout || took > 10*campaignTimeout {
 		t.Fatalf("%v after %v", err, took)
 	}
 	select {

@@ -30,7 +30,7 @@ func (r *Replica) checkParts() error {
 	if err := r.checkLog(meta); err != nil {
 		return err
 	}
-	r.logs.configs = configs{{meta.ConfigurationIndex, conf}}
+	r.logs.configs = configHistory{{meta.ConfigurationIndex, conf}}
 	if err := r.logs.scan(meta.Index + 1); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (r *Replica) checkLog(meta fsm.Meta) error {
 		return nil
 	}
 	var l raft.Log
-	if err := guarded(r.logs.path, "read the log", func() error { return r.logs.read(meta.Index, &l) }); err != nil {
+	if err := catchPanic(r.logs.path, "read the log", func() error { return r.logs.read(meta.Index, &l) }); err != nil {
 		return err
 	}
 	if l.Term != meta.Term {
@@ -82,7 +82,7 @@ func (r *Replica) checkTerm(meta fsm.Meta) error {
 	term := meta.Term
 	if _, last := r.logs.bounds(); last != 0 {
 		var l raft.Log
-		if err := guarded(r.logs.path, "read the log", func() error { return r.logs.read(last, &l) }); err != nil {
+		if err := catchPanic(r.logs.path, "read the log", func() error { return r.logs.read(last, &l) }); err != nil {
 			return err
 		}
 		term = max(term, l.Term)

@@ -15,7 +15,7 @@ import (
 
 // A directory whose parts do not fit together is refused, closed, and refused
 // again with a hint; the reason names the part.
-func TestOpen_QuarantinesWhatDoesNotFit(t *testing.T) {
+func TestOpen_QuarantinesInconsistentDirectory(t *testing.T) {
 	remove := func(names ...string) func(*testing.T, string) {
 		return func(t *testing.T, dir string) {
 			t.Helper()
@@ -46,7 +46,7 @@ func TestOpen_QuarantinesWhatDoesNotFit(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			g := newGroup(t, 1, littleLog)
+			g := newGroup(t, 1, smallRetention)
 			m := g.leader()
 			g.propose(m, 10, 100)
 			if err := m.replica.Snapshot(); err != nil { // so that the log does not begin at 1

@@ -35,13 +35,13 @@ func (c Configuration) Voters() []string {
 	return ids
 }
 
-// configMark is a configuration and the entry that made it.
-type configMark struct {
+// configEntry is a configuration and the entry that made it.
+type configEntry struct {
 	index uint64
 	conf  raft.Configuration
 }
 
-func (m configMark) export() Configuration {
+func (m configEntry) export() Configuration {
 	c := Configuration{Index: m.index}
 	for _, s := range m.conf.Servers {
 		c.Servers = append(c.Servers, Server{ID: string(s.ID), Voter: s.Suffrage == raft.Voter})
@@ -49,13 +49,13 @@ func (m configMark) export() Configuration {
 	return c
 }
 
-// configs are the configurations in the log, oldest first, after the one that
+// configHistory are the configurations in the log, oldest first, after the one that
 // the machine has. raft does not tell the index of the latest one, which a
 // conditional change of it needs.
-type configs []configMark
+type configHistory []configEntry
 
-// note takes up l if it is a configuration.
-func (c *configs) note(l *raft.Log) {
+// add takes up l if it is a configuration.
+func (c *configHistory) add(l *raft.Log) {
 	if l.Type != raft.LogConfiguration {
 		return
 	}
@@ -63,25 +63,25 @@ func (c *configs) note(l *raft.Log) {
 	if err != nil {
 		return // raft itself cannot decode it either and says so
 	}
-	*c = append(*c, configMark{l.Index, conf})
+	*c = append(*c, configEntry{l.Index, conf})
 }
 
 // truncate forgets the configurations at and after index.
-func (c *configs) truncate(index uint64) {
-	*c = slices.DeleteFunc(*c, func(m configMark) bool { return m.index >= index })
+func (c *configHistory) truncate(index uint64) {
+	*c = slices.DeleteFunc(*c, func(m configEntry) bool { return m.index >= index })
 }
 
 // committed forgets the configurations before the one of index.
-func (c *configs) committed(index uint64) {
-	i := slices.IndexFunc(*c, func(m configMark) bool { return m.index == index })
+func (c *configHistory) committed(index uint64) {
+	i := slices.IndexFunc(*c, func(m configEntry) bool { return m.index == index })
 	if i > 0 {
 		*c = slices.Delete(*c, 0, i)
 	}
 }
 
-func (c configs) latest() configMark {
+func (c configHistory) latest() configEntry {
 	if len(c) == 0 {
-		return configMark{}
+		return configEntry{}
 	}
 	return c[len(c)-1]
 }

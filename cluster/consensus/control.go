@@ -7,7 +7,7 @@ import "github.com/hashicorp/raft"
 
 // control reports leadership and configuration, all on this one goroutine.
 func (r *Replica) control() {
-	var seen reported
+	var seen reportedState
 	for {
 		select {
 		case <-r.closing:
@@ -19,8 +19,8 @@ func (r *Replica) control() {
 	}
 }
 
-// reported is the last state that the replica's owner was told.
-type reported struct {
+// reportedState is the last state that the replica's owner was told.
+type reportedState struct {
 	leadership    Leadership
 	configuration uint64
 }
@@ -31,7 +31,7 @@ func (r *Replica) leadership() Leadership {
 	instance := r.raft.Load()
 	for {
 		term := instance.CurrentTerm()
-		leader := r.leads()
+		leader := r.isLeading()
 		if instance.CurrentTerm() == term {
 			return Leadership{Term: term, Leader: leader}
 		}
@@ -40,7 +40,7 @@ func (r *Replica) leadership() Leadership {
 
 // report tells what changed. A leadership that was lost and won again between
 // two samples is told as lost and won: its term is another.
-func (r *Replica) report(seen *reported, now Leadership) {
+func (r *Replica) report(seen *reportedState, now Leadership) {
 	was := seen.leadership
 	if now != was && r.cfg.OnLeadership != nil {
 		if was.Leader {
@@ -62,8 +62,8 @@ func (r *Replica) report(seen *reported, now Leadership) {
 	}
 }
 
-// leads reports whether raft leads and the replica takes part.
-func (r *Replica) leads() bool {
+// isLeading reports whether raft leads and the replica takes part.
+func (r *Replica) isLeading() bool {
 	instance := r.raft.Load()
-	return instance != nil && instance.State() == raft.Leader && r.latch.Err() == nil
+	return instance != nil && instance.State() == raft.Leader && r.failStop.Err() == nil
 }

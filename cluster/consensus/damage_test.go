@@ -18,15 +18,15 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// soundEntries is how many entries are in the log of soundDir.
-const soundEntries = 150
+// intactEntries is how many entries are in the log of intactDir.
+const intactEntries = 150
 
-// soundDir makes a directory with a log of several files, term and vote.
-func soundDir(t testing.TB, kind string) string {
+// intactDir makes a directory with a log of several files, term and vote.
+func intactDir(t testing.TB, kind string) string {
 	t.Helper()
 	c := logConfig(t, shmDir(t), kind)
 	l := mustOpenLog(t, c)
-	l.store(t, entries(1, soundEntries, 3, 700))
+	l.store(t, entries(1, intactEntries, 3, 700))
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func soundDir(t testing.TB, kind string) string {
 }
 
 // readAll opens everything in dir as a replica would and compares it with what
-// soundDir stored. It returns the error that named the damage, nil if all is
+// intactDir stored. It returns the error that named the damage, nil if all is
 // right; wrong bytes fail the test.
 func readAll(t testing.TB, dir, kind string) error {
 	t.Helper()
@@ -52,11 +52,11 @@ func readAll(t testing.TB, dir, kind string) error {
 	}
 	defer func() { _ = l.Close() }()
 	first, last := l.bounds()
-	if first != 1 || last != soundEntries {
-		t.Errorf("log is [%d, %d], stored was [1, %d]", first, last, soundEntries)
+	if first != 1 || last != intactEntries {
+		t.Errorf("log is [%d, %d], stored was [1, %d]", first, last, intactEntries)
 		return nil
 	}
-	for _, w := range entries(1, soundEntries, 3, 700) {
+	for _, w := range entries(1, intactEntries, 3, 700) {
 		var got raft.Log
 		if err := l.GetLog(w.Index, &got); err != nil {
 			return err
@@ -65,7 +65,7 @@ func readAll(t testing.TB, dir, kind string) error {
 			t.Errorf("entry %d: wrong bytes", w.Index)
 		}
 	}
-	s, err := openStable(filepath.Join(dir, stableFile), false, l.latch)
+	s, err := openStable(filepath.Join(dir, stableFile), false, l.failStop)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func checkNamed(t *testing.T, err error, dir, file string) {
 // bytes, a shorter log, an older vote, or a panic.
 func TestDamage(t *testing.T) {
 	for _, kind := range logKinds {
-		sound := soundDir(t, kind)
+		sound := intactDir(t, kind)
 		if err := readAll(t, sound, kind); err != nil {
 			t.Fatal(err)
 		}
@@ -127,7 +127,7 @@ func damageFile(t *testing.T, sound, kind, file string) {
 		t.Fatal(err)
 	}
 	used := len(bytes.TrimRight(whole, "\x00"))
-	if encrypting != nil && filepath.Ext(file) == ".wal" && used < 100 {
+	if testKeys != nil && filepath.Ext(file) == ".wal" && used < 100 {
 		return // a new file, which has no entry to lose
 	}
 	try := func(what string, must bool, damage func(path string) error) {
@@ -183,7 +183,7 @@ func TestDamage_TornTailIsCut(t *testing.T) {
 	c := logConfig(t, t.TempDir(), LogWAL)
 	l := mustOpenLog(t, c)
 	l.store(t, entries(1, 10, 1, 100))
-	before := l.mark.path
+	before := l.endMarker.path
 	marked, err := os.ReadFile(before)
 	if err != nil {
 		t.Fatal(err)

@@ -25,8 +25,8 @@ func (panicking) Apply([]fsm.Entry) ([]fsm.Applied, error) { panic("a defect") }
 func TestMachineFSM_DefectIsNoDamage(t *testing.T) {
 	dir := t.TempDir()
 	var halted error
-	l := newLatch(disk.OS, dir, time.Minute, testLogger(t), func(err error) { halted = err })
-	f := &machineFSM{machine: panicking{}, latch: l}
+	l := newFailStop(disk.OS, dir, time.Minute, testLogger(t), func(err error) { halted = err })
+	f := &machineFSM{machine: panicking{}, failStop: l}
 	if answers := f.ApplyBatch([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogCommand}}); len(answers) != 1 {
 		t.Fatalf("%d answers", len(answers))
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// floor has the entries that this replica has known to be committed, kept across restarts: the
+// commitIndexFile has the entries that this replica has known to be committed, kept across restarts: the
 // newest entry, and the first one of each term. raft forgets it: after a start a
 // follower takes all of its log that the machine has not made durable for open, and
 // a leader of voters that forgot acknowledged entries could have them removed here
@@ -29,52 +29,52 @@ import (
 //	+-----------------+-----------------+-----------------+
 //	| index (u64, LE) | term (u64, LE)  | CRC32C (u32)    |
 //	+-----------------+-----------------+-----------------+
-type floor struct {
+type commitIndexFile struct {
 	f disk.File
 
-	mu     sync.Mutex
-	last   entryID
-	starts [floorTerms]entryID
+	mu         sync.Mutex
+	last       entryID
+	termStarts [commitFileTerms]entryID
 }
 
 const (
-	floorFile   = "committed"
-	floorTerms  = 1024
-	floorRecord = 20
+	commitFileName   = "committed"
+	commitFileTerms  = 1024
+	commitRecordSize = 20
 )
 
-// openFloor opens the floor in the data directory dir, or makes one that knows
+// openCommitIndexFile opens the floor in the data directory dir, or makes one that knows
 // nothing. A record that makes no sense counts as none: a crash cut the write.
-func openFloor(files disk.FS, dir string) (*floor, error) {
-	f, err := files.OpenFile(filepath.Join(dir, floorFile), os.O_RDWR|os.O_CREATE, 0o600)
+func openCommitIndexFile(files disk.FS, dir string) (*commitIndexFile, error) {
+	f, err := files.OpenFile(filepath.Join(dir, commitFileName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	b := make([]byte, (1+floorTerms)*floorRecord)
+	b := make([]byte, (1+commitFileTerms)*commitRecordSize)
 	n, _ := f.ReadAt(b, 0) // a new file is short
-	floor := parseFloor(b[:n])
-	floor.f = f
-	return floor, nil
+	file := parseCommitIndexFile(b[:n])
+	file.f = f
+	return file, nil
 }
 
-func parseFloor(b []byte) *floor {
-	floor := &floor{last: decodeFloor(b)}
-	for i := range floor.starts {
-		if at := (1 + i) * floorRecord; at < len(b) {
-			floor.starts[i] = decodeFloor(b[at:])
+func parseCommitIndexFile(b []byte) *commitIndexFile {
+	file := &commitIndexFile{last: decodeCommitRecord(b)}
+	for i := range file.termStarts {
+		if at := (1 + i) * commitRecordSize; at < len(b) {
+			file.termStarts[i] = decodeCommitRecord(b[at:])
 		}
 	}
-	return floor
+	return file
 }
 
 // ReadFloor returns index and term of the newest entry that the replica in the
 // data directory dir has known to be committed, zeros if that is not known.
 func ReadFloor(files disk.FS, dir string) (index, term uint64) {
-	b, err := disk.ReadFile(files, filepath.Join(dir, floorFile))
+	b, err := disk.ReadFile(files, filepath.Join(dir, commitFileName))
 	if err != nil {
 		return 0, 0
 	}
-	id := decodeFloor(b)
+	id := decodeCommitRecord(b)
 	return id.index, id.term
 }
 
@@ -82,47 +82,47 @@ func ReadFloor(files disk.FS, dir string) (index, term uint64) {
 // entry that cannot be in one history with the entry of the given index and term, committed
 // elsewhere. See [Replica.Contradicts].
 func FloorContradicts(files disk.FS, dir string, index, term uint64) bool {
-	b, err := disk.ReadFile(files, filepath.Join(dir, floorFile))
+	b, err := disk.ReadFile(files, filepath.Join(dir, commitFileName))
 	if err != nil {
 		return false
 	}
-	return parseFloor(b).contradicts(entryID{index, term}) != (entryID{})
+	return parseCommitIndexFile(b).contradicts(entryID{index, term}) != (entryID{})
 }
 
-func encodeFloor(id entryID) []byte {
-	b := make([]byte, 0, floorRecord)
+func encodeCommitRecord(id entryID) []byte {
+	b := make([]byte, 0, commitRecordSize)
 	b = binary.LittleEndian.AppendUint64(b, id.index)
 	b = binary.LittleEndian.AppendUint64(b, id.term)
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// decodeFloor reads the record that b begins with.
-func decodeFloor(b []byte) entryID {
-	if len(b) < floorRecord || crc32.Checksum(b[:16], castagnoli) != binary.LittleEndian.Uint32(b[16:]) {
+// decodeCommitRecord reads the record that b begins with.
+func decodeCommitRecord(b []byte) entryID {
+	if len(b) < commitRecordSize || crc32.Checksum(b[:16], castagnoli) != binary.LittleEndian.Uint32(b[16:]) {
 		return entryID{}
 	}
 	return entryID{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
 }
 
-// raise takes up committed entries, in order; only one call runs at a time. A write that
+// advance takes up committed entries, in order; only one call runs at a time. A write that
 // fails is left to the log, which writes to the same disk and knows what to do about it.
 // No lock is held meanwhile: raft asks what is committed while the disk is slow.
-func (f *floor) raise(logs []*raft.Log) {
+func (f *commitIndexFile) advance(logs []*raft.Log) {
 	if f == nil {
 		return
 	}
-	starts, last := f.raised(logs)
+	starts, last := f.record(logs)
 	for _, id := range starts {
-		_, _ = f.f.WriteAt(encodeFloor(id), int64(1+id.term%floorTerms)*floorRecord)
+		_, _ = f.f.WriteAt(encodeCommitRecord(id), int64(1+id.term%commitFileTerms)*commitRecordSize)
 	}
 	if last != (entryID{}) {
-		_, _ = f.f.WriteAt(encodeFloor(last), 0)
+		_, _ = f.f.WriteAt(encodeCommitRecord(last), 0)
 	}
 }
 
-// raised returns the entries of logs that are the first of their term, and the newest
+// record returns the entries of logs that are the first of their term, and the newest
 // one, zero if none is new.
-func (f *floor) raised(logs []*raft.Log) (starts []entryID, last entryID) {
+func (f *commitIndexFile) record(logs []*raft.Log) (starts []entryID, last entryID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, l := range logs {
@@ -131,7 +131,7 @@ func (f *floor) raised(logs []*raft.Log) (starts []entryID, last entryID) {
 			continue
 		}
 		if id.term > f.last.term {
-			f.starts[id.term%floorTerms] = id
+			f.termStarts[id.term%commitFileTerms] = id
 			starts = append(starts, id)
 		}
 		f.last, last = id, id
@@ -140,7 +140,7 @@ func (f *floor) raised(logs []*raft.Log) (starts []entryID, last entryID) {
 }
 
 // newest returns the newest entry known to be committed.
-func (f *floor) newest() entryID {
+func (f *commitIndexFile) newest() entryID {
 	if f == nil {
 		return entryID{}
 	}
@@ -152,13 +152,13 @@ func (f *floor) newest() entryID {
 // contradicts returns a committed entry that cannot be in one history with the
 // committed entry id: it is not after that one, and of a newer term. Terms only go up
 // along a log.
-func (f *floor) contradicts(id entryID) entryID {
+func (f *commitIndexFile) contradicts(id entryID) entryID {
 	if f == nil || id.index == 0 {
 		return entryID{}
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, start := range f.starts {
+	for _, start := range f.termStarts {
 		if start.term > id.term && start.index <= id.index {
 			return start
 		}
@@ -166,7 +166,7 @@ func (f *floor) contradicts(id entryID) entryID {
 	return entryID{}
 }
 
-func (f *floor) Close() error {
+func (f *commitIndexFile) Close() error {
 	if f == nil {
 		return nil
 	}
@@ -176,7 +176,7 @@ func (f *floor) Close() error {
 // Committed returns index and term of the newest entry that this replica has ever
 // known to be committed, zeros for none.
 func (r *Replica) Committed() (index, term uint64) {
-	id := r.floor.newest()
+	id := r.commitFile.newest()
 	return id.index, id.term
 }
 
@@ -184,6 +184,6 @@ func (r *Replica) Committed() (index, term uint64) {
 // with the entry of the given index and term, committed elsewhere; zeros for none. Of
 // two histories only the one that broke off is told so: the newer term counts.
 func (r *Replica) Contradicts(index, term uint64) (otherIndex, otherTerm uint64) {
-	id := r.floor.contradicts(entryID{index, term})
+	id := r.commitFile.contradicts(entryID{index, term})
 	return id.index, id.term
 }

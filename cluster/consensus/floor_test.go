@@ -23,21 +23,21 @@ func termsOf(from, to, term uint64) (logs []*raft.Log) {
 // Claim: of two histories that broke off from each other, each knows that the other one
 // contradicts it exactly when that one ends in an older term; and a history that merely
 // lags contradicts none.
-func TestFloor_Contradicts(t *testing.T) {
-	open := func() *floor {
-		f, err := openFloor(disk.OS, t.TempDir())
+func TestCommitIndexFile_Contradicts(t *testing.T) {
+	open := func() *commitIndexFile {
+		f, err := openCommitIndexFile(disk.OS, t.TempDir())
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = f.Close() })
-		f.raise(append(termsOf(1, 10, 1), termsOf(11, 50, 5)...))
+		f.advance(append(termsOf(1, 10, 1), termsOf(11, 50, 5)...))
 		return f
 	}
 	lost, present, lagging := open(), open(), open()
-	lost.raise(termsOf(51, 60, 5))
-	present.raise(termsOf(52, 55, 7))
+	lost.advance(termsOf(51, 60, 5))
+	present.advance(termsOf(52, 55, 7))
 	for name, test := range map[string]struct {
-		at   *floor
+		at   *commitIndexFile
 		id   entryID
 		want entryID
 	}{
@@ -56,20 +56,20 @@ func TestFloor_Contradicts(t *testing.T) {
 }
 
 // Claim: the floor is there after a restart, and a record that was cut counts as none.
-func TestFloor_Lasts(t *testing.T) {
+func TestCommitIndexFile_SurvivesRestart(t *testing.T) {
 	dir := t.TempDir()
-	f, err := openFloor(disk.OS, dir)
+	f, err := openCommitIndexFile(disk.OS, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.raise(append(termsOf(1, 10, 1), termsOf(11, 20, 1025+1)...)) // in the place of term 2
+	f.advance(append(termsOf(1, 10, 1), termsOf(11, 20, 1025+1)...)) // in the place of term 2
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if index, term := ReadFloor(disk.OS, dir); index != 20 || term != 1026 {
 		t.Errorf("entry %d of term %d", index, term)
 	}
-	if f, err = openFloor(disk.OS, dir); err != nil {
+	if f, err = openCommitIndexFile(disk.OS, dir); err != nil {
 		t.Fatal(err)
 	}
 	if got := f.contradicts(entryID{15, 1}); got != (entryID{11, 1026}) {
@@ -78,10 +78,10 @@ func TestFloor_Lasts(t *testing.T) {
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Truncate(filepath.Join(dir, floorFile), floorRecord-1); err != nil {
+	if err := os.Truncate(filepath.Join(dir, commitFileName), commitRecordSize-1); err != nil {
 		t.Fatal(err)
 	}
-	if f, err = openFloor(disk.OS, dir); err != nil || f.newest() != (entryID{}) {
+	if f, err = openCommitIndexFile(disk.OS, dir); err != nil || f.newest() != (entryID{}) {
 		t.Errorf("cut short: %v, %v", f.newest(), err)
 	}
 	_ = f.Close()

@@ -26,5 +26,5 @@ func ConfigurationOf(meta fsm.Meta) (Configuration, error) {
 	if err != nil {
 		return Configuration{}, damaged("state", "configuration: %w", err)
 	}
-	return configMark{meta.ConfigurationIndex, conf}.export(), nil
+	return configEntry{meta.ConfigurationIndex, conf}.export(), nil
 }

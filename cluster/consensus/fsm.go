@@ -20,12 +20,12 @@ import (
 // the machine it applies nothing more.
 type machineFSM struct {
 	machine   Machine
-	latch     *latch
+	failStop  *failStop
 	onApplied func([]fsm.Applied)
 	// onConfiguration is told of each committed configuration.
 	onConfiguration func(index uint64)
-	// floor is told what is committed, before anybody is told that it is applied.
-	floor *floor
+	// commitFile is told what is committed, before anybody is told that it is applied.
+	commitFile *commitIndexFile
 }
 
 var (
@@ -48,9 +48,9 @@ func (f *machineFSM) ApplyBatch(logs []*raft.Log) []any {
 			configuration = e.Index
 		}
 	}
-	f.floor.raise(logs)
+	f.commitFile.advance(logs)
 	var applied []fsm.Applied
-	err := f.latch.do(halt.Engine, "state", "apply", func() error {
+	err := f.failStop.do(halt.Engine, "state", "apply", func() error {
 		var err error
 		applied, err = f.apply(entries)
 		return err
@@ -78,7 +78,7 @@ func (f *machineFSM) apply(entries []fsm.Entry) (applied []fsm.Applied, err erro
 		case interface{ Addr() uintptr }:
 			panic(p)
 		default:
-			f.latch.logger.Error("the state machine panicked", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+			f.failStop.logger.Error("the state machine panicked", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
 			err = &halt.Error{
 				Reason: halt.Engine, Where: "state", Err: fmt.Errorf("the state machine panicked: %v", p),
 				Hint: "a defect of this program, not of the files: report it, and start the node again with a corrected version",
@@ -90,7 +90,7 @@ func (f *machineFSM) apply(entries []fsm.Entry) (applied []fsm.Applied, err erro
 
 // Snapshot implements raft.FSM.
 func (f *machineFSM) Snapshot() (raft.FSMSnapshot, error) {
-	if err := f.latch.Err(); err != nil {
+	if err := f.failStop.Err(); err != nil {
 		return nil, fmt.Errorf("%w: %w", errMachineIsStopped, err)
 	}
 	return persister{f}, nil
@@ -102,7 +102,7 @@ type persister struct{ f *machineFSM }
 // Persist implements raft.FSMSnapshot. When it returns, everything that raft
 // delivered before Snapshot is durable, and raft may truncate the log.
 func (p persister) Persist(sink raft.SnapshotSink) error {
-	if err := p.f.latch.do(halt.Engine, "state", "flush", p.f.machine.Flush); err != nil {
+	if err := p.f.failStop.do(halt.Engine, "state", "flush", p.f.machine.Flush); err != nil {
 		return err
 	}
 	return sink.Close()

@@ -197,13 +197,13 @@ func (g *group) open(id string) (*member, error) {
 		g.members[id] = m
 	}
 	var err error
-	if m.machine, err = fsm.Open(filepath.Join(m.dir, "state"), fsm.Options{Keys: encrypting}); err != nil {
+	if m.machine, err = fsm.Open(filepath.Join(m.dir, "state"), fsm.Options{Keys: testKeys}); err != nil {
 		return nil, err
 	}
 	cfg := Config{
 		ID: id, Dir: m.dir, Machine: m.machine, Streams: g.hub.listen(g.t, id), Logger: testLogger(g.t).With("node", id),
 		Halt: m.halt, OnApplied: m.applied, OnLeadership: m.led, OnConfiguration: m.configured, Timeouts: fast,
-		Retention: Retention{SegmentBytes: 1 << 20}, Keys: encrypting,
+		Retention: Retention{SegmentBytes: 1 << 20}, Keys: testKeys,
 		OnOffer: func() bool { m.offered.Store(true); return m.adopted.Load() },
 	}
 	if g.tune != nil {

@@ -80,7 +80,7 @@ func TestReplica_SnapshotLivelockOfPlainRaft(t *testing.T) {
 	for name, to := range map[string]uint64{"stale past it": 9, "stale up to it": 5} {
 		t.Run(name, func(t *testing.T) {
 			h := newHub()
-			a := plain(t, h, "A")
+			a := newPlainTransport(t, h, "A")
 			conf := raft.DefaultConfig()
 			conf.HeartbeatTimeout, conf.ElectionTimeout = time.Minute, time.Minute
 			conf.LocalID, conf.Logger = "A", logging.HCLog(testLogger(t).Handler())
@@ -93,7 +93,7 @@ func TestReplica_SnapshotLivelockOfPlainRaft(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer r.Shutdown()
-			s := &script{t, plain(t, h, "C")}
+			s := &script{t, newPlainTransport(t, h, "C")}
 			s.stale(to)
 			for range 4 {
 				if err := s.install(&raft.SnapshotMeta{Version: 1, Index: 5, Term: 3, Configuration: abc, ConfigurationIndex: 1}, []byte("S5")); err != nil {
@@ -119,7 +119,7 @@ func TestReplica_CrashBetweenSwapAndReset(t *testing.T) {
 				if err := a.replica.Bootstrap([]string{"A", "B", "C"}); err != nil {
 					t.Fatal(err)
 				}
-				s := &script{t, plain(t, g.hub, "C")}
+				s := &script{t, newPlainTransport(t, g.hub, "C")}
 				s.stale(9)
 				dir, meta := checkpointDir(t, g.base, 5, 3)
 				// Do by hand what Adopt does, up to the crash.

@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// latch is a replica's fail-stop. The first failure of a store closes it for
+// failStop is a replica's fail-stop. The first failure of a store closes it for
 // good: from then on no store writes or reads, the transport neither sends
 // nor takes anything, and the node has been told to halt.
 //
@@ -33,16 +33,16 @@ import (
 // committed entry cannot be read. To let the node stop in order, such a call that
 // fails while raft runs does not return: it waits until the replica closes and
 // then ends raft's goroutine.
-type latch struct {
+type failStop struct {
 	files disk.FS
 	dir   string
 	// disk is told of every write that returned. Reads do not count: what the kernel holds in
 	// memory is read from a disk that hangs too.
-	disk    *disk.Progress
-	hang    time.Duration
-	logger  *slog.Logger
-	halt    halt.Func
-	stopped chan struct{} // closed by the first failure
+	disk        *disk.Progress
+	hangTimeout time.Duration
+	logger      *slog.Logger
+	halt        halt.Func
+	stopped     chan struct{} // closed by the first failure
 
 	// running: raft runs, so its failed calls park. parked is closed by unpark.
 	running atomic.Bool
@@ -53,12 +53,12 @@ type latch struct {
 	err error // guarded by mu; set before stopped is closed
 }
 
-func newLatch(files disk.FS, dir string, hang time.Duration, logger *slog.Logger, h halt.Func) *latch {
-	return &latch{files: files, dir: dir, disk: &disk.Progress{}, hang: hang, logger: logger, halt: h, stopped: make(chan struct{}), parked: make(chan struct{})}
+func newFailStop(files disk.FS, dir string, hang time.Duration, logger *slog.Logger, h halt.Func) *failStop {
+	return &failStop{files: files, dir: dir, disk: &disk.Progress{}, hangTimeout: hang, logger: logger, halt: h, stopped: make(chan struct{}), parked: make(chan struct{})}
 }
 
 // Err returns the failure, nil while there is none.
-func (l *latch) Err() error {
+func (l *failStop) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err
@@ -66,7 +66,7 @@ func (l *latch) Err() error {
 
 // fail closes the latch and returns the error that closed it, which is err
 // only the first time. A damaged directory is quarantined.
-func (l *latch) fail(err error) error {
+func (l *failStop) fail(err error) error {
 	l.mu.Lock()
 	if l.err != nil {
 		defer l.mu.Unlock()
@@ -84,23 +84,23 @@ func (l *latch) fail(err error) error {
 	return err
 }
 
-// watch closes the latch if the returned func is not called while nothing else returned from
+// watchForHang closes the latch if the returned func is not called while nothing else returned from
 // the disk for the hang limit either: a disk that works may take longer than that for one
 // operation. The operation that hangs is not interrupted: nothing can do that.
-func (l *latch) watch(reason halt.Reason, where, what string) (done func()) {
+func (l *failStop) watchForHang(reason halt.Reason, where, what string) (done func()) {
 	var returned atomic.Bool
 	began := time.Now()
-	t := time.AfterFunc(l.hang, func() {
-		if time.Since(began) > l.hang+stoodStill {
+	t := time.AfterFunc(l.hangTimeout, func() {
+		if time.Since(began) > l.hangTimeout+pauseThreshold {
 			began = time.Now()
 		}
-		if !l.disk.Hangs(began, l.hang, returned.Load) {
+		if !l.disk.Hangs(began, l.hangTimeout, returned.Load) {
 			return
 		}
 		// The file system hangs, so nothing is written on this path.
 		_ = l.fail(&halt.Error{
 			Reason: halt.Hung, Where: where, Hint: "check the disk",
-			Err: fmt.Errorf("%s (%v) did not return within %v, and nothing else did", what, reason, l.hang),
+			Err: fmt.Errorf("%s (%v) did not return within %v, and nothing else did", what, reason, l.hangTimeout),
 		})
 	})
 	return func() {
@@ -109,56 +109,56 @@ func (l *latch) watch(reason halt.Reason, where, what string) (done func()) {
 	}
 }
 
-// stoodStill is how late a timer is only when the process did not run.
-const stoodStill = time.Second
+// pauseThreshold is how late a timer is only when the process did not run.
+const pauseThreshold = time.Second
 
 // do runs one operation of the store at where under the latch: not at all
 // after a failure, watched, and with any error or panic closing the latch.
 // raft.ErrLogNotFound is an answer, not a failure, and is returned as it is.
-func (l *latch) do(reason halt.Reason, where, what string, op func() error) error {
+func (l *failStop) do(reason halt.Reason, where, what string, op func() error) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	defer l.watch(reason, where, what)()
-	err := guarded(where, what, op)
+	defer l.watchForHang(reason, where, what)()
+	err := catchPanic(where, what, op)
 	if err == nil || err == raft.ErrLogNotFound { //nolint:errorlint // raft compares with ==, so must we
 		return err
 	}
 	return l.fail(halt.Wrap(reason, where, fmt.Errorf("%s: %w", what, err)))
 }
 
-// guarded runs op and turns a panic, or a fault on a mapped file that became
+// catchPanic runs op and turns a panic, or a fault on a mapped file that became
 // shorter, into an error of reason Damaged: bbolt and raft-wal answer damaged
 // files with both.
-func guarded(where, what string, op func() error) (err error) {
+func catchPanic(where, what string, op func() error) (err error) {
 	old := debug.SetPanicOnFault(true)
 	defer debug.SetPanicOnFault(old)
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%s: %w", what, panicked(where, p))
+			err = fmt.Errorf("%s: %w", what, panicError(where, p))
 		}
 	}()
 	return op()
 }
 
-// panicked returns the error for a panic on the file at where. The kernel answers an access
+// panicError returns the error for a panic on the file at where. The kernel answers an access
 // to a mapped page in the same way when the file is too short and when the page cannot be
 // read, so the file is read again to tell the two apart.
-func panicked(where string, p any) error {
+func panicError(where string, p any) error {
 	err, ok := p.(error)
 	if !ok {
 		return damaged(where, "%v", p)
 	}
 	if _, fault := p.(interface{ Addr() uintptr }); fault {
-		if rerr := readThrough(where); halt.FromSystem(rerr) {
+		if rerr := checkReadable(where); halt.FromSystem(rerr) {
 			return rerr
 		}
 	}
 	return damaged(where, "%w", err)
 }
 
-// readThrough reads the mapped file at path, if it is one, and returns the error.
-func readThrough(path string) error {
+// checkReadable reads the mapped file at path, if it is one, and returns the error.
+func checkReadable(path string) error {
 	info, err := disk.OS.Stat(path)
 	if err != nil || !info.Mode().IsRegular() {
 		return err
@@ -172,7 +172,7 @@ func readThrough(path string) error {
 }
 
 // park returns err, unless raft runs: then it does not return after an error.
-func (l *latch) park(err error) error {
+func (l *failStop) park(err error) error {
 	if err == nil || !l.running.Load() {
 		return err
 	}
@@ -182,4 +182,4 @@ func (l *latch) park(err error) error {
 }
 
 // unpark ends the goroutines that are parked.
-func (l *latch) unpark() { l.once.Do(func() { close(l.parked) }) }
+func (l *failStop) unpark() { l.once.Do(func() { close(l.parked) }) }

@@ -17,16 +17,16 @@ import (
 // return: its goroutine ends, running its deferred calls, when the replica closes.
 // The second was seen when a table of the engine was damaged while a message of the
 // leader was being dealt with.
-func TestLatch_FailedCallsOfRaftPark(t *testing.T) {
+func TestFailStop_ParksFailedRaftCalls(t *testing.T) {
 	for name, call := range map[string]func(*stableStore, *logStore) error{
 		"write the term":         func(s *stableStore, _ *logStore) error { return s.SetUint64([]byte(keyTerm), 9) },
 		"read a committed entry": func(_ *stableStore, l *logStore) error { return l.GetLog(5, &raft.Log{}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			stable, h := openTestStable(t, t.TempDir())
-			logs := &logStore{latch: stable.latch, progress: &fakeProgress{}, path: "wal", first: 1, last: 10}
-			stable.latch.running.Store(true)
-			_ = stable.latch.fail(halt.Wrap(halt.Log, "wal", filepath.ErrBadPattern))
+			logs := &logStore{failStop: stable.failStop, progress: &fakeProgress{}, path: "wal", first: 1, last: 10}
+			stable.failStop.running.Store(true)
+			_ = stable.failStop.fail(halt.Wrap(halt.Log, "wal", filepath.ErrBadPattern))
 			returned, ended := make(chan struct{}), make(chan struct{})
 			go func() {
 				defer close(ended)

@@ -57,8 +57,8 @@ func entriesOf(sizes ...int) []*raft.Log {
 	return entries
 }
 
-func TestLink_BatchesFitWhatItCarries(t *testing.T) {
-	l := (&links{}).get("n2")
+func TestLinkRate_LimitsBatchSize(t *testing.T) {
+	l := (&linkRates{}).get("n2")
 	sixteen := make([]int, 16)
 	for i := range sixteen {
 		sixteen[i] = 256 << 10
@@ -68,22 +68,22 @@ func TestLink_BatchesFitWhatItCarries(t *testing.T) {
 		t.Errorf("an unknown link gets %d entries, want 4", got)
 	}
 	for range 12 {
-		l.carried(1<<20, 10*time.Millisecond, false)
+		l.observe(1<<20, 10*time.Millisecond, false)
 	}
 	if got := fit(); got != 16 {
 		t.Errorf("a fast link gets %d entries, want all 16", got)
 	}
 	for range 30 {
-		l.carried(256<<10, 5*time.Second, true)
+		l.observe(256<<10, 5*time.Second, true)
 	}
 	if got := fit(); got != 1 {
 		t.Errorf("a link that carries nothing gets %d entries, want 1", got)
 	}
-	if got := l.time(256 << 10); got != time.Minute+4*time.Second {
+	if got := l.transferTime(256 << 10); got != time.Minute+4*time.Second {
 		t.Errorf("one entry gets %v, want the time that it needs at %d bytes a second", got, minRate)
 	}
-	l.carried(100, time.Second, false)
-	if got := l.time(256 << 10); got != time.Minute+4*time.Second {
+	l.observe(100, time.Second, false)
+	if got := l.transferTime(256 << 10); got != time.Minute+4*time.Second {
 		t.Errorf("a small call changed the rate: one entry gets %v", got)
 	}
 }
@@ -91,15 +91,15 @@ func TestLink_BatchesFitWhatItCarries(t *testing.T) {
 // A peer whose disk stood still for a while gets full batches again, also where they are
 // so small that none shows what the link carries. Small calls never make it look faster
 // than an unknown one: on a slow link they pass as fast as on any other.
-func TestLink_SmallCallsBringFullBatchesBack(t *testing.T) {
-	l := (&links{}).get("n2")
+func TestLinkRate_RecoversAfterSmallCalls(t *testing.T) {
+	l := (&linkRates{}).get("n2")
 	sixteen := make([]int, 16)
 	for i := range sixteen {
 		sixteen[i] = 4 << 10
 	}
 	call := func(took time.Duration, givenUp bool) int {
 		entries, size := l.fit(entriesOf(sixteen...), 600*time.Millisecond)
-		l.carried(size, took, givenUp)
+		l.observe(size, took, givenUp)
 		return len(entries)
 	}
 	for range 20 {
@@ -111,12 +111,12 @@ func TestLink_SmallCallsBringFullBatchesBack(t *testing.T) {
 	if got := call(time.Millisecond, false); got != 16 {
 		t.Errorf("a batch has %d entries, want all 16", got)
 	}
-	l = (&links{}).get("n2")
+	l = (&linkRates{}).get("n2")
 	for range 20 {
-		l.carried(smallCall-1, time.Millisecond, false)
+		l.observe(smallRPCBytes-1, time.Millisecond, false)
 	}
-	if l.rate != firstRate {
-		t.Errorf("small calls show %.0f bytes a second, want at most %d", l.rate, firstRate)
+	if l.rate != initialRate {
+		t.Errorf("small calls show %.0f bytes a second, want at most %d", l.rate, initialRate)
 	}
 }
 
@@ -160,7 +160,7 @@ func TestReplica_CatchesUpOverASlowLink(t *testing.T) {
 // hours.
 func TestReplica_ClosesWhileItSendsItsState(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) {
-		littleLog(c)
+		smallRetention(c)
 		c.Streams = slowStreams{c.Streams, "n3", 10 << 10}
 	})
 	leader := g.leader()
@@ -175,7 +175,7 @@ func TestReplica_ClosesWhileItSendsItsState(t *testing.T) {
 	if err := leader.replica.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
-	awaitStream(t, plain(t, g.hub, "n3"))
+	awaitStream(t, newPlainTransport(t, g.hub, "n3"))
 	g.stop(leader.id) // fails if raft does not stop
 	if err := leader.halted(); err != nil {
 		t.Errorf("the node stops: %v", err)

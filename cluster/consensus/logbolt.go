@@ -15,12 +15,12 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// lockWait bounds the wait for another process that has a bbolt file open.
-const lockWait = 2 * time.Second
+// lockTimeout bounds the wait for another process that has a bbolt file open.
+const lockTimeout = 2 * time.Second
 
 func boltOptions(path string) raftboltdb.Options {
 	return raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
-		Timeout: lockWait, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
+		Timeout: lockTimeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
 	}}
 }
 

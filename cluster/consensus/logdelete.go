@@ -23,7 +23,7 @@ func (s *logStore) DeleteRange(lo, hi uint64) error {
 	if lo <= first && lo <= max(s.progress.Applied(), s.progress.Commit()) {
 		keep := s.keepFrom.Load()
 		if keep <= lo {
-			return s.latch.Err()
+			return s.failStop.Err()
 		}
 		hi = min(hi, keep-1)
 	}
@@ -39,15 +39,15 @@ func (s *logStore) remove(lo, hi uint64) error {
 	s.mu.Unlock()
 	hi = min(hi, last)
 	if first == 0 || lo > hi || hi < first {
-		return s.latch.Err()
+		return s.failStop.Err()
 	}
 	lo = max(lo, first)
 	what := fmt.Sprintf("delete entries %d to %d", lo, hi)
-	err := s.latch.do(halt.Log, s.path, what, func() error {
-		if err := s.mayDelete(lo, hi, first, last); err != nil {
+	err := s.failStop.do(halt.Log, s.path, what, func() error {
+		if err := s.checkDelete(lo, hi, first, last); err != nil {
 			return err
 		}
-		if err := s.lowerMark(lo, hi, first, last); err != nil {
+		if err := s.rewindMarker(lo, hi, first, last); err != nil {
 			return err
 		}
 		return s.backend.DeleteRange(lo, hi)
@@ -58,12 +58,12 @@ func (s *logStore) remove(lo, hi uint64) error {
 	return s.deleted(lo, hi)
 }
 
-// mayDelete returns an error if [lo, hi] holds what must stay.
+// checkDelete returns an error if [lo, hi] holds what must stay.
 //
 // Invariant: an entry that is committed, applied or covered by an installed
 // snapshot is removed only from the front, and only if the machine would have
 // it after a power cut.
-func (s *logStore) mayDelete(lo, hi, first, last uint64) error {
+func (s *logStore) checkDelete(lo, hi, first, last uint64) error {
 	s.mu.Lock()
 	installed := s.installed.index
 	s.mu.Unlock()
@@ -90,8 +90,8 @@ func (s *logStore) mayDelete(lo, hi, first, last uint64) error {
 // contradicted closes the data directory and returns why: a leader has another entry
 // in the place of entry at, although entries up to committed cannot change.
 func (s *logStore) contradicted(at, committed uint64) error {
-	err := Contradicted(s.latch.dir, fmt.Sprintf("entries up to %d are committed here, and the leader has others from %d on", committed, at))
-	return errors.Join(err, Quarantine(s.latch.files, s.latch.dir, err))
+	err := Contradicted(s.failStop.dir, fmt.Sprintf("entries up to %d are committed here, and the leader has others from %d on", committed, at))
+	return errors.Join(err, Quarantine(s.failStop.files, s.failStop.dir, err))
 }
 
 // Contradicted returns the error of a replica whose committed entries are not those of
@@ -106,26 +106,26 @@ func Contradicted(dir, how string) error {
 	}
 }
 
-// lowerMark makes the mark agree with what is left, before it is all that is.
-func (s *logStore) lowerMark(lo, hi, first, last uint64) error {
+// rewindMarker makes the mark agree with what is left, before it is all that is.
+func (s *logStore) rewindMarker(lo, hi, first, last uint64) error {
 	if hi < last {
 		return nil
 	}
 	if lo == first {
-		return s.mark.lower(position{})
+		return s.endMarker.rewind(position{})
 	}
 	var end raft.Log
-	if !s.tail.get(lo-1, &end) {
+	if !s.cache.get(lo-1, &end) {
 		if err := s.read(lo-1, &end); err != nil {
 			return err
 		}
 	}
-	return s.mark.lower(endOf([]raft.Log{end}))
+	return s.endMarker.rewind(endOf([]raft.Log{end}))
 }
 
 // deleted accounts for the removal of [lo, hi].
 func (s *logStore) deleted(lo, hi uint64) error {
-	s.tail.remove(lo, hi)
+	s.cache.remove(lo, hi)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -153,8 +153,8 @@ func (s *logStore) reset(id entryID) error {
 	return s.remove(first, last)
 }
 
-// holds reports whether the log or the installed snapshot has entry id.
-func (s *logStore) holds(id entryID) bool {
+// contains reports whether the log or the installed snapshot has entry id.
+func (s *logStore) contains(id entryID) bool {
 	s.mu.Lock()
 	installed := s.installed
 	s.mu.Unlock()

@@ -56,7 +56,7 @@ func exists(files disk.FS, path string) bool {
 }
 
 // openLog opens the log, or makes an empty one, and checks its end.
-func openLog(c Config, l *latch, progress logProgress) (*logStore, error) {
+func openLog(c Config, l *failStop, progress logProgress) (*logStore, error) {
 	var b backend
 	var bytes int64
 	path := filepath.Join(c.Dir, walDir)
@@ -65,22 +65,22 @@ func openLog(c Config, l *latch, progress logProgress) (*logStore, error) {
 		path = filepath.Join(c.Dir, boltFile)
 		open = func() (err error) { b, bytes, err = openBoltLog(c.FS, path, c.markPath()); return err }
 	}
-	if err := guarded(path, "open the log", open); err != nil {
+	if err := catchPanic(path, "open the log", open); err != nil {
 		return nil, openError(err, path)
 	}
 	if m, ok := c.Machine.(interface{ Disk() *disk.Progress }); ok {
 		l.disk = m.Disk() // one disk has all files of a node
 	}
 	s := &logStore{
-		backend: b, path: path, latch: l, progress: progress,
-		tail: tail{max: c.Retention.CacheBytes}, sizes: sizes{step: min(sizeStep, 1+c.Retention.KeepBytes/16)},
+		backend: b, path: path, failStop: l, progress: progress,
+		cache: logCache{max: c.Retention.CacheBytes}, sizes: sizeIndex{step: min(sizeStep, 1+c.Retention.KeepBytes/16)},
 	}
-	s.pace.progress, s.pace.onAppend = l.disk, c.OnAppend
+	s.latency.progress, s.latency.onAppend = l.disk, c.OnAppend
 	s.keepFrom.Store(math.MaxUint64)
-	if err := guarded(path, "open the log", func() error { return s.recover(c.markPath(), bytes) }); err != nil {
-		_ = guarded(path, "close", b.Close)
-		if s.mark != nil {
-			_ = s.mark.Close()
+	if err := catchPanic(path, "open the log", func() error { return s.recover(c.markPath(), bytes) }); err != nil {
+		_ = catchPanic(path, "close", b.Close)
+		if s.endMarker != nil {
+			_ = s.endMarker.Close()
 		}
 		return nil, openError(err, path)
 	}
@@ -104,7 +104,7 @@ func openReason(err error, reason halt.Reason) halt.Reason {
 func (s *logStore) recover(markPath string, bytes int64) error {
 	var at position
 	var err error
-	if s.mark, at, err = openMark(s.latch.files, markPath); err != nil {
+	if s.endMarker, at, err = openMark(s.failStop.files, markPath); err != nil {
 		return err
 	}
 	if s.first, err = s.backend.FirstIndex(); err != nil {
@@ -144,11 +144,11 @@ func (s *logStore) recover(markPath string, bytes int64) error {
 func (s *logStore) scan(from uint64) error {
 	for i := max(from, s.first); s.first != 0 && i <= s.last; i++ {
 		var l raft.Log
-		if err := guarded(s.path, "read the log", func() error { return s.read(i, &l) }); err != nil {
+		if err := catchPanic(s.path, "read the log", func() error { return s.read(i, &l) }); err != nil {
 			return err
 		}
-		s.configs.note(&l)
-		s.tail.add([]raft.Log{l})
+		s.configs.add(&l)
+		s.cache.add([]raft.Log{l})
 	}
 	return nil
 }

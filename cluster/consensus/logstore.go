@@ -31,11 +31,11 @@ type backend interface {
 // readers, and prefix deletion beside both.
 type logStore struct {
 	backend
-	path  string // for messages
-	latch *latch
-	mark  *mark
-	tail  tail
-	sizes sizes
+	path      string // for messages
+	failStop  *failStop
+	endMarker *logEndMarker
+	cache     logCache
+	sizes     sizeIndex
 	// progress tells what the log may not lose.
 	progress logProgress
 	// onConfiguration is told when the latest configuration changed.
@@ -44,8 +44,8 @@ type logStore struct {
 	// raft counts back from where the log ends when it truncates, which is
 	// not where it ended when we decided.
 	keepFrom atomic.Uint64
-	// pace is how long appends take.
-	pace pace
+	// latency is how long appends take.
+	latency appendLatency
 
 	// reads is held shared by reads of the backend and exclusively by
 	// deletions: raft-wal may close a file under a reader that comes just as
@@ -57,7 +57,7 @@ type logStore struct {
 	first     uint64  // 0 if the log is empty
 	last      uint64  // 0 if the log is empty
 	installed entryID // the snapshot that was installed last
-	configs   configs
+	configs   configHistory
 }
 
 // logProgress is the part of its replica that a logStore uses.
@@ -81,14 +81,14 @@ var _ raft.MonotonicLogStore = (*logStore)(nil)
 func (s *logStore) FirstIndex() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.first, s.latch.Err()
+	return s.first, s.failStop.Err()
 }
 
 // LastIndex implements raft.LogStore.
 func (s *logStore) LastIndex() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.last, s.latch.Err()
+	return s.last, s.failStop.Err()
 }
 
 // GetLog implements raft.LogStore. Entries from the disk are verified; those
@@ -102,7 +102,7 @@ func (s *logStore) LastIndex() (uint64, error) {
 func (s *logStore) GetLog(index uint64, out *raft.Log) error {
 	err := s.get(index, out)
 	if err != nil && err != raft.ErrLogNotFound { //nolint:errorlint // raft's contract is identity
-		return s.latch.park(err)
+		return s.failStop.park(err)
 	}
 	s.mu.Lock()
 	installed := s.installed
@@ -118,10 +118,10 @@ func (s *logStore) GetLog(index uint64, out *raft.Log) error {
 
 // get reads what the log really holds.
 func (s *logStore) get(index uint64, out *raft.Log) error {
-	if err := s.latch.Err(); err != nil {
+	if err := s.failStop.Err(); err != nil {
 		return err
 	}
-	if s.tail.get(index, out) {
+	if s.cache.get(index, out) {
 		return nil
 	}
 	s.reads.RLock()
@@ -135,7 +135,7 @@ func (s *logStore) get(index uint64, out *raft.Log) error {
 	if first == 0 || index < first || index > last {
 		return raft.ErrLogNotFound
 	}
-	return s.latch.do(halt.Log, s.path, fmt.Sprintf("read entry %d", index), func() error { return s.read(index, out) })
+	return s.failStop.do(halt.Log, s.path, fmt.Sprintf("read entry %d", index), func() error { return s.read(index, out) })
 }
 
 // read reads an entry that the backend must have.
@@ -170,11 +170,11 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		return fmt.Errorf("entry %d comes too late: the snapshot at %d has it", logs[0].Index, installed)
 	}
 	var copies []raft.Log
-	defer s.pace.begin()()
+	defer s.latency.begin()()
 	began := time.Now()
-	err := s.latch.do(halt.Log, s.path, fmt.Sprintf("append entries from %d", logs[0].Index), func() error {
+	err := s.failStop.do(halt.Log, s.path, fmt.Sprintf("append entries from %d", logs[0].Index), func() error {
 		var err error
-		if copies, err = s.seal(logs, last); err != nil {
+		if copies, err = s.withChecksums(logs, last); err != nil {
 			return err
 		}
 		pointers := make([]*raft.Log, len(copies))
@@ -184,11 +184,11 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		if err := s.backend.StoreLogs(pointers); err != nil {
 			return err
 		}
-		s.latch.disk.Returned()
-		if areShort(logs) {
-			s.latch.disk.Pacer.Committed(time.Since(began))
+		s.failStop.disk.Returned()
+		if isSmallAppend(logs) {
+			s.failStop.disk.Pacer.Committed(time.Since(began))
 		}
-		return s.mark.raise(endOf(copies))
+		return s.endMarker.advance(endOf(copies))
 	})
 	if err != nil {
 		return err
@@ -197,9 +197,9 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// seal returns copies of logs that carry a checksum, after checking that they
+// withChecksums returns copies of logs that carry a checksum, after checking that they
 // may follow last.
-func (s *logStore) seal(logs []*raft.Log, last uint64) ([]raft.Log, error) {
+func (s *logStore) withChecksums(logs []*raft.Log, last uint64) ([]raft.Log, error) {
 	if applied := s.progress.Applied(); last == 0 && logs[0].Index > applied+1 {
 		return nil, fmt.Errorf("entry %d leaves a gap: the machine applied %d and the log is empty", logs[0].Index, applied)
 	}
@@ -239,7 +239,7 @@ func (s *logStore) stored(logs []raft.Log) {
 	for i := range logs {
 		bytes += entryBytes(&logs[i])
 	}
-	s.tail.add(logs)
+	s.cache.add(logs)
 	s.sizes.add(logs[len(logs)-1].Index, bytes)
 	s.mu.Lock()
 	before := s.configs.latest().index
@@ -248,7 +248,7 @@ func (s *logStore) stored(logs []raft.Log) {
 	}
 	s.last = logs[len(logs)-1].Index
 	for i := range logs {
-		s.configs.note(&logs[i])
+		s.configs.add(&logs[i])
 	}
 	changed := s.configs.latest().index != before
 	s.mu.Unlock()
@@ -265,7 +265,7 @@ func (s *logStore) configurationCommitted(index uint64) {
 }
 
 // configuration returns the latest configuration.
-func (s *logStore) configuration() configMark {
+func (s *logStore) configuration() configEntry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.configs.latest()
@@ -294,5 +294,5 @@ func (s *logStore) Close() error {
 		return errClosed
 	}
 	s.closed = true
-	return errors.Join(guarded(s.path, "close", s.backend.Close), s.mark.Close())
+	return errors.Join(catchPanic(s.path, "close", s.backend.Close), s.endMarker.Close())
 }

@@ -52,7 +52,7 @@ func (h *halts) reason() halt.Reason {
 
 func logConfig(t testing.TB, dir, kind string) Config {
 	t.Helper()
-	c := Config{Dir: dir, LogStore: kind, Logger: testLogger(t), Retention: Retention{SegmentBytes: 64 << 10}, Keys: encrypting}
+	c := Config{Dir: dir, LogStore: kind, Logger: testLogger(t), Retention: Retention{SegmentBytes: 64 << 10}, Keys: testKeys}
 	return c.withDefaults()
 }
 
@@ -69,7 +69,7 @@ func openTestLog(t testing.TB, c Config) (*testLog, error) {
 	}
 	l := &testLog{halts: &halts{}, at: &fakeProgress{}}
 	var err error
-	l.logStore, err = openLog(c, newLatch(c.FS, c.Dir, c.Timeouts.Hang, c.Logger, l.halts.halt), l.at)
+	l.logStore, err = openLog(c, newFailStop(c.FS, c.Dir, c.Timeouts.Hang, c.Logger, l.halts.halt), l.at)
 	return l, err
 }
 
@@ -137,8 +137,8 @@ func TestLogStore_RoundTrip(t *testing.T) {
 			if first, last := l.bounds(); first != 1 || last != 300 {
 				t.Errorf("bounds %d %d", first, last)
 			}
-			if l.tail.bytes > c.Retention.CacheBytes {
-				t.Errorf("the tail holds %d bytes", l.tail.bytes)
+			if l.cache.bytes > c.Retention.CacheBytes {
+				t.Errorf("the tail holds %d bytes", l.cache.bytes)
 			}
 			if err := l.Close(); err != nil {
 				t.Error(err)
@@ -202,7 +202,7 @@ func TestLogStore_ReadableAfterSuffixDeletionAndRestart(t *testing.T) {
 
 // A suffix that holds anything committed, applied or in a snapshot stays, and
 // so does a prefix that the machine would not have after a power cut.
-func TestLogStore_RefusesToLoseWhatMustStay(t *testing.T) {
+func TestLogStore_RefusesToDeleteRequiredEntries(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		at     fakeProgress
@@ -255,13 +255,13 @@ func TestLogStore_VerifiesBeforeStoring(t *testing.T) {
 	}
 }
 
-// sickFS fails fsyncs from a moment on and counts writes.
-type sickFS struct {
+// failingFS fails fsyncs from a moment on and counts writes.
+type failingFS struct {
 	sick   atomic.Bool
 	writes atomic.Int64
 }
 
-func (s *sickFS) hook(call string, _ int) error {
+func (s *failingFS) hook(call string, _ int) error {
 	if call == "write" {
 		s.writes.Add(1)
 	}
@@ -274,7 +274,7 @@ func (s *sickFS) hook(call string, _ int) error {
 // After one failed fsync nothing is written, read or deleted any more, even
 // when the disk would work again (raft#614, #612).
 func TestLogStore_NothingAfterTheFirstFailure(t *testing.T) {
-	sick := &sickFS{}
+	sick := &failingFS{}
 	c := logConfig(t, t.TempDir(), LogWAL)
 	c.FS = hooked(sick.hook)
 	l := mustOpenLog(t, c)
@@ -312,12 +312,12 @@ func (h hangingBackend) StoreLogs([]*raft.Log) error { <-h.release; return nil }
 func TestLogStore_HangHalts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &halts{}
-		l := newLatch(disk.OS, t.TempDir(), 10*time.Second, testLogger(t), h.halt)
+		l := newFailStop(disk.OS, t.TempDir(), 10*time.Second, testLogger(t), h.halt)
 		release := make(chan struct{})
-		s := &logStore{backend: hangingBackend{release: release}, latch: l, progress: &fakeProgress{}, path: "wal"}
+		s := &logStore{backend: hangingBackend{release: release}, failStop: l, progress: &fakeProgress{}, path: "wal"}
 		done := make(chan error)
 		go func() {
-			done <- s.latch.do(halt.Log, "wal", "append", func() error { return s.backend.StoreLogs(nil) })
+			done <- s.failStop.do(halt.Log, "wal", "append", func() error { return s.backend.StoreLogs(nil) })
 		}()
 		time.Sleep(9 * time.Second)
 		synctest.Wait()
@@ -366,7 +366,7 @@ func TestLogStore_NeverAnswersWrongBytes(t *testing.T) {
 			dir := t.TempDir()
 			h := &halts{}
 			s := &logStore{
-				backend: wrongBackend{answer: answer}, latch: newLatch(disk.OS, dir, time.Minute, testLogger(t), h.halt),
+				backend: wrongBackend{answer: answer}, failStop: newFailStop(disk.OS, dir, time.Minute, testLogger(t), h.halt),
 				progress: &fakeProgress{}, path: "wal", first: 1, last: 10,
 			}
 			var out raft.Log

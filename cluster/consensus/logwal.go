@@ -26,27 +26,27 @@ func openWAL(dir string, c Config) (backend, int64, error) {
 	}
 	var under types.VFS = walFS{c.FS}
 	if c.Keys != nil {
-		under = sealedVFS{under, c.Keys}
+		under = encryptedVFS{under, c.Keys}
 	}
 	size := int(c.Retention.SegmentBytes)
 	meta := &walMeta{files: c.FS, path: filepath.Join(dir, walMetaFile)}
-	if err := settleWAL(dir, meta); err != nil {
+	if err := syncWAL(dir, meta); err != nil {
 		return nil, 0, fmt.Errorf("directory %s: %w", dir, err)
 	}
 	if err := finishRotation(dir, segment.NewFiler(dir, under), meta, size, c.Keys != nil); err != nil {
 		return nil, 0, fmt.Errorf("directory %s: %w", dir, err)
 	}
-	vfs, next := &trackingVFS{VFS: under}, &nextFile{}
+	vfs, next := &trackingVFS{VFS: under}, &rotation{}
 	w, err := wal.Open(dir,
 		wal.WithSegmentFiler(&walFiler{Filer: segment.NewFiler(dir, vfs), next: next}),
-		wal.WithMetaStore(nextMeta{meta, next}),
+		wal.WithMetaStore(rotationMeta{meta, next}),
 		wal.WithSegmentSize(size),
 		wal.WithLogger(logging.HCLog(c.Logger.Handler()).Named("wal")))
 	if err != nil {
 		// raft-wal leaves open what it had opened before the error.
 		return nil, 0, errors.Join(fmt.Errorf("directory %s: %w", dir, err), vfs.closeAll())
 	}
-	vfs.forget()
+	vfs.stopTracking()
 	bytes, err := walBytes(c.FS, dir, int64(size))
 	if err != nil {
 		return nil, 0, errors.Join(err, w.Close())
@@ -54,9 +54,9 @@ func openWAL(dir string, c Config) (backend, int64, error) {
 	return &walLog{WAL: w, next: next}, bytes, nil
 }
 
-// settleWAL makes durable what the process before left unsynced: its last append, the name of a new
+// syncWAL makes durable what the process before left unsynced: its last append, the name of a new
 // segment, a new list. A follower that finds an entry in its log acknowledges it without a write.
-func settleWAL(dir string, meta *walMeta) error {
+func syncWAL(dir string, meta *walMeta) error {
 	state, err := meta.Load(dir)
 	if err != nil {
 		return err
@@ -98,7 +98,7 @@ func walBytes(files disk.FS, dir string, segmentSize int64) (int64, error) {
 // It also tells next what becomes of new files.
 type walFiler struct {
 	*segment.Filer
-	next *nextFile
+	next *rotation
 }
 
 // Open implements types.SegmentFiler.
@@ -113,15 +113,15 @@ func (f *walFiler) Open(info types.SegmentInfo) (types.SegmentReader, error) {
 type trackingVFS struct {
 	types.VFS
 
-	mu    sync.Mutex
-	open  []io.Closer
-	quiet bool
+	mu      sync.Mutex
+	open    []io.Closer
+	stopped bool
 }
 
 func (v *trackingVFS) track(c io.Closer) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if !v.quiet {
+	if !v.stopped {
 		v.open = append(v.open, c)
 	}
 }
@@ -168,8 +168,8 @@ func (v *trackingVFS) closeAll() error {
 	return errors.Join(errs...)
 }
 
-func (v *trackingVFS) forget() {
+func (v *trackingVFS) stopTracking() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.open, v.quiet = nil, true
+	v.open, v.stopped = nil, true
 }

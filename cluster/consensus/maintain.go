@@ -12,12 +12,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotWait bounds the wait for a snapshot, which is a flush of the machine
+// snapshotTimeout bounds the wait for a snapshot, which is a flush of the machine
 // and a truncation of the log.
-const snapshotWait = time.Minute
+const snapshotTimeout = time.Minute
 
-// snapshotMark records the state of the log at the last snapshot.
-type snapshotMark struct {
+// snapshotPoint records the state of the log at the last snapshot.
+type snapshotPoint struct {
 	at      time.Time
 	bytes   int64
 	applied uint64
@@ -33,7 +33,7 @@ func (r *Replica) maintain() {
 			return
 		case <-tick.C:
 		}
-		if !r.snapshotDue() || r.latch.Err() != nil {
+		if !r.snapshotDue() || r.failStop.Err() != nil {
 			continue
 		}
 		if err := r.Snapshot(); err != nil {
@@ -45,12 +45,12 @@ func (r *Replica) maintain() {
 func (r *Replica) snapshotDue() bool {
 	r.snapshots.Lock()
 	defer r.snapshots.Unlock()
-	if r.appliedIndex() <= r.taken.applied {
+	if r.appliedIndex() <= r.lastSnapshot.applied {
 		return false
 	}
 	_, last := r.logs.bounds()
-	return r.logs.sizes.total(last)-r.taken.bytes >= r.cfg.Retention.SnapshotBytes ||
-		time.Since(r.taken.at) >= r.cfg.Retention.SnapshotEvery
+	return r.logs.sizes.total(last)-r.lastSnapshot.bytes >= r.cfg.Retention.SnapshotBytes ||
+		time.Since(r.lastSnapshot.at) >= r.cfg.Retention.SnapshotEvery
 }
 
 // Snapshot makes the machine durable and lets raft truncate the log up to what
@@ -60,16 +60,16 @@ func (r *Replica) Snapshot() error {
 	r.snapshots.Lock()
 	defer r.snapshots.Unlock()
 	_, last := r.logs.bounds()
-	now := snapshotMark{at: time.Now(), bytes: r.logs.sizes.total(last), applied: r.appliedIndex()}
+	now := snapshotPoint{at: time.Now(), bytes: r.logs.sizes.total(last), applied: r.appliedIndex()}
 	instance := r.raft.Load()
 	r.logs.keepFrom.Store(r.keepFrom())
-	ctx, cancel := context.WithTimeout(context.Background(), snapshotWait)
+	ctx, cancel := context.WithTimeout(context.Background(), snapshotTimeout)
 	defer cancel()
 	err := await(ctx, r.closing, func() raft.Future { return instance.Snapshot() })
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return fmt.Errorf("snapshot: %w", err)
 	}
-	r.taken = now
+	r.lastSnapshot = now
 	r.snapshotsTaken.Add(1)
 	return nil
 }
@@ -81,16 +81,16 @@ func (r *Replica) Snapshot() error {
 func (r *Replica) keepFrom() uint64 {
 	keep := r.logs.sizes.from(r.cfg.Retention.KeepBytes)
 	behind := r.holds.lowest(time.Now())
-	if r.leads() {
-		behind = min(behind, r.slowest())
+	if r.isLeading() {
+		behind = min(behind, r.minMatchIndex())
 	}
-	floor := r.logs.sizes.from(r.cfg.Retention.KeepBehindBytes)
-	return min(keep, max(floor, behind))
+	limit := r.logs.sizes.from(r.cfg.Retention.KeepBehindBytes)
+	return min(keep, max(limit, behind))
 }
 
-// slowest returns the lowest index up to which all members' logs agree with
+// minMatchIndex returns the lowest index up to which all members' logs agree with
 // ours: 0 if one of them is unknown.
-func (r *Replica) slowest() uint64 {
+func (r *Replica) minMatchIndex() uint64 {
 	peers := r.trans.peers.all()
 	_, lowest := r.logs.bounds()
 	for _, s := range r.Configuration().Servers {

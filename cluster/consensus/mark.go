@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// mark says where the log ended at least. Both kinds of log cut what looks
+// logEndMarker says where the log ended at least. Both kinds of log cut what looks
 // like a torn write off the end when they are opened, and a torn write looks
 // exactly like a flipped bit in the newest entries. The mark tells them apart:
 // it is written, in place and without an fsync, after the log's fsync, so it
@@ -26,7 +26,7 @@ import (
 //
 // checksum is that of the entry; the CRC is over all before it. An index of 0
 // means nothing is known. The 24 bytes lie in one sector.
-type mark struct {
+type logEndMarker struct {
 	f    disk.File
 	path string
 }
@@ -68,7 +68,7 @@ func createMark(files disk.FS, path string) error {
 }
 
 // openMark opens an existing mark.
-func openMark(files disk.FS, path string) (*mark, position, error) {
+func openMark(files disk.FS, path string) (*logEndMarker, position, error) {
 	b, err := disk.ReadFile(files, path)
 	if err != nil {
 		return nil, position{}, damaged(path, "read the end mark of the log: %w", err)
@@ -81,22 +81,22 @@ func openMark(files disk.FS, path string) (*mark, position, error) {
 	if err != nil {
 		return nil, position{}, err
 	}
-	return &mark{f: f, path: path}, p, nil
+	return &logEndMarker{f: f, path: path}, p, nil
 }
 
-// raise names p as the last entry. p is durable already.
-func (m *mark) raise(p position) error {
+// advance names p as the last entry. p is durable already.
+func (m *logEndMarker) advance(p position) error {
 	_, err := m.f.WriteAt(encodeMark(p), 0)
 	return err
 }
 
-// lower names p as the last entry, durably.
-func (m *mark) lower(p position) error {
-	if err := m.raise(p); err != nil {
+// rewind names p as the last entry, durably.
+func (m *logEndMarker) rewind(p position) error {
+	if err := m.advance(p); err != nil {
 		return err
 	}
 	return m.f.Sync()
 }
 
 // Close closes the file.
-func (m *mark) Close() error { return m.f.Close() }
+func (m *logEndMarker) Close() error { return m.f.Close() }

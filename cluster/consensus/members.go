@@ -14,9 +14,9 @@ import (
 	hawser "github.com/hawserdb/hawser"
 )
 
-// changeWait bounds a change of the configuration for a caller without a
+// changeTimeout bounds a change of the configuration for a caller without a
 // deadline.
-const changeWait = 10 * time.Second
+const changeTimeout = 10 * time.Second
 
 // Bootstrap makes this replica's log begin with a configuration of voters.
 // Exactly one replica does it, once, with all the first voters, itself
@@ -30,7 +30,7 @@ func (r *Replica) Bootstrap(voters []string) error {
 	if !slices.Contains(voters, r.cfg.ID) {
 		return r.refuse("bootstrap", r.cfg.ID, "the founding members do not include this node")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), changeWait)
+	ctx, cancel := context.WithTimeout(context.Background(), changeTimeout)
 	defer cancel()
 	err := await(ctx, r.closing, func() raft.Future { return r.raft.Load().BootstrapCluster(conf) })
 	if errors.Is(err, raft.ErrCantBootstrap) {
@@ -40,7 +40,7 @@ func (r *Replica) Bootstrap(voters []string) error {
 		// Nobody else can, and raft would wait for a leader first. If this fails it does that.
 		_ = r.Campaign(ctx, r.Standing().Term)
 	}
-	return r.changed("bootstrap", r.cfg.ID, err)
+	return r.changeError("bootstrap", r.cfg.ID, err)
 }
 
 // AddStandby adds a member without a vote. It returns nil if id is a member
@@ -61,7 +61,7 @@ func (r *Replica) AddStandby(ctx context.Context, id string) error {
 func (r *Replica) Promote(ctx context.Context, id string, prevIndex uint64) error {
 	s, ok := r.member(id)
 	switch {
-	case !r.leads():
+	case !r.isLeading():
 		return &hawser.Error{Code: hawser.CodeNotLeader, Op: "promote", Key: id}
 	case !ok:
 		return &hawser.Error{Code: hawser.CodeNotFound, Op: "promote", Key: id, Msg: "not a member"}
@@ -79,7 +79,7 @@ func (r *Replica) Promote(ctx context.Context, id string, prevIndex uint64) erro
 func (r *Replica) Remove(ctx context.Context, id string, prevIndex uint64) error {
 	s, ok := r.member(id)
 	switch {
-	case !r.leads(): // only the leader knows the newest members
+	case !r.isLeading(): // only the leader knows the newest members
 		return &hawser.Error{Code: hawser.CodeNotLeader, Op: "remove", Key: id}
 	case !ok:
 		return &hawser.Error{Code: hawser.CodeNotFound, Op: "remove", Key: id, Msg: "not a member"}
@@ -96,7 +96,7 @@ func (r *Replica) Remove(ctx context.Context, id string, prevIndex uint64) error
 // Demote makes a voter a standby. prevIndex and errors are as for Remove.
 func (r *Replica) Demote(ctx context.Context, id string, prevIndex uint64) error {
 	s, ok := r.member(id)
-	if !ok || !s.Voter || !r.leads() || id == r.cfg.ID {
+	if !ok || !s.Voter || !r.isLeading() || id == r.cfg.ID {
 		return r.refuse("demote", id, "it is no voter that another one leads")
 	}
 	return r.change(ctx, "demote", id, func(i *raft.Raft, wait time.Duration) raft.Future {
@@ -115,19 +115,19 @@ func (r *Replica) member(id string) (Server, bool) {
 
 // change runs one change of the configuration and waits for it, bounded.
 func (r *Replica) change(ctx context.Context, op, id string, do func(*raft.Raft, time.Duration) raft.Future) error {
-	if !r.leads() {
+	if !r.isLeading() {
 		return &hawser.Error{Code: hawser.CodeNotLeader, Op: op, Key: id}
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeWait)
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	wait := max(time.Until(deadline)/2, time.Millisecond) // until raft takes it up
 	instance := r.raft.Load()
-	return r.changed(op, id, await(ctx, r.closing, func() raft.Future { return do(instance, wait) }))
+	return r.changeError(op, id, await(ctx, r.closing, func() raft.Future { return do(instance, wait) }))
 }
 
-// changed puts raft's answer in our words.
-func (r *Replica) changed(op, id string, err error) error {
+// changeError puts raft's answer in our words.
+func (r *Replica) changeError(op, id string, err error) error {
 	code := hawser.CodeRefused
 	switch {
 	case err == nil:

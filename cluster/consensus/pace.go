@@ -12,11 +12,11 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// paceFor is how long an append says something about the disk.
-const paceFor = 5 * time.Second
+// latencyWindow is how long an append says something about the disk.
+const latencyWindow = 5 * time.Second
 
-// pace is how long appends to the log take. At most one is under way.
-type pace struct {
+// appendLatency is how long appends to the log take. At most one is under way.
+type appendLatency struct {
 	progress *disk.Progress // of the disk; nil if nobody notes it
 	onAppend func(took time.Duration)
 
@@ -31,7 +31,7 @@ type pace struct {
 }
 
 // begin notes that an append begins; the func that it returns, that it has ended.
-func (p *pace) begin() (end func()) {
+func (p *appendLatency) begin() (end func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.began = time.Now()
@@ -40,7 +40,7 @@ func (p *pace) begin() (end func()) {
 		defer p.mu.Unlock()
 		p.ended = time.Now()
 		p.took, p.began = p.ended.Sub(p.began), time.Time{}
-		p.turnLocked(p.ended)
+		p.rotateLocked(p.ended)
 		p.slowest[0] = max(p.slowest[0], p.took)
 		if p.onAppend != nil {
 			p.onAppend(p.took)
@@ -48,12 +48,12 @@ func (p *pace) begin() (end func()) {
 	}
 }
 
-// turnLocked begins a new window when the present one is over.
-func (p *pace) turnLocked(now time.Time) {
+// rotateLocked begins a new window when the present one is over.
+func (p *appendLatency) rotateLocked(now time.Time) {
 	switch since := now.Sub(p.window); {
-	case since < paceFor:
-	case since < 2*paceFor:
-		p.slowest, p.window = [2]time.Duration{0, p.slowest[0]}, p.window.Add(paceFor)
+	case since < latencyWindow:
+	case since < 2*latencyWindow:
+		p.slowest, p.window = [2]time.Duration{0, p.slowest[0]}, p.window.Add(latencyWindow)
 	default:
 		p.slowest, p.window = [2]time.Duration{}, now
 	}
@@ -72,11 +72,11 @@ type Disk struct {
 }
 
 // disk returns what the appends say of the disk.
-func (p *pace) disk() Disk {
-	took := p.now()
+func (p *appendLatency) disk() Disk {
+	took := p.current()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.turnLocked(time.Now())
+	p.rotateLocked(time.Now())
 	d := Disk{Append: took, Slowest: max(took, p.slowest[0], p.slowest[1])}
 	if !p.began.IsZero() && p.progress != nil {
 		d.Stuck = p.progress.Quiet(p.began)
@@ -85,15 +85,15 @@ func (p *pace) disk() Disk {
 }
 
 // Disk returns what the replica knows of its disk.
-func (r *Replica) Disk() Disk { return r.logs.pace.disk() }
+func (r *Replica) Disk() Disk { return r.logs.latency.disk() }
 
-// now returns how long the last append took, or the one under way takes if that is
+// current returns how long the last append took, or the one under way takes if that is
 // more already; 0 when there was none of late.
-func (p *pace) now() (took time.Duration) {
+func (p *appendLatency) current() (took time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	if now.Sub(p.ended) < paceFor {
+	if now.Sub(p.ended) < latencyWindow {
 		took = p.took
 	}
 	if !p.began.IsZero() {
@@ -102,14 +102,14 @@ func (p *pace) now() (took time.Duration) {
 	return took
 }
 
-// shortBytes is the length up to which entries tell how long saves wait for the disk.
-const shortBytes = 64 << 10
+// smallAppendBytes is the length up to which entries tell how long saves wait for the disk.
+const smallAppendBytes = 64 << 10
 
-// areShort reports whether logs are no longer than that together.
-func areShort(logs []*raft.Log) bool {
+// isSmallAppend reports whether logs are no longer than that together.
+func isSmallAppend(logs []*raft.Log) bool {
 	sum := 0
 	for _, l := range logs {
 		sum += len(l.Data)
 	}
-	return sum <= shortBytes
+	return sum <= smallAppendBytes
 }

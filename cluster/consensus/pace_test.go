@@ -11,12 +11,12 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-func TestPace(t *testing.T) {
+func TestAppendLatency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var p pace
+		var p appendLatency
 		want := func(took time.Duration) {
 			t.Helper()
-			if got := p.now(); got != took {
+			if got := p.current(); got != took {
 				t.Errorf("appends take %v, want %v", got, took)
 			}
 		}
@@ -32,16 +32,16 @@ func TestPace(t *testing.T) {
 		want(2 * time.Second) // the last one took longer
 		end()
 		want(time.Millisecond)
-		time.Sleep(paceFor)
+		time.Sleep(latencyWindow)
 		want(0)
 	})
 }
 
 // Claim: the slowest write stays known for five to ten seconds, and one under way is stuck for
 // as long as nothing returns from the disk.
-func TestPace_Disk(t *testing.T) {
+func TestAppendLatency_Disk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := pace{progress: &disk.Progress{}}
+		p := appendLatency{progress: &disk.Progress{}}
 		want := func(d Disk) {
 			t.Helper()
 			if got := p.disk(); got != d {
@@ -60,9 +60,9 @@ func TestPace_Disk(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		end()
 		want(Disk{Append: time.Millisecond, Slowest: 4 * time.Second})
-		time.Sleep(paceFor)
+		time.Sleep(latencyWindow)
 		want(Disk{Slowest: 4 * time.Second})
-		time.Sleep(paceFor)
+		time.Sleep(latencyWindow)
 		want(Disk{})
 	})
 }

@@ -65,18 +65,18 @@ func (p *peerProgress) all() map[string]PeerProgress {
 	return out
 }
 
-// backEvery is how often a call that waits for a peer looks for it.
-const backEvery = 25 * time.Millisecond
+// peerPollInterval is how often a call that waits for a peer looks for it.
+const peerPollInterval = 25 * time.Millisecond
 
-// back waits until peer id answers heartbeats again and reports whether it does,
+// waitForPeer waits until peer id answers heartbeats again and reports whether it does,
 // and whether raft still leads in term and sends to it.
 //
 // After some failed calls raft tries again only every ten seconds. Where the
 // member that returns is needed for a majority, as in a rolling restart, writes
 // would wait for as long.
-func (t *transport) back(id string, term uint64) bool {
+func (t *transport) waitForPeer(id string, term uint64) bool {
 	failed := time.Now()
-	tick := time.NewTicker(backEvery)
+	tick := time.NewTicker(peerPollInterval)
 	defer tick.Stop()
 	for t.receiver.SendsTo(id, term) {
 		if t.peers.all()[id].Contact.After(failed) {
@@ -85,7 +85,7 @@ func (t *transport) back(id string, term uint64) bool {
 		select {
 		case <-t.stopping:
 			return false
-		case <-t.latch.stopped:
+		case <-t.failStop.stopped:
 			return false
 		case <-tick.C:
 		}
@@ -97,5 +97,5 @@ func (t *transport) back(id string, term uint64) bool {
 func (i *inbound) SendsTo(id string, term uint64) bool {
 	r := (*Replica)(i)
 	_, member := r.member(id)
-	return member && r.leads() && r.Term() == term
+	return member && r.isLeading() && r.Term() == term
 }

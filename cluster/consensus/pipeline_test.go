@@ -58,15 +58,15 @@ func (r *refusing) StoreLogs(logs []*raft.Log) error {
 
 func (r *refusing) StoreLog(l *raft.Log) error { return r.StoreLogs([]*raft.Log{l}) }
 
-type nothing struct{}
+type noopFSM struct{}
 
-func (nothing) Apply(*raft.Log) any                 { return nil }
-func (nothing) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
-func (nothing) Restore(io.ReadCloser) error         { return errors.New("none") }
+func (noopFSM) Apply(*raft.Log) any                 { return nil }
+func (noopFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
+func (noopFSM) Restore(io.ReadCloser) error         { return errors.New("none") }
 
 // lagAfterRefusals returns by how many entries the follower is behind when
 // patience ends after the writes, 0 as soon as it is not.
-func lagAfterRefusals(t *testing.T, inFlight int, patience time.Duration) uint64 {
+func lagAfterRefusals(t *testing.T, inFlight int, timeout time.Duration) uint64 {
 	t.Helper()
 	rafts, stores := rawGroup(t, inFlight)
 	leader := awaitRawLeader(t, rafts)
@@ -93,7 +93,7 @@ func lagAfterRefusals(t *testing.T, inFlight int, patience time.Duration) uint64
 	}
 	close(stop)
 	writers.Wait()
-	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(timeout); ; time.Sleep(10 * time.Millisecond) {
 		lag := rafts[leader].LastIndex() - min(rafts[follower].LastIndex(), rafts[leader].LastIndex())
 		if lag == 0 || time.Now().After(end) {
 			return lag
@@ -125,7 +125,7 @@ func rawGroup(t *testing.T, inFlight int) ([]*raft.Raft, []*refusing) {
 		if err := raft.BootstrapCluster(c, store, store, snaps, tr, conf); err != nil {
 			t.Fatal(err)
 		}
-		r, err := raft.NewRaft(c, nothing{}, store, store, snaps, tr)
+		r, err := raft.NewRaft(c, noopFSM{}, store, store, snaps, tr)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -54,7 +54,7 @@ func TestLogStore_StartCountsWhatIsDurable(t *testing.T) {
 		c.FS, c.Retention.SegmentBytes = d.FS(), 16<<10
 		l := &testLog{halts: &halts{}, at: &fakeProgress{}}
 		var err error
-		if l.logStore, err = openLog(c, newLatch(c.FS, c.Dir, time.Hour, c.Logger, l.halts.halt), l.at); err != nil {
+		if l.logStore, err = openLog(c, newFailStop(c.FS, c.Dir, time.Hour, c.Logger, l.halts.halt), l.at); err != nil {
 			t.Fatal(err)
 		}
 		return l
@@ -99,7 +99,7 @@ func TestLogStore_StartCountsWhatIsDurable(t *testing.T) {
 // Claim: the term that a start finds is still there after a power cut.
 func TestStableStore_StartCountsWhatIsDurable(t *testing.T) {
 	open := func(d *simdisk.Disk) *stableStore {
-		s, err := openStable(filepath.Join("/", stableFile), true, newLatch(d.FS(), "/", time.Hour, testLogger(t), func(error) {}))
+		s, err := openStable(filepath.Join("/", stableFile), true, newFailStop(d.FS(), "/", time.Hour, testLogger(t), func(error) {}))
 		if err != nil {
 			t.Fatal(err)
 		}

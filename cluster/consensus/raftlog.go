@@ -11,32 +11,32 @@ import (
 	"time"
 )
 
-// repeatEvery is how often the same line of raft about the same member is
+// repeatInterval is how often the same line of raft about the same member is
 // logged: raft writes several a second for as long as a member is down.
-const repeatEvery = 10 * time.Second
+const repeatInterval = 10 * time.Second
 
 // maxRepeats bounds what is remembered of lines.
 const maxRepeats = 256
 
-// raftLog gives raft's lines the level that they have for an operator, see
-// levelOf, and passes on warnings that repeat once in repeatEvery.
-type raftLog struct {
+// raftLogHandler gives raft's lines the level that they have for an operator, see
+// levelOf, and passes on warnings that repeat once in repeatInterval.
+type raftLogHandler struct {
 	slog.Handler
-	repeats *repeats
+	repeats *repeatLimiter
 }
 
-func newRaftLog(h slog.Handler) *raftLog {
-	return &raftLog{Handler: h, repeats: &repeats{lines: map[string]*line{}}}
+func newRaftLogHandler(h slog.Handler) *raftLogHandler {
+	return &raftLogHandler{Handler: h, repeats: &repeatLimiter{lines: map[string]*repeatedLine{}}}
 }
 
 // Handle implements slog.Handler.
-func (l *raftLog) Handle(ctx context.Context, r slog.Record) error {
+func (l *raftLogHandler) Handle(ctx context.Context, r slog.Record) error {
 	r.Level = levelOf(r.Level, r.Message)
 	if !l.Enabled(ctx, r.Level) {
 		return nil
 	}
 	if r.Level == slog.LevelWarn {
-		ok, suppressed := l.repeats.take(r.Message+memberOf(r), r.Time)
+		ok, suppressed := l.repeats.allow(r.Message+memberOf(r), r.Time)
 		if !ok {
 			return nil
 		}
@@ -84,20 +84,20 @@ func memberOf(r slog.Record) string {
 	return member
 }
 
-// repeats remembers when lines were last logged.
-type repeats struct {
+// repeatLimiter remembers when lines were last logged.
+type repeatLimiter struct {
 	mu    sync.Mutex
-	lines map[string]*line
+	lines map[string]*repeatedLine
 }
 
-type line struct {
+type repeatedLine struct {
 	logged     time.Time
 	suppressed int
 }
 
-// take reports whether a line may be logged at now, and how many like it were
+// allow reports whether a line may be logged at now, and how many like it were
 // not since the last one.
-func (r *repeats) take(key string, now time.Time) (ok bool, suppressed int) {
+func (r *repeatLimiter) allow(key string, now time.Time) (ok bool, suppressed int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := r.lines[key]
@@ -105,10 +105,10 @@ func (r *repeats) take(key string, now time.Time) (ok bool, suppressed int) {
 		if len(r.lines) >= maxRepeats {
 			clear(r.lines)
 		}
-		r.lines[key] = &line{logged: now}
+		r.lines[key] = &repeatedLine{logged: now}
 		return true, 0
 	}
-	if now.Sub(known.logged) < repeatEvery {
+	if now.Sub(known.logged) < repeatInterval {
 		known.suppressed++
 		return false, 0
 	}

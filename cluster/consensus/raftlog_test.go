@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// handle writes one record through a raftLog at a time.
-func handle(t *testing.T, l *raftLog, at time.Time, level slog.Level, message string, args ...any) {
+// handle writes one record through a raftLogHandler at a time.
+func handle(t *testing.T, l *raftLogHandler, at time.Time, level slog.Level, message string, args ...any) {
 	t.Helper()
 	r := slog.NewRecord(at, level, message, 0)
 	r.Add(args...)
@@ -26,7 +26,7 @@ func handle(t *testing.T, l *raftLog, at time.Time, level slog.Level, message st
 // another line is not held back by it.
 func TestRaftLog_MemberDown(t *testing.T) {
 	var b bytes.Buffer
-	l := newRaftLog(slog.NewTextHandler(&b, nil))
+	l := newRaftLogHandler(slog.NewTextHandler(&b, nil))
 	now := time.Unix(1, 0)
 	for i := range 100 { // 20 s
 		at := now.Add(time.Duration(i) * 200 * time.Millisecond)
@@ -46,7 +46,7 @@ func TestRaftLog_MemberDown(t *testing.T) {
 // obey the handler's level.
 func TestRaftLog_KeepsErrors(t *testing.T) {
 	var b bytes.Buffer
-	l := newRaftLog(slog.NewTextHandler(&b, nil))
+	l := newRaftLogHandler(slog.NewTextHandler(&b, nil))
 	for range 3 {
 		handle(t, l, time.Unix(1, 0), slog.LevelError, "failed to commit logs", "error", "disk")
 		handle(t, l, time.Unix(1, 0), slog.LevelInfo, "snapshot complete up to", "index", 7)
@@ -58,9 +58,9 @@ func TestRaftLog_KeepsErrors(t *testing.T) {
 
 // Claim: what is remembered is bounded.
 func TestRaftLog_Bounded(t *testing.T) {
-	r := &repeats{lines: map[string]*line{}}
+	r := &repeatLimiter{lines: map[string]*repeatedLine{}}
 	for i := range 3 * maxRepeats {
-		r.take(strings.Repeat("x", i), time.Unix(1, 0))
+		r.allow(strings.Repeat("x", i), time.Unix(1, 0))
 	}
 	if len(r.lines) > maxRepeats {
 		t.Errorf("%d lines remembered", len(r.lines))

@@ -45,7 +45,7 @@ func (t *transport) dispatch() {
 }
 
 func (t *transport) receive(rpc raft.RPC) {
-	if err := t.latch.Err(); err != nil {
+	if err := t.failStop.Err(); err != nil {
 		rpc.Respond(nil, errors.New("this node stopped"))
 		return
 	}
@@ -58,7 +58,7 @@ func (t *transport) receive(rpc raft.RPC) {
 		}
 		skipCovered(req, t.receiver.Emptied())
 		if len(req.Entries) > 0 && t.receiver.Behind() {
-			t.wg.Go(func() { t.holdBack(); t.forward(rpc) })
+			t.wg.Go(func() { t.throttle(); t.forward(rpc) })
 			return
 		}
 	case *raft.RequestVoteRequest:
@@ -121,7 +121,7 @@ func verifyEntries(entries []*raft.Log) error {
 func (t *transport) forward(rpc raft.RPC) {
 	select {
 	case t.consumer <- rpc:
-	case <-t.latch.stopped:
+	case <-t.failStop.stopped:
 		rpc.Respond(nil, errors.New("this node stopped"))
 	case <-t.stopping:
 		rpc.Respond(nil, raft.ErrTransportShutdown)

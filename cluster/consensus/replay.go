@@ -27,8 +27,8 @@ func Replay(ctx context.Context, files disk.FS, dir string, machine Machine, key
 	cfg := Config{FS: files, Dir: dir, Machine: machine, LogStore: LogStoreOf(files, dir), Keys: keys}.withDefaults()
 	logger := slog.New(slog.DiscardHandler)
 	cfg.Logger = logger
-	r := &Replica{cfg: cfg, logger: logger, latch: newLatch(files, dir, cfg.Timeouts.Hang, logger, func(error) {})}
-	if r.logs, err = openLog(cfg, r.latch, (*progress)(r)); err != nil {
+	r := &Replica{cfg: cfg, logger: logger, failStop: newFailStop(files, dir, cfg.Timeouts.Hang, logger, func(error) {})}
+	if r.logs, err = openLog(cfg, r.failStop, (*progress)(r)); err != nil {
 		return 0, 0, err
 	}
 	defer func() { err = errors.Join(err, r.logs.Close()) }()
@@ -77,7 +77,7 @@ func (r *Replica) ReplayTo(ctx context.Context, machine Machine) (last uint64, e
 // replica has known to be committed. raft does so only when a leader tells it how far, and
 // until then stale reads would show the state of the last flush.
 func (r *Replica) replayCommitted() error {
-	known, applied := r.floor.newest(), r.appliedIndex()
+	known, applied := r.commitFile.newest(), r.appliedIndex()
 	if _, last := r.logs.bounds(); known.index <= applied || known.index > last {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (r *Replica) replayCommitted() error {
 			return err
 		}
 		r.fsm.ApplyBatch(batch)
-		if err := r.latch.Err(); err != nil {
+		if err := r.failStop.Err(); err != nil {
 			return err
 		}
 		applied += uint64(len(batch))

@@ -22,15 +22,15 @@ import (
 // Replica is one member's part in the replicated log. It is safe for
 // concurrent use.
 type Replica struct {
-	cfg    Config
-	logger *slog.Logger
-	latch  *latch
-	logs   *logStore
-	stable *stableStore
-	floor  *floor
-	snaps  *snapshotStore
-	fsm    *machineFSM
-	trans  *transport
+	cfg        Config
+	logger     *slog.Logger
+	failStop   *failStop
+	logs       *logStore
+	stable     *stableStore
+	commitFile *commitIndexFile
+	snaps      *snapshotStore
+	fsm        *machineFSM
+	trans      *transport
 
 	// raft is nil while it starts, when it already calls the log and the transport.
 	raft atomic.Pointer[raft.Raft]
@@ -46,8 +46,8 @@ type Replica struct {
 	once    sync.Once
 	closed  error // set within once
 
-	snapshots sync.Mutex // one snapshot at a time; guards taken
-	taken     snapshotMark
+	snapshots    sync.Mutex // one snapshot at a time; guards taken
+	lastSnapshot snapshotPoint
 }
 
 // Open opens the replica in cfg.Dir, or makes a new one, and starts raft. A
@@ -64,10 +64,10 @@ func Open(cfg Config) (*Replica, error) {
 		cfg: cfg, logger: cfg.Logger,
 		wake: make(chan struct{}, 1), closing: make(chan struct{}),
 	}
-	r.latch = newLatch(cfg.FS, cfg.Dir, cfg.Timeouts.Hang, cfg.Logger, r.halted)
+	r.failStop = newFailStop(cfg.FS, cfg.Dir, cfg.Timeouts.Hang, cfg.Logger, r.halted)
 	err := r.open()
 	if err == nil {
-		r.taken = snapshotMark{at: time.Now(), applied: r.appliedIndex()}
+		r.lastSnapshot = snapshotPoint{at: time.Now(), applied: r.appliedIndex()}
 		err = r.replayCommitted()
 	}
 	if err != nil {
@@ -76,8 +76,8 @@ func Open(cfg Config) (*Replica, error) {
 		}
 		return nil, errors.Join(err, r.closeStores())
 	}
-	r.latch.running.Store(true)
-	r.trans = newTransport(cfg, r.latch, (*inbound)(r))
+	r.failStop.running.Store(true)
+	r.trans = newTransport(cfg, r.failStop, (*inbound)(r))
 	if err := r.startRaft(); err != nil {
 		return nil, errors.Join(err, r.trans.stop(), r.closeStores())
 	}
@@ -107,14 +107,14 @@ func (r *Replica) open() error {
 		return damaged(cfg.markPath(), "the log is missing, but the node took part in elections")
 	}
 	var err error
-	if r.floor, err = openFloor(cfg.FS, cfg.Dir); err != nil {
-		return &halt.Error{Reason: halt.Directory, Where: filepath.Join(cfg.Dir, floorFile), Err: err}
+	if r.commitFile, err = openCommitIndexFile(cfg.FS, cfg.Dir); err != nil {
+		return &halt.Error{Reason: halt.Directory, Where: filepath.Join(cfg.Dir, commitFileName), Err: err}
 	}
-	if r.logs, err = openLog(cfg, r.latch, (*progress)(r)); err != nil {
+	if r.logs, err = openLog(cfg, r.failStop, (*progress)(r)); err != nil {
 		return err
 	}
 	_, last := r.logs.bounds()
-	if r.stable, err = openStable(stablePath, last == 0 && r.appliedIndex() == 0, r.latch); err != nil {
+	if r.stable, err = openStable(stablePath, last == 0 && r.appliedIndex() == 0, r.failStop); err != nil {
 		return err
 	}
 	if last == 0 && r.appliedIndex() == 0 {
@@ -130,7 +130,7 @@ func (r *Replica) open() error {
 	}
 	r.logs.onConfiguration = r.notify
 	r.fsm = &machineFSM{
-		machine: cfg.Machine, latch: r.latch, floor: r.floor, onApplied: cfg.OnApplied,
+		machine: cfg.Machine, failStop: r.failStop, commitFile: r.commitFile, onApplied: cfg.OnApplied,
 		onConfiguration: func(index uint64) { r.logs.configurationCommitted(index); r.notify() },
 	}
 	return nil
@@ -144,19 +144,19 @@ func (r *Replica) startRaft() error {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		err = guarded(r.cfg.Dir, "start raft", func() (err error) {
+		err = catchPanic(r.cfg.Dir, "start raft", func() (err error) {
 			instance, err = raft.NewRaft(conf, r.fsm, r.logs, r.stable, r.snaps, r.trans)
 			return err
 		})
 	}()
 	select {
 	case <-ended:
-	case <-r.latch.stopped:
-		r.latch.unpark() // it may wait for the replica to close
+	case <-r.failStop.stopped:
+		r.failStop.unpark() // it may wait for the replica to close
 		<-ended
 	}
 	if instance == nil {
-		if lerr := r.latch.Err(); lerr != nil {
+		if lerr := r.failStop.Err(); lerr != nil {
 			return lerr
 		}
 		return fmt.Errorf("start raft in %s: %w", r.cfg.Dir, err)
@@ -184,7 +184,7 @@ func (r *Replica) raftConfig() *raft.Config {
 	c.ShutdownOnRemove = false
 	c.NoSnapshotRestoreOnStart = true
 	c.NoLegacyTelemetry = true
-	c.Logger = logging.HCLog(newRaftLog(r.logger.Handler()))
+	c.Logger = logging.HCLog(newRaftLogHandler(r.logger.Handler()))
 	return c
 }
 
@@ -217,7 +217,7 @@ func (r *Replica) shutdown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeouts.Close)
 	defer cancel()
 	future := r.raft.Load().Shutdown()
-	r.latch.unpark()
+	r.failStop.unpark()
 	// Connections go first, so that raft's calls to others end at once.
 	err := r.trans.stop()
 	if werr := await(ctx, nil, func() raft.Future { return future }); werr != nil {
@@ -228,7 +228,7 @@ func (r *Replica) shutdown(ctx context.Context) error {
 
 // closeStores closes what is open.
 func (r *Replica) closeStores() error {
-	errs := []error{r.floor.Close()}
+	errs := []error{r.commitFile.Close()}
 	if r.logs != nil {
 		errs = append(errs, r.logs.Close())
 	}

@@ -99,14 +99,14 @@ func TestReplica_CutOffLeaderRejoins(t *testing.T) {
 }
 
 // little log is kept, so that whoever is away for a moment needs a snapshot.
-func littleLog(c *Config) {
+func smallRetention(c *Config) {
 	c.Retention = Retention{SegmentBytes: 1 << 20, KeepBytes: 1, KeepBehindBytes: 1, CacheBytes: 1 << 20, SnapshotEvery: time.Hour, SnapshotBytes: 1 << 40}
 }
 
 // A follower that is far behind gets the machine's state and goes on from it,
 // also with entries of its own that nobody else has, and a new member too.
 func TestReplica_FarBehindFollowerFetchesTheState(t *testing.T) {
-	g := newGroup(t, 3, littleLog)
+	g := newGroup(t, 3, smallRetention)
 	leader := g.leader()
 	g.propose(leader, 5, 100)
 	behind := g.follower(leader)
@@ -145,8 +145,8 @@ func TestReplica_FarBehindFollowerFetchesTheState(t *testing.T) {
 
 // While a follower is away the leader keeps the log from its index, up to the
 // cap, although raft was told to keep little otherwise.
-func TestReplica_KeepsLogForWhoIsBehind(t *testing.T) {
-	g := newGroup(t, 3, func(c *Config) { littleLog(c); c.Retention.KeepBehindBytes = 1 << 30 })
+func TestReplica_KeepsLogForLaggingFollower(t *testing.T) {
+	g := newGroup(t, 3, func(c *Config) { smallRetention(c); c.Retention.KeepBehindBytes = 1 << 30 })
 	leader := g.leader()
 	g.propose(leader, 5, 100)
 	g.same(leader)
@@ -261,7 +261,7 @@ func TestReplica_BootstrapsOnce(t *testing.T) {
 func TestReplica_ReportsEveryTerm(t *testing.T) {
 	var got []Leadership
 	r := &Replica{cfg: Config{OnLeadership: func(l Leadership) { got = append(got, l) }}, trans: &transport{}, logs: &logStore{}}
-	var seen reported
+	var seen reportedState
 	for _, l := range []Leadership{{1, false}, {2, true}, {2, true}, {4, true}, {4, false}, {5, false}, {6, true}, {}} {
 		r.report(&seen, l)
 	}
@@ -299,7 +299,7 @@ func TestReplica_HungDisk(t *testing.T) {
 	for i := range uint64(40) { // more than raft's queue takes
 		start := time.Now()
 		err := leader.replica.Propose(command(t, "x", 1<<40+i, 10))
-		if d := time.Since(start); d > 10*proposeWait {
+		if d := time.Since(start); d > 10*proposeTimeout {
 			t.Fatalf("Propose took %v", d)
 		}
 		if err != nil {
@@ -326,9 +326,9 @@ func TestReplica_HungDisk(t *testing.T) {
 // A leader whose fsync fails is not elected again and again (raft#614): it
 // halts once and takes no further part.
 func TestReplica_FailedDisk(t *testing.T) {
-	disks := map[string]*sickFS{}
+	disks := map[string]*failingFS{}
 	g := newGroup(t, 3, func(c *Config) {
-		s := &sickFS{}
+		s := &failingFS{}
 		disks[c.ID], c.FS = s, hooked(s.hook)
 	})
 	leader := g.leader()

@@ -8,43 +8,43 @@ import (
 	"sync"
 )
 
-// sizes knows roughly how many bytes of log lie after an index, so that what
+// sizeIndex knows roughly how many bytes of log lie after an index, so that what
 // is kept can be bounded in bytes although raft counts entries. It samples:
 // one point for each step bytes. It is safe for concurrent use.
-type sizes struct {
+type sizeIndex struct {
 	step int64
 
 	mu     sync.Mutex
-	points []point // ascending in both fields; the last is the end of the log
+	points []sizeSample // ascending in both fields; the last is the end of the log
 }
 
-// point: total bytes appended up to and with entry index.
-type point struct {
+// sizeSample: total bytes appended up to and with entry index.
+type sizeSample struct {
 	index uint64
 	total int64
 }
 
 // reset starts anew with a log of entries [first, last] of bytes in all. Both
 // are 0 for an empty log.
-func (s *sizes) reset(first, last uint64, bytes int64) {
+func (s *sizeIndex) reset(first, last uint64, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.points = s.points[:0]
 	if last > 0 {
-		s.points = append(s.points, point{first - 1, 0}, point{last, bytes})
+		s.points = append(s.points, sizeSample{first - 1, 0}, sizeSample{last, bytes})
 	}
 }
 
 // add counts entries up to index, of bytes in all.
-func (s *sizes) add(index uint64, bytes int64) {
+func (s *sizeIndex) add(index uint64, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := len(s.points)
 	if n == 0 {
-		s.points = append(s.points, point{index, bytes})
+		s.points = append(s.points, sizeSample{index, bytes})
 		return
 	}
-	next := point{index, s.points[n-1].total + bytes}
+	next := sizeSample{index, s.points[n-1].total + bytes}
 	if n >= 2 && next.total-s.points[n-2].total < s.step {
 		s.points[n-1] = next
 		return
@@ -53,10 +53,10 @@ func (s *sizes) add(index uint64, bytes int64) {
 }
 
 // removePrefix forgets what lies at or before index.
-func (s *sizes) removePrefix(index uint64) {
+func (s *sizeIndex) removePrefix(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i, _ := slices.BinarySearchFunc(s.points, index, func(p point, x uint64) int { return cmpIndex(p.index, x) })
+	i, _ := slices.BinarySearchFunc(s.points, index, func(p sizeSample, x uint64) int { return cmpIndex(p.index, x) })
 	// Keep one point before, to measure from.
 	if i > 1 {
 		s.points = slices.Delete(s.points, 0, i-1)
@@ -64,27 +64,27 @@ func (s *sizes) removePrefix(index uint64) {
 }
 
 // removeSuffix forgets what lies at or after index.
-func (s *sizes) removeSuffix(index uint64) {
+func (s *sizeIndex) removeSuffix(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.points) == 0 {
 		return
 	}
 	total := s.totalLocked(index - 1)
-	i, _ := slices.BinarySearchFunc(s.points, index, func(p point, x uint64) int { return cmpIndex(p.index, x) })
-	s.points = append(s.points[:i], point{index - 1, total})
+	i, _ := slices.BinarySearchFunc(s.points, index, func(p sizeSample, x uint64) int { return cmpIndex(p.index, x) })
+	s.points = append(s.points[:i], sizeSample{index - 1, total})
 }
 
 // total returns the bytes counted up to and with entry index.
-func (s *sizes) total(index uint64) int64 {
+func (s *sizeIndex) total(index uint64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.totalLocked(index)
 }
 
 // totalLocked interpolates between the points around index.
-func (s *sizes) totalLocked(index uint64) int64 {
-	i, exact := slices.BinarySearchFunc(s.points, index, func(p point, x uint64) int { return cmpIndex(p.index, x) })
+func (s *sizeIndex) totalLocked(index uint64) int64 {
+	i, exact := slices.BinarySearchFunc(s.points, index, func(p sizeSample, x uint64) int { return cmpIndex(p.index, x) })
 	switch {
 	case len(s.points) == 0:
 		return 0
@@ -100,7 +100,7 @@ func (s *sizes) totalLocked(index uint64) int64 {
 
 // from returns the lowest index such that about bytes lie at and after it: 0
 // if that is the whole log.
-func (s *sizes) from(bytes int64) uint64 {
+func (s *sizeIndex) from(bytes int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.points) == 0 {
@@ -110,7 +110,7 @@ func (s *sizes) from(bytes int64) uint64 {
 	if want <= s.points[0].total {
 		return 0
 	}
-	i, _ := slices.BinarySearchFunc(s.points, want, func(p point, x int64) int {
+	i, _ := slices.BinarySearchFunc(s.points, want, func(p sizeSample, x int64) int {
 		switch {
 		case p.total < x:
 			return -1

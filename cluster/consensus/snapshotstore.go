@@ -32,16 +32,16 @@ type snapshotStore struct {
 	files   disk.FS
 	machine Machine
 	keys    *encryption.Keys
-	// sound returns why the state is not to be offered; may be nil.
-	sound func() error
-	send  string
+	// checkHealthy returns why the state is not to be offered; may be nil.
+	checkHealthy func() error
+	send         string
 	// opened counts the calls of Open.
 	opened atomic.Uint64
 }
 
 // newSnapshotStore removes what an interrupted transfer left behind.
 func newSnapshotStore(cfg Config) (*snapshotStore, error) {
-	s := &snapshotStore{files: cfg.FS, machine: cfg.Machine, keys: cfg.Keys, sound: cfg.Sound, send: filepath.Join(cfg.Dir, sendDir)}
+	s := &snapshotStore{files: cfg.FS, machine: cfg.Machine, keys: cfg.Keys, checkHealthy: cfg.Sound, send: filepath.Join(cfg.Dir, sendDir)}
 	return s, errors.Join(s.close(), s.files.RemoveAll(filepath.Join(cfg.Dir, installDir)))
 }
 
@@ -88,7 +88,7 @@ func (s *snapshotStore) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) 
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("checkpoint to send: %w", err), s.files.RemoveAll(dir))
 	}
-	return meta, &outgoing{PipeReader: stream, files: s.files, dir: dir}, nil
+	return meta, &checkpointReader{PipeReader: stream, files: s.files, dir: dir}, nil
 }
 
 // close removes the checkpoints that were offered.

@@ -64,8 +64,8 @@ func decodeHardState(b []byte) (hardState, error) {
 // would then get a second vote without a look at its log (raft#661). So the
 // term of a vote is held back until the candidate comes.
 type stableStore struct {
-	path  string
-	latch *latch
+	path     string
+	failStop *failStop
 
 	mu     sync.Mutex
 	db     *boltDB
@@ -74,12 +74,12 @@ type stableStore struct {
 }
 
 // openStable opens the store at path, or makes it if create is set.
-func openStable(path string, create bool, l *latch) (*stableStore, error) {
-	s := &stableStore{path: path, latch: l}
-	err := guarded(path, "open term and vote", func() error { return s.open(create) })
+func openStable(path string, create bool, l *failStop) (*stableStore, error) {
+	s := &stableStore{path: path, failStop: l}
+	err := catchPanic(path, "open term and vote", func() error { return s.open(create) })
 	if err != nil {
 		if s.db != nil {
-			_ = guarded(path, "close", s.db.Close)
+			_ = catchPanic(path, "close", s.db.Close)
 		}
 		return nil, halt.Wrap(openReason(err, halt.Stable), path, fmt.Errorf("open term and vote: %w", err))
 	}
@@ -87,20 +87,20 @@ func openStable(path string, create bool, l *latch) (*stableStore, error) {
 }
 
 func (s *stableStore) open(create bool) error {
-	if !exists(s.latch.files, s.path) {
+	if !exists(s.failStop.files, s.path) {
 		if !create {
 			return damaged(s.path, "the file with term and vote is missing, but the node took part in elections")
 		}
 		first := func(b *boltDB) error { return b.Set(recordKey, hardState{}.encode()) }
-		if err := createBolt(s.latch.files, s.path, first); err != nil {
+		if err := createBolt(s.failStop.files, s.path, first); err != nil {
 			return err
 		}
 	}
-	if err := checkBolt(s.latch.files, s.path); err != nil {
+	if err := checkBolt(s.failStop.files, s.path); err != nil {
 		return err
 	}
 	var err error
-	if s.db, err = openBolt(s.latch.files, s.path); err != nil {
+	if s.db, err = openBolt(s.failStop.files, s.path); err != nil {
 		return err
 	}
 	b, err := s.db.Get(recordKey)
@@ -150,27 +150,27 @@ func (s *stableStore) SetUint64(key []byte, value uint64) error {
 	case keyVoteTerm:
 		s.staged = value
 		s.mu.Unlock()
-		return s.latch.park(s.latch.Err())
+		return s.failStop.park(s.failStop.Err())
 	default:
 		s.mu.Unlock()
-		return s.latch.park(s.unknown(key))
+		return s.failStop.park(s.unknown(key))
 	}
 	err := s.writeLocked(next)
 	s.mu.Unlock()
-	return s.latch.park(err)
+	return s.failStop.park(err)
 }
 
 // Set implements raft.StableStore. A candidate is written with its staged term.
 func (s *stableStore) Set(key, value []byte) error {
 	if string(key) != keyVoteCand {
-		return s.latch.park(s.unknown(key))
+		return s.failStop.park(s.unknown(key))
 	}
 	s.mu.Lock()
 	next := s.state
 	next.voteTerm, next.voteFor = s.staged, string(value)
 	err := s.writeLocked(next)
 	s.mu.Unlock()
-	return s.latch.park(err)
+	return s.failStop.park(err)
 }
 
 func (s *stableStore) writeLocked(next hardState) error {
@@ -180,14 +180,14 @@ func (s *stableStore) writeLocked(next hardState) error {
 	if s.db == nil {
 		return errClosed
 	}
-	return s.latch.do(halt.Stable, s.path, "write term and vote", func() error {
+	return s.failStop.do(halt.Stable, s.path, "write term and vote", func() error {
 		if next.term < s.state.term || next.voteTerm < s.state.voteTerm {
 			return fmt.Errorf("refused: %+v would go back behind %+v", next, s.state)
 		}
 		if err := s.db.Set(recordKey, next.encode()); err != nil {
 			return err
 		}
-		s.latch.disk.Returned()
+		s.failStop.disk.Returned()
 		s.state = next
 		return nil
 	})
@@ -205,7 +205,7 @@ func (s *stableStore) undoBootstrap() error {
 	if s.state != (hardState{term: 1}) {
 		return nil
 	}
-	return s.latch.do(halt.Stable, s.path, "take back half a bootstrap", func() error {
+	return s.failStop.do(halt.Stable, s.path, "take back half a bootstrap", func() error {
 		if err := s.db.Set(recordKey, hardState{}.encode()); err != nil {
 			return err
 		}
@@ -215,18 +215,18 @@ func (s *stableStore) undoBootstrap() error {
 }
 
 func (s *stableStore) unknown(key []byte) error {
-	return s.latch.fail(halt.Wrap(halt.Stable, s.path, fmt.Errorf("unknown key %q", key)))
+	return s.failStop.fail(halt.Wrap(halt.Stable, s.path, fmt.Errorf("unknown key %q", key)))
 }
 
 // Close closes the file.
 func (s *stableStore) Close() error {
-	s.latch.unpark()
+	s.failStop.unpark()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.db == nil {
 		return errClosed
 	}
-	err := guarded(s.path, "close", s.db.Close)
+	err := catchPanic(s.path, "close", s.db.Close)
 	s.db = nil
 	return err
 }

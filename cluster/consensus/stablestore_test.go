@@ -15,7 +15,7 @@ import (
 func openTestStable(t testing.TB, dir string) (*stableStore, *halts) {
 	t.Helper()
 	h := &halts{}
-	s, err := openStable(filepath.Join(dir, stableFile), true, newLatch(disk.OS, dir, time.Minute, testLogger(t), h.halt))
+	s, err := openStable(filepath.Join(dir, stableFile), true, newFailStop(disk.OS, dir, time.Minute, testLogger(t), h.halt))
 	if err != nil {
 		t.Fatal(err)
 	}

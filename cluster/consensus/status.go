@@ -13,8 +13,8 @@ import (
 	hawser "github.com/hawserdb/hawser"
 )
 
-// proposeWait bounds the wait until raft takes up an entry.
-const proposeWait = time.Second
+// proposeTimeout bounds the wait until raft takes up an entry.
+const proposeTimeout = time.Second
 
 // Propose hands data to raft as one entry. The caller must not change data afterwards.
 //
@@ -26,14 +26,14 @@ const proposeWait = time.Second
 func (r *Replica) Propose(data []byte) error {
 	const op = "propose"
 	switch {
-	case r.latch.Err() != nil:
+	case r.failStop.Err() != nil:
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "this node stopped"}
-	case !r.leads():
+	case !r.isLeading():
 		return &hawser.Error{Code: hawser.CodeNotLeader, Op: op}
 	case r.transferring.Load() > 0:
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "leadership is being transferred"}
 	}
-	f := r.raft.Load().Apply(data, proposeWait)
+	f := r.raft.Load().Apply(data, proposeTimeout)
 	// A future that was refused at once is a value, one in raft's hands a
 	// pointer. The latter may never be answered, so it is not asked.
 	if reflect.TypeOf(f).Kind() == reflect.Pointer {
@@ -55,7 +55,7 @@ func (r *Replica) HasState() bool {
 }
 
 // IsLeader reports whether this replica leads, as far as it knows.
-func (r *Replica) IsLeader() bool { return r.leads() }
+func (r *Replica) IsLeader() bool { return r.isLeading() }
 
 // Leader returns the id of the leader that this replica follows or is, "" if
 // it knows none.
@@ -109,7 +109,7 @@ func (r *Replica) appliedIndex() uint64 {
 
 // AppendTime is how long the log takes to write an entry, of late: 0 when it has
 // written none for some seconds.
-func (r *Replica) AppendTime() time.Duration { return r.logs.pace.now() }
+func (r *Replica) AppendTime() time.Duration { return r.logs.latency.current() }
 
 // Stats describe a replica at one moment; its values are read one by one.
 type Stats struct {
@@ -147,7 +147,7 @@ func (r *Replica) Stats() Stats {
 		FirstIndex: first, LastIndex: last, CommitIndex: r.CommitIndex(), AppliedIndex: r.appliedIndex(),
 		LastContact: instance.LastContact(),
 		Snapshots:   r.snapshotsTaken.Load(),
-		Peers:       r.trans.peers.all(), Failure: r.latch.Err(),
+		Peers:       r.trans.peers.all(), Failure: r.failStop.Err(),
 	}
 	if last != 0 {
 		s.AppendedBytes = r.logs.sizes.total(last)

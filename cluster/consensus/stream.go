@@ -132,8 +132,8 @@ func writeStreamFile(w io.Writer, files disk.FS, keys *encryption.Keys, dir stri
 
 // openCheckpoint makes a checkpoint in dir, and returns its stream.
 func (s *snapshotStore) openCheckpoint(dir string) (*raft.SnapshotMeta, *io.PipeReader, error) {
-	if s.sound != nil {
-		if err := s.sound(); err != nil {
+	if s.checkHealthy != nil {
+		if err := s.checkHealthy(); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -154,14 +154,14 @@ func (s *snapshotStore) openCheckpoint(dir string) (*raft.SnapshotMeta, *io.Pipe
 	return m, r, nil
 }
 
-// outgoing is a checkpoint being read.
-type outgoing struct {
+// checkpointReader is a checkpoint being read.
+type checkpointReader struct {
 	*io.PipeReader
 	files disk.FS
 	dir   string
 }
 
 // Close implements io.Closer and removes the checkpoint.
-func (o *outgoing) Close() error {
+func (o *checkpointReader) Close() error {
 	return errors.Join(o.PipeReader.Close(), o.files.RemoveAll(o.dir))
 }

@@ -95,13 +95,13 @@ func awaitStream(t *testing.T, tr raft.Transport) (raft.RPC, *raft.InstallSnapsh
 
 // A released node that asks for the leader's state gets all files of a checkpoint, unencrypted.
 func TestReplica_SendsItsStateToAReleasedNode(t *testing.T) {
-	g := newGroup(t, 1, littleLog)
+	g := newGroup(t, 1, smallRetention)
 	leader := g.leader()
 	g.propose(leader, 20, 1000)
 	if err := leader.replica.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
-	released := plain(t, g.hub, "old")
+	released := newPlainTransport(t, g.hub, "old")
 	if err := leader.replica.AddStandby(t.Context(), "old"); err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ type streams struct {
 	raft.StreamLayer
 	addr  streamAddr
 	stall time.Duration
-	links links
+	links linkRates
 
 	mu     sync.Mutex
 	conns  map[*stallConn]struct{}
@@ -93,7 +93,7 @@ type stallConn struct {
 	net.Conn
 	streams *streams
 	// link is that of a connection that was dialled, nil for one that was accepted.
-	link *link
+	link *linkRate
 	// deadline is raft's for the call under way, and the time that the bytes
 	// written need. One goroutine at a time uses a dialled connection.
 	deadline time.Time
@@ -126,7 +126,7 @@ func (c *stallConn) Write(b []byte) (int, error) {
 	if c.link == nil || c.deadline.IsZero() {
 		return c.Conn.Write(b)
 	}
-	c.deadline = c.deadline.Add(c.link.time(len(b)))
+	c.deadline = c.deadline.Add(c.link.transferTime(len(b)))
 	stall := time.Now().Add(c.streams.stall)
 	if stall.After(c.deadline) {
 		stall = c.deadline

@@ -154,7 +154,7 @@ func TestOpen_FilesOfAnotherUser(t *testing.T) {
 		t.Skip("root may read everything")
 	}
 	for _, kind := range logKinds {
-		sound := soundDir(t, kind)
+		sound := intactDir(t, kind)
 		err := filepath.WalkDir(sound, func(path string, d os.DirEntry, err error) error {
 			if err != nil || d.IsDir() {
 				return err

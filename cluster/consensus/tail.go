@@ -9,11 +9,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// tail holds the newest entries of the log in memory, so that followers that
+// logCache holds the newest entries of the log in memory, so that followers that
 // keep up cost no read. It is bounded by bytes. It holds copies of the
 // entries' structs: raft's own cache keeps each entry's future, with its
 // result, alive. It is safe for concurrent use.
-type tail struct {
+type logCache struct {
 	max int64
 
 	mu      sync.Mutex
@@ -27,7 +27,7 @@ const entryOverhead = 128
 func entryBytes(l *raft.Log) int64 { return int64(len(l.Data)) + entryOverhead }
 
 // get copies entry index into out if it is held.
-func (t *tail) get(index uint64, out *raft.Log) bool {
+func (t *logCache) get(index uint64, out *raft.Log) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.entries) == 0 || index < t.entries[0].Index || index-t.entries[0].Index >= uint64(len(t.entries)) {
@@ -39,7 +39,7 @@ func (t *tail) get(index uint64, out *raft.Log) bool {
 
 // add appends entries, which follow each other. Entries that do not follow
 // those held replace them.
-func (t *tail) add(logs []raft.Log) {
+func (t *logCache) add(logs []raft.Log) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n := len(t.entries); n > 0 && t.entries[n-1].Index+1 != logs[0].Index {
@@ -60,7 +60,7 @@ func (t *tail) add(logs []raft.Log) {
 
 // remove drops every entry of [lo, hi], which is a prefix or a suffix of the
 // log.
-func (t *tail) remove(lo, hi uint64) {
+func (t *logCache) remove(lo, hi uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.entries) == 0 {
@@ -79,7 +79,7 @@ func (t *tail) remove(lo, hi uint64) {
 }
 
 // cutLocked drops entries[i:j], which reaches one of the ends.
-func (t *tail) cutLocked(i, j int) {
+func (t *logCache) cutLocked(i, j int) {
 	for k := i; k < j; k++ {
 		t.bytes -= entryBytes(&t.entries[k])
 		t.entries[k] = raft.Log{}
@@ -91,4 +91,4 @@ func (t *tail) cutLocked(i, j int) {
 	}
 }
 
-func (t *tail) clearLocked() { t.entries, t.bytes = nil, 0 }
+func (t *logCache) clearLocked() { t.entries, t.bytes = nil, 0 }

@@ -12,9 +12,9 @@ import (
 
 // The tail answers what a plain map of the same entries would, or nothing, and
 // stays within its bound, whatever is added and removed.
-func TestTail_AgreesWithAMap(t *testing.T) {
+func TestLogCache_MatchesModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	tl := &tail{max: 20 * (entryOverhead + 10)}
+	tl := &logCache{max: 20 * (entryOverhead + 10)}
 	model := map[uint64]uint64{} // index to term
 	first, last, term := uint64(1), uint64(0), uint64(0)
 	for range 20_000 {
@@ -64,8 +64,8 @@ func TestTail_AgreesWithAMap(t *testing.T) {
 
 // At least the bytes asked for lie at and after the index answered, and not
 // many more than that.
-func TestSizes_From(t *testing.T) {
-	s := &sizes{step: 1000}
+func TestSizeIndex_From(t *testing.T) {
+	s := &sizeIndex{step: 1000}
 	s.reset(1, 100, 10_000) // 100 bytes each, all in one piece
 	for i := uint64(101); i <= 1000; i++ {
 		s.add(i, 100)

@@ -15,9 +15,9 @@ import (
 
 const (
 	transferOp = "transfer leadership"
-	// closeEntries is how many entries a successor may lack when the leader stops
+	// maxTransferLag is how many entries a successor may lack when the leader stops
 	// taking new ones: a few batches.
-	closeEntries = 64
+	maxTransferLag = 64
 	// transferPoll is how often a transfer looks at how far it is.
 	transferPoll = 2 * time.Millisecond
 )
@@ -27,7 +27,7 @@ const (
 // catch up. Meanwhile writes go on. Errors match hawser.ErrNotLeader, ErrRefused
 // or ErrUnavailable, which says how far the voter is behind.
 func (r *Replica) Successor(ctx context.Context, id string) (string, error) {
-	if !r.leads() {
+	if !r.isLeading() {
 		return "", &hawser.Error{Code: hawser.CodeNotLeader, Op: transferOp, Key: id}
 	}
 	if s, ok := r.member(id); id != "" && (!ok || !s.Voter || id == r.cfg.ID) {
@@ -37,7 +37,7 @@ func (r *Replica) Successor(ctx context.Context, id string) (string, error) {
 		return "", r.refuse(transferOp, id, "there is no other voter")
 	}
 	to := ""
-	if r.poll(ctx, func() bool { to = r.closest(id); return to != "" || !r.leads() }) && to != "" {
+	if r.poll(ctx, func() bool { to = r.bestSuccessor(id); return to != "" || !r.isLeading() }) && to != "" {
 		return to, nil
 	}
 	if id == "" {
@@ -63,7 +63,7 @@ func (r *Replica) Transfer(ctx context.Context, id string) error {
 	r.transferring.Add(1)
 	defer r.transferring.Add(-1)
 	term := r.Term()
-	over := func() bool { return !r.leads() || r.Term() != term }
+	over := func() bool { return !r.isLeading() || r.Term() != term }
 	if !r.poll(ctx, func() bool { return r.lag(to) == 0 || over() }) {
 		return r.notTransferred(to, fmt.Sprintf("it is %d entries behind", r.lag(to)))
 	}
@@ -113,17 +113,17 @@ func (r *Replica) poll(ctx context.Context, done func() bool) bool {
 	return true
 }
 
-// closest returns the voter whose log goes furthest of those that take entries and
+// bestSuccessor returns the voter whose log goes furthest of those that take entries and
 // lack few, "" for none. Only id counts unless it is empty.
-func (r *Replica) closest(id string) (to string) {
-	peers, most := r.trans.peers.all(), uint64(0)
+func (r *Replica) bestSuccessor(id string) (to string) {
+	peers, maxMatch := r.trans.peers.all(), uint64(0)
 	for _, s := range r.Configuration().Servers {
 		p := peers[s.ID]
 		if !s.Voter || s.ID == r.cfg.ID || id != "" && s.ID != id {
 			continue
 		}
-		if time.Since(p.Followed) < r.cfg.Timeouts.Heartbeat && r.lag(s.ID) <= closeEntries && p.Match >= most {
-			to, most = s.ID, p.Match
+		if time.Since(p.Followed) < r.cfg.Timeouts.Heartbeat && r.lag(s.ID) <= maxTransferLag && p.Match >= maxMatch {
+			to, maxMatch = s.ID, p.Match
 		}
 	}
 	return to

@@ -20,7 +20,7 @@ import (
 // again and again, and harms nobody: writes go on, in this term and when the same
 // replica leads once more.
 func TestReplica_TransferToAVoterThatFetches(t *testing.T) {
-	g := newGroup(t, 3, littleLog)
+	g := newGroup(t, 3, smallRetention)
 	a := g.leader()
 	b := g.follower(a)
 	g.stop(b.id)
@@ -53,23 +53,23 @@ func TestReplica_TransferToAVoterThatFetches(t *testing.T) {
 	g.same(a)
 }
 
-// stillStreams take in nothing while still is set, like a process that is stopped.
-type stillStreams struct {
+// stalledStreams take in nothing while still is set, like a process that is stopped.
+type stalledStreams struct {
 	raft.StreamLayer
 	still *atomic.Bool
 }
 
-func (s stillStreams) Accept() (net.Conn, error) {
+func (s stalledStreams) Accept() (net.Conn, error) {
 	c, err := s.StreamLayer.Accept()
-	return stillConn{c, s.still}, err
+	return stalledConn{c, s.still}, err
 }
 
-type stillConn struct {
+type stalledConn struct {
 	net.Conn
 	still *atomic.Bool
 }
 
-func (c stillConn) Read(b []byte) (int, error) {
+func (c stalledConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	for c.still.Load() {
 		time.Sleep(time.Millisecond)
@@ -79,9 +79,9 @@ func (c stillConn) Read(b []byte) (int, error) {
 
 // Claim: a transfer to a voter that stands still is refused, and writes go on: meanwhile, when
 // it reads at last that it should stand for election, and when the same replica leads again.
-func TestReplica_TransferToAVoterThatStandsStill(t *testing.T) {
+func TestReplica_TransferToStalledVoter(t *testing.T) {
 	still := map[string]*atomic.Bool{"n1": {}, "n2": {}, "n3": {}}
-	g := newGroup(t, 3, func(c *Config) { c.Streams = stillStreams{c.Streams, still[c.ID]} })
+	g := newGroup(t, 3, func(c *Config) { c.Streams = stalledStreams{c.Streams, still[c.ID]} })
 	a := g.leader()
 	b := g.follower(a)
 	g.propose(a, 3, 10)

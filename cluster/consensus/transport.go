@@ -50,12 +50,12 @@ type transport struct {
 	timeout time.Duration
 	// batchTime is how long a batch of entries may be on its way.
 	batchTime time.Duration
-	latch     *latch
+	failStop  *failStop
 	logger    *slog.Logger
 	receiver  receiver
 	peers     peerProgress
-	// askInstall is askInstallFor, but for tests.
-	askInstall time.Duration
+	// offerTimeout is defaultOfferTimeout, but for tests.
+	offerTimeout time.Duration
 
 	consumer chan raft.RPC
 	stopping chan struct{}
@@ -68,7 +68,7 @@ var (
 	_ raft.WithClose   = (*transport)(nil)
 )
 
-func newTransport(c Config, l *latch, r receiver) *transport {
+func newTransport(c Config, l *failStop, r receiver) *transport {
 	streams := newStreams(c.Streams, c.ID, c.Timeouts.Stall)
 	t := &transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -76,11 +76,11 @@ func newTransport(c Config, l *latch, r receiver) *transport {
 			MaxPool:         maxPool,
 			MaxRPCsInFlight: maxRPCsInFlight,
 			Timeout:         c.Timeouts.RPC,
-			Logger:          logging.HCLog(newRaftLog(c.Logger.Handler())).Named("raft-net"),
+			Logger:          logging.HCLog(newRaftLogHandler(c.Logger.Handler())).Named("raft-net"),
 		}),
 		id: raft.ServerID(c.ID), streams: streams, timeout: c.Timeouts.RPC, batchTime: c.Timeouts.Lease / 2,
-		latch: l, logger: c.Logger, receiver: r,
-		askInstall: askInstallFor, consumer: make(chan raft.RPC), stopping: make(chan struct{}),
+		failStop: l, logger: c.Logger, receiver: r,
+		offerTimeout: defaultOfferTimeout, consumer: make(chan raft.RPC), stopping: make(chan struct{}),
 	}
 	t.wg.Go(t.dispatch)
 	return t
@@ -107,23 +107,23 @@ func (t *transport) stop() error {
 
 // RequestVote implements raft.Transport.
 func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return t.again(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+	return t.retryStale(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return t.again(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+	return t.retryStale(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
 }
 
 // TimeoutNow implements raft.Transport.
 func (t *transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	return t.again(func() error { return t.NetworkTransport.TimeoutNow(id, target, args, resp) })
+	return t.retryStale(func() error { return t.NetworkTransport.TimeoutNow(id, target, args, resp) })
 }
 
 // AppendEntries implements raft.Transport. It may cut args.Entries short: raft
 // goes on after the last one that is left.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if err := t.latch.Err(); err != nil {
+	if err := t.failStop.Err(); err != nil {
 		return err
 	}
 	for _, e := range args.Entries {
@@ -132,7 +132,7 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		}
 	}
 	err := t.append(id, target, args, resp)
-	if err != nil && !isHeartbeat(args) && t.back(string(id), args.Term) {
+	if err != nil && !isHeartbeat(args) && t.waitForPeer(string(id), args.Term) {
 		err = t.append(id, target, args, resp)
 	}
 	return err
@@ -150,7 +150,7 @@ func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 	args.Entries = entries
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	if took := time.Since(began); err == nil || took >= t.timeout {
-		link.carried(size, took, err != nil)
+		link.observe(size, took, err != nil)
 	}
 	switch {
 	case err != nil:
@@ -171,10 +171,10 @@ func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 // without the member. The member refuses the next entries and says where its log ends. Raft continues
 // from there, or offers a snapshot again. The answer is no match, so the log is still kept for the member.
 func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	if err := t.latch.Err(); err != nil {
+	if err := t.failStop.Err(); err != nil {
 		return err
 	}
-	wanted, err := t.wanted(id, target, args, resp)
+	wanted, err := t.offerSnapshot(id, target, args, resp)
 	if err != nil || !wanted {
 		return err
 	}
@@ -186,15 +186,15 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 }
 
 const (
-	// askInstallEvery is how often a member that fetches is asked again, and
-	// askInstallFor for how long. Raft's goroutine for that member waits, and
+	// offerInterval is how often a member that fetches is asked again, and
+	// defaultOfferTimeout for how long. Raft's goroutine for that member waits, and
 	// raft waits for it when it stops.
-	askInstallEvery = 250 * time.Millisecond
-	askInstallFor   = 4 * time.Second
+	offerInterval       = 250 * time.Millisecond
+	defaultOfferTimeout = 4 * time.Second
 )
 
-// wanted reports whether a snapshot shall be sent; otherwise resp is the answer.
-func (t *transport) wanted(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse) (bool, error) {
+// offerSnapshot reports whether a snapshot shall be sent; otherwise resp is the answer.
+func (t *transport) offerSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse) (bool, error) {
 	question := *args
 	question.Size = 0
 	for begin := time.Now(); ; {
@@ -205,25 +205,25 @@ func (t *transport) wanted(id raft.ServerID, target raft.ServerAddress, args *ra
 		if err.Error() != errFetching.Error() { // what comes over the wire is a text
 			return false, err
 		}
-		if time.Since(begin) >= t.askInstall {
+		if time.Since(begin) >= t.offerTimeout {
 			resp.Term, resp.Success = args.Term, true
 			return false, nil
 		}
 		select {
 		case <-t.stopping:
 			return false, raft.ErrTransportShutdown
-		case <-t.latch.stopped:
-			return false, t.latch.Err()
-		case <-time.After(askInstallEvery):
+		case <-t.failStop.stopped:
+			return false, t.failStop.Err()
+		case <-time.After(offerInterval):
 		}
 	}
 }
 
-// again calls rpc until it does not fail for a connection that the other end
+// retryStale calls rpc until it does not fail for a connection that the other end
 // closed: at most as often as there are pooled connections, plus once on a new
 // one, and for no longer than one call may take.
-func (t *transport) again(rpc func() error) error {
-	if err := t.latch.Err(); err != nil {
+func (t *transport) retryStale(rpc func() error) error {
+	if err := t.failStop.Err(); err != nil {
 		return err
 	}
 	start := time.Now()

@@ -47,17 +47,17 @@ func transportConfig(t testing.TB, h *hub, id string) Config {
 	return c.withDefaults()
 }
 
-// ours is a transport with the cures.
-func ours(t testing.TB, h *hub, id string, r receiver) *transport {
+// newTestTransport is a transport with the cures.
+func newTestTransport(t testing.TB, h *hub, id string, r receiver) *transport {
 	t.Helper()
 	c := transportConfig(t, h, id)
-	tr := newTransport(c, newLatch(disk.OS, c.Dir, time.Minute, c.Logger, func(error) {}), r)
+	tr := newTransport(c, newFailStop(disk.OS, c.Dir, time.Minute, c.Logger, func(error) {}), r)
 	t.Cleanup(func() { _ = tr.stop() })
 	return tr
 }
 
-// plain is raft's transport as it comes, but for MaxRPCsInFlight.
-func plain(t testing.TB, h *hub, id string) *raft.NetworkTransport {
+// newPlainTransport is raft's transport as it comes, but for MaxRPCsInFlight.
+func newPlainTransport(t testing.TB, h *hub, id string) *raft.NetworkTransport {
 	t.Helper()
 	c := transportConfig(t, h, id)
 	tr := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -168,10 +168,10 @@ func sealed(l raft.Log) *raft.Log {
 
 // A call that replicates to a peer that is away ends when the peer is back, and not
 // with an error, after which raft waits for up to ten seconds.
-func TestTransport_CallWaitsForAPeerThatIsAway(t *testing.T) {
+func TestTransport_CallWaitsForUnavailablePeer(t *testing.T) {
 	h := newHub()
-	a := ours(t, h, "a", &fakeReceiver{leads: true})
-	answer(t, ours(t, h, "b", &fakeReceiver{}))
+	a := newTestTransport(t, h, "a", &fakeReceiver{leads: true})
+	answer(t, newTestTransport(t, h, "b", &fakeReceiver{}))
 	call := func(args raft.AppendEntriesRequest) error {
 		args.RPCHeader, args.Term = raft.RPCHeader{ProtocolVersion: 3, Addr: []byte("a")}, 1
 		return a.AppendEntries("b", "b", &args, &raft.AppendEntriesResponse{})
@@ -185,7 +185,7 @@ func TestTransport_CallWaitsForAPeerThatIsAway(t *testing.T) {
 	select {
 	case err := <-replicated:
 		t.Fatalf("the call ended while the peer was away: %v", err)
-	case <-time.After(2 * backEvery):
+	case <-time.After(2 * peerPollInterval):
 	}
 	h.isolate("b", false)
 	eventually(t, "a heartbeat arrives", func() bool { return call(raft.AppendEntriesRequest{}) == nil })
@@ -203,7 +203,7 @@ func TestTransport_CallWaitsForAPeerThatIsAway(t *testing.T) {
 // leader may need this member for its majority.
 func TestTransport_HeartbeatsPassEntriesThatWait(t *testing.T) {
 	h := newHub()
-	a, b := ours(t, h, "a", &fakeReceiver{leads: true}), ours(t, h, "b", &fakeReceiver{behind: true})
+	a, b := newTestTransport(t, h, "a", &fakeReceiver{leads: true}), newTestTransport(t, h, "b", &fakeReceiver{behind: true})
 	head := raft.RPCHeader{ProtocolVersion: 3, Addr: []byte("a")}
 	call := func(args raft.AppendEntriesRequest) error {
 		args.RPCHeader, args.Term = head, 1
@@ -229,7 +229,7 @@ func TestTransport_HeartbeatsPassEntriesThatWait(t *testing.T) {
 		go func() {
 			replicated <- call(raft.AppendEntriesRequest{PrevLogEntry: 7, PrevLogTerm: 1, Entries: []*raft.Log{sealed(raft.Log{Index: 8, Term: 1})}})
 		}()
-		time.Sleep(backlogWait / 2) // it is on its way
+		time.Sleep(maxBacklogWait / 2) // it is on its way
 		if err := errors.Join(call(raft.AppendEntriesRequest{}), <-replicated); err != nil {
 			t.Fatal(err)
 		}
@@ -251,8 +251,8 @@ func TestTransport_HeartbeatsDoNotRaceWithElections(t *testing.T) {
 		make func(*hub) raft.Transport
 		want bool
 	}{
-		{"with the cure", func(h *hub) raft.Transport { return ours(t, h, "A", &fakeReceiver{}) }, true},
-		{"without the cure", func(h *hub) raft.Transport { return plain(t, h, "A") }, false},
+		{"with the cure", func(h *hub) raft.Transport { return newTestTransport(t, h, "A", &fakeReceiver{}) }, true},
+		{"without the cure", func(h *hub) raft.Transport { return newPlainTransport(t, h, "A") }, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			h := newHub()
@@ -274,7 +274,7 @@ func TestTransport_HeartbeatsDoNotRaceWithElections(t *testing.T) {
 // heartbeatRace returns what A has applied, and what was committed.
 func heartbeatRace(t *testing.T, h *hub, a raft.Transport) (applied, committed *listFSM) {
 	t.Helper()
-	b, c := plain(t, h, "B"), plain(t, h, "C")
+	b, c := newPlainTransport(t, h, "B"), newPlainTransport(t, h, "C")
 	answer(t, b)
 	answer(t, c)
 	g := &gate{message: "entering leader state", reached: make(chan struct{}), resume: make(chan struct{})}
@@ -340,14 +340,14 @@ func TestTransport_VotesSurviveStaleConnections(t *testing.T) {
 		make func(*hub) raft.Transport
 		ok   bool
 	}{
-		{"with the cure", func(h *hub) raft.Transport { return ours(t, h, "A", &fakeReceiver{}) }, true},
-		{"without the cure", func(h *hub) raft.Transport { return plain(t, h, "A") }, false},
+		{"with the cure", func(h *hub) raft.Transport { return newTestTransport(t, h, "A", &fakeReceiver{}) }, true},
+		{"without the cure", func(h *hub) raft.Transport { return newPlainTransport(t, h, "A") }, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			h := newHub()
 			from := c.make(h)
 			fillPool(t, h, from, vote)
-			second := plain(t, h, "B") // B restarted
+			second := newPlainTransport(t, h, "B") // B restarted
 			answer(t, second)
 			if err := vote(from); (err == nil) != c.ok {
 				t.Errorf("vote: %v", err)
@@ -359,7 +359,7 @@ func TestTransport_VotesSurviveStaleConnections(t *testing.T) {
 // fillPool leaves from with maxPool connections to B that B has closed.
 func fillPool(t *testing.T, h *hub, from raft.Transport, vote func(raft.Transport) error) {
 	t.Helper()
-	first := plain(t, h, "B")
+	first := newPlainTransport(t, h, "B")
 	var wg sync.WaitGroup
 	for range maxPool {
 		wg.Go(func() {
@@ -383,7 +383,7 @@ func fillPool(t *testing.T, h *hub, from raft.Transport, vote func(raft.Transpor
 // append. There is none: raft falls back to one request at a time.
 func TestTransport_DoesNotPipeline(t *testing.T) {
 	h := newHub()
-	tr := ours(t, h, "A", &fakeReceiver{})
+	tr := newTestTransport(t, h, "A", &fakeReceiver{})
 	if _, err := tr.AppendEntriesPipeline("B", "B"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
 		t.Errorf("%v", err)
 	}
@@ -393,8 +393,8 @@ func TestTransport_DoesNotPipeline(t *testing.T) {
 // checksum is neither sent nor taken.
 func TestTransport_RefusesDamagedEntries(t *testing.T) {
 	h := newHub()
-	ours(t, h, "A", &fakeReceiver{}) // its raft would never answer
-	raw, tr := plain(t, h, "B"), ours(t, h, "C", &fakeReceiver{})
+	newTestTransport(t, h, "A", &fakeReceiver{}) // its raft would never answer
+	raw, tr := newPlainTransport(t, h, "B"), newTestTransport(t, h, "C", &fakeReceiver{})
 	head := raft.RPCHeader{ProtocolVersion: 3}
 	good := sealed(raft.Log{Index: 1, Term: 1, Data: []byte("x")})
 	bad, none := *good, *good
@@ -433,14 +433,14 @@ func TestTransport_AnswersOffers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHub()
-			ours(t, h, "A", &fakeReceiver{term: 3, applied: 8, holds: entryID{5, 3}, adopted: c.adopted}) // its raft would never answer
+			newTestTransport(t, h, "A", &fakeReceiver{term: 3, applied: 8, holds: entryID{5, 3}, adopted: c.adopted}) // its raft would never answer
 			req := &raft.InstallSnapshotRequest{
 				RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, SnapshotVersion: 1, Term: c.term,
 				LastLogIndex: c.index, LastLogTerm: 3, Size: int64(c.size),
 			}
 			var resp raft.InstallSnapshotResponse
 			got := ""
-			if err := plain(t, h, "B").InstallSnapshot("A", "A", req, &resp, bytes.NewReader(make([]byte, c.size))); err != nil {
+			if err := newPlainTransport(t, h, "B").InstallSnapshot("A", "A", req, &resp, bytes.NewReader(make([]byte, c.size))); err != nil {
 				got = err.Error()
 			}
 			if resp.Success != c.success || resp.Term != 3 || got != c.err {
@@ -453,9 +453,9 @@ func TestTransport_AnswersOffers(t *testing.T) {
 // After the latch closed nothing goes out and nothing comes in.
 func TestTransport_IsSilentAfterAFailure(t *testing.T) {
 	h := newHub()
-	tr, other := ours(t, h, "A", &fakeReceiver{}), plain(t, h, "B")
+	tr, other := newTestTransport(t, h, "A", &fakeReceiver{}), newPlainTransport(t, h, "B")
 	answer(t, other)
-	_ = tr.latch.fail(errors.New("disk"))
+	_ = tr.failStop.fail(errors.New("disk"))
 	head := raft.RPCHeader{ProtocolVersion: 3}
 	for name, err := range map[string]error{
 		"vote out":   tr.RequestVote("B", "B", &raft.RequestVoteRequest{RPCHeader: head}, &raft.RequestVoteResponse{}),
@@ -475,7 +475,7 @@ func TestStreams_GiveUpAStalledPeer(t *testing.T) {
 	h := newHub()
 	c := transportConfig(t, h, "A")
 	c.Timeouts.Stall = 50 * time.Millisecond
-	tr := newTransport(c, newLatch(disk.OS, c.Dir, time.Minute, c.Logger, func(error) {}), &fakeReceiver{})
+	tr := newTransport(c, newFailStop(disk.OS, c.Dir, time.Minute, c.Logger, func(error) {}), &fakeReceiver{})
 	defer func() { _ = tr.stop() }()
 	// The connection ends only when the other side gives it up.
 	peer := h.listen(t, "B")

@@ -17,11 +17,11 @@ func (p *progress) Durable() (uint64, error) {
 
 // Commit implements logProgress.
 func (p *progress) Commit() uint64 {
-	return max(p.floor.newest().index, (*Replica)(p).CommitIndex())
+	return max(p.commitFile.newest().index, (*Replica)(p).CommitIndex())
 }
 
 // IsLeader implements logProgress.
-func (p *progress) IsLeader() bool { return (*Replica)(p).leads() }
+func (p *progress) IsLeader() bool { return (*Replica)(p).isLeading() }
 
 // inbound is the replica as its transport sees it.
 type inbound Replica
@@ -30,7 +30,7 @@ type inbound Replica
 func (i *inbound) Term() uint64 { return (*Replica)(i).Term() }
 
 // Holds implements receiver.
-func (i *inbound) Holds(id entryID) bool { return i.logs.holds(id) }
+func (i *inbound) Holds(id entryID) bool { return i.logs.contains(id) }
 
 // Emptied implements receiver.
 func (i *inbound) Emptied() entryID {

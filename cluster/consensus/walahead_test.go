@@ -15,7 +15,7 @@ import (
 
 // Claim: whatever is appended, and also after it was opened again, a file has the same bytes with
 // zeros written ahead as without them, and does not grow by them.
-func TestAheadFile_ChangesNoBytes(t *testing.T) {
+func TestPrezeroFile_ChangesNoBytes(t *testing.T) {
 	const size = 2 << 20
 	random := rand.New(rand.NewPCG(1, 2))
 	dir, segments := t.TempDir(), walFS{disk.OS}
@@ -54,15 +54,15 @@ func TestAheadFile_ChangesNoBytes(t *testing.T) {
 }
 
 // Claim: most short appends go where zeros were written before, and long ones have none written.
-func TestAheadFile_WritesAheadOfShortAppends(t *testing.T) {
+func TestPrezeroFile_ZeroesAfterShortAppends(t *testing.T) {
 	for _, tt := range []struct {
 		name             string
 		lengths          []int
 		appends, written int
 	}{
 		{"short", []int{1 << 10}, 1000, 2 * 1000 << 10},
-		{"long", []int{aheadMost + 1}, 10, 10 * (aheadMost + 1)},
-		{"short between long", []int{aheadBytes, 1 << 10}, 40, 20 * (aheadBytes + 1<<10)},
+		{"long", []int{maxPrezeroAppend + 1}, 10, 10 * (maxPrezeroAppend + 1)},
+		{"short between long", []int{prezeroBytes, 1 << 10}, 40, 20 * (prezeroBytes + 1<<10)},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			counted := &counts{}
@@ -79,7 +79,7 @@ func TestAheadFile_WritesAheadOfShortAppends(t *testing.T) {
 				}
 				at += n
 			}
-			if got := int(counted.bytes.Load()); got > tt.written+aheadBytes || got < tt.written-aheadBytes {
+			if got := int(counted.bytes.Load()); got > tt.written+prezeroBytes || got < tt.written-prezeroBytes {
 				t.Errorf("%d bytes were written, want %d", got, tt.written)
 			}
 		})

@@ -42,7 +42,7 @@ func (v walFS) Create(dir, name string, size uint64) (types.WritableFile, error)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &aheadFile{File: f, size: int64(size), syncName: func() error { return disk.SyncDir(v.files, dir) }}, nil
+	return &prezeroFile{File: f, size: int64(size), syncName: func() error { return disk.SyncDir(v.files, dir) }}, nil
 }
 
 // OpenWriter implements types.VFS. What lies behind the place of the first append is the rest of one
@@ -56,7 +56,7 @@ func (v walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &aheadFile{File: f, size: info.Size()}, nil
+	return &prezeroFile{File: f, size: info.Size()}, nil
 }
 
 // OpenReader implements types.VFS.

@@ -25,7 +25,7 @@ import (
 // the next append failed without it.
 type walLog struct {
 	*wal.WAL
-	next *nextFile
+	next *rotation
 	// writing is held by every call that changes the log.
 	writing sync.Mutex
 }
@@ -60,45 +60,45 @@ func (l *walLog) Close() error {
 	return l.WAL.Close()
 }
 
-// nextFile follows how raft-wal makes a new file: it lists the file, then creates it. Both
+// rotation follows how raft-wal makes a new file: it lists the file, then creates it. Both
 // go through our types, and raft-wal holds its own lock until it uses the new file.
-type nextFile struct {
-	// due is set while an append waits for the file; only that goroutine uses it.
-	due bool
-	// made gets how the attempt ended; capacity 1, a new one for each file that is due.
-	made chan error
+type rotation struct {
+	// pending is set while an append waits for the file; only that goroutine uses it.
+	pending bool
+	// result gets how the attempt ended; capacity 1, a new one for each file that is due.
+	result chan error
 }
 
 // expect notes that the newest file is full.
-func (n *nextFile) expect() {
-	n.due, n.made = true, make(chan error, 1)
+func (n *rotation) expect() {
+	n.pending, n.result = true, make(chan error, 1)
 }
 
 // ended notes how an attempt to make a file ended. Nobody waits for some of them.
-func (n *nextFile) ended(err error) {
+func (n *rotation) ended(err error) {
 	select {
-	case n.made <- err:
+	case n.result <- err:
 	default:
 	}
 }
 
 // await waits for the next file if one is due.
-func (n *nextFile) await() error {
-	if !n.due {
+func (n *rotation) await() error {
+	if !n.pending {
 		return nil
 	}
-	n.due = false
-	return <-n.made
+	n.pending = false
+	return <-n.result
 }
 
-// nextMeta tells next when a file could not be listed.
-type nextMeta struct {
+// rotationMeta tells next when a file could not be listed.
+type rotationMeta struct {
 	*walMeta
-	next *nextFile
+	next *rotation
 }
 
 // CommitState implements types.MetaStore.
-func (m nextMeta) CommitState(state types.PersistentState) error {
+func (m rotationMeta) CommitState(state types.PersistentState) error {
 	err := m.walMeta.CommitState(state)
 	if err != nil {
 		m.next.ended(err)
@@ -106,14 +106,14 @@ func (m nextMeta) CommitState(state types.PersistentState) error {
 	return err
 }
 
-// nextWriter tells next when its file is full.
-type nextWriter struct {
+// rotationWriter tells next when its file is full.
+type rotationWriter struct {
 	types.SegmentWriter
-	next *nextFile
+	next *rotation
 }
 
 // Sealed implements types.SegmentWriter. raft-wal asks after each append.
-func (w nextWriter) Sealed() (full bool, indexStart uint64, err error) {
+func (w rotationWriter) Sealed() (full bool, indexStart uint64, err error) {
 	full, indexStart, err = w.SegmentWriter.Sealed()
 	if full && err == nil {
 		w.next.expect()
@@ -128,7 +128,7 @@ func (f *walFiler) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nextWriter{w, f.next}, nil
+	return rotationWriter{w, f.next}, nil
 }
 
 // RecoverTail implements types.SegmentFiler.
@@ -137,7 +137,7 @@ func (f *walFiler) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, err
 	if err != nil {
 		return nil, err
 	}
-	return nextWriter{w, f.next}, nil
+	return rotationWriter{w, f.next}, nil
 }
 
 // finishRotation does what raft-wal does after an append has filled the newest segment, if

@@ -15,22 +15,22 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// sealedVFS encrypts the files of the wal. An encrypted file is written only by the process
+// encryptedVFS encrypts the files of the wal. An encrypted file is written only by the process
 // that made it, so every open log begins a new one, see finishRotation.
-type sealedVFS struct {
+type encryptedVFS struct {
 	types.VFS
 	keys *encryption.Keys
 }
 
 // Create implements types.VFS. What the encryption adds needs space too.
-func (v sealedVFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
+func (v encryptedVFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	return v.keys.CreateWith(filepath.Join(dir, name), func(path string) (encryption.Raw, error) {
 		return v.VFS.Create(filepath.Dir(path), filepath.Base(path), size+size/32)
 	})
 }
 
 // OpenReader implements types.VFS.
-func (v sealedVFS) OpenReader(dir, name string) (types.ReadableFile, error) {
+func (v encryptedVFS) OpenReader(dir, name string) (types.ReadableFile, error) {
 	return v.keys.OpenWith(filepath.Join(dir, name), func() (encryption.Raw, int64, error) {
 		f, err := v.VFS.OpenReader(dir, name)
 		return readOnly{f}, 0, err
@@ -38,7 +38,7 @@ func (v sealedVFS) OpenReader(dir, name string) (types.ReadableFile, error) {
 }
 
 // OpenWriter implements types.VFS for files that are only read from now on.
-func (v sealedVFS) OpenWriter(dir, name string) (types.WritableFile, error) {
+func (v encryptedVFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	f, err := v.OpenReader(dir, name)
 	if err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (v sealedVFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 }
 
 // Delete implements types.VFS.
-func (v sealedVFS) Delete(dir, name string) error {
+func (v encryptedVFS) Delete(dir, name string) error {
 	return v.keys.Removing(func() error { return v.VFS.Delete(dir, name) })
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// encrypting are the keys of the logs that tests open; nil leaves them plain.
-var encrypting *encryption.Keys
+// testKeys are the keys of the logs that tests open; nil leaves them plain.
+var testKeys *encryption.Keys
 
 // withKeys has a test's logs encrypted.
 func withKeys(t *testing.T) {
@@ -23,23 +23,23 @@ func withKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if encrypting, err = encryption.Create(disk.OS, t.TempDir(), secrets, false); err != nil {
+	if testKeys, err = encryption.Create(disk.OS, t.TempDir(), secrets, false); err != nil {
 		t.Fatal(err)
 	}
 	kinds := logKinds
 	logKinds = []string{LogWAL} // the other one cannot be encrypted
-	t.Cleanup(func() { encrypting, logKinds = nil, kinds })
+	t.Cleanup(func() { testKeys, logKinds = nil, kinds })
 }
 
 // Claim: an encrypted log keeps the promises of a plain one. Method: the tests of those promises,
 // with keys.
-func TestSealed_KeepsThePromisesOfAPlainLog(t *testing.T) {
+func TestEncryptedLog_KeepsPlainLogGuarantees(t *testing.T) {
 	testutil.Medium(t)
 	withKeys(t)
 	for name, test := range map[string]func(*testing.T){
 		"round trip":         TestLogStore_RoundTrip,
 		"suffix deletion":    TestLogStore_ReadableAfterSuffixDeletionAndRestart,
-		"refuses":            TestLogStore_RefusesToLoseWhatMustStay,
+		"refuses":            TestLogStore_RefusesToDeleteRequiredEntries,
 		"verifies":           TestLogStore_VerifiesBeforeStoring,
 		"first failure":      TestLogStore_NothingAfterTheFirstFailure,
 		"leaks nothing":      TestLogStore_FailedOpenLeaksNothing,
@@ -59,7 +59,7 @@ func TestSealed_KeepsThePromisesOfAPlainLog(t *testing.T) {
 }
 
 // Claim: an encrypted file that is closed gives back the space that was set aside for more.
-func TestSealed_GivesSpaceBack(t *testing.T) {
+func TestEncryptedLog_ReleasesSpace(t *testing.T) {
 	withKeys(t)
 	c := logConfig(t, t.TempDir(), LogWAL)
 	l := mustOpenLog(t, c)
