@@ -13,20 +13,20 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// ErrNotNeeded is a checkpoint that [Adopt] did not take because the replica
-// has what is in it. Nothing was changed.
+// ErrNotNeeded is returned by [Adopt] if the replica already has the contents of the checkpoint.
+// Nothing was changed.
 var ErrNotNeeded = errors.New("the replica has what the checkpoint holds")
 
-// Adopt replaces the machine's state by the complete checkpoint in dir, which
-// was verified and lies on the same file system, and makes the log go on after
-// it. No replica may be open on cfg.Dir: raft must restart to see the change.
-// Adopt calls only cfg.OnSwapped, and uses no streams.
+// Adopt installs the complete checkpoint in dir as the state machine's state, and resets the log to
+// continue after it. The checkpoint must be verified and on the same file system. No replica may be
+// open on cfg.Dir, because raft must restart to see the change. Adopt calls no callback except
+// cfg.OnSwapped, and does not use cfg.Streams.
 //
-// It refuses with ErrNotNeeded to go backward, and where the log goes on past
-// the checkpoint's last entry: what follows may have been acknowledged. After a
-// crash at any moment, Open finds the old state or finishes the change. Errors
-// that stop the node are *halt.Error values; after any other the machine goes
-// on with its old state, and dir may be gone.
+// It returns ErrNotNeeded if the checkpoint is not newer than the state, or if the log contains the
+// checkpoint's last entry and later ones, which may have been acknowledged. After a crash at any
+// point, Open either finds the old state or finishes the install. Fatal errors are *halt.Error
+// values. After any other error the state machine keeps its old state, and dir may have been
+// removed.
 func Adopt(cfg Config, dir string, meta fsm.Meta) error {
 	cfg = cfg.withDefaults()
 	r := &Replica{cfg: cfg, logger: cfg.Logger}
@@ -43,7 +43,7 @@ func (r *Replica) adopt(dir string, meta fsm.Meta) error {
 	if err := r.checkAdoptable(meta); err != nil {
 		return err
 	}
-	// The current term must not be below the checkpoint's. Raising it gives no vote.
+	// The current term must not be below the checkpoint's term. Raising it does not cast a vote.
 	if r.stable.current().term < meta.Term {
 		if err := r.stable.SetUint64([]byte(keyTerm), meta.Term); err != nil {
 			return halt.Wrap(halt.Stable, r.stable.path, err)
@@ -55,7 +55,8 @@ func (r *Replica) adopt(dir string, meta fsm.Meta) error {
 	return r.swap(dir, meta)
 }
 
-// swap replaces the machine's state and empties the log, under an intent; see intent.go.
+// swap replaces the state machine's state and empties the log. An intent file makes the two steps
+// crash-safe; see intentFile.
 func (r *Replica) swap(dir string, meta fsm.Meta) error {
 	cfg, id := r.cfg, entryID{meta.Index, meta.Term}
 	if err := writeIntent(cfg.FS, cfg.Dir, id); err != nil {
@@ -90,7 +91,7 @@ func (r *Replica) swap(dir string, meta fsm.Meta) error {
 	return nil
 }
 
-// step lets a test cut an adoption short.
+// step calls the test hook, which can abort an install after the named step.
 func (r *Replica) step(name string) error {
 	if r.cfg.afterStep == nil {
 		return nil
@@ -98,7 +99,7 @@ func (r *Replica) step(name string) error {
 	return r.cfg.afterStep(name)
 }
 
-// checkAdoptable returns an error unless the checkpoint may replace machine and log.
+// checkAdoptable returns an error unless the checkpoint may replace the state and the log.
 func (r *Replica) checkAdoptable(meta fsm.Meta) error {
 	if _, err := decodeConfiguration(meta.Configuration); err != nil {
 		return err

@@ -46,9 +46,8 @@ func checkpointDir(t testing.TB, base string, index, term uint64) (string, fsm.M
 	return dir, meta
 }
 
-// adopting is member A with entry 1 and entries 2..stale of term 2 that were
-// never committed, at rest; then Adopt is called on its directory, cut short
-// after a step.
+// adopting prepares a stopped member A with entry 1 and the uncommitted entries 2..stale of term 2.
+// The returned function calls Adopt on its directory, and aborts after the step named cut.
 func adopting(t *testing.T, kind string, stale uint64) (g *group, adopt func(dir string, meta fsm.Meta, cut string) error) {
 	t.Helper()
 	g = newGroup(t, 0, func(c *Config) { passive(c); c.LogStore = kind })
@@ -81,10 +80,9 @@ func adopting(t *testing.T, kind string, stale uint64) (g *group, adopt func(dir
 
 var errCut = errors.New("killed here")
 
-// A replica takes over a checkpoint that was fetched, new or with a log that
-// conflicts with it or ends before it, and follows the leader from there. A
-// kill after any step leaves a directory that opens with the old state or the
-// new one, and that takes the checkpoint when it is tried again.
+// A replica installs a fetched checkpoint and follows the leader from there, whether its log is
+// new, conflicts with the checkpoint or ends before it. After a kill at any step, the directory
+// opens with the old or the new state, and a retry installs the checkpoint.
 func TestAdopt_SurvivesAKillAtEveryStep(t *testing.T) {
 	testutil.Medium(t)
 	for _, kind := range logKinds {
@@ -120,8 +118,8 @@ func TestAdopt_SurvivesAKillAtEveryStep(t *testing.T) {
 	}
 }
 
-// What goes backward, or would drop entries that may have been acknowledged,
-// is refused, and nothing changes.
+// Adopt rejects a checkpoint that is older than the state or would drop possibly acknowledged
+// entries, and changes nothing.
 func TestAdopt_Refuses(t *testing.T) {
 	g, adopt := adopting(t, LogWAL, 9)
 	dir, meta := checkpointDir(t, g.base, 5, 2) // the log holds entry 5 of term 2, and more
@@ -141,8 +139,8 @@ func TestAdopt_Refuses(t *testing.T) {
 	}
 }
 
-// A leader offers a snapshot without its data. It repeats a refused offer for a while, and raft learns
-// nothing that it would have to wait for. No answer counts as a match.
+// A leader offers a snapshot without its data, and repeats a rejected offer for a while. Raft sees
+// no error that would make it back off. No response counts as a match.
 func TestTransport_OffersItsState(t *testing.T) {
 	for name, c := range map[string]struct {
 		adopted bool
@@ -169,8 +167,8 @@ func TestTransport_OffersItsState(t *testing.T) {
 	}
 }
 
-// A replica that got a checkpoint in another way says so, and the leader, which
-// had given up on its log, goes on from where it ends.
+// A replica reports that it obtained a checkpoint in another way, and the leader resumes
+// replication from the end of the replica's log.
 func TestReplica_LeaderResumesAfterSkippedInstall(t *testing.T) {
 	var asked atomic.Bool
 	g := newGroup(t, 3, func(c *Config) {
@@ -201,7 +199,7 @@ func TestReplica_LeaderResumesAfterSkippedInstall(t *testing.T) {
 	if first, _ := leader.replica.Reach(); first < 10 || first > meta.Index {
 		t.Fatalf("the log begins at %d, the checkpoint is at %d", first, meta.Index)
 	}
-	g.propose(leader, 5, 10) // so that what the leader offers is another one
+	g.propose(leader, 5, 10) // so that the leader offers a different checkpoint
 	m, err := fsm.Open(filepath.Join(away.dir, "state"), fsm.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -217,9 +215,9 @@ func TestReplica_LeaderResumesAfterSkippedInstall(t *testing.T) {
 	}
 }
 
-// A leader that has its whole log may send it from the first entry on to a replica that has taken
-// over a checkpoint meanwhile. The replica stores only what follows the checkpoint: a log that ends
-// before it would take no later entry, and count as damaged at the next start.
+// A leader may send its log from the first entry to a replica that has just installed a checkpoint.
+// The replica stores only the entries after the checkpoint. A log that ended before the checkpoint
+// would reject later entries, and be treated as corrupt at the next start.
 func TestReplica_StoresNoEntryThatItsCheckpointHas(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	leader := g.leader()
@@ -247,8 +245,7 @@ func TestReplica_StoresNoEntryThatItsCheckpointHas(t *testing.T) {
 	}
 }
 
-// A replica that does not lead keeps the log from an entry that is held, and
-// cuts it when the hold is gone.
+// A follower keeps the log from a held entry on, and truncates it when the hold ends.
 func TestReplica_HoldKeepsTheLog(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) { smallRetention(c); c.Retention.KeepBehindBytes = 1 << 30 })
 	leader := g.leader()
@@ -275,8 +272,7 @@ func TestReplica_HoldKeepsTheLog(t *testing.T) {
 	}
 }
 
-// The log from a held entry stays, up to the bound, and no longer than the
-// hold lasts.
+// The log is kept from a held entry on, up to the limit, until the hold expires.
 func TestHolds(t *testing.T) {
 	var h holds
 	now := time.Now()

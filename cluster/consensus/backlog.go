@@ -6,22 +6,22 @@ package consensus
 import "time"
 
 const (
-	// maxBacklog is how many bytes of committed entries a follower lets wait for its machine
-	// before it takes new ones more slowly.
+	// maxBacklog is the size in bytes of committed but unapplied entries above which a follower
+	// throttles new entries.
 	maxBacklog = 64 << 20
-	// maxBacklogWait bounds the wait of one append. It is below the time in which the leader
-	// wants an answer.
+	// maxBacklogWait is the longest delay of one append. It is shorter than the leader's RPC
+	// timeout.
 	maxBacklogWait = time.Second
 	backlogPoll    = 10 * time.Millisecond
 )
 
-// throttle delays entries of a leader while the machine is far behind what is committed, as it is
-// while the engine waits for a slow disk. raft holds such entries in memory, up to 2,048 of
-// them, which is half a gigabyte. A leader is slowed down by its proposer, which waits until
+// throttle delays a leader's entries while the state machine is far behind the commit index, for
+// example because the engine is waiting for a slow disk. Raft keeps up to 2,048 unapplied entries
+// in memory, which is half a gigabyte. A leader needs no throttle, because its proposer waits until
 // its entries are applied.
 //
-// Raft's own goroutine must not wait: it answers heartbeats too, and a leader that needs
-// this replica for its majority would step down.
+// Raft's main goroutine must not do the waiting. It also answers heartbeats, and a leader that
+// needs this replica for its quorum would step down.
 func (t *transport) throttle() {
 	for end := time.Now().Add(maxBacklogWait); t.receiver.Behind() && time.Now().Before(end); {
 		select {
@@ -37,7 +37,8 @@ func (t *transport) throttle() {
 // Behind implements receiver.
 func (i *inbound) Behind() bool { return i.logs.backlog() > maxBacklog }
 
-// backlog returns about how many bytes of committed entries a follower has yet to apply.
+// backlog returns the approximate size in bytes of the committed entries that a follower has not
+// applied yet.
 func (s *logStore) backlog() int64 {
 	if s.progress.IsLeader() {
 		return 0

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Claim: entries wait for the machine of a follower that is far behind, and only for that; the
-// leader still gets an answer in time.
+// Claim: entries are delayed only while the follower's state machine is far behind, and the leader
+// still gets a response in time.
 func TestTransport_ThrottlesOnApplyBacklog(t *testing.T) {
 	const entry = 1 << 20
 	for _, tt := range []struct {

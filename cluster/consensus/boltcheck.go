@@ -13,14 +13,13 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// checkBolt looks at the file of a bbolt database before bbolt does, which
-// would make a new database of an empty file, fall back to an older
-// transaction if one bit of the newest meta page is flipped, and fault on a
-// file that is too short.
+// checkBolt validates a bbolt file before bbolt opens it. Without the check, bbolt would turn an
+// empty file into a new database, fall back to an older transaction if a bit of the newest meta
+// page is flipped, and fault on a truncated file.
 //
-// The two meta pages must be valid and of consecutive transactions: a meta
-// page's 64 bytes lie in one sector, so a crash does not tear them. The tree
-// below the newer one must be whole, see [boltTree].
+// Both meta pages must be valid and belong to consecutive transactions. A crash cannot tear a meta
+// page, because its 64 bytes lie in one sector. The tree of the newer meta page must be intact; see
+// [boltTree].
 func checkBolt(files disk.FS, path string) error {
 	f, err := disk.Open(files, path)
 	if err != nil {
@@ -56,7 +55,7 @@ func checkBolt(files disk.FS, path string) error {
 	return nil
 }
 
-// boltMeta has the fields of a meta page that are used:
+// boltMeta holds the meta page fields that checkBolt uses. The page layout is:
 //
 //	page header: id u64, flags u16, count u16, overflow u32
 //	magic u32, version u32, page size u32, flags u32, root u64, sequence u64,

@@ -14,17 +14,17 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// boltDB is an open bbolt file. bbolt maps a file of the machine into memory and knows no other
-// file system. On a simulated disk it therefore works on a scratch copy, and each Set writes the
-// pages through to the file.
+// boltDB is an open bbolt file. bbolt memory-maps its file, so it works only on the operating
+// system's file system. On a simulated disk, boltDB therefore runs bbolt on a scratch copy, and
+// each Set writes the pages through to the simulated file.
 type boltDB struct {
 	*raftboltdb.BoltStore
-	// file and scratch are nil on the machine's file system.
+	// file and scratch are nil on the operating system's file system.
 	file    disk.File
 	scratch *os.File
 }
 
-// openBolt opens the bbolt file at path, or makes it.
+// openBolt opens or creates the bbolt file at path.
 func openBolt(files disk.FS, path string) (*boltDB, error) {
 	b := &boltDB{}
 	var err error
@@ -65,7 +65,8 @@ func (b *boltDB) Set(key, value []byte) error {
 	return b.writeThrough()
 }
 
-// writeThrough commits as bbolt does: the pages with data, a sync, the two meta pages, a sync.
+// writeThrough copies the scratch file in bbolt's commit order: data pages, sync, the two meta
+// pages, sync.
 func (b *boltDB) writeThrough() error {
 	pages, err := io.ReadAll(io.NewSectionReader(b.scratch, 0, math.MaxInt64))
 	if err != nil {
@@ -84,7 +85,7 @@ func (b *boltDB) writeThrough() error {
 	return write(0, data)
 }
 
-// Close closes what is open.
+// Close closes the database and removes the scratch copy.
 func (b *boltDB) Close() (err error) {
 	if b.BoltStore != nil {
 		err = b.BoltStore.Close()

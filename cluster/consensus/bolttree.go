@@ -10,10 +10,9 @@ import (
 	"io"
 )
 
-// boltTree walks the pages that a bbolt file reaches from its root. bbolt does
-// the same when it opens the file, to learn which pages are free, but in a
-// goroutine of its own that panics at the first page that cannot be: nothing
-// can turn that into an error.
+// boltTree validates the pages reachable from the root of a bbolt file. bbolt does the same walk on
+// open to find the free pages. But it does so on its own goroutine and panics at the first invalid
+// page, and callers cannot recover from that panic. The layout is:
 //
 //	page header: id u64, flags u16, count u16, overflow u32
 //	branch element: position u32, key size u32, page u64
@@ -21,7 +20,7 @@ import (
 //	bucket, the value of a leaf element with that flag: root u64, sequence u64;
 //	root 0 is a bucket whose only page follows in the value
 //
-// Positions count from the start of their element.
+// Positions are relative to the start of their element.
 type boltTree struct {
 	file io.ReaderAt
 	meta boltMeta
@@ -35,11 +34,11 @@ const (
 
 	boltElementSize = 16
 	boltBucketSize  = 16
-	// boltMaxDepth is far beyond any tree and any nesting of buckets.
+	// boltMaxDepth is far above the depth of any valid tree, including nested buckets.
 	boltMaxDepth = 64
 )
 
-// check walks from the page with this id. No page may be reached twice.
+// check validates the subtree rooted at page id. No page may be reached twice.
 func (t *boltTree) check(id uint64, depth int) error {
 	if depth > boltMaxDepth {
 		return fmt.Errorf("page %d: deeper than %d levels", id, boltMaxDepth)
@@ -60,7 +59,7 @@ func (t *boltTree) check(id uint64, depth int) error {
 	return nil
 }
 
-// page reads the page with this id, and those that it overflows into.
+// page reads page id and its overflow pages.
 func (t *boltTree) page(id uint64) ([]byte, error) {
 	if id < 2 || id >= t.meta.pages {
 		return nil, fmt.Errorf("is not one of pages 2 to %d", t.meta.pages-1)
@@ -86,7 +85,7 @@ func (t *boltTree) page(id uint64) ([]byte, error) {
 	return b, err
 }
 
-// boltChildren returns the pages that a page refers to.
+// boltChildren returns the IDs of the pages that page b refers to.
 func boltChildren(b []byte) ([]uint64, error) {
 	if len(b) < boltHeaderSize {
 		return nil, errors.New("cut short")
@@ -136,8 +135,8 @@ func boltBucketRoots(value []byte) ([]uint64, error) {
 	return boltChildren(value[boltBucketSize:])
 }
 
-// boltBytes returns the size bytes that lie skip bytes behind position, which
-// counts from at.
+// boltBytes returns size bytes of b from offset at+position+skip, or an error if they are out of
+// bounds.
 func boltBytes(b []byte, at int, position, skip, size uint32) ([]byte, error) {
 	from := uint64(at) + uint64(position) + uint64(skip)
 	if from+uint64(size) > uint64(len(b)) {

@@ -5,10 +5,9 @@ package consensus
 
 import "testing"
 
-// A crash between the two writes of a bootstrap leaves term 1 and no log. The
-// replica that finds that at its start has no state, and is bootstrapped and
-// leads as if nothing had been. Without the cure it has state for ever, no
-// configuration, and can neither be bootstrapped nor elected.
+// A crash between the two writes of a bootstrap leaves term 1 and no log. On restart the replica
+// has no state, and can be bootstrapped and elected normally. Without undoBootstrap it would have
+// state but no configuration, and could never be bootstrapped or elected.
 func TestReplica_PartialBootstrapIsUndone(t *testing.T) {
 	g := newGroup(t, 0, nil)
 	m := g.start("n1")
@@ -26,7 +25,7 @@ func TestReplica_PartialBootstrapIsUndone(t *testing.T) {
 	g.leader()
 }
 
-// Only exactly that is taken back: a vote, or a later term, stays.
+// Only a partial bootstrap is undone. A vote or a later term is kept.
 func TestReplica_RealStateIsNotUndone(t *testing.T) {
 	for name, write := range map[string]func(*stableStore) error{
 		"later term": func(s *stableStore) error { return s.SetUint64([]byte(keyTerm), 2) },

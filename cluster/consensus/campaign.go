@@ -13,19 +13,19 @@ import (
 	hawser "github.com/hawserdb/hawser"
 )
 
-// Standing is how a replica stands to the leadership, at one moment.
+// Standing is a snapshot of a replica's election state.
 type Standing struct {
 	Term uint64
-	// Leader is the known leader, perhaps this replica; "" for none.
+	// Leader is the ID of the known leader, which may be this replica, or "" if there is none.
 	Leader string
-	// Leads and Candidate are raft's role; a follower has neither.
+	// Leads and Candidate give the raft role. Both are false on a follower.
 	Leads, Candidate bool
-	// Contact is the time of the last message of a leader; zero for none.
+	// Contact is when the last message from a leader arrived, or zero if none has.
 	Contact time.Time
 }
 
-// Standing returns how the replica stands to the leadership. Term, leader and
-// role belong together; the rest is read after them.
+// Standing returns the replica's election state. The term, leader and role are consistent with each
+// other. Contact is read afterwards.
 func (r *Replica) Standing() Standing {
 	instance := r.raft.Load()
 	var s Standing
@@ -40,8 +40,8 @@ func (r *Replica) Standing() Standing {
 	return s
 }
 
-// LastEntry returns the last entry in the log or the snapshot as an election
-// compares it, zeros for an empty log and when it was removed meanwhile.
+// LastEntry returns the term and index of the last entry in the log or snapshot, as compared in
+// elections. It returns zeros if the log is empty or the entry was removed concurrently.
 func (r *Replica) LastEntry() (term, index uint64) {
 	applied, appliedTerm := r.cfg.Machine.Applied()
 	_, last := r.logs.bounds()
@@ -55,19 +55,17 @@ func (r *Replica) LastEntry() (term, index uint64) {
 	return entry.Term, last
 }
 
-// campaignTimeout bounds how long raft has to take up a Campaign: what waits for
-// longer than that would come after another election.
+// campaignTimeout limits how long Campaign waits for raft to accept its request. A request that
+// waited longer could arrive after another election.
 const campaignTimeout = 100 * time.Millisecond
 
-// Campaign makes this replica stand for election at once, without asking first
-// whether others would vote for it, if it follows in term. nil means that raft
-// took it up, not that it won.
+// Campaign makes this replica start an election immediately, without a pre-vote, if it is a
+// follower in term. A nil error means that raft accepted the request, not that the replica won.
 //
-// It is for a leader that is known to be gone: against one that lives it
-// succeeds as well. Raft's rules of voting hold, so that it costs an election at
-// most. Errors match hawser.ErrRefused if the replica is not a voter of the
-// latest configuration or does not follow in that term, and
-// hawser.ErrUnavailable if raft is busy or stopped.
+// Call it only when the leader is known to be dead, because it also deposes a live leader. Raft's
+// voting rules still apply, so a mistake costs at most one election. The error matches
+// hawser.ErrRefused if the replica is not a voter in the latest configuration or not a follower in
+// term, and hawser.ErrUnavailable if raft is busy or stopped.
 func (r *Replica) Campaign(ctx context.Context, term uint64) error {
 	const op = "stand for election"
 	self, member := r.member(r.cfg.ID)
@@ -85,8 +83,8 @@ func (r *Replica) Campaign(ctx context.Context, term uint64) error {
 	return nil
 }
 
-// timeoutNow is the request to stand for election at once. Raft ignores one
-// without a version, and takes it from anybody.
+// timeoutNow returns a request to start an election immediately. Raft ignores a request without a
+// protocol version, and accepts one from any sender.
 func (r *Replica) timeoutNow() *raft.TimeoutNowRequest {
 	return &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
 		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(r.cfg.ID), Addr: []byte(r.cfg.ID),

@@ -13,11 +13,11 @@ import (
 	hawser "github.com/hawserdb/hawser"
 )
 
-// Claim: a follower that campaigns wins at once, long before raft's own timeout
-// would let it try, also where the leader lives.
+// Claim: a follower that campaigns wins immediately, long before raft's election timeout, even if
+// the leader is alive.
 func TestCampaign_WinsAtOnce(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) { c.Timeouts.Heartbeat, c.Timeouts.Lease = time.Minute, time.Minute })
-	first := g.leader() // the founder has not waited for a minute either
+	first := g.leader() // the bootstrapping node did not wait for the timeout either
 	if first != g.members["n1"] {
 		t.Fatalf("%s leads, not the founder", first.id)
 	}
@@ -43,9 +43,8 @@ func TestCampaign_WinsAtOnce(t *testing.T) {
 	}
 }
 
-// Claim: who must not stand does not: a leader, a standby, a node outside the
-// configuration, one in another term, one that has stopped.
-// The leader and the term stay.
+// Claim: Campaign fails on a leader, a standby, a non-member, a node in another term and a stopped
+// node. The leader and the term do not change.
 func TestCampaign_Refuses(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	leader := g.leader()
@@ -77,8 +76,8 @@ func TestCampaign_Refuses(t *testing.T) {
 	}
 }
 
-// Claim: a campaign that raft does not take up in time never reaches it, where
-// it could vote out a later leader.
+// Claim: a campaign that raft does not accept in time is never delivered, so it cannot depose a
+// later leader.
 func TestCampaign_NeverComesLate(t *testing.T) {
 	trans := &transport{consumer: make(chan raft.RPC), stopping: make(chan struct{})}
 	r := &Replica{trans: trans}

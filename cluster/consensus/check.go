@@ -10,9 +10,8 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// checkStart compares log, term, vote and machine before raft runs on them,
-// and reads and verifies every entry that the machine has not applied. Errors are
-// *halt.Error values.
+// checkStart checks that the log, term, vote and state machine are consistent before raft starts.
+// It also reads and verifies every unapplied entry. Errors are *halt.Error values.
 func (r *Replica) checkStart() error { return halt.Wrap(halt.Log, r.cfg.Dir, r.checkParts()) }
 
 func (r *Replica) checkParts() error {
@@ -37,7 +36,7 @@ func (r *Replica) checkParts() error {
 	return r.checkTerm(meta)
 }
 
-// finishSwap carries out what is left of an install that a crash interrupted.
+// finishSwap completes a checkpoint install that a crash interrupted.
 func (r *Replica) finishSwap(meta fsm.Meta) error {
 	intent, err := readIntent(r.cfg.FS, r.cfg.Dir)
 	if err != nil || intent == (entryID{}) {
@@ -53,7 +52,8 @@ func (r *Replica) finishSwap(meta fsm.Meta) error {
 	return removeIntent(r.cfg.FS, r.cfg.Dir)
 }
 
-// checkLog checks that the log reaches the machine from both sides.
+// checkLog checks that the log neither ends before the applied index nor leaves a gap after it, and
+// that the terms match at that index.
 func (r *Replica) checkLog(meta fsm.Meta) error {
 	r.logs.installed = entryID{meta.Index, meta.Term}
 	first, last := r.logs.bounds()
@@ -77,7 +77,8 @@ func (r *Replica) checkLog(meta fsm.Meta) error {
 	return nil
 }
 
-// checkTerm checks that the node's term is not older than what it stored in it.
+// checkTerm checks that the stored term is not lower than the term of the last log entry or applied
+// entry.
 func (r *Replica) checkTerm(meta fsm.Meta) error {
 	term := meta.Term
 	if _, last := r.logs.bounds(); last != 0 {

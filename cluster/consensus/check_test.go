@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// A directory whose parts do not fit together is refused, closed, and refused
-// again with a hint; the reason names the part.
+// Open rejects and quarantines an inconsistent directory, and the error names the inconsistent
+// part. The next Open fails with a hint.
 func TestOpen_QuarantinesInconsistentDirectory(t *testing.T) {
 	remove := func(names ...string) func(*testing.T, string) {
 		return func(t *testing.T, dir string) {
@@ -72,7 +72,7 @@ func TestOpen_QuarantinesInconsistentDirectory(t *testing.T) {
 	}
 }
 
-// A directory keeps its kind of log; nothing is changed by the refusal.
+// Open rejects a directory with the other kind of log, and does not modify it.
 func TestOpen_RefusesTheOtherKindOfLog(t *testing.T) {
 	g := newGroup(t, 1, nil)
 	m := g.leader()
@@ -86,7 +86,7 @@ func TestOpen_RefusesTheOtherKindOfLog(t *testing.T) {
 	g.start(m.id)
 }
 
-// All faults of a Config are told at once.
+// All errors in a Config are reported together.
 func TestConfig_Validate(t *testing.T) {
 	_, err := Open(Config{LogStore: "paper", Timeouts: Timeouts{Heartbeat: 1, Lease: 2}})
 	for _, want := range []string{"ID", "Dir", "Machine", "Streams", "Logger", "Halt", "paper", "Lease"} {

@@ -12,14 +12,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Every log entry carries, in raft's Extensions field, which is stored and
-// replicated with it:
+// Every log entry carries a checksum in raft's Extensions field, which is stored and replicated
+// with the entry:
 //
 //	+---------+-------------------+
 //	| 1 (u8)  | CRC32C (u32, LE)  |
 //	+---------+-------------------+
 //
-// over index, term (u64, LE), type (u8) and data.
+// The checksum covers the index, term (u64, LE), type (u8) and data.
 const (
 	extensionSize    = 5
 	extensionVersion = 1
@@ -66,7 +66,7 @@ func appendCRC(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// checkCRC checks b's last four bytes, the checksum of those before.
+// checkCRC verifies that the last four bytes of b are the checksum of the preceding bytes.
 func checkCRC(b []byte) error {
 	n := len(b) - 4
 	if got, want := crc32.Checksum(b[:n], castagnoli), binary.LittleEndian.Uint32(b[n:]); got != want {

@@ -17,15 +17,15 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// The kinds of log.
+// The values of [Config.LogStore].
 const (
 	// LogWAL is hashicorp/raft-wal, the default.
 	LogWAL = "wal"
-	// LogBoltDB is hashicorp/raft-boltdb: slower, older.
+	// LogBoltDB is hashicorp/raft-boltdb, which is older and slower.
 	LogBoltDB = "boltdb"
 )
 
-// Machine is the state machine as consensus uses it; *fsm.Machine is one.
+// Machine is the state machine that a replica drives. *fsm.Machine implements it.
 type Machine interface {
 	Apply(entries []fsm.Entry) ([]fsm.Applied, error)
 	Applied() (index, term uint64)
@@ -36,107 +36,107 @@ type Machine interface {
 	Swap(dir string, meta fsm.Meta) error
 }
 
-// Leadership is a change of who leads, seen from one replica.
+// Leadership reports that this replica won or lost the leadership.
 type Leadership struct {
 	// Term is the term that was won or lost.
 	Term uint64
-	// Leader is true if this replica won it.
+	// Leader is true if this replica won the term.
 	Leader bool
 }
 
-// Config says how to run a replica. ID, Dir, Machine, Streams, Logger and Halt
-// are required.
+// Config configures a replica. ID, Dir, Machine, Streams, Logger and Halt are required.
 type Config struct {
-	// ID is the replica's raft.ServerID; it is its raft.ServerAddress too.
+	// ID is both the replica's raft.ServerID and its raft.ServerAddress.
 	ID string
 	// Dir is the node's data directory. The replica owns the files listed in
 	// the package comment.
 	Dir string
-	// FS is the file system that has Dir; nil for the machine's.
+	// FS is the file system that contains Dir. Nil means the operating system's.
 	FS disk.FS
-	// LogStore is LogWAL (default) or LogBoltDB. A directory keeps its kind.
+	// LogStore is LogWAL (default) or LogBoltDB. It cannot change for an existing directory.
 	LogStore string
-	// Machine gets what is committed. The replica does not close it.
+	// Machine applies the committed entries. The replica does not close it.
 	Machine Machine
 	// Streams carries raft's connections; its addresses are ServerIDs. The
 	// replica closes it.
 	Streams raft.StreamLayer
-	// Keys encrypt the log; nil leaves it plain.
+	// Keys encrypt the log. If Keys is nil, the log is not encrypted.
 	Keys   *encryption.Keys
 	Logger *slog.Logger
-	// Halt is told why the replica stopped taking part.
+	// Halt is called with the fatal error that stopped the replica.
 	Halt halt.Func
-	// OnApplied gets the results of each applied batch, in order, on raft's
-	// goroutine: it must not block. May be nil.
+	// OnApplied receives the results of each applied batch, in order. It runs on raft's goroutine
+	// and must not block. May be nil.
 	OnApplied func([]fsm.Applied)
-	// OnAppend is told how long each append to the log took, with its sync: it must be
-	// quick. May be nil.
+	// OnAppend receives the duration of each log append, including the sync. It must return
+	// quickly. May be nil.
 	OnAppend func(took time.Duration)
-	// OnSwapped is called by [Adopt] when the machine's state was replaced. May be nil.
+	// OnSwapped is called by [Adopt] after the state machine's state is replaced. May be nil.
 	OnSwapped func()
-	// OnLeadership gets every change of leadership, in order, on one
-	// goroutine: it must be quick. May be nil.
+	// OnLeadership receives every leadership change, in order, on a single goroutine. It must
+	// return quickly. May be nil.
 	OnLeadership func(Leadership)
-	// OnConfiguration gets the latest configuration after it changed, on the
-	// same goroutine. May be nil.
+	// OnConfiguration receives the latest configuration after a change, on the same goroutine as
+	// OnLeadership. May be nil.
 	OnConfiguration func(Configuration)
-	// Sound returns why the machine's state is not to be sent to another replica,
-	// nil if it may be. May be nil for always.
+	// Sound returns an error if the state machine's state must not be sent to another replica. If
+	// Sound is nil, the state may always be sent.
 	Sound func() error
-	// OnOffer is called while the leader's log does not reach back to this replica. The owner
-	// then fetches a checkpoint and calls [Adopt]. OnOffer returns true if that is done: the
-	// leader cannot notice it otherwise, and then continues where this replica's log ends.
-	// OnOffer may be called from several goroutines and must be quick. May be nil.
+	// OnOffer is called while the leader's log no longer contains the entries that this replica
+	// needs. The owner should then fetch a checkpoint and call [Adopt]. OnOffer returns true once
+	// that is done, which is the leader's only signal to resume from the end of this replica's log.
+	// OnOffer may be called concurrently and must return quickly. May be nil.
 	OnOffer func() (adopted bool)
-	// Timeouts; zero values mean the defaults.
+	// Zero fields of Timeouts take their defaults.
 	Timeouts Timeouts
-	// Retention; zero values mean the defaults.
+	// Zero fields of Retention take their defaults.
 	Retention Retention
 
-	// For tests: called after each durable step of a swap; an error ends it there.
+	// afterStep is a test hook that runs after each durable step of an install. An error aborts the
+	// install.
 	afterStep func(step string) error
 }
 
-// Timeouts are the replica's. The defaults are calm: a stall of one fsync of
-// a second causes no election; whoever wants faster failover detects the
-// death of a leader and hurries the election.
+// Timeouts holds a replica's timeouts. The defaults are conservative, so that an fsync that stalls
+// for a second causes no election. For faster failover, the owner detects a dead leader and starts
+// the election early.
 type Timeouts struct {
-	// Heartbeat is how long a follower waits for a leader; default 1.5 s. An
-	// election takes as long at most.
+	// Heartbeat is how long a follower waits to hear from a leader. It is also the election
+	// timeout. The default is 1.5 s.
 	Heartbeat time.Duration
-	// Lease is how long a leader stays one without a majority; default 1.2 s.
+	// Lease is how long a leader keeps its role without contact with a quorum. The default is 1.2
+	// s.
 	Lease time.Duration
-	// Commit is how long a follower waits at most, times two, to hear of a
-	// commit when nothing else is written; default 10 ms.
+	// Commit is raft's commit timeout. In an idle cluster, a follower learns of a commit within
+	// twice this time. The default is 10 ms.
 	Commit time.Duration
-	// RPC bounds a dial and one call between replicas; default 5 s.
+	// RPC is the timeout of a dial or a call between replicas. The default is 5 s.
 	RPC time.Duration
-	// Hang is how long a write may take, while no other write returns from the disk, before
-	// the node stops; default 10 s.
+	// Hang is how long a write may take, with no other disk write completing, before the node
+	// stops. The default is 10 s.
 	Hang time.Duration
-	// Stall is how long a connection between replicas may stand still; default 30 s.
+	// Stall is how long a connection between replicas may make no progress. The default is 30 s.
 	Stall time.Duration
-	// Close bounds the wait for raft to stop; default 5 s.
+	// Close limits the wait for raft to stop. The default is 5 s.
 	Close time.Duration
 }
 
-// Retention says how much log is kept and how often raft may truncate it.
+// Retention controls how much of the log is kept and how often raft may truncate it.
 type Retention struct {
-	// SnapshotBytes and SnapshotEvery: the machine is made durable, so that
-	// the log may be truncated, after so many bytes of log (default 64 MiB)
-	// or so long (default 10 s), whichever comes first.
+	// SnapshotBytes and SnapshotEvery control when the state machine is flushed so that the log can
+	// be truncated: after SnapshotBytes of new log (default 64 MiB) or after SnapshotEvery (default
+	// 10 s), whichever comes first.
 	SnapshotBytes int64
 	SnapshotEvery time.Duration
-	// KeepBytes of the newest log always stay; default 1 GiB.
+	// KeepBytes is how much of the newest log is always kept. The default is 1 GiB.
 	KeepBytes int64
-	// KeepBehindBytes is the most log kept for a member that is behind;
-	// default 8 GiB.
+	// KeepBehindBytes is the maximum amount of log kept for a lagging member. The default is 8 GiB.
 	KeepBehindBytes int64
-	// CacheBytes of the newest log are held in memory; default 16 MiB.
+	// CacheBytes is how much of the newest log is cached in memory. The default is 16 MiB.
 	CacheBytes int64
-	// SegmentBytes is the size of a file of the wal; default 64 MiB.
+	// SegmentBytes is the size of a WAL segment file. The default is 64 MiB.
 	SegmentBytes int64
-	// CheckEvery is how often the above is looked at; default 1 s.
+	// CheckEvery is how often the replica checks whether a snapshot is due. The default is 1 s.
 	CheckEvery time.Duration
 }
 

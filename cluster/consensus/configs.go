@@ -12,19 +12,19 @@ import (
 
 // Configuration lists the members of the cluster.
 type Configuration struct {
-	// Index is the log entry that made it; 0 if there is none yet.
+	// Index is the log index of the configuration, or 0 if there is none yet.
 	Index   uint64
 	Servers []Server
 }
 
-// Server is a member.
+// Server is a member of the cluster.
 type Server struct {
 	ID string
 	// Voter is false for a standby.
 	Voter bool
 }
 
-// Voters returns the ids of the members that vote, in the configuration's order.
+// Voters returns the IDs of the voting members, in configuration order.
 func (c Configuration) Voters() []string {
 	var ids []string
 	for _, s := range c.Servers {
@@ -35,7 +35,7 @@ func (c Configuration) Voters() []string {
 	return ids
 }
 
-// configEntry is a configuration and the entry that made it.
+// configEntry is a configuration and its log index.
 type configEntry struct {
 	index uint64
 	conf  raft.Configuration
@@ -49,29 +49,29 @@ func (m configEntry) export() Configuration {
 	return c
 }
 
-// configHistory are the configurations in the log, oldest first, after the one that
-// the machine has. raft does not tell the index of the latest one, which a
-// conditional change of it needs.
+// configHistory holds the state machine's configuration followed by the later ones in the log,
+// oldest first. A conditional membership change needs the index of the latest configuration, which
+// raft does not expose.
 type configHistory []configEntry
 
-// add takes up l if it is a configuration.
+// add appends l if it is a configuration entry.
 func (c *configHistory) add(l *raft.Log) {
 	if l.Type != raft.LogConfiguration {
 		return
 	}
 	conf, err := decodeConfiguration(l.Data)
 	if err != nil {
-		return // raft itself cannot decode it either and says so
+		return // raft cannot decode it either, and reports that
 	}
 	*c = append(*c, configEntry{l.Index, conf})
 }
 
-// truncate forgets the configurations at and after index.
+// truncate drops the configurations at and after index.
 func (c *configHistory) truncate(index uint64) {
 	*c = slices.DeleteFunc(*c, func(m configEntry) bool { return m.index >= index })
 }
 
-// committed forgets the configurations before the one of index.
+// committed drops the configurations that precede the one at index.
 func (c *configHistory) committed(index uint64) {
 	i := slices.IndexFunc(*c, func(m configEntry) bool { return m.index == index })
 	if i > 0 {
@@ -86,7 +86,7 @@ func (c configHistory) latest() configEntry {
 	return c[len(c)-1]
 }
 
-// decodeConfiguration is raft.DecodeConfiguration without its panic.
+// decodeConfiguration is like raft.DecodeConfiguration, but returns an error instead of panicking.
 func decodeConfiguration(data []byte) (conf raft.Configuration, err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -5,7 +5,7 @@ package consensus
 
 import "github.com/hashicorp/raft"
 
-// control reports leadership and configuration, all on this one goroutine.
+// control reports leadership and configuration changes from a single goroutine.
 func (r *Replica) control() {
 	var seen reportedState
 	for {
@@ -19,14 +19,14 @@ func (r *Replica) control() {
 	}
 }
 
-// reportedState is the last state that the replica's owner was told.
+// reportedState is the state last reported to the replica's owner.
 type reportedState struct {
 	leadership    Leadership
 	configuration uint64
 }
 
-// leadership samples raft. Leader and term belong together: raft leaves the
-// state Leader before it changes its term.
+// leadership returns raft's current role and term. The two are consistent, because raft leaves the
+// Leader state before it changes its term.
 func (r *Replica) leadership() Leadership {
 	instance := r.raft.Load()
 	for {
@@ -38,8 +38,8 @@ func (r *Replica) leadership() Leadership {
 	}
 }
 
-// report tells what changed. A leadership that was lost and won again between
-// two samples is told as lost and won: its term is another.
+// report calls the callbacks for changes since seen. If the leadership was lost and regained
+// between two samples, the term differs, and report reports both the loss and the win.
 func (r *Replica) report(seen *reportedState, now Leadership) {
 	was := seen.leadership
 	if now != was && r.cfg.OnLeadership != nil {
@@ -62,7 +62,7 @@ func (r *Replica) report(seen *reportedState, now Leadership) {
 	}
 }
 
-// isLeading reports whether raft leads and the replica takes part.
+// isLeading reports whether raft is the leader and the replica has not failed.
 func (r *Replica) isLeading() bool {
 	instance := r.raft.Load()
 	return instance != nil && instance.State() == raft.Leader && r.failStop.Err() == nil

@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: an entry takes no more writes, bytes and fsyncs of the log than the committed ones.
+// Claim: the log writes, bytes and fsyncs per entry do not exceed the recorded limits.
 func TestCosts(t *testing.T) {
 	const n = 100
 	disk := &counts{}
@@ -30,7 +30,7 @@ func TestCosts(t *testing.T) {
 	})
 }
 
-// counts are what is written to the segments of a log.
+// counts holds the totals of the writes to a log's segments.
 type counts struct{ writes, bytes, syncs atomic.Int64 }
 
 func (c *counts) hook(call string, bytes int) error {

@@ -21,7 +21,7 @@ import (
 // intactEntries is how many entries are in the log of intactDir.
 const intactEntries = 150
 
-// intactDir makes a directory with a log of several files, term and vote.
+// intactDir creates a directory with a term, a vote and a log of several files.
 func intactDir(t testing.TB, kind string) string {
 	t.Helper()
 	c := logConfig(t, shmDir(t), kind)
@@ -41,9 +41,9 @@ func intactDir(t testing.TB, kind string) string {
 	return c.Dir
 }
 
-// readAll opens everything in dir as a replica would and compares it with what
-// intactDir stored. It returns the error that named the damage, nil if all is
-// right; wrong bytes fail the test.
+// readAll opens the stores in dir as a replica would, and compares their contents with the data
+// that intactDir stored. It returns the error that reports corruption, if any. Wrong data fails the
+// test.
 func readAll(t testing.TB, dir, kind string) error {
 	t.Helper()
 	l, err := openTestLog(t, logConfig(t, dir, kind))
@@ -94,9 +94,9 @@ func checkNamed(t *testing.T, err error, dir, file string) {
 	}
 }
 
-// Each kind of file cut short, emptied, removed, or with one bit flipped at
-// many places: what is read is right, or an error names where; never wrong
-// bytes, a shorter log, an older vote, or a panic.
+// Each kind of file is truncated, emptied, removed, or has a bit flipped at many offsets. Reads
+// either return correct data or an error that names the location. They never return wrong bytes, a
+// shorter log or an older vote, and never panic.
 func TestDamage(t *testing.T) {
 	for _, kind := range logKinds {
 		sound := intactDir(t, kind)
@@ -177,8 +177,8 @@ func damageFile(t *testing.T, sound, kind, file string) {
 	}
 }
 
-// A write that was torn by a power cut after the last fsynced batch is cut off
-// silently: that is legal, nothing of it was acknowledged.
+// A write torn by a power failure after the last synced batch is silently discarded. That is safe,
+// because it was never acknowledged.
 func TestDamage_TornTailIsCut(t *testing.T) {
 	c := logConfig(t, t.TempDir(), LogWAL)
 	l := mustOpenLog(t, c)

@@ -15,13 +15,13 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// panicking is a machine with a defect.
+// panicking is a state machine whose Apply panics.
 type panicking struct{ Machine }
 
 func (panicking) Apply([]fsm.Entry) ([]fsm.Applied, error) { panic("a defect") }
 
-// A defect of the machine stops the replica and leaves its directory usable:
-// every replica of the cluster meets it at the same entry.
+// A state machine bug stops the replica but leaves its directory usable, because every replica hits
+// the bug at the same entry.
 func TestMachineFSM_DefectIsNoDamage(t *testing.T) {
 	dir := t.TempDir()
 	var halted error

@@ -10,15 +10,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Dialer accepts raft streams of other nodes and opens streams to them by
-// ServerID. It exists so that the packages around consensus need not know
-// raft's types.
+// Dialer accepts raft streams from other nodes and opens streams to them by ServerID. It lets other
+// packages supply a transport without importing raft.
 type Dialer interface {
 	net.Listener
 	Dial(node string, timeout time.Duration) (net.Conn, error)
 }
 
-// StreamsOf makes a Dialer usable as [Config.Streams].
+// StreamsOf adapts a Dialer for use as [Config.Streams].
 func StreamsOf(d Dialer) raft.StreamLayer { return streamLayer{d} }
 
 type streamLayer struct{ Dialer }

@@ -1,52 +1,50 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package consensus runs one replica of the replicated log. It is the only
-// code that knows hashicorp/raft, and it holds what raft needs around it: a
-// transport, a log, a store for term and vote, and the view of the state
-// machine as raft's snapshot.
+// Package consensus runs one replica of the replicated log. It is the only package that imports
+// hashicorp/raft. It supplies raft with a transport, a log store, a store for the term and vote,
+// and snapshots of the state machine.
 //
-// # What it guarantees
+// # Guarantees
 //
-//   - Nothing is acknowledged before it is on disk: every append ends in an fsync, and a failed
-//     fsync is never retried. After the first error or hang of a store the replica takes no further
-//     part; see latch.
-//   - Bytes read are the bytes written. A log entry keeps the leader's checksum on every disk that
-//     stores it. Term and vote, the list of log files and the end of the log have their own
-//     checksums.
-//   - An entry that the machine applied, that is committed, or that a
-//     snapshot covers is never removed from the end of the log.
-//   - Entries reach the machine once, in order, with one call for each delivered batch.
+//   - Nothing is acknowledged before it is on disk. Every append ends with an fsync, and a failed
+//     fsync is never retried. The replica stops participating after the first error or hang of a
+//     store; see failStop.
+//   - Corruption is detected. A log entry keeps the leader's checksum on every disk that stores it.
+//     The term and vote, the list of log files and the end of the log have their own checksums.
+//   - An entry that is applied, committed or covered by a snapshot is never removed from the end of
+//     the log.
+//   - The state machine receives entries once and in order, with one call per batch.
 //
-// # A replica that is far behind
+// # Replicas that are far behind
 //
-// If the leader's log does not reach back to a replica, raft sends InstallSnapshot. The transport
-// turns that into an offer without data, and the other transport answers it without raft
-// (receive.go). The replica's owner fetches a checkpoint (package catchup), closes the replica, calls
-// [Adopt], and opens the replica again. Only released nodes may ask for the data (stream.go).
+// If the leader's log no longer contains the entries that a replica needs, raft sends
+// InstallSnapshot. The leader's transport turns that into an offer without data, and the replica's
+// transport answers it without involving raft (transport_receive.go). The replica's owner fetches a
+// checkpoint (package catchup), closes the replica, calls [Adopt], and reopens the replica. Only
+// nodes of releases 0.0.1 and 0.1.0 ask for the data (snapshot_sender.go).
 //
-// # What it refuses
+// # Quarantine
 //
-// A directory whose parts contradict each other (a log that ends before what
-// the machine applied or begins after it, a lost file, a lower term) is
-// quarantined: a file named [QuarantineFile] says why, and no later Open
-// takes the directory. Such a node joins again as a new one.
+// A data directory is quarantined if it is inconsistent: the log ends before the applied index or
+// begins after it, a file is missing, or the term is too low. A file named [QuarantineFile] records
+// the reason, and Open rejects the directory from then on. The node must rejoin as a new member.
 //
 // # Goroutines
 //
-// NewRaft starts raft's goroutines, and raft's shutdown joins them. The package adds the dispatcher
-// (transport.go), and a goroutine for each call that the dispatcher holds back or answers
-// itself (receive.go). One goroutine reports leadership (control.go), and one takes
-// snapshots (maintain.go). Short-lived goroutines end with the thing
-// that they watch. Close joins all of ours and waits a bounded time for raft's.
+// NewRaft starts raft's goroutines, and raft's shutdown joins them. This package adds a dispatcher,
+// and one goroutine for each request that the dispatcher delays or answers itself
+// (transport_receive.go). One goroutine reports leadership changes (replica.go), and one takes
+// snapshots (snapshot.go). Short-lived goroutines end with the operation that they wait for. Close
+// joins the package's goroutines and waits a limited time for raft's.
 //
 // # Files
 //
-//	stable.db     term and vote (stablestore.go, boltfile.go)
-//	wal/          the log (logwal.go): NAME.wal, meta, mark
-//	log.db, mark  the log where LogStore is "boltdb" (logbolt.go)
-//	committed     the newest entry known to be committed (floor.go)
-//	swap-intent   the intent to swap in a fetched checkpoint (intent.go)
-//	send/raft/    checkpoints that the leader offers (snapshotstore.go)
+//	stable.db     term and vote (stablestore.go, bolt.go)
+//	wal/          the log (wal.go): NAME.wal, meta, mark
+//	log.db, mark  the log if LogStore is "boltdb" (bolt.go)
+//	committed     the newest entry known to be committed (commitindex.go)
+//	swap-intent   the intent to install a fetched checkpoint (install.go)
+//	send/raft/    checkpoints that the leader offers (snapshot.go)
 //	quarantined   see above
 package consensus

@@ -15,16 +15,16 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// commitIndexFile has the entries that this replica has known to be committed, kept across restarts: the
-// newest entry, and the first one of each term. raft forgets it: after a start a
-// follower takes all of its log that the machine has not made durable for open, and
-// a leader of voters that forgot acknowledged entries could have them removed here
-// too, where the last copy is.
+// commitIndexFile persists the newest entry that this replica has known to be committed, and the
+// first committed entry of each term. Raft does not persist the commit index. After a restart, a
+// follower treats every entry after the state machine's durable index as uncommitted. If a quorum
+// had lost acknowledged entries, its leader could then delete them here too, and destroy the last
+// copy.
 //
-// It is written in place and without an fsync when a batch is applied. A power cut
-// may set it back, which makes the guard weaker and never wrong: the entry was
-// durable in the log before. The file is an array of records; the newest entry is
-// record 0, and the first one of term t is record 1 + t mod 1024.
+// The file is updated in place, without an fsync, when a batch is applied. A power failure may
+// revert it. That weakens the protection but never makes it wrong, because the entry was already
+// durable in the log. The file is an array of records. Record 0 is the newest entry, and record 1 +
+// t mod 1024 is the first entry of term t.
 //
 //	+-----------------+-----------------+-----------------+
 //	| index (u64, LE) | term (u64, LE)  | CRC32C (u32)    |
@@ -43,8 +43,8 @@ const (
 	commitRecordSize = 20
 )
 
-// openCommitIndexFile opens the floor in the data directory dir, or makes one that knows
-// nothing. A record that makes no sense counts as none: a crash cut the write.
+// openCommitIndexFile opens the file in the data directory dir, or creates an empty one. It ignores
+// invalid records, which result from writes torn by a crash.
 func openCommitIndexFile(files disk.FS, dir string) (*commitIndexFile, error) {
 	f, err := files.OpenFile(filepath.Join(dir, commitFileName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -67,8 +67,8 @@ func parseCommitIndexFile(b []byte) *commitIndexFile {
 	return file
 }
 
-// ReadFloor returns index and term of the newest entry that the replica in the
-// data directory dir has known to be committed, zeros if that is not known.
+// ReadFloor returns the index and term of the newest entry that the replica in the data directory
+// dir has known to be committed, or zeros if they are unknown.
 func ReadFloor(files disk.FS, dir string) (index, term uint64) {
 	b, err := disk.ReadFile(files, filepath.Join(dir, commitFileName))
 	if err != nil {
@@ -78,9 +78,8 @@ func ReadFloor(files disk.FS, dir string) (index, term uint64) {
 	return id.index, id.term
 }
 
-// FloorContradicts reports whether the replica in the data directory dir knows a committed
-// entry that cannot be in one history with the entry of the given index and term, committed
-// elsewhere. See [Replica.Contradicts].
+// FloorContradicts reports whether the replica in the data directory dir has a committed entry that
+// conflicts with the given entry, which was committed elsewhere. See [Replica.Contradicts].
 func FloorContradicts(files disk.FS, dir string, index, term uint64) bool {
 	b, err := disk.ReadFile(files, filepath.Join(dir, commitFileName))
 	if err != nil {
@@ -96,7 +95,8 @@ func encodeCommitRecord(id entryID) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// decodeCommitRecord reads the record that b begins with.
+// decodeCommitRecord decodes the record at the start of b. It returns the zero entryID if the
+// record is invalid.
 func decodeCommitRecord(b []byte) entryID {
 	if len(b) < commitRecordSize || crc32.Checksum(b[:16], castagnoli) != binary.LittleEndian.Uint32(b[16:]) {
 		return entryID{}
@@ -104,9 +104,9 @@ func decodeCommitRecord(b []byte) entryID {
 	return entryID{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
 }
 
-// advance takes up committed entries, in order; only one call runs at a time. A write that
-// fails is left to the log, which writes to the same disk and knows what to do about it.
-// No lock is held meanwhile: raft asks what is committed while the disk is slow.
+// advance records committed entries, which must be in order. Calls must not overlap. It ignores
+// write errors, because the log writes to the same disk and handles its failure. It holds no lock
+// while writing, so that a slow disk does not block raft's reads of the commit index.
 func (f *commitIndexFile) advance(logs []*raft.Log) {
 	if f == nil {
 		return
@@ -120,8 +120,8 @@ func (f *commitIndexFile) advance(logs []*raft.Log) {
 	}
 }
 
-// record returns the entries of logs that are the first of their term, and the newest
-// one, zero if none is new.
+// record updates the in-memory state. It returns the entries of logs that start a new term, and the
+// newest entry, which is zero if no entry is new.
 func (f *commitIndexFile) record(logs []*raft.Log) (starts []entryID, last entryID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -149,9 +149,9 @@ func (f *commitIndexFile) newest() entryID {
 	return f.last
 }
 
-// contradicts returns a committed entry that cannot be in one history with the
-// committed entry id: it is not after that one, and of a newer term. Terms only go up
-// along a log.
+// contradicts returns a committed entry that cannot be in the same log as the committed entry id,
+// because it has a higher term but not a higher index. Terms never decrease along a log. It returns
+// the zero entryID if there is no such entry.
 func (f *commitIndexFile) contradicts(id entryID) entryID {
 	if f == nil || id.index == 0 {
 		return entryID{}
@@ -173,16 +173,16 @@ func (f *commitIndexFile) Close() error {
 	return f.f.Close()
 }
 
-// Committed returns index and term of the newest entry that this replica has ever
-// known to be committed, zeros for none.
+// Committed returns the index and term of the newest entry that this replica has ever known to be
+// committed, or zeros if there is none.
 func (r *Replica) Committed() (index, term uint64) {
 	id := r.commitFile.newest()
 	return id.index, id.term
 }
 
-// Contradicts returns a committed entry of this replica that cannot be in one history
-// with the entry of the given index and term, committed elsewhere; zeros for none. Of
-// two histories only the one that broke off is told so: the newer term counts.
+// Contradicts returns a committed entry of this replica that conflicts with the given entry, which
+// was committed elsewhere, or zeros if there is none. The check is one-sided: it finds a conflict
+// only if this replica's entry has the newer term.
 func (r *Replica) Contradicts(index, term uint64) (otherIndex, otherTerm uint64) {
 	id := r.commitFile.contradicts(entryID{index, term})
 	return id.index, id.term

@@ -20,9 +20,8 @@ func termsOf(from, to, term uint64) (logs []*raft.Log) {
 	return logs
 }
 
-// Claim: of two histories that broke off from each other, each knows that the other one
-// contradicts it exactly when that one ends in an older term; and a history that merely
-// lags contradicts none.
+// Claim: of two diverged histories, one detects the conflict exactly when the other ends in an
+// older term. A history that only lags conflicts with none.
 func TestCommitIndexFile_Contradicts(t *testing.T) {
 	open := func() *commitIndexFile {
 		f, err := openCommitIndexFile(disk.OS, t.TempDir())
@@ -55,14 +54,14 @@ func TestCommitIndexFile_Contradicts(t *testing.T) {
 	}
 }
 
-// Claim: the floor is there after a restart, and a record that was cut counts as none.
+// Claim: the commit index survives a restart, and a torn record is ignored.
 func TestCommitIndexFile_SurvivesRestart(t *testing.T) {
 	dir := t.TempDir()
 	f, err := openCommitIndexFile(disk.OS, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.advance(append(termsOf(1, 10, 1), termsOf(11, 20, 1025+1)...)) // in the place of term 2
+	f.advance(append(termsOf(1, 10, 1), termsOf(11, 20, 1025+1)...)) // reuses the record of term 2
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}

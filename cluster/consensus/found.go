@@ -9,10 +9,10 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// Found makes the complete checkpoint in checkpoint the first state of a new cluster, whose only
-// member is the replica cfg.ID in the new directory cfg.Dir. The machine is empty, and the
-// checkpoint lies on its file system. Index and term go on from the checkpoint's. Errors are
-// those of [Adopt]; the directory is of no use after one.
+// Found bootstraps a new cluster from the complete checkpoint in the directory checkpoint. The only
+// member is the replica cfg.ID, in the new directory cfg.Dir. The state machine must be empty and
+// on the same file system as the checkpoint. The index and term continue from the checkpoint's.
+// Found returns the same errors as [Adopt], and the directory is unusable after an error.
 func Found(cfg Config, checkpoint string, meta fsm.Meta) error {
 	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(cfg.ID), Address: raft.ServerAddress(cfg.ID)}
 	meta.Configuration = raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})
@@ -20,7 +20,7 @@ func Found(cfg Config, checkpoint string, meta fsm.Meta) error {
 	return Adopt(cfg, checkpoint, meta)
 }
 
-// ConfigurationOf returns the members of the cluster as a state has them.
+// ConfigurationOf returns the cluster configuration recorded in meta.
 func ConfigurationOf(meta fsm.Meta) (Configuration, error) {
 	conf, err := decodeConfiguration(meta.Configuration)
 	if err != nil {

@@ -15,16 +15,15 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// machineFSM is raft's state machine: it hands what raft delivers to ours. All
-// its methods but Persist run on one goroutine of raft's. After an error of
-// the machine it applies nothing more.
+// machineFSM adapts a Machine to raft.FSM. Raft calls its methods from a single goroutine; only
+// Persist runs on another. After an error from the Machine, it applies no more entries.
 type machineFSM struct {
 	machine   Machine
 	failStop  *failStop
 	onApplied func([]fsm.Applied)
-	// onConfiguration is told of each committed configuration.
+	// onConfiguration is called for each committed configuration.
 	onConfiguration func(index uint64)
-	// commitFile is told what is committed, before anybody is told that it is applied.
+	// commitFile records committed entries before they are reported as applied.
 	commitFile *commitIndexFile
 }
 
@@ -37,8 +36,8 @@ var (
 // Apply implements raft.FSM.
 func (f *machineFSM) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch implements raft.BatchingFSM. Results do not go through raft's
-// futures, so there is nothing to return but the right number of them.
+// ApplyBatch implements raft.BatchingFSM. Results are not delivered through raft's futures, so it
+// returns one nil for each entry.
 func (f *machineFSM) ApplyBatch(logs []*raft.Log) []any {
 	answers := make([]any, len(logs))
 	entries := machineEntries(logs)
@@ -56,7 +55,7 @@ func (f *machineFSM) ApplyBatch(logs []*raft.Log) []any {
 		return err
 	})
 	if err != nil {
-		return answers // nothing more is applied: the latch is closed
+		return answers // the replica has failed and applies nothing more
 	}
 	if f.onApplied != nil {
 		f.onApplied(applied)
@@ -67,10 +66,10 @@ func (f *machineFSM) ApplyBatch(logs []*raft.Log) []any {
 	return answers
 }
 
-// apply hands entries to the machine. A panic of it is a defect that all
-// replicas meet at the same entry. Their files are sound, so it must not count
-// as damage, which would close every directory of the cluster for good. A fault
-// on a mapped file is damage.
+// apply passes entries to the state machine. A panic in the state machine is a bug that all
+// replicas hit at the same entry. Their files are intact, so the panic must not be reported as
+// corruption, which would permanently quarantine every directory in the cluster. A fault on a
+// memory-mapped file does count as corruption.
 func (f *machineFSM) apply(entries []fsm.Entry) (applied []fsm.Applied, err error) {
 	defer func() {
 		switch p := recover().(type) {
@@ -96,7 +95,7 @@ func (f *machineFSM) Snapshot() (raft.FSMSnapshot, error) {
 	return persister{f}, nil
 }
 
-// persister takes a snapshot by making the machine durable.
+// persister takes a snapshot by flushing the state machine.
 type persister struct{ f *machineFSM }
 
 // Persist implements raft.FSMSnapshot. When it returns, everything that raft
@@ -111,5 +110,6 @@ func (p persister) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (persister) Release() {}
 
-// Restore implements raft.FSM. Raft never calls it: no snapshot reaches raft; see answerOffer.
+// Restore implements raft.FSM. Raft never calls it, because the transport intercepts all snapshots;
+// see answerOffer.
 func (*machineFSM) Restore(io.ReadCloser) error { return errors.ErrUnsupported }

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// No input makes the mark's decoder panic, and what it takes is what was encoded.
+// The end marker's decoder never panics, and accepted input round-trips.
 func FuzzDecodeMark(f *testing.F) {
 	f.Add(encodeMark(position{}))
 	f.Add(encodeMark(position{12, 34}))

@@ -31,7 +31,7 @@ import (
 type hub struct {
 	mu    sync.Mutex
 	addrs map[string]string
-	cut   map[string]bool // replicas that reach nobody
+	cut   map[string]bool // isolated replicas
 	conns map[net.Conn][2]string
 }
 
@@ -58,7 +58,7 @@ func (h *hub) isCut(id string) bool {
 	return h.cut[id]
 }
 
-// isolate cuts a replica off, or lets it back.
+// isolate disconnects or reconnects a replica.
 func (h *hub) isolate(id string, on bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -90,7 +90,7 @@ func (s *hubStreams) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	}
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
-	if s.hub.cut[s.id] || s.hub.cut[string(to)] { // since the look above
+	if s.hub.cut[s.id] || s.hub.cut[string(to)] { // may have changed since the check above
 		_ = c.Close()
 		return nil, fmt.Errorf("cut off while %s dialled %s", s.id, to)
 	}
@@ -108,7 +108,7 @@ func (s *hubStreams) Close() error {
 	return s.Listener.Close()
 }
 
-// member is one replica of a test group and what it needs.
+// member is one replica of a test group, with its dependencies.
 type member struct {
 	id      string
 	dir     string
@@ -120,7 +120,8 @@ type member struct {
 	leadership []Leadership
 	results    int
 	conf       Configuration
-	// offered: a leader has offered its state. adopted: the member has got it by fetch.
+	// offered is set when a leader has offered its state, and adopted when the member has fetched
+	// it.
 	offered, adopted atomic.Bool
 }
 
@@ -142,9 +143,8 @@ func testLogger(t testing.TB) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// shmDir returns a directory in memory if the system has one: what these tests
-// are about does not depend on the disk, and its fsyncs are most of their time.
-// Benchmarks get a real one.
+// shmDir returns a directory on tmpfs if the system has one. These tests do not depend on the disk,
+// and fsyncs would dominate their run time. Benchmarks get a directory on disk.
 func shmDir(t testing.TB) string {
 	t.Helper()
 	if _, ok := t.(*testing.B); ok {
@@ -158,7 +158,7 @@ func shmDir(t testing.TB) string {
 	return dir
 }
 
-// fast are timeouts for tests on a busy machine.
+// fast holds short timeouts that still work on a busy machine.
 var fast = Timeouts{Heartbeat: 300 * time.Millisecond, Lease: 300 * time.Millisecond, Commit: 5 * time.Millisecond, RPC: 2 * time.Second}
 
 // newGroup starts n replicas n1..nn and bootstraps them.
@@ -179,7 +179,7 @@ func newGroup(t testing.TB, n int, tune func(*Config)) *group {
 	return g
 }
 
-// start opens a member on its directory, which it keeps from start to start.
+// start opens a member on its directory, which persists across restarts.
 func (g *group) start(id string) *member {
 	g.t.Helper()
 	m, err := g.open(id)
@@ -218,7 +218,7 @@ func (g *group) open(id string) (*member, error) {
 	return m, nil
 }
 
-// fetch does for m what package catchup does: after a leader's offer, m adopts the state of from.
+// fetch simulates package catchup: after a leader's offer, m installs the state of from.
 func (g *group) fetch(m, from *member) {
 	g.t.Helper()
 	eventually(g.t, m.id+" is offered the state", m.offered.Load)
@@ -239,7 +239,7 @@ func (g *group) stop(id string) {
 	g.end(id, (*fsm.Machine).Close)
 }
 
-// kill ends a member whose machine has no time to flush.
+// kill stops a member without flushing its state machine.
 func (g *group) kill(id string) {
 	g.t.Helper()
 	g.end(id, (*fsm.Machine).Discard)
@@ -385,7 +385,7 @@ func (m *member) count() int {
 	return m.results
 }
 
-// propose hands n saves to m, which leads, and waits until m applied them.
+// propose submits n saves to the leader m, and waits until m has applied them.
 func (g *group) propose(m *member, n, size int) {
 	g.t.Helper()
 	before := m.count()

@@ -12,11 +12,11 @@ import (
 // HoldTime is how long a call of [Replica.Hold] keeps the log.
 const HoldTime = 30 * time.Second
 
-// maxHolds bounds how many members hold log at once.
+// maxHolds is the maximum number of members that can hold the log at once.
 const maxHolds = 256
 
-// holds are the entries that members asked to keep while they fetch a
-// checkpoint. It is safe for concurrent use; the zero value is ready.
+// holds tracks the entries that members need retained while they fetch a checkpoint. It is safe for
+// concurrent use, and the zero value is ready to use.
 type holds struct {
 	mu   sync.Mutex
 	held map[string]hold // by member
@@ -38,7 +38,7 @@ func (h *holds) set(member string, held hold) {
 	}
 }
 
-// lowest returns the lowest entry that is held at now, MaxUint64 for none.
+// lowest drops expired holds and returns the lowest held index, or MaxUint64 if there is none.
 func (h *holds) lowest(now time.Time) uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -53,14 +53,14 @@ func (h *holds) lowest(now time.Time) uint64 {
 	return lowest
 }
 
-// Hold keeps the log from entry index on for the member, which fetches a
-// checkpoint, for [HoldTime]; all that there is for 0. A later call replaces an
-// earlier one. The log that is kept is bounded as for any member that is
-// behind. It works on a replica that does not lead too, which may lead later.
+// Hold retains the log from index on for [HoldTime], on behalf of a member that is fetching a
+// checkpoint. Index 0 retains the whole log. A later call for the same member replaces the earlier
+// one. The retained log is limited by KeepBehindBytes, as for any lagging member. Hold also works
+// on a follower, which may become the leader.
 func (r *Replica) Hold(member string, index uint64) {
 	first, _ := r.logs.bounds()
 	r.holds.set(member, hold{from: max(first, index), until: time.Now().Add(HoldTime)})
-	// A truncation that was decided on before must not go past it.
+	// Keep a truncation that is already planned from passing the held index.
 	for {
 		keep := r.logs.keepFrom.Load()
 		if next := r.keepFrom(); next >= keep || r.logs.keepFrom.CompareAndSwap(keep, next) {
@@ -69,8 +69,8 @@ func (r *Replica) Hold(member string, index uint64) {
 	}
 }
 
-// Reach returns the ends of the log: an entry from first on can be sent to
-// others. first is 0 for an empty log; last is then that of the machine.
+// Reach returns the range of entries that the replica can send to others. If the log is empty,
+// first is 0 and last is the applied index.
 func (r *Replica) Reach() (first, last uint64) {
 	first, last = r.logs.bounds()
 	return first, max(last, r.appliedIndex())

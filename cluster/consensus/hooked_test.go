@@ -11,11 +11,11 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// hook is called before each call on the segments of the log: "list", "open", "create", "read",
-// "write" with its bytes, and "sync". An error of it is the call's.
+// hook is called before each operation on the log's segments: "list", "open", "create", "read",
+// "write" (with its size) and "sync". If it returns an error, the operation fails with that error.
 type hook func(call string, bytes int) error
 
-// hooked returns the machine's file system with a hook.
+// hooked returns the operating system's file system with a hook.
 func hooked(before hook) disk.FS { return &hookedFS{disk.OS, before} }
 
 type hookedFS struct {
@@ -51,7 +51,7 @@ type hookedFile struct {
 	before hook
 }
 
-// Allocate is the step of "create" that a full disk refuses: the name is there, the space is not.
+// Allocate is the step of "create" that fails on a full disk, after the file's name exists.
 func (f hookedFile) Allocate(size int64) error {
 	if err := f.before("create", 0); err != nil {
 		return err

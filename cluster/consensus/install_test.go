@@ -69,13 +69,14 @@ func (s *script) next(index uint64) bool {
 	return s.from.AppendEntries("A", "A", req, &resp) == nil && resp.Success
 }
 
-// passive is a replica that never stands for election.
+// passive configures a replica that never starts an election.
 func passive(c *Config) {
 	c.Timeouts.Heartbeat, c.Timeouts.Lease = time.Minute, time.Minute
 }
 
-// raft#697, on raft's own stores: a follower with uncommitted entries at or past the snapshot's index
-// keeps refusing what follows the snapshot. TestAdopt_SurvivesAKillAtEveryStep shows that ours follows.
+// This reproduces raft#697 on raft's own stores: a follower with uncommitted entries at or after
+// the snapshot's index keeps rejecting the entries after the snapshot.
+// TestAdopt_SurvivesAKillAtEveryStep shows that a Replica accepts them.
 func TestReplica_SnapshotLivelockOfPlainRaft(t *testing.T) {
 	for name, to := range map[string]uint64{"stale past it": 9, "stale up to it": 5} {
 		t.Run(name, func(t *testing.T) {
@@ -107,9 +108,8 @@ func TestReplica_SnapshotLivelockOfPlainRaft(t *testing.T) {
 	}
 }
 
-// A crash between the swap of the machine and the emptying of the log looks
-// like damage: the intent tells them apart. With it the replica starts, and
-// without it is quarantined.
+// A crash between swapping the state and emptying the log looks like corruption. With the intent
+// file the replica starts, and without it the directory is quarantined.
 func TestReplica_CrashBetweenSwapAndReset(t *testing.T) {
 	for _, kind := range logKinds {
 		for name, intent := range map[string]bool{"with the intent": true, "without": false} {
@@ -122,7 +122,7 @@ func TestReplica_CrashBetweenSwapAndReset(t *testing.T) {
 				s := &script{t, newPlainTransport(t, g.hub, "C")}
 				s.stale(9)
 				dir, meta := checkpointDir(t, g.base, 5, 3)
-				// Do by hand what Adopt does, up to the crash.
+				// Perform the steps of Adopt manually, up to the crash.
 				if err := a.replica.stable.SetUint64([]byte(keyTerm), 3); err != nil {
 					t.Fatal(err)
 				}

@@ -12,23 +12,22 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// To install a checkpoint is two steps, each atomic and durable: the machine
-// is swapped, then the log, which lies before the checkpoint or conflicts with
-// it, is emptied. A crash between them leaves a log that does not reach the
-// machine, exactly what damage looks like. So the intent is written down
-// first, and carried out at the next start.
+// intentFile marks a checkpoint install in progress. An install has two atomic, durable steps: it
+// swaps the state, and then empties the log, which precedes the checkpoint or conflicts with it. A
+// crash between the steps leaves a log that does not match the state, which looks exactly like
+// corruption. So the intent is written first, and the next start completes the install.
 
 const intentFile = "swap-intent"
 
 func intentPath(dir string) string { return filepath.Join(dir, intentFile) }
 
-// writeIntent says durably that the machine is about to be swapped to id.
+// writeIntent durably records that the state is about to be replaced by the checkpoint at id.
 func writeIntent(files disk.FS, dir string, id entryID) error {
 	text := fmt.Appendf(nil, "%d %d", id.index, id.term)
 	return disk.WriteFile(files, intentPath(dir), appendCRC(text))
 }
 
-// removeIntent says durably that it is done.
+// removeIntent durably removes the intent file.
 func removeIntent(files disk.FS, dir string) error {
 	if err := files.Remove(intentPath(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

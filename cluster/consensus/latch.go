@@ -20,31 +20,29 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// failStop is a replica's fail-stop. The first failure of a store closes it for
-// good: from then on no store writes or reads, the transport neither sends
-// nor takes anything, and the node has been told to halt.
+// failStop permanently stops a replica at the first failure of a store. After that, the stores
+// neither read nor write, the transport neither sends nor receives, and the node is asked to halt.
 //
-// raft itself would go on after a failed append, be elected again and again
-// (raft#614, #612) or stand still with a hung disk while its heartbeats keep
-// others from taking over (raft#503). And after a failed fsync the kernel
-// counts the pages as clean, so a repeated fsync that succeeds proves nothing.
+// Raft itself would continue after a failed append and be re-elected repeatedly (raft#614, #612).
+// With a hung disk it would stall while its heartbeats keep other nodes from taking over
+// (raft#503). Also, the kernel marks pages clean after a failed fsync, so a successful retry proves
+// nothing.
 //
-// Where raft does not go on, it panics: when its term cannot be stored, when a
-// committed entry cannot be read. To let the node stop in order, such a call that
-// fails while raft runs does not return: it waits until the replica closes and
-// then ends raft's goroutine.
+// Raft panics if it cannot store its term or read a committed entry. To let the node shut down
+// cleanly, such a call does not return if it fails while raft is running. It blocks until the
+// replica closes, and then exits raft's goroutine.
 type failStop struct {
 	files disk.FS
 	dir   string
-	// disk is told of every write that returned. Reads do not count: what the kernel holds in
-	// memory is read from a disk that hangs too.
+	// disk is notified of every completed write. Reads do not count, because the page cache serves
+	// them even when the disk hangs.
 	disk        *disk.Progress
 	hangTimeout time.Duration
 	logger      *slog.Logger
 	halt        halt.Func
 	stopped     chan struct{} // closed by the first failure
 
-	// running: raft runs, so its failed calls park. parked is closed by unpark.
+	// running is set while raft runs, so that its failed calls park. unpark closes parked.
 	running atomic.Bool
 	parked  chan struct{}
 	once    sync.Once
@@ -57,15 +55,15 @@ func newFailStop(files disk.FS, dir string, hang time.Duration, logger *slog.Log
 	return &failStop{files: files, dir: dir, disk: &disk.Progress{}, hangTimeout: hang, logger: logger, halt: h, stopped: make(chan struct{}), parked: make(chan struct{})}
 }
 
-// Err returns the failure, nil while there is none.
+// Err returns the first failure, or nil if there has been none.
 func (l *failStop) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err
 }
 
-// fail closes the latch and returns the error that closed it, which is err
-// only the first time. A damaged directory is quarantined.
+// fail stops the replica and returns the first failure, which is err only on the first call. It
+// quarantines the directory if err reports corruption.
 func (l *failStop) fail(err error) error {
 	l.mu.Lock()
 	if l.err != nil {
@@ -84,9 +82,9 @@ func (l *failStop) fail(err error) error {
 	return err
 }
 
-// watchForHang closes the latch if the returned func is not called while nothing else returned from
-// the disk for the hang limit either: a disk that works may take longer than that for one
-// operation. The operation that hangs is not interrupted: nothing can do that.
+// watchForHang stops the replica if done is not called within the hang timeout and no other disk
+// write completes for that long either. A working disk may exceed the timeout for a single
+// operation. The hung operation cannot be interrupted.
 func (l *failStop) watchForHang(reason halt.Reason, where, what string) (done func()) {
 	var returned atomic.Bool
 	began := time.Now()
@@ -97,7 +95,7 @@ func (l *failStop) watchForHang(reason halt.Reason, where, what string) (done fu
 		if !l.disk.Hangs(began, l.hangTimeout, returned.Load) {
 			return
 		}
-		// The file system hangs, so nothing is written on this path.
+		// The file system is hung, so this path must not write to it.
 		_ = l.fail(&halt.Error{
 			Reason: halt.Hung, Where: where, Hint: "check the disk",
 			Err: fmt.Errorf("%s (%v) did not return within %v, and nothing else did", what, reason, l.hangTimeout),
@@ -109,12 +107,12 @@ func (l *failStop) watchForHang(reason halt.Reason, where, what string) (done fu
 	}
 }
 
-// pauseThreshold is how late a timer is only when the process did not run.
+// pauseThreshold is the timer delay above which the process must have been paused.
 const pauseThreshold = time.Second
 
-// do runs one operation of the store at where under the latch: not at all
-// after a failure, watched, and with any error or panic closing the latch.
-// raft.ErrLogNotFound is an answer, not a failure, and is returned as it is.
+// do runs op, an operation on the store at where, unless the replica has already failed. An error,
+// panic or hang in op stops the replica. raft.ErrLogNotFound is not a failure, and is returned
+// unchanged.
 func (l *failStop) do(reason halt.Reason, where, what string, op func() error) error {
 	if err := l.Err(); err != nil {
 		return err
@@ -127,9 +125,8 @@ func (l *failStop) do(reason halt.Reason, where, what string, op func() error) e
 	return l.fail(halt.Wrap(reason, where, fmt.Errorf("%s: %w", what, err)))
 }
 
-// catchPanic runs op and turns a panic, or a fault on a mapped file that became
-// shorter, into an error of reason Damaged: bbolt and raft-wal answer damaged
-// files with both.
+// catchPanic runs op and converts a panic, or a fault on a truncated memory-mapped file, into a
+// halt.Damaged error. bbolt and raft-wal react to corrupt files in both ways.
 func catchPanic(where, what string, op func() error) (err error) {
 	old := debug.SetPanicOnFault(true)
 	defer debug.SetPanicOnFault(old)
@@ -141,9 +138,9 @@ func catchPanic(where, what string, op func() error) (err error) {
 	return op()
 }
 
-// panicError returns the error for a panic on the file at where. The kernel answers an access
-// to a mapped page in the same way when the file is too short and when the page cannot be
-// read, so the file is read again to tell the two apart.
+// panicError returns the error for panic value p on the file at where. The kernel raises the same
+// fault for a truncated file and for an unreadable page, so panicError rereads the file to
+// distinguish them.
 func panicError(where string, p any) error {
 	err, ok := p.(error)
 	if !ok {
@@ -157,7 +154,7 @@ func panicError(where string, p any) error {
 	return damaged(where, "%w", err)
 }
 
-// checkReadable reads the mapped file at path, if it is one, and returns the error.
+// checkReadable reads the whole file at path, if it is a regular file, and returns any error.
 func checkReadable(path string) error {
 	info, err := disk.OS.Stat(path)
 	if err != nil || !info.Mode().IsRegular() {
@@ -171,7 +168,8 @@ func checkReadable(path string) error {
 	return errors.Join(err, f.Close())
 }
 
-// park returns err, unless raft runs: then it does not return after an error.
+// park returns err, unless err is non-nil and raft is running. In that case it blocks until unpark,
+// and then exits the calling goroutine.
 func (l *failStop) park(err error) error {
 	if err == nil || !l.running.Load() {
 		return err
@@ -181,5 +179,5 @@ func (l *failStop) park(err error) error {
 	return nil
 }
 
-// unpark ends the goroutines that are parked.
+// unpark makes the parked goroutines exit.
 func (l *failStop) unpark() { l.once.Do(func() { close(l.parked) }) }

@@ -13,10 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// While raft runs, a call that fails and after which raft would panic does not
-// return: its goroutine ends, running its deferred calls, when the replica closes.
-// The second was seen when a table of the engine was damaged while a message of the
-// leader was being dealt with.
+// While raft runs, a failed call that would make raft panic does not return. Its goroutine exits,
+// running its deferred calls, when the replica closes. The second case occurs if an engine table is
+// found corrupt while raft handles a message from the leader.
 func TestFailStop_ParksFailedRaftCalls(t *testing.T) {
 	for name, call := range map[string]func(*stableStore, *logStore) error{
 		"write the term":         func(s *stableStore, _ *logStore) error { return s.SetUint64([]byte(keyTerm), 9) },

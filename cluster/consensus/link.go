@@ -11,39 +11,39 @@ import (
 )
 
 const (
-	// initialRate is the assumed rate of a link, in bytes a second, until a call
-	// has shown it; no call shows less than minRate.
+	// initialRate is the assumed rate of an unmeasured link, and minRate is the lowest estimate.
+	// Both are in bytes per second.
 	initialRate = 1 << 20
 	minRate     = 4 << 10
-	// smallRPCBytes is a call that does not show how slow the link is: most of its time is
-	// that of the journey and of the disk.
+	// smallRPCBytes is the size below which an RPC cannot reveal a slow link, because network and
+	// disk latency dominate its duration.
 	smallRPCBytes = 16 << 10
-	// maxLinks bounds the peers that are remembered.
+	// maxLinks is the maximum number of tracked peers.
 	maxLinks = 256
 )
 
-// linkRate is the measured rate of the connection to a peer, by the last calls: its
-// network, and its disk where that is slower.
+// linkRate estimates the throughput to a peer from recent RPCs. It reflects the network or the
+// peer's disk, whichever is slower.
 //
-// Raft sends up to sixteen entries in a call and allows each call the same time.
-// On a slow link they do not arrive in that time, and raft would send the same
-// ones again for ever. So a batch is cut to what the link carries in a fraction of
-// the leader's lease, because heartbeats wait behind it, and a call may take
-// longer the more it carries. It is safe for concurrent use.
+// Raft sends up to sixteen entries per RPC, and gives every RPC the same timeout. On a slow link
+// the entries do not arrive in time, and raft would resend them forever. So the transport trims a
+// batch to the size that the link can carry in a fraction of the leader lease, because heartbeats
+// queue behind the batch. It also extends the timeout in proportion to the size. A linkRate is safe
+// for concurrent use.
 type linkRate struct {
 	mu   sync.Mutex
 	rate float64
 }
 
-// transferTime returns how long n bytes are on their way.
+// transferTime returns the estimated time to send n bytes.
 func (l *linkRate) transferTime(n int) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return time.Duration(float64(n) / l.rate * float64(time.Second))
 }
 
-// fit returns the first of the entries, which the link carries within d, at least
-// one, and their size.
+// fit returns the longest prefix of entries that the link can carry within d, and its size. The
+// prefix includes at least the first entry.
 func (l *linkRate) fit(entries []*raft.Log, d time.Duration) ([]*raft.Log, int) {
 	size := 0
 	for i, e := range entries {
@@ -56,10 +56,10 @@ func (l *linkRate) fit(entries []*raft.Log, d time.Duration) ([]*raft.Log, int) 
 	return entries, size
 }
 
-// observe learns from a call with n bytes that took so long. A call that was given up
-// halves the rate. No call changes it by more than the double. Many small calls bring
-// back only the rate of an unknown link: without that, a peer that was slow for a while
-// would get small batches for ever.
+// observe updates the estimate from an RPC that carried n bytes in the duration took. A timeout
+// halves the rate, and no RPC changes it by more than a factor of two. Small RPCs can raise the
+// rate up to initialRate. Otherwise a peer that was briefly slow would receive small batches
+// forever.
 func (l *linkRate) observe(n int, took time.Duration, timedOut bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,8 +75,8 @@ func (l *linkRate) observe(n int, took time.Duration, timedOut bool) {
 	}
 }
 
-// linkRates are the links to all peers. They are safe for concurrent use; the zero
-// value is ready.
+// linkRates holds the linkRate of each peer. It is safe for concurrent use, and the zero value is
+// ready to use.
 type linkRates struct {
 	mu sync.Mutex
 	to map[string]*linkRate

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// slowStreams carries so many bytes a second to one peer.
+// slowStreams limits the bytes per second sent to one peer.
 type slowStreams struct {
 	raft.StreamLayer
 	to   string
@@ -88,9 +88,9 @@ func TestLinkRate_LimitsBatchSize(t *testing.T) {
 	}
 }
 
-// A peer whose disk stood still for a while gets full batches again, also where they are
-// so small that none shows what the link carries. Small calls never make it look faster
-// than an unknown one: on a slow link they pass as fast as on any other.
+// A peer whose disk stalled for a while gets full batches again, even if all RPCs are too small to
+// measure the link. Small RPCs never raise the rate above the initial rate, because they are
+// equally fast on a slow link.
 func TestLinkRate_RecoversAfterSmallCalls(t *testing.T) {
 	l := (&linkRates{}).get("n2")
 	sixteen := make([]int, 16)
@@ -156,8 +156,7 @@ func TestReplica_CatchesUpOverASlowLink(t *testing.T) {
 	g.same(leader)
 }
 
-// Raft ends only when its calls have ended, and one that sends a state may take
-// hours.
+// Raft stops only after its RPCs return, and an RPC that sends a snapshot may take hours.
 func TestReplica_ClosesWhileItSendsItsState(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) {
 		smallRetention(c)

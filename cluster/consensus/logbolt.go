@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// lockTimeout bounds the wait for another process that has a bbolt file open.
+// lockTimeout limits the wait for another process to release a bbolt file.
 const lockTimeout = 2 * time.Second
 
 func boltOptions(path string) raftboltdb.Options {
@@ -24,13 +24,13 @@ func boltOptions(path string) raftboltdb.Options {
 	}}
 }
 
-// boltLog is raft-boltdb as a backend. It would take indexes with gaps.
+// boltLog is the raft-boltdb backend. It does not reject gaps between indexes.
 type boltLog struct{ *raftboltdb.BoltStore }
 
 // IsMonotonic implements backend.
 func (boltLog) IsMonotonic() bool { return false }
 
-// openBoltLog opens or makes the log in the file path and returns its size.
+// openBoltLog opens or creates the log in the file at path, and returns it with its size.
 func openBoltLog(files disk.FS, path, markPath string) (backend, int64, error) {
 	if !files.IsNative() {
 		return nil, 0, &halt.Error{Reason: halt.Directory, Where: path, Err: errors.New("a log in a bbolt file needs the file system of the machine")}
@@ -54,8 +54,8 @@ func openBoltLog(files disk.FS, path, markPath string) (backend, int64, error) {
 	return boltLog{b}, info.Size(), nil
 }
 
-// prepareBoltLog makes a log without entries and its mark. It takes a log that is there for
-// one that could not get its mark, as on a full disk, if there is no entry in it.
+// prepareBoltLog creates an empty log and its end marker. It accepts an existing log that has no
+// entries, because a full disk may have prevented the creation of its marker.
 func prepareBoltLog(files disk.FS, path, markPath string) error {
 	if !exists(files, path) {
 		if err := createBolt(files, path, nil); err != nil {
@@ -79,8 +79,8 @@ func prepareBoltLog(files disk.FS, path, markPath string) error {
 	return createMark(files, markPath)
 }
 
-// createBolt makes a bbolt file that fill has written to: after a crash it is
-// there in full or not at all.
+// createBolt atomically creates a bbolt file with the contents that fill writes. After a crash the
+// file is either complete or absent.
 func createBolt(files disk.FS, path string, fill func(*boltDB) error) error {
 	tmp := path + ".tmp"
 	if err := files.RemoveAll(tmp); err != nil {

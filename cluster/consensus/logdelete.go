@@ -13,11 +13,11 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// DeleteRange implements raft.LogStore for the two ranges that raft deletes: a
-// prefix, after the machine was made durable, and a suffix that conflicts with
-// the leader's log. A range that starts at the first index is a prefix, also
-// when it is the whole log; then the entries that keepFrom names stay. If others
-// must stay too, the latch closes instead.
+// DeleteRange implements raft.LogStore. Raft deletes two kinds of range: a prefix, after the state
+// machine was flushed, and a suffix that conflicts with the leader's log. A range that starts at
+// the first index counts as a prefix, even if it is the whole log, and the entries from keepFrom on
+// are then retained. If the range contains other entries that must be kept, the replica stops
+// instead.
 func (s *logStore) DeleteRange(lo, hi uint64) error {
 	first, _ := s.bounds()
 	if lo <= first && lo <= max(s.progress.Applied(), s.progress.Commit()) {
@@ -30,7 +30,7 @@ func (s *logStore) DeleteRange(lo, hi uint64) error {
 	return s.remove(lo, hi)
 }
 
-// remove deletes a prefix, a suffix or all.
+// remove deletes a prefix, a suffix or the whole log.
 func (s *logStore) remove(lo, hi uint64) error {
 	s.reads.Lock()
 	defer s.reads.Unlock()
@@ -58,11 +58,10 @@ func (s *logStore) remove(lo, hi uint64) error {
 	return s.deleted(lo, hi)
 }
 
-// checkDelete returns an error if [lo, hi] holds what must stay.
+// checkDelete returns an error if [lo, hi] contains an entry that must be kept.
 //
-// Invariant: an entry that is committed, applied or covered by an installed
-// snapshot is removed only from the front, and only if the machine would have
-// it after a power cut.
+// Invariant: an entry that is committed, applied or covered by an installed snapshot is removed
+// only from the front, and only if its effects would survive a power failure.
 func (s *logStore) checkDelete(lo, hi, first, last uint64) error {
 	s.mu.Lock()
 	installed := s.installed.index
@@ -87,15 +86,15 @@ func (s *logStore) checkDelete(lo, hi, first, last uint64) error {
 	return nil
 }
 
-// contradicted closes the data directory and returns why: a leader has another entry
-// in the place of entry at, although entries up to committed cannot change.
+// contradicted quarantines the data directory and returns the reason: a leader has a different
+// entry at index at, although the entries up to committed must never change.
 func (s *logStore) contradicted(at, committed uint64) error {
 	err := Contradicted(s.failStop.dir, fmt.Sprintf("entries up to %d are committed here, and the leader has others from %d on", committed, at))
 	return errors.Join(err, Quarantine(s.failStop.files, s.failStop.dir, err))
 }
 
-// Contradicted returns the error of a replica whose committed entries are not those of
-// the cluster: a majority has forgotten them, and dir may hold the last copy.
+// Contradicted returns the fatal error for a replica whose committed entries differ from the
+// cluster's. A quorum has lost those entries, and dir may hold the last copy.
 func Contradicted(dir, how string) error {
 	return &halt.Error{
 		Reason: halt.Contradicted, Where: dir,
@@ -106,7 +105,8 @@ func Contradicted(dir, how string) error {
 	}
 }
 
-// rewindMarker makes the mark agree with what is left, before it is all that is.
+// rewindMarker moves the end marker to the last entry that will remain. It must run before [lo, hi]
+// is deleted.
 func (s *logStore) rewindMarker(lo, hi, first, last uint64) error {
 	if hi < last {
 		return nil
@@ -123,7 +123,7 @@ func (s *logStore) rewindMarker(lo, hi, first, last uint64) error {
 	return s.endMarker.rewind(endOf([]raft.Log{end}))
 }
 
-// deleted accounts for the removal of [lo, hi].
+// deleted updates the in-memory state after the removal of [lo, hi].
 func (s *logStore) deleted(lo, hi uint64) error {
 	s.cache.remove(lo, hi)
 	s.mu.Lock()
@@ -144,7 +144,7 @@ func (s *logStore) deleted(lo, hi uint64) error {
 	return nil
 }
 
-// reset empties the log after the machine was swapped to the checkpoint id.
+// reset empties the log after the checkpoint at id was installed.
 func (s *logStore) reset(id entryID) error {
 	s.mu.Lock()
 	first, last := s.first, s.last
@@ -153,7 +153,7 @@ func (s *logStore) reset(id entryID) error {
 	return s.remove(first, last)
 }
 
-// contains reports whether the log or the installed snapshot has entry id.
+// contains reports whether entry id is in the log or is the last entry of the installed snapshot.
 func (s *logStore) contains(id entryID) bool {
 	s.mu.Lock()
 	installed := s.installed

@@ -24,10 +24,10 @@ const (
 	markFile = "mark"
 )
 
-// sizeStep is how finely the log's sizes are sampled.
+// sizeStep is the maximum sampling interval of the log's size index, in bytes.
 const sizeStep = 256 << 10
 
-// markPath returns where the log's mark is.
+// markPath returns the path of the log's end marker.
 func (c Config) markPath() string {
 	if c.LogStore == LogBoltDB {
 		return filepath.Join(c.Dir, markFile)
@@ -35,7 +35,7 @@ func (c Config) markPath() string {
 	return filepath.Join(c.Dir, walDir, markFile)
 }
 
-// checkKind refuses a directory that has the other kind of log.
+// checkKind returns an error if the directory contains the other kind of log.
 func (c Config) checkKind() error {
 	other := filepath.Join(c.Dir, boltFile)
 	if c.LogStore == LogBoltDB {
@@ -55,7 +55,7 @@ func exists(files disk.FS, path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// openLog opens the log, or makes an empty one, and checks its end.
+// openLog opens the log or creates an empty one, and verifies its end.
 func openLog(c Config, l *failStop, progress logProgress) (*logStore, error) {
 	var b backend
 	var bytes int64
@@ -69,7 +69,7 @@ func openLog(c Config, l *failStop, progress logProgress) (*logStore, error) {
 		return nil, openError(err, path)
 	}
 	if m, ok := c.Machine.(interface{ Disk() *disk.Progress }); ok {
-		l.disk = m.Disk() // one disk has all files of a node
+		l.disk = m.Disk() // all files of a node are on one disk
 	}
 	s := &logStore{
 		backend: b, path: path, failStop: l, progress: progress,
@@ -87,12 +87,13 @@ func openLog(c Config, l *failStop, progress logProgress) (*logStore, error) {
 	return s, nil
 }
 
-// openError returns why the log at path could not be opened.
+// openError wraps err as the fatal error for a log that cannot be opened.
 func openError(err error, path string) error {
 	return halt.Wrap(openReason(err, halt.Log), path, fmt.Errorf("open the log: %w", err))
 }
 
-// openReason tells a file that cannot be opened, for the given reason, from one that is damaged.
+// openReason classifies an error from opening a file. It distinguishes a corrupt file from one that
+// cannot be opened, for which it uses the given reason.
 func openReason(err error, reason halt.Reason) halt.Reason {
 	if errors.Is(err, bbolt.ErrTimeout) {
 		return halt.Directory // another process has it open
@@ -100,7 +101,7 @@ func openReason(err error, reason halt.Reason) halt.Reason {
 	return halt.Opening(err, reason)
 }
 
-// recover reads the ends of the log and compares its end with the mark.
+// recover loads the first and last index, and checks the end of the log against the end marker.
 func (s *logStore) recover(markPath string, bytes int64) error {
 	var at position
 	var err error
@@ -138,9 +139,8 @@ func (s *logStore) recover(markPath string, bytes int64) error {
 	return nil
 }
 
-// scan reads and verifies the entries from index on and takes up their
-// configurations. raft reads them too when it starts; but here a damaged one
-// is found before this node can vote.
+// scan reads and verifies the entries starting at from, and records their configurations. Raft also
+// reads them on start, but scan finds corruption before this node can vote.
 func (s *logStore) scan(from uint64) error {
 	for i := max(from, s.first); s.first != 0 && i <= s.last; i++ {
 		var l raft.Log

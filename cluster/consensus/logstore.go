@@ -16,40 +16,38 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// backend is the log under a logStore.
+// backend is the storage underneath a logStore.
 type backend interface {
 	raft.LogStore
 	io.Closer
-	// IsMonotonic: the log takes consecutive indexes only.
+	// IsMonotonic reports whether the log accepts only consecutive indexes.
 	IsMonotonic() bool
 }
 
-// logStore is raft's log: a backend with checksums, a tail in memory, a mark
-// at its end, and guards against removing what must stay.
+// logStore implements raft.LogStore. It adds to a backend checksums, a cache of recent entries, an
+// end marker, and protection against deleting required entries.
 //
-// Its methods may be called concurrently as raft does: one writer, many
-// readers, and prefix deletion beside both.
+// It supports raft's concurrency pattern: one writer, many readers, and a concurrent prefix
+// deletion.
 type logStore struct {
 	backend
-	path      string // for messages
+	path      string // for error messages
 	failStop  *failStop
 	endMarker *logEndMarker
 	cache     logCache
 	sizes     sizeIndex
-	// progress tells what the log may not lose.
+	// progress determines which entries the log must keep.
 	progress logProgress
-	// onConfiguration is told when the latest configuration changed.
+	// onConfiguration is called when the latest configuration changes.
 	onConfiguration func()
-	// keepFrom is the first entry that a truncation of the front must leave.
-	// raft counts back from where the log ends when it truncates, which is
-	// not where it ended when we decided.
+	// keepFrom is the first entry that a prefix deletion must keep. Raft's own setting counts back
+	// from the end of the log, which may have moved since the replica chose what to keep.
 	keepFrom atomic.Uint64
-	// latency is how long appends take.
+	// latency tracks the duration of appends.
 	latency appendLatency
 
-	// reads is held shared by reads of the backend and exclusively by
-	// deletions: raft-wal may close a file under a reader that comes just as
-	// the file's segment is deleted. It guards closed.
+	// reads is read-locked for backend reads and write-locked for deletions, because raft-wal may
+	// close a deleted segment's file while a reader is using it. It also guards closed.
 	reads  sync.RWMutex
 	closed bool
 
@@ -60,11 +58,11 @@ type logStore struct {
 	configs   configHistory
 }
 
-// logProgress is the part of its replica that a logStore uses.
+// logProgress is the view of the replica that a logStore needs.
 type logProgress interface {
-	// Applied returns the index that the machine applied.
+	// Applied returns the state machine's applied index.
 	Applied() uint64
-	// Durable returns the index that the machine would have after a power cut.
+	// Durable returns the applied index that would survive a power failure.
 	Durable() (uint64, error)
 	// Commit returns the index that raft knows to be committed.
 	Commit() uint64
@@ -72,7 +70,7 @@ type logProgress interface {
 	IsLeader() bool
 }
 
-// entryID names an entry: there is only one with this index and term.
+// entryID identifies a log entry uniquely by its index and term.
 type entryID struct{ index, term uint64 }
 
 var _ raft.MonotonicLogStore = (*logStore)(nil)
@@ -91,17 +89,16 @@ func (s *logStore) LastIndex() (uint64, error) {
 	return s.last, s.failStop.Err()
 }
 
-// GetLog implements raft.LogStore. Entries from the disk are verified; those
-// held in memory were when they were stored. A missing entry is exactly
-// raft.ErrLogNotFound.
+// GetLog implements raft.LogStore. It verifies entries read from disk; cached entries were verified
+// when stored. For a missing entry it returns raft.ErrLogNotFound unwrapped.
 //
-// On a replica that does not lead, the entry of the installed snapshot's index
-// is answered even if the log does not hold it (raft#697: raft could not
-// compare its term and would ask for the snapshot again, for ever). That
-// answer carries no checksum, so it can never be sent to or stored by another.
+// On a non-leader, GetLog returns a placeholder for the index of the installed snapshot if the log
+// lacks that entry. Otherwise raft could not compare its term, and would request the snapshot
+// forever (raft#697). The placeholder has no checksum, so it can never be sent to or stored by
+// another replica.
 func (s *logStore) GetLog(index uint64, out *raft.Log) error {
 	err := s.get(index, out)
-	if err != nil && err != raft.ErrLogNotFound { //nolint:errorlint // raft's contract is identity
+	if err != nil && err != raft.ErrLogNotFound { //nolint:errorlint // raft compares with ==
 		return s.failStop.park(err)
 	}
 	s.mu.Lock()
@@ -116,7 +113,7 @@ func (s *logStore) GetLog(index uint64, out *raft.Log) error {
 	return nil
 }
 
-// get reads what the log really holds.
+// get reads an entry from the cache or the backend. Unlike GetLog, it never returns a placeholder.
 func (s *logStore) get(index uint64, out *raft.Log) error {
 	if err := s.failStop.Err(); err != nil {
 		return err
@@ -138,7 +135,7 @@ func (s *logStore) get(index uint64, out *raft.Log) error {
 	return s.failStop.do(halt.Log, s.path, fmt.Sprintf("read entry %d", index), func() error { return s.read(index, out) })
 }
 
-// read reads an entry that the backend must have.
+// read reads and verifies an entry that must exist in the backend.
 func (s *logStore) read(index uint64, out *raft.Log) error {
 	if err := s.backend.GetLog(index, out); err != nil {
 		return damaged(s.path, "entry %d: %w", index, err)
@@ -155,9 +152,9 @@ func (s *logStore) read(index uint64, out *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. Entries without a checksum, which only
-// the leader's own have, get one; the others are verified. The entries given
-// are not changed or kept, only their data is.
+// StoreLogs implements raft.LogStore. It adds a checksum to entries that lack one, which are the
+// leader's own, and verifies the others. It does not modify or retain the given entries, but does
+// retain their data.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -166,7 +163,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	last, installed := s.last, s.installed.index
 	s.mu.Unlock()
 	if last == 0 && logs[0].Index <= installed {
-		// The request passed skipCovered before the snapshot emptied the log. The leader sends it again.
+		// The request passed skipCovered before the snapshot emptied the log. The leader will
+		// resend it.
 		return fmt.Errorf("entry %d comes too late: the snapshot at %d has it", logs[0].Index, installed)
 	}
 	var copies []raft.Log
@@ -197,8 +195,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// withChecksums returns copies of logs that carry a checksum, after checking that they
-// may follow last.
+// withChecksums checks that logs may follow index last, and returns copies that carry checksums.
 func (s *logStore) withChecksums(logs []*raft.Log, last uint64) ([]raft.Log, error) {
 	if applied := s.progress.Applied(); last == 0 && logs[0].Index > applied+1 {
 		return nil, fmt.Errorf("entry %d leaves a gap: the machine applied %d and the log is empty", logs[0].Index, applied)
@@ -223,7 +220,7 @@ func (s *logStore) withChecksums(logs []*raft.Log, last uint64) ([]raft.Log, err
 	return copies, nil
 }
 
-// endOf returns the position of the last of logs, which carry checksums.
+// endOf returns the position of the last entry in logs.
 func endOf(logs []raft.Log) position {
 	l := &logs[len(logs)-1]
 	sum, err := storedChecksum(l)
@@ -233,7 +230,7 @@ func endOf(logs []raft.Log) position {
 	return position{index: l.Index, sum: sum}
 }
 
-// stored accounts for entries that are durable.
+// stored updates the in-memory state after logs became durable.
 func (s *logStore) stored(logs []raft.Log) {
 	var bytes int64
 	for i := range logs {
@@ -257,7 +254,7 @@ func (s *logStore) stored(logs []raft.Log) {
 	}
 }
 
-// configurationCommitted forgets what came before the configuration of index.
+// configurationCommitted drops the configurations that precede the one at index.
 func (s *logStore) configurationCommitted(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -281,12 +278,11 @@ func (s *logStore) bounds() (first, last uint64) {
 // IsMonotonic implements raft.MonotonicLogStore.
 func (s *logStore) IsMonotonic() bool { return s.backend.IsMonotonic() }
 
-// errClosed is the answer of a store that was closed. It is no failure: raft does not join
-// the goroutine of its metrics, which reads the log every ten seconds, before it says that it
-// has stopped.
+// errClosed is returned by a closed store. It does not count as a failure, because raft's shutdown
+// does not join its metrics goroutine, which reads the log every ten seconds.
 var errClosed = errors.New("closed already")
 
-// Close closes the files. Reads may go on and return an error; writes must have ended.
+// Close closes the files. All writes must have finished. Later reads return an error.
 func (s *logStore) Close() error {
 	s.reads.Lock()
 	defer s.reads.Unlock()

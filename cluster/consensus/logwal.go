@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
-// openWAL opens the wal in dir and returns about how many bytes it holds.
+// openWAL opens the WAL in dir and returns it with its approximate size in bytes.
 func openWAL(dir string, c Config) (backend, int64, error) {
 	if err := prepareWAL(c.FS, dir); err != nil {
 		return nil, 0, err
@@ -43,7 +43,7 @@ func openWAL(dir string, c Config) (backend, int64, error) {
 		wal.WithSegmentSize(size),
 		wal.WithLogger(logging.HCLog(c.Logger.Handler()).Named("wal")))
 	if err != nil {
-		// raft-wal leaves open what it had opened before the error.
+		// raft-wal does not close the files that it opened before the error.
 		return nil, 0, errors.Join(fmt.Errorf("directory %s: %w", dir, err), vfs.closeAll())
 	}
 	vfs.stopTracking()
@@ -54,8 +54,9 @@ func openWAL(dir string, c Config) (backend, int64, error) {
 	return &walLog{WAL: w, next: next}, bytes, nil
 }
 
-// syncWAL makes durable what the process before left unsynced: its last append, the name of a new
-// segment, a new list. A follower that finds an entry in its log acknowledges it without a write.
+// syncWAL syncs the changes that the previous process may have left unsynced: its last append, the
+// name of a new segment, and a new segment list. This is needed because a follower acknowledges an
+// entry that is already in its log without writing it again.
 func syncWAL(dir string, meta *walMeta) error {
 	state, err := meta.Load(dir)
 	if err != nil {
@@ -69,8 +70,8 @@ func syncWAL(dir string, meta *walMeta) error {
 	return disk.SyncDir(meta.files, dir)
 }
 
-// walBytes returns the bytes in all segments but one: the newest is allocated
-// in full ahead of its use.
+// walBytes returns the total size of the segments minus one segment, because the newest segment is
+// preallocated in full.
 func walBytes(files disk.FS, dir string, segmentSize int64) (int64, error) {
 	names, err := files.List(dir)
 	if err != nil {
@@ -90,12 +91,12 @@ func walBytes(files disk.FS, dir string, segmentSize int64) (int64, error) {
 	return max(0, sum-segmentSize), nil
 }
 
-// walFiler mends one thing of raft-wal's: when a suffix was deleted, the
-// segment that it was cut from is sealed without an index block, and after a
-// restart every entry in it would be unreadable ("sealed segment has no index
-// block"). Such a segment is read through, as the newest one is.
+// walFiler works around a bug in raft-wal. After a suffix deletion, raft-wal seals the truncated
+// segment without an index block, and after a restart all its entries would be unreadable ("sealed
+// segment has no index block"). walFiler scans such a segment in the same way as the newest
+// segment.
 //
-// It also tells next what becomes of new files.
+// It also reports the creation of new segments to next.
 type walFiler struct {
 	*segment.Filer
 	next *rotation
@@ -109,7 +110,7 @@ func (f *walFiler) Open(info types.SegmentInfo) (types.SegmentReader, error) {
 	return f.RecoverTail(info)
 }
 
-// trackingVFS remembers open files until it is told to forget.
+// trackingVFS records the files that it opens until stopTracking is called.
 type trackingVFS struct {
 	types.VFS
 
@@ -126,7 +127,7 @@ func (v *trackingVFS) track(c io.Closer) {
 	}
 }
 
-// Create implements types.VFS. A file that could not get its space does not stay.
+// Create implements types.VFS. It removes the file if its space cannot be allocated.
 func (v *trackingVFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	f, err := v.VFS.Create(dir, name, size)
 	if err == nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotTimeout bounds the wait for a snapshot, which is a flush of the machine
-// and a truncation of the log.
+// snapshotTimeout limits the wait for a snapshot, which flushes the state machine and truncates the
+// log.
 const snapshotTimeout = time.Minute
 
 // snapshotPoint records the state of the log at the last snapshot.
@@ -53,9 +53,8 @@ func (r *Replica) snapshotDue() bool {
 		time.Since(r.lastSnapshot.at) >= r.cfg.Retention.SnapshotEvery
 }
 
-// Snapshot makes the machine durable and lets raft truncate the log up to what
-// must be kept. Its cost does not depend on the size of the state. It returns
-// nil if there is nothing to do.
+// Snapshot flushes the state machine and lets raft truncate the entries that are no longer needed.
+// Its cost does not depend on the size of the state. It returns nil if there is nothing to do.
 func (r *Replica) Snapshot() error {
 	r.snapshots.Lock()
 	defer r.snapshots.Unlock()
@@ -74,10 +73,9 @@ func (r *Replica) Snapshot() error {
 	return nil
 }
 
-// keepFrom returns the first entry that must stay. While this replica leads
-// that is also the newest one that all members have: raft needs the entry
-// before the first that it sends. A member that fetches a checkpoint tells
-// what it needs itself, to every replica that may lead when it is done.
+// keepFrom returns the first entry that must be kept. A leader also keeps the newest entry that all
+// members have, because raft needs the entry before the first one that it sends. A member that is
+// fetching a checkpoint places a hold on every replica that may be the leader when the fetch ends.
 func (r *Replica) keepFrom() uint64 {
 	keep := r.logs.sizes.from(r.cfg.Retention.KeepBytes)
 	behind := r.holds.lowest(time.Now())
@@ -88,8 +86,7 @@ func (r *Replica) keepFrom() uint64 {
 	return min(keep, max(limit, behind))
 }
 
-// minMatchIndex returns the lowest index up to which all members' logs agree with
-// ours: 0 if one of them is unknown.
+// minMatchIndex returns the lowest match index of all members, or 0 if any is unknown.
 func (r *Replica) minMatchIndex() uint64 {
 	peers := r.trans.peers.all()
 	_, lowest := r.logs.bounds()
@@ -101,8 +98,8 @@ func (r *Replica) minMatchIndex() uint64 {
 	return lowest
 }
 
-// await makes a call of raft, which may block, and waits for its future, which may never be
-// answered (raft#498). It ends early with ctx, or when closing is closed.
+// await calls raft, which may block, and waits for the returned future, which may never complete
+// (raft#498). It returns early if ctx is done or closing is closed.
 func await(ctx context.Context, closing <-chan struct{}, call func() raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- call().Error() }()

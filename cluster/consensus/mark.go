@@ -13,19 +13,18 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// logEndMarker says where the log ended at least. Both kinds of log cut what looks
-// like a torn write off the end when they are opened, and a torn write looks
-// exactly like a flipped bit in the newest entries. The mark tells them apart:
-// it is written, in place and without an fsync, after the log's fsync, so it
-// never names an entry that is not durable, and after a kill it names the
-// last one. Before entries are removed from the end it is lowered durably.
+// logEndMarker records a lower bound for the end of the log. On open, both backends discard an
+// apparently torn write at the end of the log, but a flipped bit in the newest entries looks
+// exactly the same. The marker distinguishes the two. It is written in place, without an fsync,
+// after the log's fsync. So it never refers to an entry that is not durable, and after a kill it
+// refers to the last entry. It is durably rewound before a suffix is deleted.
 //
 //	+-----------------+-----------------+-------------------+-----------------+
 //	| "hawsrmk1"      | index (u64, LE) | checksum (u32)    | CRC32C (u32)    |
 //	+-----------------+-----------------+-------------------+-----------------+
 //
-// checksum is that of the entry; the CRC is over all before it. An index of 0
-// means nothing is known. The 24 bytes lie in one sector.
+// checksum is the entry's checksum, and the CRC covers all preceding bytes. Index 0 means unknown.
+// The 24 bytes lie in one sector.
 type logEndMarker struct {
 	f    disk.File
 	path string
@@ -36,7 +35,7 @@ const (
 	markSize  = 24
 )
 
-// position is an entry and its checksum.
+// position is the index and checksum of an entry.
 type position struct {
 	index uint64
 	sum   uint32
@@ -62,12 +61,12 @@ func decodeMark(b []byte) (position, error) {
 	return position{index: binary.LittleEndian.Uint64(b[8:]), sum: binary.LittleEndian.Uint32(b[16:])}, nil
 }
 
-// createMark writes a mark that knows nothing.
+// createMark creates an end marker with an unknown position.
 func createMark(files disk.FS, path string) error {
 	return disk.WriteFile(files, path, encodeMark(position{}))
 }
 
-// openMark opens an existing mark.
+// openMark opens an existing end marker and returns its position.
 func openMark(files disk.FS, path string) (*logEndMarker, position, error) {
 	b, err := disk.ReadFile(files, path)
 	if err != nil {
@@ -84,13 +83,13 @@ func openMark(files disk.FS, path string) (*logEndMarker, position, error) {
 	return &logEndMarker{f: f, path: path}, p, nil
 }
 
-// advance names p as the last entry. p is durable already.
+// advance records p, which must already be durable, as the last entry. It does not sync.
 func (m *logEndMarker) advance(p position) error {
 	_, err := m.f.WriteAt(encodeMark(p), 0)
 	return err
 }
 
-// rewind names p as the last entry, durably.
+// rewind records p as the last entry and syncs the marker.
 func (m *logEndMarker) rewind(p position) error {
 	if err := m.advance(p); err != nil {
 		return err

@@ -14,14 +14,12 @@ import (
 	hawser "github.com/hawserdb/hawser"
 )
 
-// changeTimeout bounds a change of the configuration for a caller without a
-// deadline.
+// changeTimeout limits the duration of a configuration change.
 const changeTimeout = 10 * time.Second
 
-// Bootstrap makes this replica's log begin with a configuration of voters.
-// Exactly one replica does it, once, with all the first voters, itself
-// included. It returns an error matching hawser.ErrRefused if this replica
-// has state already.
+// Bootstrap writes the initial configuration to this replica's log. Exactly one replica calls it,
+// once, with all initial voters including itself. The error matches hawser.ErrRefused if this
+// replica already has state.
 func (r *Replica) Bootstrap(voters []string) error {
 	var conf raft.Configuration
 	for _, id := range voters {
@@ -37,15 +35,15 @@ func (r *Replica) Bootstrap(voters []string) error {
 		return r.refuse("bootstrap", r.cfg.ID, "this node has state already")
 	}
 	if err == nil {
-		// Nobody else can, and raft would wait for a leader first. If this fails it does that.
+		// No other node can campaign yet, so skip raft's wait for a leader. If this fails, raft
+		// campaigns after its timeout.
 		_ = r.Campaign(ctx, r.Standing().Term)
 	}
 	return r.changeError("bootstrap", r.cfg.ID, err)
 }
 
-// AddStandby adds a member without a vote. It returns nil if id is a member
-// already. Errors match hawser.ErrNotLeader, ErrUnavailable (nothing was
-// changed) or ErrOutcomeUnknown.
+// AddStandby adds a non-voting member. It returns nil if id is already a member. Errors match
+// hawser.ErrNotLeader, ErrUnavailable (nothing was changed) or ErrOutcomeUnknown.
 func (r *Replica) AddStandby(ctx context.Context, id string) error {
 	if _, ok := r.member(id); ok {
 		return nil
@@ -55,9 +53,9 @@ func (r *Replica) AddStandby(ctx context.Context, id string) error {
 	})
 }
 
-// Promote gives a standby a vote. With a prevIndex that is not 0 it is refused
-// unless the latest configuration's index is that. Errors are those of
-// AddStandby, hawser.ErrNotFound if id is not a member and ErrRefused.
+// Promote makes a standby a voter. If prevIndex is not 0, it must equal the index of the latest
+// configuration. In addition to the errors of AddStandby, Promote returns hawser.ErrNotFound if id
+// is not a member, and ErrRefused.
 func (r *Replica) Promote(ctx context.Context, id string, prevIndex uint64) error {
 	s, ok := r.member(id)
 	switch {
@@ -113,7 +111,7 @@ func (r *Replica) member(id string) (Server, bool) {
 	return servers[i], true
 }
 
-// change runs one change of the configuration and waits for it, bounded.
+// change runs one configuration change and waits up to changeTimeout for it.
 func (r *Replica) change(ctx context.Context, op, id string, do func(*raft.Raft, time.Duration) raft.Future) error {
 	if !r.isLeading() {
 		return &hawser.Error{Code: hawser.CodeNotLeader, Op: op, Key: id}
@@ -121,12 +119,12 @@ func (r *Replica) change(ctx context.Context, op, id string, do func(*raft.Raft,
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	wait := max(time.Until(deadline)/2, time.Millisecond) // until raft takes it up
+	wait := max(time.Until(deadline)/2, time.Millisecond) // raft's enqueue timeout
 	instance := r.raft.Load()
 	return r.changeError(op, id, await(ctx, r.closing, func() raft.Future { return do(instance, wait) }))
 }
 
-// changeError puts raft's answer in our words.
+// changeError converts an error from raft to a *hawser.Error.
 func (r *Replica) changeError(op, id string, err error) error {
 	code := hawser.CodeRefused
 	switch {

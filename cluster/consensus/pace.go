@@ -12,25 +12,25 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// latencyWindow is how long an append says something about the disk.
+// latencyWindow is how long a measurement of an append stays relevant.
 const latencyWindow = 5 * time.Second
 
-// appendLatency is how long appends to the log take. At most one is under way.
+// appendLatency tracks the duration of log appends. At most one append is in progress at a time.
 type appendLatency struct {
-	progress *disk.Progress // of the disk; nil if nobody notes it
+	progress *disk.Progress // nil if disk progress is not tracked
 	onAppend func(took time.Duration)
 
 	mu    sync.Mutex
-	began time.Time // of the one under way
-	// took is how long the last one took, which ended then.
+	began time.Time // start of the append in progress
+	// took and ended are the duration and end time of the last append.
 	took  time.Duration
 	ended time.Time
-	// slowest are the longest ones of the present and the last window.
+	// slowest holds the longest append of the current and the previous window.
 	slowest [2]time.Duration
-	window  time.Time // when the present one began
+	window  time.Time // start of the current window
 }
 
-// begin notes that an append begins; the func that it returns, that it has ended.
+// begin records the start of an append, and returns a function that records its end.
 func (p *appendLatency) begin() (end func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,7 +48,7 @@ func (p *appendLatency) begin() (end func()) {
 	}
 }
 
-// rotateLocked begins a new window when the present one is over.
+// rotateLocked starts a new window if the current one has ended.
 func (p *appendLatency) rotateLocked(now time.Time) {
 	switch since := now.Sub(p.window); {
 	case since < latencyWindow:
@@ -59,19 +59,19 @@ func (p *appendLatency) rotateLocked(now time.Time) {
 	}
 }
 
-// Disk has a replica's measurements of the disk under its log.
+// Disk holds a replica's latency measurements of the disk that stores its log.
 type Disk struct {
-	// Append is how long the last write to the log took with its sync, or the one under way
-	// takes if that is more already; 0 when there was none for some seconds.
+	// Append is the duration of the last log write, including its sync, or of the write in progress
+	// if that is longer. It is 0 if there has been no write for several seconds.
 	Append time.Duration
-	// Slowest is the same for the slowest one of the last five to ten seconds.
+	// Slowest is the duration of the slowest write in the last five to ten seconds.
 	Slowest time.Duration
-	// Stuck is for how long the write under way has waited while nothing at all returned from
-	// the disk. A slow disk keeps it low; at Timeouts.Hang the node stops.
+	// Stuck is how long the write in progress has waited with no disk write completing. It stays
+	// low on a disk that is only slow. The node stops when it reaches Timeouts.Hang.
 	Stuck time.Duration
 }
 
-// disk returns what the appends say of the disk.
+// disk returns the current measurements.
 func (p *appendLatency) disk() Disk {
 	took := p.current()
 	p.mu.Lock()
@@ -84,11 +84,11 @@ func (p *appendLatency) disk() Disk {
 	return d
 }
 
-// Disk returns what the replica knows of its disk.
+// Disk returns the replica's disk latency measurements.
 func (r *Replica) Disk() Disk { return r.logs.latency.disk() }
 
-// current returns how long the last append took, or the one under way takes if that is
-// more already; 0 when there was none of late.
+// current returns the duration of the last append, or of the append in progress if that is longer.
+// It returns 0 if there was no recent append.
 func (p *appendLatency) current() (took time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,10 +102,11 @@ func (p *appendLatency) current() (took time.Duration) {
 	return took
 }
 
-// smallAppendBytes is the length up to which entries tell how long saves wait for the disk.
+// smallAppendBytes is the size of the largest append whose duration represents the disk latency of
+// a save.
 const smallAppendBytes = 64 << 10
 
-// isSmallAppend reports whether logs are no longer than that together.
+// isSmallAppend reports whether the data of logs totals at most smallAppendBytes.
 func isSmallAppend(logs []*raft.Log) bool {
 	sum := 0
 	for _, l := range logs {

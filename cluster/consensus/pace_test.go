@@ -23,7 +23,7 @@ func TestAppendLatency(t *testing.T) {
 		want(0)
 		end := p.begin()
 		time.Sleep(time.Second)
-		want(time.Second) // under way
+		want(time.Second) // in progress
 		time.Sleep(time.Second)
 		end()
 		want(2 * time.Second)
@@ -37,8 +37,8 @@ func TestAppendLatency(t *testing.T) {
 	})
 }
 
-// Claim: the slowest write stays known for five to ten seconds, and one under way is stuck for
-// as long as nothing returns from the disk.
+// Claim: the slowest write is reported for five to ten seconds, and a write in progress counts as
+// stuck while no disk write completes.
 func TestAppendLatency_Disk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := appendLatency{progress: &disk.Progress{}}

@@ -8,19 +8,19 @@ import (
 	"time"
 )
 
-// peerProgress is how far the other members' logs agree with ours, as learned
-// while leading. raft knows it but does not tell. Safe for concurrent use.
+// peerProgress tracks the replication progress of the other members while this replica is the
+// leader. Raft has the same data but does not expose it. It is safe for concurrent use.
 type peerProgress struct {
 	mu    sync.Mutex
 	peers map[string]*PeerProgress
 }
 
-// PeerProgress is a leader's knowledge of another member.
+// PeerProgress is a member's replication progress, as seen by the leader.
 type PeerProgress struct {
-	// Match is the index up to which its log is known to equal ours.
+	// Match is the highest index up to which the member's log is known to match the leader's.
 	Match uint64
-	// Contact is when it answered a call of this leader last, and Followed when one
-	// that showed where its log agrees with ours; zero if it never did.
+	// Contact is when the member last answered this leader. Followed is when it last confirmed a
+	// matching index. Each is zero if that never happened.
 	Contact, Followed time.Time
 }
 
@@ -47,14 +47,14 @@ func (p *peerProgress) matched(id string, index uint64, now time.Time) {
 	})
 }
 
-// reset forgets all, at the start of a new term of leadership.
+// reset clears all progress when this replica becomes the leader in a new term.
 func (p *peerProgress) reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.peers)
 }
 
-// all returns a copy.
+// all returns a copy of the progress of all peers.
 func (p *peerProgress) all() map[string]PeerProgress {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,15 +65,14 @@ func (p *peerProgress) all() map[string]PeerProgress {
 	return out
 }
 
-// peerPollInterval is how often a call that waits for a peer looks for it.
+// peerPollInterval is how often waitForPeer checks the peer.
 const peerPollInterval = 25 * time.Millisecond
 
-// waitForPeer waits until peer id answers heartbeats again and reports whether it does,
-// and whether raft still leads in term and sends to it.
+// waitForPeer waits until peer id answers heartbeats again, and then returns true. It returns false
+// if raft is no longer the leader in term, the peer is no longer a member, or the transport stops.
 //
-// After some failed calls raft tries again only every ten seconds. Where the
-// member that returns is needed for a majority, as in a rolling restart, writes
-// would wait for as long.
+// After several failed RPCs, raft retries only every ten seconds. If the returning member is needed
+// for a quorum, as in a rolling restart, writes would stall for that long.
 func (t *transport) waitForPeer(id string, term uint64) bool {
 	failed := time.Now()
 	tick := time.NewTicker(peerPollInterval)

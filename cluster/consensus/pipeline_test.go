@@ -18,11 +18,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Raft as it comes, with stores whose writes fail for a moment on one follower
-// while entries flow: with the number of calls in flight that our transport
-// uses, the follower has everything soon after the writes end. With raft's
-// default of two its replication stops for good in most runs, which the test
-// tells, but does not demand: it depends on timing.
+// The test runs plain raft, and briefly fails one follower's writes during replication. With
+// maxRPCsInFlight, the follower catches up soon after the writes end. With raft's default of two,
+// replication stops permanently in most runs. That depends on timing, so the test only logs it.
 func TestPipeline_FollowerThatRefusesIsNotWedged(t *testing.T) {
 	testutil.Medium(t)
 	t.Run("ours", func(t *testing.T) {
@@ -64,8 +62,8 @@ func (noopFSM) Apply(*raft.Log) any                 { return nil }
 func (noopFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
 func (noopFSM) Restore(io.ReadCloser) error         { return errors.New("none") }
 
-// lagAfterRefusals returns by how many entries the follower is behind when
-// patience ends after the writes, 0 as soon as it is not.
+// lagAfterRefusals returns how many entries the follower lags when timeout has passed after the
+// writes. It returns 0 as soon as the follower catches up.
 func lagAfterRefusals(t *testing.T, inFlight int, timeout time.Duration) uint64 {
 	t.Helper()
 	rafts, stores := rawGroup(t, inFlight)

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simdisk"
 )
 
-// failures calls check for each way in which write can end early: killed before any of its changes,
-// or stopped by a failure of any of its syncs. prepare opens a store on a new disk, and returns write.
+// failures calls check for each way that write can end early: a kill before any of its changes, or
+// a failure of any of its syncs. prepare opens a store on a new disk, and returns write.
 func failures(t *testing.T, prepare func(*simdisk.Disk) (write func() error), check func(how string, d *simdisk.Disk)) {
 	t.Helper()
 	seed := testutil.Seed(t)
@@ -45,8 +45,8 @@ func failures(t *testing.T, prepare func(*simdisk.Disk) (write func() error), ch
 	}
 }
 
-// Claim: a start counts only entries that a power cut keeps, and so do the entries that follow them. A
-// follower tells the leader that it has them without writing them again.
+// Claim: the entries found on start, and those appended later, survive a power failure. A follower
+// acknowledges existing entries without writing them again.
 func TestLogStore_StartCountsWhatIsDurable(t *testing.T) {
 	open := func(t *testing.T, d *simdisk.Disk) *testLog {
 		t.Helper()
@@ -96,7 +96,7 @@ func TestLogStore_StartCountsWhatIsDurable(t *testing.T) {
 	t.Run("encrypted", test)
 }
 
-// Claim: the term that a start finds is still there after a power cut.
+// Claim: the term found on start survives a power failure.
 func TestStableStore_StartCountsWhatIsDurable(t *testing.T) {
 	open := func(d *simdisk.Disk) *stableStore {
 		s, err := openStable(filepath.Join("/", stableFile), true, newFailStop(d.FS(), "/", time.Hour, testLogger(t), func(error) {}))

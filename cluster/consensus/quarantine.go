@@ -16,15 +16,15 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// QuarantineFile is the name of the file that closes a data directory. Its
-// text is the reason.
+// QuarantineFile is the name of the file that marks a data directory as quarantined. It contains
+// the reason.
 const QuarantineFile = "quarantined"
 
-// quarantineHint says what to do with a quarantined directory.
+// quarantineHint is the operator's advice for a quarantined directory.
 const quarantineHint = "this node must not vote again with these files: move the data directory away and start empty with --join"
 
-// Quarantine closes the data directory dir for good: Open refuses it from then
-// on. The first reason stays. A replica does so itself for what it finds.
+// Quarantine permanently marks the data directory dir as unusable, so that Open rejects it. Only
+// the first reason is kept. A replica calls Quarantine itself when it detects corruption.
 func Quarantine(files disk.FS, dir string, reason error) error {
 	path := filepath.Join(dir, QuarantineFile)
 	f, err := files.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
@@ -38,9 +38,9 @@ func Quarantine(files disk.FS, dir string, reason error) error {
 	return errors.Join(err, f.Sync(), f.Close(), disk.SyncDir(files, dir))
 }
 
-// CheckQuarantine returns a *halt.Error if the data directory dir was closed by
-// [Quarantine]: of reason RolledBack, Contradicted or Superseded if it was closed for
-// that, else Damaged.
+// CheckQuarantine returns a *halt.Error if [Quarantine] was called on the data directory dir. The
+// error has the original reason if that was RolledBack, Contradicted or Superseded, and Damaged
+// otherwise.
 func CheckQuarantine(files disk.FS, dir string) error {
 	path := filepath.Join(dir, QuarantineFile)
 	text, err := disk.ReadFile(files, path)
@@ -52,16 +52,16 @@ func CheckQuarantine(files disk.FS, dir string) error {
 	}
 	why := strings.TrimSpace(string(text))
 	for _, reason := range []halt.Reason{halt.RolledBack, halt.Contradicted, halt.Superseded} {
-		if rest, ok := strings.CutPrefix(why, reason.String()+": "); ok { // it says what to do
+		if rest, ok := strings.CutPrefix(why, reason.String()+": "); ok { // the text already includes a hint
 			return &halt.Error{Reason: reason, Where: path, Err: fmt.Errorf("quarantined earlier: %s", rest)}
 		}
 	}
 	return &halt.Error{Reason: halt.Damaged, Where: path, Hint: quarantineHint, Err: fmt.Errorf("quarantined earlier: %s", why)}
 }
 
-// damaged returns an error of reason Damaged about the file at where. Where an error of the
-// operating system is the cause it gives no reason: the bytes may be sound, and the caller
-// knows what it was doing.
+// damaged returns a halt.Damaged error for the file at where. If the cause is an operating system
+// error, it returns a plain error instead: the data may be intact, and the caller chooses the
+// reason.
 func damaged(where, format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
 	if halt.FromSystem(err) {

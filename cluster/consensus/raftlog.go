@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-// repeatInterval is how often the same line of raft about the same member is
-// logged: raft writes several a second for as long as a member is down.
+// repeatInterval is the minimum time between identical raft warnings about the same member. Raft
+// logs several per second while a member is down.
 const repeatInterval = 10 * time.Second
 
-// maxRepeats bounds what is remembered of lines.
+// maxRepeats is the maximum number of distinct messages tracked.
 const maxRepeats = 256
 
-// raftLogHandler gives raft's lines the level that they have for an operator, see
-// levelOf, and passes on warnings that repeat once in repeatInterval.
+// raftLogHandler adjusts the levels of raft's log messages for operators (see levelOf), and logs a
+// repeated warning only once per repeatInterval.
 type raftLogHandler struct {
 	slog.Handler
 	repeats *repeatLimiter
@@ -47,9 +47,9 @@ func (l *raftLogHandler) Handle(ctx context.Context, r slog.Record) error {
 	return l.Handler.Handle(ctx, r)
 }
 
-// levelOf returns the level of a line. A member that does not answer is no
-// error of this node; what belongs to every start, election or snapshot is no
-// reason to warn. Every other line keeps the level that raft gave it.
+// levelOf returns the level for a raft log message. An unresponsive member is not an error of this
+// node, and routine messages about starts, elections and snapshots are not warnings. Other messages
+// keep raft's level.
 func levelOf(level slog.Level, message string) slog.Level {
 	switch message {
 	case "failed to make requestVote RPC", "failed to appendEntries to", "failed to heartbeat to",
@@ -70,7 +70,7 @@ func levelOf(level slog.Level, message string) slog.Level {
 	return level
 }
 
-// memberOf returns the member that a line is about, "" if it names none.
+// memberOf returns the member that a log record refers to, or "" if there is none.
 func memberOf(r slog.Record) string {
 	member := ""
 	r.Attrs(func(a slog.Attr) bool {
@@ -84,7 +84,7 @@ func memberOf(r slog.Record) string {
 	return member
 }
 
-// repeatLimiter remembers when lines were last logged.
+// repeatLimiter tracks when each message was last logged.
 type repeatLimiter struct {
 	mu    sync.Mutex
 	lines map[string]*repeatedLine
@@ -95,8 +95,8 @@ type repeatedLine struct {
 	suppressed int
 }
 
-// allow reports whether a line may be logged at now, and how many like it were
-// not since the last one.
+// allow reports whether the message key may be logged at now, and how many were suppressed since it
+// was last logged.
 func (r *repeatLimiter) allow(key string, now time.Time) (ok bool, suppressed int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// handle writes one record through a raftLogHandler at a time.
+// handle logs one record with timestamp at through l.
 func handle(t *testing.T, l *raftLogHandler, at time.Time, level slog.Level, message string, args ...any) {
 	t.Helper()
 	r := slog.NewRecord(at, level, message, 0)
@@ -21,9 +21,8 @@ func handle(t *testing.T, l *raftLogHandler, at time.Time, level slog.Level, mes
 	}
 }
 
-// Claim: a member that is down is a warning every ten seconds that says how
-// many were left out, not an error several times a second; another member or
-// another line is not held back by it.
+// Claim: a member that is down causes one warning every ten seconds, with a count of suppressed
+// messages. Other members and other messages are not suppressed.
 func TestRaftLog_MemberDown(t *testing.T) {
 	var b bytes.Buffer
 	l := newRaftLogHandler(slog.NewTextHandler(&b, nil))
@@ -42,8 +41,8 @@ func TestRaftLog_MemberDown(t *testing.T) {
 	}
 }
 
-// Claim: errors of this node stay errors and are never left out; routine lines
-// obey the handler's level.
+// Claim: this node's own errors stay errors and are never suppressed. Routine messages respect the
+// handler's level.
 func TestRaftLog_KeepsErrors(t *testing.T) {
 	var b bytes.Buffer
 	l := newRaftLogHandler(slog.NewTextHandler(&b, nil))
@@ -56,7 +55,7 @@ func TestRaftLog_KeepsErrors(t *testing.T) {
 	}
 }
 
-// Claim: what is remembered is bounded.
+// Claim: the number of tracked messages is bounded.
 func TestRaftLog_Bounded(t *testing.T) {
 	r := &repeatLimiter{lines: map[string]*repeatedLine{}}
 	for i := range 3 * maxRepeats {

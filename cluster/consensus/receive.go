@@ -12,27 +12,28 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// receiver is the part of its replica that the transport uses.
+// receiver is the view of the replica that the transport needs.
 type receiver interface {
 	// Term returns raft's term.
 	Term() uint64
-	// Holds reports whether the log has the entry.
+	// Holds reports whether the log contains the entry.
 	Holds(id entryID) bool
-	// Emptied returns the last entry of the snapshot if the log is empty, else zeros.
+	// Emptied returns the last entry of the snapshot if the log is empty, and zero otherwise.
 	Emptied() entryID
-	// Applied returns the index that the machine applied.
+	// Applied returns the state machine's applied index.
 	Applied() uint64
-	// Offered tells the replica that it needs a checkpoint, and reports whether it has just adopted one.
+	// Offered notifies the replica that it needs a checkpoint, and reports whether it has just
+	// installed one.
 	Offered() (adopted bool)
-	// Candidate returns the id as which a candidate is presented to raft.
+	// Candidate returns the ID under which a candidate is presented to raft.
 	Candidate(id []byte) []byte
-	// Behind reports whether the machine is so far behind that new entries wait.
+	// Behind reports whether the apply backlog is large enough to delay new entries.
 	Behind() bool
-	// SendsTo reports whether raft leads in term and the peer is a member.
+	// SendsTo reports whether raft is the leader in term and the peer is a member.
 	SendsTo(id string, term uint64) bool
 }
 
-// dispatch hands incoming requests to raft.
+// dispatch passes incoming requests to raft.
 func (t *transport) dispatch() {
 	for {
 		select {
@@ -72,10 +73,10 @@ func (t *transport) receive(rpc raft.RPC) {
 	t.forward(rpc)
 }
 
-// skipCovered takes the entries out of req that a snapshot covers, which has emptied the log. A leader
-// that does not know of the snapshot goes back to entry 1, and raft would store the log from there: it
-// would end before the snapshot, take no entry after it, and count as damaged at the next start. The
-// covered entries are committed, so the leader may count them as stored.
+// skipCovered removes from req the entries covered by a snapshot that emptied the log. A leader
+// that is unaware of the snapshot backs up to entry 1, and raft would store the entries from there.
+// The log would then end before the snapshot, reject later entries, and be treated as corrupt at
+// the next start. The covered entries are committed, so the leader may safely count them as stored.
 func skipCovered(req *raft.AppendEntriesRequest, snapshot entryID) {
 	if len(req.Entries) == 0 || req.PrevLogEntry >= snapshot.index {
 		return
@@ -88,16 +89,17 @@ func skipCovered(req *raft.AppendEntriesRequest, snapshot entryID) {
 	}
 	req.PrevLogEntry = snapshot.index
 	if len(req.Entries) == 0 {
-		// raft would commit up to where it believes that its log ends, and the leader has confirmed no entry there.
+		// Otherwise raft would commit up to its own last index, where the leader has confirmed no
+		// entry.
 		req.LeaderCommitIndex = 0
 	}
 }
 
-// Candidate implements receiver. Raft votes only for a voter of the configuration that it knows.
-// A replica that was down while a voter was replaced knows an old configuration. If the new voter
-// needs that replica's vote, the cluster never gets a leader. So the replica presents an unknown
-// candidate to raft under the id of a known voter. Raft still compares terms and logs, and uses the
-// id for nothing else. The stream layer decides who may ask for a vote at all.
+// Candidate implements receiver. Raft votes only for voters in the configuration that it knows. A
+// replica that was down while a voter was replaced has an old configuration, so if the new voter
+// needs its vote, the cluster never elects a leader. Candidate therefore presents an unknown
+// candidate to raft under the ID of a known voter. Raft still compares terms and logs, and uses the
+// ID for nothing else. The stream layer controls which nodes may request a vote.
 func (i *inbound) Candidate(id []byte) []byte {
 	voters := (*Replica)(i).Configuration().Voters()
 	if len(voters) == 0 || slices.Contains(voters, string(id)) {
@@ -106,8 +108,8 @@ func (i *inbound) Candidate(id []byte) []byte {
 	return []byte(voters[0])
 }
 
-// verifyEntries checks entries as they arrive, so that raft never sees a
-// damaged one: it could not refuse it without losing its place.
+// verifyEntries verifies the checksums of incoming entries. Raft must never see a corrupt entry,
+// because it cannot reject one without losing its position in the log.
 func verifyEntries(entries []*raft.Log) error {
 	for _, e := range entries {
 		if err := verifyEntry(e); err != nil {
@@ -117,7 +119,7 @@ func verifyEntries(entries []*raft.Log) error {
 	return nil
 }
 
-// forward hands rpc to raft; it waits while raft is busy.
+// forward passes rpc to raft, and blocks while raft is busy.
 func (t *transport) forward(rpc raft.RPC) {
 	select {
 	case t.consumer <- rpc:
@@ -128,20 +130,21 @@ func (t *transport) forward(rpc raft.RPC) {
 	}
 }
 
-// errFetching answers an offer of a checkpoint. Leaders of all releases match its text.
+// errFetching is the response to a checkpoint offer. Leaders of all releases match its text.
 var errFetching = errors.New("this node fetches a checkpoint itself")
 
-// answerOffer answers a leader whose log does not reach back to this replica; see
-// transport.InstallSnapshot. Raft never sees the request: the replica fetches a checkpoint itself,
-// and takes it over by [Adopt]. Success tells the leader to continue with entries. An answer in the
-// leader's term with neither success nor an error would ask for the checkpoint, and is never given.
+// answerOffer answers a leader whose log no longer contains the entries that this replica needs;
+// see transport.InstallSnapshot. Raft never sees the request. The replica fetches a checkpoint
+// itself and installs it with [Adopt]. A successful response makes the leader continue with
+// entries. A response in the leader's term with neither success nor an error would request the
+// checkpoint data, so answerOffer never sends one.
 func (t *transport) answerOffer(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 	answer := &raft.InstallSnapshotResponse{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.id), Addr: []byte(t.id)},
 		Term:      max(req.Term, t.receiver.Term()),
 	}
 	offered := entryID{req.LastLogIndex, req.LastLogTerm}
-	// No leader sends data unasked. If one does, the data comes before the next request.
+	// Leaders do not send unrequested data. If one does, drain it to reach the next request.
 	_, err := io.Copy(io.Discard, rpc.Reader)
 	switch {
 	case err != nil, req.Term < answer.Term:

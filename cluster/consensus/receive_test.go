@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Claim: a request keeps what follows the snapshot, and commits nothing if no entry is left.
+// Claim: a request keeps the entries after the snapshot, and commits nothing if no entry is left.
 func TestSkipCovered(t *testing.T) {
 	request := func(previous entryID, last, commit uint64) raft.AppendEntriesRequest {
 		return raft.AppendEntriesRequest{

@@ -16,13 +16,13 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// replayBatch is how many entries Replay hands to the machine at once.
+// replayBatch is the number of entries applied per batch during a replay.
 const replayBatch = 64
 
-// Replay hands machine the entries of the log in dir that it has not applied, and
-// returns index and term of the last one. No raft runs, so nobody says which of the
-// newest are committed: all are taken. dir is a copy of a data directory; opening
-// the log may change files there. Keys are those of the directory.
+// Replay applies to machine the unapplied entries of the log in dir, and returns the index and term
+// of the last one. Raft is not running, so the commit index is unknown and Replay applies all
+// entries. dir must be a copy of a data directory, because opening the log may modify its files.
+// keys are the directory's encryption keys.
 func Replay(ctx context.Context, files disk.FS, dir string, machine Machine, keys *encryption.Keys) (last, term uint64, err error) {
 	cfg := Config{FS: files, Dir: dir, Machine: machine, LogStore: LogStoreOf(files, dir), Keys: keys}.withDefaults()
 	logger := slog.New(slog.DiscardHandler)
@@ -38,7 +38,7 @@ func Replay(ctx context.Context, files disk.FS, dir string, machine Machine, key
 	}
 	intent, err := readIntent(files, dir)
 	if err != nil || intent != (entryID{}) && intent == (entryID{meta.Index, meta.Term}) {
-		return meta.Index, meta.Term, err // a checkpoint was taken over, and the log is of before
+		return meta.Index, meta.Term, err // the log predates an installed checkpoint
 	}
 	if err := r.checkLog(meta); err != nil {
 		return 0, 0, err
@@ -56,7 +56,8 @@ func Replay(ctx context.Context, files disk.FS, dir string, machine Machine, key
 	return last, term, err
 }
 
-// LogStoreOf returns the kind of log that the data directory dir has, the default if it has none.
+// LogStoreOf returns the kind of log in the data directory dir, or the default kind if dir has no
+// log.
 func LogStoreOf(files disk.FS, dir string) string {
 	if exists(files, filepath.Join(dir, boltFile)) {
 		return LogBoltDB
@@ -64,18 +65,18 @@ func LogStoreOf(files disk.FS, dir string) string {
 	return LogWAL
 }
 
-// ReplayTo hands machine, which has a copy of this replica's state, what the log has after
-// it, and returns the index of the last entry. It takes all, also what is not known to be
-// committed: for a copy of everything that this node has.
+// ReplayTo applies the rest of the log to machine, which holds a copy of this replica's state, and
+// returns the index of the last entry. It includes entries that are not known to be committed, so
+// that the copy contains everything that this node stores.
 func (r *Replica) ReplayTo(ctx context.Context, machine Machine) (last uint64, err error) {
 	applied, _ := machine.Applied()
 	_, end := r.logs.bounds()
 	return r.replay(ctx, machine.Apply, applied, end)
 }
 
-// replayCommitted has the machine apply what the log has up to the newest entry that this
-// replica has known to be committed. raft does so only when a leader tells it how far, and
-// until then stale reads would show the state of the last flush.
+// replayCommitted applies the log up to the newest entry that this replica has known to be
+// committed. Raft applies entries only after a leader sends the commit index, and until then stale
+// reads would return the state of the last flush.
 func (r *Replica) replayCommitted() error {
 	known, applied := r.commitFile.newest(), r.appliedIndex()
 	if _, last := r.logs.bounds(); known.index <= applied || known.index > last {
@@ -83,7 +84,7 @@ func (r *Replica) replayCommitted() error {
 	}
 	newest, err := r.readBatch(known.index, known.index)
 	if err != nil || newest[0].Term != known.term {
-		return err // of another term it is not the entry that was committed
+		return err // an entry of another term is not the committed one
 	}
 	for applied < known.index {
 		batch, err := r.readBatch(applied+1, min(applied+replayBatch, known.index))
@@ -99,8 +100,8 @@ func (r *Replica) replayCommitted() error {
 	return nil
 }
 
-// replay applies what the log has after the entry applied, up to last or the first one that
-// cannot be read.
+// replay applies the entries after index applied, up to last. It stops at the first unreadable
+// entry.
 func (r *Replica) replay(ctx context.Context, apply func([]fsm.Entry) ([]fsm.Applied, error), applied, last uint64) (uint64, error) {
 	for applied < last {
 		if ctx.Err() != nil {
@@ -118,8 +119,8 @@ func (r *Replica) replay(ctx context.Context, apply func([]fsm.Entry) ([]fsm.App
 	return applied, nil
 }
 
-// readBatch returns the entries from lo to hi, or those before the first that cannot be
-// read, and why.
+// readBatch returns the entries from lo to hi. If an entry cannot be read, it returns the preceding
+// entries and the error.
 func (r *Replica) readBatch(lo, hi uint64) (batch []*raft.Log, err error) {
 	for index := lo; index <= hi; index++ {
 		l := &raft.Log{}
@@ -131,7 +132,7 @@ func (r *Replica) readBatch(lo, hi uint64) (batch []*raft.Log, err error) {
 	return batch, nil
 }
 
-// machineEntries returns what of logs is for the machine.
+// machineEntries converts the command and configuration entries in logs for the state machine.
 func machineEntries(logs []*raft.Log) []fsm.Entry {
 	entries := make([]fsm.Entry, 0, len(logs))
 	for _, l := range logs {

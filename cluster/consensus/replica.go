@@ -19,8 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
-// Replica is one member's part in the replicated log. It is safe for
-// concurrent use.
+// Replica is one member's replica of the log. It is safe for concurrent use.
 type Replica struct {
 	cfg        Config
 	logger     *slog.Logger
@@ -32,12 +31,12 @@ type Replica struct {
 	fsm        *machineFSM
 	trans      *transport
 
-	// raft is nil while it starts, when it already calls the log and the transport.
+	// raft is nil during startup, when raft already calls the log and the transport.
 	raft atomic.Pointer[raft.Raft]
-	// transferring counts leadership transfers under way.
+	// transferring counts the leadership transfers in progress.
 	transferring atomic.Int64
 	holds        holds
-	// snapshotsTaken counts since Open.
+	// snapshotsTaken counts the snapshots since Open.
 	snapshotsTaken atomic.Uint64
 
 	wake    chan struct{} // capacity 1: leadership or configuration may have changed
@@ -46,15 +45,15 @@ type Replica struct {
 	once    sync.Once
 	closed  error // set within once
 
-	snapshots    sync.Mutex // one snapshot at a time; guards taken
+	snapshots    sync.Mutex // serializes snapshots; guards lastSnapshot
 	lastSnapshot snapshotPoint
 }
 
-// Open opens the replica in cfg.Dir, or makes a new one, and starts raft. A
-// new one waits until it is bootstrapped or another one adds it.
+// Open opens or creates the replica in cfg.Dir and starts raft. A new replica waits until it is
+// bootstrapped or added to a cluster.
 //
-// An error is a *halt.Error where it is about the directory; a damaged
-// directory is quarantined. Open does not call cfg.Halt for what it returns.
+// Errors about the directory are *halt.Error values, and a corrupt directory is quarantined. Open
+// does not call cfg.Halt for errors that it returns.
 func Open(cfg Config) (*Replica, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
@@ -86,14 +85,14 @@ func Open(cfg Config) (*Replica, error) {
 	return r, nil
 }
 
-// halted runs once, when the latch closes.
+// halted is called once, at the replica's first failure.
 func (r *Replica) halted(err error) {
 	r.logger.Error("this replica takes no further part", "err", err)
 	r.notify()
 	r.cfg.Halt(err)
 }
 
-// open opens the stores and checks that they agree with the machine.
+// open opens the stores and checks that they are consistent with the state machine.
 func (r *Replica) open() error {
 	cfg := r.cfg
 	if err := cfg.FS.MkdirAll(cfg.Dir, 0o700); err != nil {
@@ -152,7 +151,7 @@ func (r *Replica) startRaft() error {
 	select {
 	case <-ended:
 	case <-r.failStop.stopped:
-		r.failStop.unpark() // it may wait for the replica to close
+		r.failStop.unpark() // NewRaft may be parked
 		<-ended
 	}
 	if instance == nil {
@@ -170,9 +169,9 @@ func (r *Replica) startRaft() error {
 	return nil
 }
 
-// raftConfig says how raft runs. Two options stay unset on purpose: NotifyCh blocks
-// raft, and RestoreCommittedLogs loses the configuration. Snapshots are ours to
-// time, see maintain.
+// raftConfig returns raft's configuration. Two options are deliberately unset: NotifyCh blocks
+// raft, and RestoreCommittedLogs loses the configuration. The replica schedules snapshots itself;
+// see maintain.
 func (r *Replica) raftConfig() *raft.Config {
 	c, t := raft.DefaultConfig(), r.cfg.Timeouts
 	c.LocalID = raft.ServerID(r.cfg.ID)
@@ -180,7 +179,7 @@ func (r *Replica) raftConfig() *raft.Config {
 	c.LeaderLeaseTimeout, c.CommitTimeout = t.Lease, t.Commit
 	c.MaxAppendEntries, c.BatchApplyCh = 16, true
 	c.SnapshotInterval, c.SnapshotThreshold = neverInterval, neverThreshold
-	c.TrailingLogs = 0 // the log itself knows what must stay
+	c.TrailingLogs = 0 // the log store decides what to keep
 	c.ShutdownOnRemove = false
 	c.NoSnapshotRestoreOnStart = true
 	c.NoLegacyTelemetry = true
@@ -188,7 +187,7 @@ func (r *Replica) raftConfig() *raft.Config {
 	return c
 }
 
-// raft's own timing of snapshots is switched off.
+// These values disable raft's own snapshot schedule.
 const (
 	neverInterval  = 1000 * time.Hour
 	neverThreshold = 1 << 62
@@ -202,10 +201,9 @@ func (r *Replica) notify() {
 	}
 }
 
-// Close stops the replica: it stops taking part, waits a bounded time for raft
-// and joins its goroutines. Streams are closed; the machine is not. If raft
-// does not stop in time its stores stay open and the error says so. Close is
-// idempotent.
+// Close stops the replica, joins its goroutines, and waits a limited time for raft to stop. It
+// closes Streams but not the state machine. If raft does not stop in time, its stores stay open and
+// Close returns an error. Close is idempotent.
 func (r *Replica) Close(ctx context.Context) error {
 	r.once.Do(func() { r.closed = r.shutdown(ctx) })
 	return r.closed
@@ -218,7 +216,7 @@ func (r *Replica) shutdown(ctx context.Context) error {
 	defer cancel()
 	future := r.raft.Load().Shutdown()
 	r.failStop.unpark()
-	// Connections go first, so that raft's calls to others end at once.
+	// Close the connections first, so that raft's outgoing RPCs end immediately.
 	err := r.trans.stop()
 	if werr := await(ctx, nil, func() raft.Future { return future }); werr != nil {
 		return errors.Join(err, fmt.Errorf("raft did not stop, its files stay open: %w", werr))
@@ -226,7 +224,7 @@ func (r *Replica) shutdown(ctx context.Context) error {
 	return errors.Join(err, r.snaps.close(), r.closeStores())
 }
 
-// closeStores closes what is open.
+// closeStores closes the stores that are open.
 func (r *Replica) closeStores() error {
 	errs := []error{r.commitFile.Close()}
 	if r.logs != nil {

@@ -37,8 +37,8 @@ func TestReplica_ElectReplicateFailOverReplay(t *testing.T) {
 	}
 }
 
-// Claim: a node that is killed has, once it is started again, all that it had applied, also
-// while it finds no leader: stale reads do not go back.
+// Claim: after a kill and restart, a node has everything that it had applied, even without a
+// leader. Stale reads therefore do not go backward.
 func TestReplica_HasWhatWasCommittedWithoutALeader(t *testing.T) {
 	for _, kind := range logKinds {
 		t.Run(kind, func(t *testing.T) {
@@ -74,14 +74,13 @@ func TestReplica_HasWhatWasCommittedWithoutALeader(t *testing.T) {
 	}
 }
 
-// A leader that was cut off, with entries that nobody else has, comes back
-// without divergence.
+// A partitioned leader with unreplicated entries rejoins without divergence.
 func TestReplica_CutOffLeaderRejoins(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	old := g.leader()
 	g.propose(old, 5, 100)
 	g.hub.isolate(old.id, true)
-	for i := range uint64(20) { // until its lease ends it takes what it can never commit
+	for i := range uint64(20) { // until its lease ends, it accepts entries that it can never commit
 		_ = old.replica.Propose(command(t, "lost", 1<<40+i, 100))
 	}
 	next := g.leader(old.id)
@@ -98,13 +97,13 @@ func TestReplica_CutOffLeaderRejoins(t *testing.T) {
 	}
 }
 
-// little log is kept, so that whoever is away for a moment needs a snapshot.
+// smallRetention keeps very little log, so that a member that is briefly down needs a snapshot.
 func smallRetention(c *Config) {
 	c.Retention = Retention{SegmentBytes: 1 << 20, KeepBytes: 1, KeepBehindBytes: 1, CacheBytes: 1 << 20, SnapshotEvery: time.Hour, SnapshotBytes: 1 << 40}
 }
 
-// A follower that is far behind gets the machine's state and goes on from it,
-// also with entries of its own that nobody else has, and a new member too.
+// A follower that is far behind fetches the state and continues from it, even if it has
+// unreplicated entries. A new member does the same.
 func TestReplica_FarBehindFollowerFetchesTheState(t *testing.T) {
 	g := newGroup(t, 3, smallRetention)
 	leader := g.leader()
@@ -143,8 +142,8 @@ func TestReplica_FarBehindFollowerFetchesTheState(t *testing.T) {
 	g.same(leader)
 }
 
-// While a follower is away the leader keeps the log from its index, up to the
-// cap, although raft was told to keep little otherwise.
+// While a follower is down, the leader keeps the log from the follower's index up to the limit,
+// despite a small normal retention.
 func TestReplica_KeepsLogForLaggingFollower(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) { smallRetention(c); c.Retention.KeepBehindBytes = 1 << 30 })
 	leader := g.leader()
@@ -174,8 +173,8 @@ func TestReplica_KeepsLogForLaggingFollower(t *testing.T) {
 	}
 }
 
-// Members come as standbys, are promoted on a condition, and leave; a leader
-// is removed after it handed over.
+// Members join as standbys, are promoted conditionally, and leave. A leader is removed after it
+// transfers the leadership.
 func TestReplica_Membership(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	ctx := t.Context()
@@ -230,7 +229,7 @@ func TestReplica_Membership(t *testing.T) {
 	})
 }
 
-// A second bootstrap is refused, and so is one without oneself.
+// Bootstrap fails if it is repeated or if the voters exclude the replica itself.
 func TestReplica_BootstrapsOnce(t *testing.T) {
 	g := newGroup(t, 0, nil)
 	m := g.start("n1")
@@ -256,8 +255,8 @@ func TestReplica_BootstrapsOnce(t *testing.T) {
 	}
 }
 
-// A leadership that is lost and won again between two looks is told as lost
-// and won, with its own term.
+// A leadership that is lost and regained between two samples is reported as a loss and a win, each
+// with its own term.
 func TestReplica_ReportsEveryTerm(t *testing.T) {
 	var got []Leadership
 	r := &Replica{cfg: Config{OnLeadership: func(l Leadership) { got = append(got, l) }}, trans: &transport{}, logs: &logStore{}}
@@ -284,8 +283,8 @@ func (h *hangFS) hook(call string, _ int) error {
 	return nil
 }
 
-// A leader whose disk hangs (raft#503) does not keep the cluster: it halts, the
-// others elect, Propose on it never blocks long, and Close is bounded.
+// A leader whose disk hangs (raft#503) does not block the cluster. It halts, the others elect a
+// leader, and its Propose and Close return in bounded time.
 func TestReplica_HungDisk(t *testing.T) {
 	disks := map[string]*hangFS{}
 	g := newGroup(t, 3, func(c *Config) {
@@ -319,12 +318,12 @@ func TestReplica_HungDisk(t *testing.T) {
 		t.Errorf("close: %v after %v", err, time.Since(start))
 	}
 	close(disks[leader.id].release)
-	// The machine stays as it is: the process would end now.
+	// Leave the state machine open, because the process would exit now.
 	leader.replica = nil
 }
 
-// A leader whose fsync fails is not elected again and again (raft#614): it
-// halts once and takes no further part.
+// A leader whose fsync fails is not re-elected repeatedly (raft#614). It halts once and stops
+// participating.
 func TestReplica_FailedDisk(t *testing.T) {
 	disks := map[string]*failingFS{}
 	g := newGroup(t, 3, func(c *Config) {
@@ -349,7 +348,7 @@ func TestReplica_FailedDisk(t *testing.T) {
 	}
 }
 
-// A follower does not take entries; a refused future is known as such.
+// A follower rejects proposals, and Propose recognizes a future that raft rejected.
 func TestReplica_ProposeErrors(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	leader := g.leader()

@@ -30,9 +30,9 @@ func files(t *testing.T, dir string) map[string][]byte {
 	return found
 }
 
-// fillSegment appends entries until one has filled the first file of a log. It returns the
-// index of that, and what the log's directory held before it and, as after a crash
-// before the next file was listed, with it.
+// fillSegment appends entries until the first segment is full. It returns the index of the last
+// entry, and the directory's contents before and after that append. The latter simulates a crash
+// before the next segment was listed.
 func fillSegment(t *testing.T) (last uint64, before, full map[string][]byte) {
 	t.Helper()
 	c := logConfig(t, t.TempDir(), LogWAL)
@@ -57,9 +57,9 @@ func fillSegment(t *testing.T) (last uint64, before, full map[string][]byte) {
 	}
 }
 
-// Claim: a log goes on after the process has ended, or the power has failed, at any point
-// of the append that filled a file. raft-wal itself then refuses every append for good
-// (ErrSealed), on each node that was filling its file, and replicas fill theirs at once.
+// Claim: a log remains usable after a crash or power failure at any point of the append that fills
+// a segment. Plain raft-wal then permanently rejects every append (ErrSealed), and all replicas
+// fill their segments at the same time.
 func TestLogStore_CrashWhileAFileIsFilled(t *testing.T) {
 	last, before, full := fillSegment(t)
 	segment := ""
@@ -124,9 +124,9 @@ func TestLogStore_CrashWhileAFileIsFilled(t *testing.T) {
 	}
 }
 
-// Claim: a deletion that comes right after an append that filled a file leaves a sound log.
-// raft-wal lists the next file in the background, and the deletion overtook that: a
-// follower whose newest entries conflict with those of a new leader does just this.
+// Claim: a deletion right after an append that filled a segment leaves the log intact. raft-wal
+// lists the next segment in the background, and the deletion can overtake it. This happens on a
+// follower whose newest entries conflict with a new leader's.
 func TestLogStore_DeletesRightAfterAFileWasFilled(t *testing.T) {
 	for name, cut := range map[string]func(last uint64) (lo, hi uint64){
 		"the last entry":     func(last uint64) (lo, hi uint64) { return last, last },
@@ -145,8 +145,8 @@ func TestLogStore_DeletesRightAfterAFileWasFilled(t *testing.T) {
 	}
 }
 
-// deleteRightAfter appends entries up to last, removes what cut says at once and goes on, also
-// after a restart.
+// deleteRightAfter appends entries up to last, immediately deletes the range that cut returns, and
+// keeps appending, also after a restart.
 func deleteRightAfter(t *testing.T, last uint64, cut func(last uint64) (lo, hi uint64)) {
 	t.Helper()
 	c := logConfig(t, shmDir(t), LogWAL)

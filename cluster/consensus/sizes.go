@@ -8,9 +8,9 @@ import (
 	"sync"
 )
 
-// sizeIndex knows roughly how many bytes of log lie after an index, so that what
-// is kept can be bounded in bytes although raft counts entries. It samples:
-// one point for each step bytes. It is safe for concurrent use.
+// sizeIndex estimates how many bytes of log follow an index, so that retention can be limited in
+// bytes although raft counts entries. It keeps one sample per step bytes. It is safe for concurrent
+// use.
 type sizeIndex struct {
 	step int64
 
@@ -18,14 +18,14 @@ type sizeIndex struct {
 	points []sizeSample // ascending in both fields; the last is the end of the log
 }
 
-// sizeSample: total bytes appended up to and with entry index.
+// sizeSample records the total bytes appended up to and including entry index.
 type sizeSample struct {
 	index uint64
 	total int64
 }
 
-// reset starts anew with a log of entries [first, last] of bytes in all. Both
-// are 0 for an empty log.
+// reset restarts the index for a log that holds entries [first, last] with the given total size.
+// first and last are 0 for an empty log.
 func (s *sizeIndex) reset(first, last uint64, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -35,7 +35,7 @@ func (s *sizeIndex) reset(first, last uint64, bytes int64) {
 	}
 }
 
-// add counts entries up to index, of bytes in all.
+// add records an append of the given size that ends at index.
 func (s *sizeIndex) add(index uint64, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,18 +52,18 @@ func (s *sizeIndex) add(index uint64, bytes int64) {
 	s.points = append(s.points, next)
 }
 
-// removePrefix forgets what lies at or before index.
+// removePrefix drops the samples for the entries up to index.
 func (s *sizeIndex) removePrefix(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i, _ := slices.BinarySearchFunc(s.points, index, func(p sizeSample, x uint64) int { return cmpIndex(p.index, x) })
-	// Keep one point before, to measure from.
+	// Keep one earlier sample as a baseline.
 	if i > 1 {
 		s.points = slices.Delete(s.points, 0, i-1)
 	}
 }
 
-// removeSuffix forgets what lies at or after index.
+// removeSuffix drops the samples at or after index.
 func (s *sizeIndex) removeSuffix(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,7 +75,7 @@ func (s *sizeIndex) removeSuffix(index uint64) {
 	s.points = append(s.points[:i], sizeSample{index - 1, total})
 }
 
-// total returns the bytes counted up to and with entry index.
+// total returns the bytes counted up to and including entry index.
 func (s *sizeIndex) total(index uint64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,8 +98,8 @@ func (s *sizeIndex) totalLocked(index uint64) int64 {
 	return a.total + int64(part*float64(b.total-a.total))
 }
 
-// from returns the lowest index such that about bytes lie at and after it: 0
-// if that is the whole log.
+// from returns the index at which approximately the last bytes bytes of the log begin, or 0 if they
+// cover the whole log.
 func (s *sizeIndex) from(bytes int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,7 +119,7 @@ func (s *sizeIndex) from(bytes int64) uint64 {
 		}
 		return 0
 	})
-	// The point before is at or below want, so at least bytes lie after it.
+	// The previous sample is at or below want, so at least the requested size follows it.
 	return s.points[max(i-1, 0)].index + 1
 }
 

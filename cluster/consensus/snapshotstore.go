@@ -19,33 +19,33 @@ import (
 )
 
 const (
-	// sendDir has the checkpoints that the leader offers.
+	// sendDir contains the checkpoints that the leader offers.
 	sendDir = "send/raft"
-	// installDir is where released nodes received checkpoints.
+	// installDir is where older releases stored received checkpoints.
 	installDir = "install"
 )
 
-// snapshotStore is raft's snapshot store. It stores nothing: the machine's durable state is the one
-// snapshot, and it is always current. Taking a snapshot makes the machine durable, so that raft may
-// truncate the log. The cost does not depend on the size of the state.
+// snapshotStore implements raft.SnapshotStore without storing anything. The state machine's durable
+// state is the only snapshot, and is always current. Taking a snapshot flushes the state machine so
+// that raft may truncate the log. The cost does not depend on the size of the state.
 type snapshotStore struct {
 	files   disk.FS
 	machine Machine
 	keys    *encryption.Keys
-	// checkHealthy returns why the state is not to be offered; may be nil.
+	// checkHealthy returns an error if the state must not be offered. It may be nil.
 	checkHealthy func() error
 	send         string
 	// opened counts the calls of Open.
 	opened atomic.Uint64
 }
 
-// newSnapshotStore removes what an interrupted transfer left behind.
+// newSnapshotStore returns a snapshotStore, and removes the files left by an interrupted transfer.
 func newSnapshotStore(cfg Config) (*snapshotStore, error) {
 	s := &snapshotStore{files: cfg.FS, machine: cfg.Machine, keys: cfg.Keys, checkHealthy: cfg.Sound, send: filepath.Join(cfg.Dir, sendDir)}
 	return s, errors.Join(s.close(), s.files.RemoveAll(filepath.Join(cfg.Dir, installDir)))
 }
 
-// snapshotMeta is meta in raft's words.
+// snapshotMeta converts meta to a raft.SnapshotMeta.
 func snapshotMeta(meta fsm.Meta, size int64) (*raft.SnapshotMeta, error) {
 	conf, err := decodeConfiguration(meta.Configuration)
 	if err != nil {
@@ -57,8 +57,7 @@ func snapshotMeta(meta fsm.Meta, size int64) (*raft.SnapshotMeta, error) {
 	}, nil
 }
 
-// List implements raft.SnapshotStore: what the machine would have after a
-// power cut.
+// List implements raft.SnapshotStore. It describes the state that would survive a power failure.
 func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	meta, err := s.machine.Durable()
 	if err != nil || meta.Index == 0 {
@@ -71,14 +70,14 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{m}, nil
 }
 
-// Create implements raft.SnapshotStore. Raft calls it only for a snapshot of this replica's own,
-// which has no bytes; see persister.
+// Create implements raft.SnapshotStore. Raft calls it only for local snapshots, which contain no
+// data; see persister.
 func (*snapshotStore) Create(raft.SnapshotVersion, uint64, uint64, raft.Configuration, uint64, raft.Transport) (raft.SnapshotSink, error) {
 	return &raft.DiscardSnapshotSink{}, nil
 }
 
-// Open implements raft.SnapshotStore, for a leader whose log does not reach back to a member. It
-// ignores the id, and returns a new checkpoint of the machine with that checkpoint's meta data.
+// Open implements raft.SnapshotStore. Raft calls it when a member needs entries that the leader's
+// log no longer contains. Open ignores the ID, and returns a new checkpoint with its metadata.
 func (s *snapshotStore) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err := s.files.MkdirAll(s.send, 0o700); err != nil {
 		return nil, nil, err

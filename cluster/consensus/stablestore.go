@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// stableFile is the name of the file with term and vote.
+// stableFile is the name of the file that stores the term and vote.
 const stableFile = "stable.db"
 
 // The keys that raft uses.
@@ -22,10 +22,10 @@ const (
 	keyVoteCand = "LastVoteCand"
 )
 
-// recordKey is the one key in the file.
+// recordKey is the only key in the file.
 var recordKey = []byte("hard-state")
 
-// hardState has the term and the vote, which a replica must never forget.
+// hardState holds the term and vote, which a replica must never lose.
 type hardState struct {
 	term     uint64
 	voteTerm uint64
@@ -56,24 +56,24 @@ func decodeHardState(b []byte) (hardState, error) {
 	}, nil
 }
 
-// stableStore is raft's stable store. Term and vote are one record with a
-// checksum, written in one transaction.
+// stableStore implements raft.StableStore. It stores the term and vote as one checksummed record,
+// written in one transaction.
 //
-// raft writes the term of a vote and its candidate one after the other; a
-// crash between them would leave the new term with the old candidate, who
-// would then get a second vote without a look at its log (raft#661). So the
-// term of a vote is held back until the candidate comes.
+// Raft writes a vote's term and candidate separately. A crash between the writes would pair the new
+// term with the old candidate, which would then receive a vote without a check of its log
+// (raft#661). So stableStore stages the vote's term until the candidate is set.
 type stableStore struct {
 	path     string
 	failStop *failStop
 
 	mu     sync.Mutex
 	db     *boltDB
-	state  hardState // what is in the file
-	staged uint64    // term of the vote that is on its way
+	state  hardState // the contents of the file
+	staged uint64    // term of the vote being written
 }
 
-// openStable opens the store at path, or makes it if create is set.
+// openStable opens the store at path. If the file is missing and create is set, it creates the
+// file.
 func openStable(path string, create bool, l *failStop) (*stableStore, error) {
 	s := &stableStore{path: path, failStop: l}
 	err := catchPanic(path, "open term and vote", func() error { return s.open(create) })
@@ -113,7 +113,7 @@ func (s *stableStore) open(create bool) error {
 	return nil
 }
 
-// current returns what is stored.
+// current returns the stored state.
 func (s *stableStore) current() hardState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -175,7 +175,7 @@ func (s *stableStore) Set(key, value []byte) error {
 
 func (s *stableStore) writeLocked(next hardState) error {
 	if next == s.state {
-		return nil // also after a failure: raft writes its term when it starts
+		return nil // even after a failure: raft rewrites its term on start
 	}
 	if s.db == nil {
 		return errClosed
@@ -193,12 +193,11 @@ func (s *stableStore) writeLocked(next hardState) error {
 	})
 }
 
-// undoBootstrap takes back a bootstrap that a crash cut in two. raft writes
-// term 1 first and the first entry, the configuration, after it; a node with
-// only the former looks as if it had taken part in a cluster, and can be
-// neither bootstrapped again nor elected. No election is ever held in term 1,
-// so a replica with an empty log, no vote and term 1 has promised nothing to
-// anybody. The caller has made sure that the log is empty.
+// undoBootstrap reverts a bootstrap that a crash interrupted. Raft writes term 1 first, and then
+// the initial configuration entry. A node with only the term appears to have been in a cluster, and
+// can be neither bootstrapped again nor elected. No election is ever held in term 1, so a replica
+// with an empty log, no vote and term 1 has made no promises. The caller must check that the log is
+// empty.
 func (s *stableStore) undoBootstrap() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -91,8 +91,7 @@ func TestStableStore_NeverGoesBack(t *testing.T) {
 	}
 }
 
-// No input makes the record's decoder panic, and what it takes is what was
-// encoded.
+// The record's decoder never panics, and accepted input round-trips.
 func FuzzDecodeHardState(f *testing.F) {
 	f.Add(hardState{}.encode())
 	f.Add(hardState{7, 6, "n1-00000000"}.encode())

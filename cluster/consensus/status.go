@@ -13,16 +13,15 @@ import (
 	hawser "github.com/hawserdb/hawser"
 )
 
-// proposeTimeout bounds the wait until raft takes up an entry.
+// proposeTimeout limits the wait for raft to accept an entry.
 const proposeTimeout = time.Second
 
-// Propose hands data to raft as one entry. The caller must not change data afterwards.
+// Propose submits data to raft as one entry. The caller must not modify data afterwards.
 //
-// nil means handed over, nothing more: whether and when the entry is applied,
-// OnApplied tells, and a change of leadership means that it may never be. An
-// error matches hawser.ErrNotLeader, ErrUnavailable or ErrOverloaded; the
-// entry was then not and will not be proposed. It takes about a second at
-// most.
+// A nil error means only that raft accepted the entry. OnApplied reports when it is applied, which
+// may never happen after a leadership change. Errors match hawser.ErrNotLeader, ErrUnavailable or
+// ErrOverloaded, and guarantee that the entry was not and will not be proposed. Propose blocks for
+// at most about a second.
 func (r *Replica) Propose(data []byte) error {
 	const op = "propose"
 	switch {
@@ -34,8 +33,8 @@ func (r *Replica) Propose(data []byte) error {
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "leadership is being transferred"}
 	}
 	f := r.raft.Load().Apply(data, proposeTimeout)
-	// A future that was refused at once is a value, one in raft's hands a
-	// pointer. The latter may never be answered, so it is not asked.
+	// Raft returns a value for an immediate rejection, and a pointer for an accepted entry. An
+	// accepted entry's future may never complete, so do not wait for it.
 	if reflect.TypeOf(f).Kind() == reflect.Pointer {
 		return nil
 	}
@@ -46,19 +45,18 @@ func (r *Replica) Propose(data []byte) error {
 	return &hawser.Error{Code: code, Op: op, Err: err}
 }
 
-// HasState reports whether this replica ever took part in a cluster: it has a
-// term, a vote, a log entry or a machine that applied something.
+// HasState reports whether this replica has ever been part of a cluster, that is, whether it has a
+// term, a vote, a log entry or an applied entry.
 func (r *Replica) HasState() bool {
 	state := r.stable.current()
 	_, last := r.logs.bounds()
 	return state != (hardState{}) || last != 0 || r.appliedIndex() != 0
 }
 
-// IsLeader reports whether this replica leads, as far as it knows.
+// IsLeader reports whether this replica believes that it is the leader.
 func (r *Replica) IsLeader() bool { return r.isLeading() }
 
-// Leader returns the id of the leader that this replica follows or is, "" if
-// it knows none.
+// Leader returns the ID of the current leader, or "" if it is unknown.
 func (r *Replica) Leader() string {
 	_, id := r.raft.Load().LeaderWithID()
 	return string(id)
@@ -73,8 +71,8 @@ func (r *Replica) Term() uint64 {
 	return instance.CurrentTerm()
 }
 
-// CommitIndex returns the index up to which this replica knows entries to be
-// committed. It is 0 after a start until a leader tells.
+// CommitIndex returns raft's commit index. After a restart it is 0 until the replica hears from a
+// leader.
 func (r *Replica) CommitIndex() uint64 {
 	instance := r.raft.Load()
 	if instance == nil {
@@ -90,7 +88,8 @@ func (r *Replica) LastIndex() uint64 { return r.raft.Load().LastIndex() }
 // committed yet.
 func (r *Replica) Configuration() Configuration { return r.logs.configuration().export() }
 
-// Voters returns the ids of those who vote in it. Every answer of a leader asks for them.
+// Voters returns the IDs of the voters in the latest configuration. The leader calls it for every
+// response.
 func (r *Replica) Voters() []string {
 	servers := r.logs.configuration().conf.Servers
 	ids := make([]string, 0, len(servers))
@@ -107,11 +106,11 @@ func (r *Replica) appliedIndex() uint64 {
 	return index
 }
 
-// AppendTime is how long the log takes to write an entry, of late: 0 when it has
-// written none for some seconds.
+// AppendTime returns the recent latency of log appends, or 0 if there has been no append for
+// several seconds.
 func (r *Replica) AppendTime() time.Duration { return r.logs.latency.current() }
 
-// Stats describe a replica at one moment; its values are read one by one.
+// Stats holds a replica's statistics. The fields are not read atomically.
 type Stats struct {
 	// State is follower, candidate, leader or shutdown.
 	State string
@@ -122,19 +121,19 @@ type Stats struct {
 	FirstIndex, LastIndex uint64
 	CommitIndex           uint64
 	AppliedIndex          uint64
-	// LastContact is when this replica heard from its leader last; zero if it
-	// never did. It means nothing on the leader.
+	// LastContact is when this replica last heard from its leader, or zero if it never has. It is
+	// meaningless on the leader.
 	LastContact time.Time
-	// LogBytes is about the size of the log.
+	// LogBytes is the approximate size of the log.
 	LogBytes int64
-	// AppendedBytes counts what was ever appended, from the first entry that
-	// the log held when it was opened.
+	// AppendedBytes is the total size of appended entries, counted from the first entry that the
+	// log held when it was opened.
 	AppendedBytes int64
-	// Snapshots counts those taken since Open.
+	// Snapshots counts the snapshots since Open.
 	Snapshots uint64
-	// Peers has the leader's knowledge of the others, by id.
+	// Peers holds the replication progress of the other members, by ID.
 	Peers map[string]PeerProgress
-	// Failure has the reason why the replica stopped taking part, nil if it takes part.
+	// Failure is the error that stopped the replica, or nil if it is running.
 	Failure error
 }
 

@@ -18,20 +18,20 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// This file serves nodes of the releases 4d792ae and bc06c10a, and can go when an upgrade from
-// them is no longer supported. Such a node fetches a checkpoint too, but only while the leader
-// is in the node's own configuration. After six failed attempts it asks the leader for the
-// checkpoint, as a stream of files. Later nodes never ask for the stream, and cannot read it.
-// All numbers are little-endian.
+// This file supports nodes of releases 0.0.1 and 0.1.0, and can be removed when upgrades from them
+// are no longer supported. Such a node also fetches a checkpoint, but only while the leader is in
+// the node's own configuration. After six failed attempts it asks the leader to send the checkpoint
+// as a stream of files. Later releases never request the stream, and cannot read it. All numbers
+// are little-endian.
 //
 //	stream  = header  file...  trailer
 //	header  = "hawsrck1"  count u32  crc u32
 //	file    = name-length u16  name  size u64  crc u32  data[size]  crc u32
 //	trailer = "hawsrend"  crc u32
 //
-// The crc of the header and of each file's head is over what precedes it in
-// that part, the one after the data over the data, and the one of the trailer
-// over the checksums of all files' data. All are CRC32C.
+// The crc in the header and the first crc of each file cover the preceding bytes of that part. The
+// crc after the data covers the data. The trailer's crc covers the data checksums of all files. All
+// are CRC32C.
 const (
 	streamMagic   = "hawsrck1"
 	streamEnd     = "hawsrend"
@@ -41,12 +41,11 @@ const (
 	maxFileName   = 128
 )
 
-// fileNames are the names that the engine gives the files of a checkpoint.
+// fileNames matches the names of the engine's checkpoint files.
 var fileNames = regexp.MustCompile(`^([0-9]{6,20}\.(sst|blob|log)|(MANIFEST|OPTIONS)-[0-9]{6,20}|CURRENT|marker\.[a-z-]{1,40}\.[0-9]{6,20}\.[A-Za-z0-9-]{1,60})$`)
 
-// CheckFileName returns an error unless name is one that the engine gives a
-// file of a checkpoint. Nothing else may be created from what another node
-// sends.
+// CheckFileName returns an error unless name is a valid name for a checkpoint file. A file received
+// from another node must not be created under any other name.
 func CheckFileName(name string) error {
 	if len(name) > maxFileName || !fileNames.MatchString(name) {
 		return fmt.Errorf("%q is not a file of a checkpoint", name)
@@ -54,8 +53,8 @@ func CheckFileName(name string) error {
 	return nil
 }
 
-// lockName is the engine's lock file, which is made when a checkpoint's meta
-// data is read and is no part of it.
+// lockName is the engine's lock file. Reading a checkpoint's metadata creates it, but it is not
+// part of the checkpoint.
 const lockName = "LOCK"
 
 // streamFile is a file of a checkpoint.
@@ -130,7 +129,7 @@ func writeStreamFile(w io.Writer, files disk.FS, keys *encryption.Keys, dir stri
 	return sum.Sum32(), err
 }
 
-// openCheckpoint makes a checkpoint in dir, and returns its stream.
+// openCheckpoint creates a checkpoint in dir and returns its stream.
 func (s *snapshotStore) openCheckpoint(dir string) (*raft.SnapshotMeta, *io.PipeReader, error) {
 	if s.checkHealthy != nil {
 		if err := s.checkHealthy(); err != nil {
@@ -154,7 +153,7 @@ func (s *snapshotStore) openCheckpoint(dir string) (*raft.SnapshotMeta, *io.Pipe
 	return m, r, nil
 }
 
-// checkpointReader is a checkpoint being read.
+// checkpointReader reads the stream of a checkpoint that is being sent.
 type checkpointReader struct {
 	*io.PipeReader
 	files disk.FS

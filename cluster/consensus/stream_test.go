@@ -61,7 +61,8 @@ func TestStream_SendsOnlyWhatMayBeReceived(t *testing.T) {
 	}
 }
 
-// The stream has the format that released nodes read. The sum was computed from that format, by other code.
+// The stream has the format that older releases read. The expected checksum was computed from that
+// format by independent code.
 func TestStream_IsTheReleasedOne(t *testing.T) {
 	const released = "4d9e0303dca24d73ec8d2784b9fc9fab0f787bca4a1a955f6c98ab6b1cb04726"
 	if got := fmt.Sprintf("%x", sha256.Sum256(streamOf(t, writeFiles(t, sampleFiles)))); got != released {
@@ -69,8 +70,8 @@ func TestStream_IsTheReleasedOne(t *testing.T) {
 	}
 }
 
-// awaitStream plays a released node with an empty log that has given up fetching. It returns the
-// request that brings the data.
+// awaitStream simulates a node of an older release that has an empty log and has given up fetching.
+// It returns the request that carries the data.
 func awaitStream(t *testing.T, tr raft.Transport) (raft.RPC, *raft.InstallSnapshotRequest) {
 	t.Helper()
 	for deadline := time.After(30 * time.Second); ; {

@@ -14,11 +14,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// streams wraps the caller's stream layer. A connection that stands still for
-// the stall limit is given up: raft sets one deadline for a whole snapshot, in
-// proportion to its size, which is hours for a big one, and none at all where
-// it receives. Other calls get the time that their bytes need, see link. And
-// Close closes every connection, which raft's transport leaves to the peer.
+// streams wraps the caller's stream layer, and drops a connection that makes no progress for the
+// stall timeout. Raft sets no deadline when it receives. When it sends a snapshot, it sets one
+// deadline in proportion to the size, which can be hours. Other RPCs get a deadline that grows with
+// their size; see linkRate. Close closes every connection, which raft's transport leaves to the
+// peer.
 type streams struct {
 	raft.StreamLayer
 	addr  streamAddr
@@ -30,8 +30,8 @@ type streams struct {
 	closed bool
 }
 
-// streamAddr is the replica's ServerID: raft takes the listener's address for
-// the replica's ServerAddress.
+// streamAddr is the replica's ServerID. Raft uses the listener's address as the replica's
+// ServerAddress.
 type streamAddr string
 
 // Network implements net.Addr.
@@ -88,14 +88,14 @@ func (s *streams) Close() error {
 	return err
 }
 
-// stallConn gives up when nothing moves.
+// stallConn is a connection that times out when it makes no progress.
 type stallConn struct {
 	net.Conn
 	streams *streams
-	// link is that of a connection that was dialled, nil for one that was accepted.
+	// link is set for a dialed connection, and nil for an accepted one.
 	link *linkRate
-	// deadline is raft's for the call under way, and the time that the bytes
-	// written need. One goroutine at a time uses a dialled connection.
+	// deadline is raft's deadline for the current RPC, extended by the transfer time of the bytes
+	// written. Only one goroutine at a time uses a dialed connection.
 	deadline time.Time
 }
 
@@ -105,8 +105,7 @@ func (c *stallConn) SetDeadline(t time.Time) error {
 	return c.Conn.SetDeadline(t)
 }
 
-// Read implements net.Conn. To raft a peer that stands still looks like one
-// that hung up.
+// Read implements net.Conn. It reports a stalled peer to raft as a closed connection.
 func (c *stallConn) Read(b []byte) (int, error) {
 	if c.link != nil {
 		return c.Conn.Read(b)

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// Claim: the errors that a real full disk gives are understood. Another program fills the disk
-// before a log is made, and then while the log fills its files.
+// Claim: errors from a real full disk are classified correctly. Another program fills the disk
+// before a log is created, and again while the log fills its segments.
 func TestLogStore_RealFullDisk(t *testing.T) {
 	mount := t.TempDir()
 	if err := syscall.Mount("tmpfs", mount, "tmpfs", 0, "size=1m"); err != nil {

@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// refusingFS answers the calls named in refuse with errno, as the kernel does. Those that
-// an allocation returns for a full disk are bare, not within an *fs.PathError.
+// refusingFS fails the operations named in refuse with errno. Like the kernel, it returns a bare
+// errno, without an *fs.PathError, for an allocation on a full disk.
 type refusingFS struct {
 	refuse atomic.Pointer[string]
 	errno  syscall.Errno
@@ -40,7 +40,7 @@ func (f *refusingFS) hook(call string, _ int) error {
 	return nil
 }
 
-// checkSystem requires an error that stops the node, gives an advice and is no damage.
+// checkSystem requires a fatal error that has a hint and does not report corruption.
 func checkSystem(t *testing.T, err error, errno syscall.Errno) {
 	t.Helper()
 	he, ok := errors.AsType[*halt.Error](err)
@@ -52,8 +52,8 @@ func checkSystem(t *testing.T, err error, errno syscall.Errno) {
 	}
 }
 
-// Claim: what the operating system refuses while a log is opened is no damage, and the next
-// open works once the cause is gone. That holds for a new log and for one with several files.
+// Claim: an operating system error while opening a log does not count as corruption, and the next
+// open succeeds once the cause is fixed. That holds for a new log and for one with several files.
 func TestLogStore_RefusedCallsAreNoDamage(t *testing.T) {
 	for _, tt := range []struct {
 		call  string
@@ -94,8 +94,8 @@ func TestLogStore_RefusedCallsAreNoDamage(t *testing.T) {
 	}
 }
 
-// Claim: a disk that is full when the log needs its next file stops the node and says so;
-// when there is room, the log goes on with every entry that was acknowledged.
+// Claim: if the disk is full when the log needs a new segment, the node stops and reports the
+// cause. Once space is free, the log continues with every acknowledged entry.
 func TestLogStore_FullDiskWhileAFileIsFilled(t *testing.T) {
 	refusing := newRefusingFS(syscall.ENOSPC)
 	c := logConfig(t, shmDir(t), LogWAL)
@@ -147,8 +147,8 @@ func TestLogStore_FailedReadIsNoDamage(t *testing.T) {
 	}
 }
 
-// Claim: files that another user wrote are no damage: the node starts once they are given to
-// its user. This holds for each file of a log, and for term and vote.
+// Claim: files owned by another user do not count as corrupt, and the node starts once their owner
+// is changed. This holds for each log file, and for the term and vote.
 func TestOpen_FilesOfAnotherUser(t *testing.T) {
 	if os.Getuid() == 0 {
 		t.Skip("root may read everything")
@@ -174,8 +174,8 @@ func TestOpen_FilesOfAnotherUser(t *testing.T) {
 	}
 }
 
-// Claim: a log in a bbolt file that could not get its mark, as on a full disk, is still new;
-// one with entries that lost its mark is damaged.
+// Claim: an empty bbolt log without an end marker, as left by a full disk, counts as new. A log
+// with entries but no marker is corrupt.
 func TestOpenBoltLog_WithoutItsMark(t *testing.T) {
 	for _, n := range []uint64{0, 3} {
 		c := logConfig(t, t.TempDir(), LogBoltDB)
@@ -196,8 +196,8 @@ func TestOpenBoltLog_WithoutItsMark(t *testing.T) {
 	}
 }
 
-// Claim: a read after Close, which the goroutine of raft's metrics may make, is answered with
-// an error and closes no directory. The same goes for a late write of the term.
+// Claim: a read after Close, as by raft's metrics goroutine, returns an error and does not
+// quarantine the directory. The same holds for a late write of the term.
 func TestStores_UsedAfterClose(t *testing.T) {
 	for _, kind := range logKinds {
 		c := logConfig(t, shmDir(t), kind)

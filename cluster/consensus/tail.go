@@ -9,10 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// logCache holds the newest entries of the log in memory, so that followers that
-// keep up cost no read. It is bounded by bytes. It holds copies of the
-// entries' structs: raft's own cache keeps each entry's future, with its
-// result, alive. It is safe for concurrent use.
+// logCache keeps the newest log entries in memory, so that replication to up-to-date followers
+// needs no disk reads. Its size is limited in bytes. It stores copies of the entry structs, whereas
+// raft's own cache keeps each entry's future and result alive. It is safe for concurrent use.
 type logCache struct {
 	max int64
 
@@ -21,12 +20,12 @@ type logCache struct {
 	bytes   int64
 }
 
-// entryOverhead is the memory that an entry takes besides its data.
+// entryOverhead is the memory that an entry uses in addition to its data.
 const entryOverhead = 128
 
 func entryBytes(l *raft.Log) int64 { return int64(len(l.Data)) + entryOverhead }
 
-// get copies entry index into out if it is held.
+// get copies the entry at index into out, and reports whether it was cached.
 func (t *logCache) get(index uint64, out *raft.Log) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -37,8 +36,7 @@ func (t *logCache) get(index uint64, out *raft.Log) bool {
 	return true
 }
 
-// add appends entries, which follow each other. Entries that do not follow
-// those held replace them.
+// add appends consecutive entries. If they do not follow the cached entries, they replace them.
 func (t *logCache) add(logs []raft.Log) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -78,7 +76,7 @@ func (t *logCache) remove(lo, hi uint64) {
 	}
 }
 
-// cutLocked drops entries[i:j], which reaches one of the ends.
+// cutLocked drops entries[i:j], which must be a prefix or a suffix.
 func (t *logCache) cutLocked(i, j int) {
 	for k := i; k < j; k++ {
 		t.bytes -= entryBytes(&t.entries[k])

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The tail answers what a plain map of the same entries would, or nothing, and
-// stays within its bound, whatever is added and removed.
+// After any sequence of additions and removals, the cache returns either the same entry as a map or
+// a miss, and stays within its size limit.
 func TestLogCache_MatchesModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	tl := &logCache{max: 20 * (entryOverhead + 10)}
@@ -62,8 +62,7 @@ func TestLogCache_MatchesModel(t *testing.T) {
 	}
 }
 
-// At least the bytes asked for lie at and after the index answered, and not
-// many more than that.
+// The entries from the returned index on total at least the requested size, and not much more.
 func TestSizeIndex_From(t *testing.T) {
 	s := &sizeIndex{step: 1000}
 	s.reset(1, 100, 10_000) // 100 bytes each, all in one piece

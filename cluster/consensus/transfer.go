@@ -15,17 +15,16 @@ import (
 
 const (
 	transferOp = "transfer leadership"
-	// maxTransferLag is how many entries a successor may lack when the leader stops
-	// taking new ones: a few batches.
+	// maxTransferLag is how many entries a successor may lag behind when the leader stops accepting
+	// proposals. It equals a few batches.
 	maxTransferLag = 64
-	// transferPoll is how often a transfer looks at how far it is.
+	// transferPoll is how often a transfer checks its progress.
 	transferPoll = 2 * time.Millisecond
 )
 
-// Successor returns the voter that can take over the leadership now: id, or the
-// one that follows best if id is empty. It waits a while for one that is about to
-// catch up. Meanwhile writes go on. Errors match hawser.ErrNotLeader, ErrRefused
-// or ErrUnavailable, which says how far the voter is behind.
+// Successor returns a voter that can take over the leadership now: id, or the most up-to-date voter
+// if id is empty. It waits briefly for the voter to catch up, while writes continue. Errors match
+// hawser.ErrNotLeader, ErrRefused or ErrUnavailable, which reports how far the voter lags.
 func (r *Replica) Successor(ctx context.Context, id string) (string, error) {
 	if !r.isLeading() {
 		return "", &hawser.Error{Code: hawser.CodeNotLeader, Op: transferOp, Key: id}
@@ -46,15 +45,14 @@ func (r *Replica) Successor(ctx context.Context, id string) (string, error) {
 	return "", r.notTransferred(id, fmt.Sprintf("it is %d entries behind: transfer when it has caught up", r.lag(id)))
 }
 
-// Transfer hands the leadership to the voter id, or to the one that follows best
-// if id is empty, and returns when this replica no longer leads: not
-// necessarily in favour of id. Once the voter is close, Propose refuses until
-// Transfer returns, which is after a few election timeouts at most. Errors are
-// those of Successor; after ErrUnavailable this replica still leads.
+// Transfer transfers the leadership to the voter id, or to the most up-to-date voter if id is
+// empty. It returns when this replica is no longer the leader, although another voter may have won.
+// Once the voter has nearly caught up, Propose fails until Transfer returns, which takes at most a
+// few election timeouts. Transfer returns the same errors as Successor. After ErrUnavailable, this
+// replica is still the leader.
 //
-// Raft's own transfer is not used. It can wait for ever for a voter that is being
-// sent a snapshot, and the leader then refuses all writes, in later terms as well
-// (raft#696).
+// It does not use raft's own transfer, which can wait forever for a voter that is receiving a
+// snapshot. The leader would then reject all writes, even in later terms (raft#696).
 func (r *Replica) Transfer(ctx context.Context, id string) error {
 	to, err := r.Successor(ctx, id)
 	if err != nil {
@@ -71,7 +69,7 @@ func (r *Replica) Transfer(ctx context.Context, id string) error {
 		return nil
 	}
 	asked := make(chan error, 1)
-	go func() { // ends with the call, which the transport bounds
+	go func() { // exits when the RPC returns or times out
 		asked <- r.trans.TimeoutNow(raft.ServerID(to), raft.ServerAddress(to), r.timeoutNow(), &raft.TimeoutNowResponse{})
 	}()
 	var refused error
@@ -95,7 +93,7 @@ func (r *Replica) notTransferred(id, why string) error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Op: transferOp, Key: id, Msg: why}
 }
 
-// poll waits until done, for an election timeout at most, and reports whether it is.
+// poll waits up to one election timeout for done to return true, and reports whether it did.
 func (r *Replica) poll(ctx context.Context, done func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeouts.Heartbeat)
 	defer cancel()
@@ -113,8 +111,8 @@ func (r *Replica) poll(ctx context.Context, done func() bool) bool {
 	return true
 }
 
-// bestSuccessor returns the voter whose log goes furthest of those that take entries and
-// lack few, "" for none. Only id counts unless it is empty.
+// bestSuccessor returns the voter with the highest match index among those that are replicating and
+// nearly caught up, or "" if there is none. If id is not empty, only that voter is considered.
 func (r *Replica) bestSuccessor(id string) (to string) {
 	peers, maxMatch := r.trans.peers.all(), uint64(0)
 	for _, s := range r.Configuration().Servers {
@@ -129,7 +127,7 @@ func (r *Replica) bestSuccessor(id string) (to string) {
 	return to
 }
 
-// lag returns how many entries the member lacks, as far as this leader knows.
+// lag returns how many entries the member is behind, according to this leader.
 func (r *Replica) lag(id string) uint64 {
 	last := r.LastIndex()
 	return last - min(last, r.trans.peers.all()[id].Match)

@@ -16,9 +16,8 @@ import (
 	hawser "github.com/hawserdb/hawser"
 )
 
-// A voter that fetches its state takes no entries. A transfer to it is refused,
-// again and again, and harms nobody: writes go on, in this term and when the same
-// replica leads once more.
+// A voter that is fetching a checkpoint accepts no entries. Repeated transfers to it fail
+// harmlessly: writes continue in this term, and when the same replica is the leader again.
 func TestReplica_TransferToAVoterThatFetches(t *testing.T) {
 	g := newGroup(t, 3, smallRetention)
 	a := g.leader()
@@ -53,7 +52,7 @@ func TestReplica_TransferToAVoterThatFetches(t *testing.T) {
 	g.same(a)
 }
 
-// stalledStreams take in nothing while still is set, like a process that is stopped.
+// stalledStreams reads nothing while still is set, like a stopped process.
 type stalledStreams struct {
 	raft.StreamLayer
 	still *atomic.Bool
@@ -77,8 +76,8 @@ func (c stalledConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Claim: a transfer to a voter that stands still is refused, and writes go on: meanwhile, when
-// it reads at last that it should stand for election, and when the same replica leads again.
+// Claim: a transfer to a stalled voter fails, and writes continue: during the stall, after the
+// voter finally reads the TimeoutNow request, and when the same replica is the leader again.
 func TestReplica_TransferToStalledVoter(t *testing.T) {
 	still := map[string]*atomic.Bool{"n1": {}, "n2": {}, "n3": {}}
 	g := newGroup(t, 3, func(c *Config) { c.Streams = stalledStreams{c.Streams, still[c.ID]} })
@@ -115,8 +114,8 @@ func TestReplica_TransferToStalledVoter(t *testing.T) {
 	g.same(a)
 }
 
-// A voter was down while another one was replaced, and never heard of the new one.
-// When the leader fails, these two are the majority that lives.
+// A voter was down while another one was replaced, and does not know the new one. When the leader
+// fails, these two form the surviving quorum.
 func TestReplica_VotesForAVoterThatItNeverHeardOf(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	leader := g.leader()

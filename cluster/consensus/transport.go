@@ -20,41 +20,38 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
-// maxPool is how many idle connections to one peer are kept.
+// maxPool is the maximum number of idle connections per peer.
 const maxPool = 3
 
-// maxRPCsInFlight is the number of AppendEntries under way to one peer. With
-// more than one, raft pipelines, and a follower that refuses an entry while
-// entries flow can wedge its replication for good (raft#612).
+// maxRPCsInFlight is the maximum number of concurrent AppendEntries RPCs per peer. A higher value
+// enables pipelining, and a follower that rejects a pipelined entry can then block its replication
+// permanently (raft#612).
 const maxRPCsInFlight = 1
 
-// transport is raft's network transport with its traps closed:
+// transport wraps raft's network transport to avoid its known problems:
 //
-//   - There is no fast path for heartbeats: raft handles them on another
-//     goroutine, which may raise the term under a node that is just becoming
-//     leader; the logs then diverge (raft#695).
-//   - Requests are not pipelined: one refused append deadlocks the pipeline
-//     to a follower for good (raft#612).
-//   - Vote, pre-vote and TimeoutNow are repeated when a pooled connection
-//     turns out to be stale: raft counts the error as a refusal and waits for
-//     a whole election timeout.
-//   - A batch of entries is no larger than its link carries in good time, and a
-//     call gets the time that its bytes need; see link.
-//   - Entries are verified before raft sees them, and raft never receives a
-//     snapshot, after which it may refuse all entries (raft#697); see receive.go.
-//   - After the latch closed, nothing goes out and nothing comes in.
+//   - There is no fast path for heartbeats. Raft would handle them on another goroutine, which can
+//     raise the term while the node is becoming the leader, and the logs then diverge (raft#695).
+//   - Requests are not pipelined, because one rejected append permanently deadlocks the pipeline to
+//     a follower (raft#612).
+//   - Vote, pre-vote and TimeoutNow RPCs are retried if a pooled connection is stale. Raft would
+//     count the error as a rejection and wait a whole election timeout.
+//   - Batch sizes and RPC timeouts adapt to the speed of the link; see linkRate.
+//   - Entries are verified before raft sees them. Raft never receives a snapshot, after which it
+//     could reject all entries (raft#697); see transport_receive.go.
+//   - After the replica fails, the transport neither sends nor receives.
 type transport struct {
 	*raft.NetworkTransport
 	id      raft.ServerID
 	streams *streams
 	timeout time.Duration
-	// batchTime is how long a batch of entries may be on its way.
+	// batchTime is the maximum estimated transfer time of a batch of entries.
 	batchTime time.Duration
 	failStop  *failStop
 	logger    *slog.Logger
 	receiver  receiver
 	peers     peerProgress
-	// offerTimeout is defaultOfferTimeout, but for tests.
+	// offerTimeout is defaultOfferTimeout, except in tests.
 	offerTimeout time.Duration
 
 	consumer chan raft.RPC
@@ -86,14 +83,14 @@ func newTransport(c Config, l *failStop, r receiver) *transport {
 	return t
 }
 
-// SetHeartbeatHandler implements raft.Transport and does nothing, see above.
+// SetHeartbeatHandler implements raft.Transport. It does nothing, which disables the heartbeat fast
+// path.
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // Consumer implements raft.Transport.
 func (t *transport) Consumer() <-chan raft.RPC { return t.consumer }
 
-// Close implements raft.WithClose and does nothing: raft calls it when it
-// shuts down, and the replica calls stop.
+// Close implements raft.WithClose. It does nothing, because the replica calls stop instead.
 func (t *transport) Close() error { return nil }
 
 // stop closes the transport and joins its goroutines.
@@ -120,8 +117,8 @@ func (t *transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args
 	return t.retryStale(func() error { return t.NetworkTransport.TimeoutNow(id, target, args, resp) })
 }
 
-// AppendEntries implements raft.Transport. It may cut args.Entries short: raft
-// goes on after the last one that is left.
+// AppendEntries implements raft.Transport. It may shorten args.Entries, and raft then continues
+// after the last remaining entry.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if err := t.failStop.Err(); err != nil {
 		return err
@@ -138,12 +135,12 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	return err
 }
 
-// isHeartbeat tells the calls of raft's heartbeat from those that replicate.
+// isHeartbeat reports whether args is a heartbeat rather than a replication request.
 func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return len(args.Entries) == 0 && args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0
 }
 
-// append makes one call.
+// append sends one AppendEntries RPC, and records the link rate and the peer's progress.
 func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	link, began := t.streams.links.get(string(target)), time.Now()
 	entries, size := link.fit(args.Entries, t.batchTime)
@@ -162,14 +159,15 @@ func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 	return err
 }
 
-// InstallSnapshot implements raft.Transport. It offers the snapshot, by a request
-// without data. Only a released node ever asks for the data; see stream.go.
+// InstallSnapshot implements raft.Transport. It offers the snapshot in a request without data. Only
+// nodes of older releases ask for the data; see snapshot_sender.go.
 //
-// While the member fetches a checkpoint, and once it has adopted one, raft is told that the member
-// has everything up to the snapshot's index. An error would make raft wait for seconds after the
-// fetch. The answer may be false, and is still safe: the snapshot is applied here, so it is committed
-// without the member. The member refuses the next entries and says where its log ends. Raft continues
-// from there, or offers a snapshot again. The answer is no match, so the log is still kept for the member.
+// While the member fetches a checkpoint, and after it has installed one, InstallSnapshot reports
+// success to raft, because an error would make raft back off for seconds after the fetch. The
+// member may not actually have the snapshot. That is safe, because the snapshot is applied here and
+// therefore committed without the member. The member rejects the next entries and returns its last
+// index, and raft continues from there or offers another snapshot. The success is not recorded as a
+// match, so the leader still retains the log for the member.
 func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if err := t.failStop.Err(); err != nil {
 		return err
@@ -186,14 +184,15 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 }
 
 const (
-	// offerInterval is how often a member that fetches is asked again, and
-	// defaultOfferTimeout for how long. Raft's goroutine for that member waits, and
-	// raft waits for it when it stops.
+	// offerInterval is how often an offer is repeated to a member that is fetching, and
+	// defaultOfferTimeout is for how long. Raft's goroutine for the member blocks meanwhile, and
+	// raft's shutdown waits for it.
 	offerInterval       = 250 * time.Millisecond
 	defaultOfferTimeout = 4 * time.Second
 )
 
-// offerSnapshot reports whether a snapshot shall be sent; otherwise resp is the answer.
+// offerSnapshot offers a snapshot and reports whether the member wants the data. If not, resp holds
+// the response for raft.
 func (t *transport) offerSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse) (bool, error) {
 	question := *args
 	question.Size = 0
@@ -202,7 +201,7 @@ func (t *transport) offerSnapshot(id raft.ServerID, target raft.ServerAddress, a
 		if err == nil {
 			return !resp.Success && resp.Term <= args.Term, nil
 		}
-		if err.Error() != errFetching.Error() { // what comes over the wire is a text
+		if err.Error() != errFetching.Error() { // remote errors arrive as text
 			return false, err
 		}
 		if time.Since(begin) >= t.offerTimeout {
@@ -219,9 +218,8 @@ func (t *transport) offerSnapshot(id raft.ServerID, target raft.ServerAddress, a
 	}
 }
 
-// retryStale calls rpc until it does not fail for a connection that the other end
-// closed: at most as often as there are pooled connections, plus once on a new
-// one, and for no longer than one call may take.
+// retryStale calls rpc, and retries if the peer had closed the connection. It retries at most once
+// per pooled connection plus once on a new connection, and not after the RPC timeout.
 func (t *transport) retryStale(rpc func() error) error {
 	if err := t.failStop.Err(); err != nil {
 		return err
@@ -237,9 +235,8 @@ func (t *transport) retryStale(rpc func() error) error {
 	return err
 }
 
-// isStale reports whether err is that of a connection that had been closed by
-// the other end. An error that the peer answered, a refused dial and a
-// deadline are not.
+// isStale reports whether err means that the peer had closed the connection. It returns false for
+// an error response, a failed dial and a timeout.
 func isStale(err error) bool {
 	if err == nil {
 		return false
@@ -252,12 +249,12 @@ func isStale(err error) bool {
 			return true
 		}
 	}
-	// The decoder hides what it read from.
+	// The decoder does not wrap the underlying read error.
 	return strings.HasSuffix(err.Error(), "EOF")
 }
 
-// local hands a request to the replica's own raft and waits for its answer. If
-// ctx ends first, raft no longer gets it, or its answer is lost.
+// local sends a request to this replica's own raft and waits for the response. If ctx is done
+// first, either raft never receives the request or the response is dropped.
 func (t *transport) local(ctx context.Context, command any) error {
 	answer := make(chan raft.RPCResponse, 1)
 	select {

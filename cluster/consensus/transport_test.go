@@ -23,7 +23,7 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
-// fakeReceiver is what a test says of the replica behind a transport.
+// fakeReceiver is a receiver that the test controls.
 type fakeReceiver struct {
 	term, applied uint64
 	holds         entryID
@@ -47,7 +47,7 @@ func transportConfig(t testing.TB, h *hub, id string) Config {
 	return c.withDefaults()
 }
 
-// newTestTransport is a transport with the cures.
+// newTestTransport returns this package's transport, with its workarounds.
 func newTestTransport(t testing.TB, h *hub, id string, r receiver) *transport {
 	t.Helper()
 	c := transportConfig(t, h, id)
@@ -56,7 +56,7 @@ func newTestTransport(t testing.TB, h *hub, id string, r receiver) *transport {
 	return tr
 }
 
-// newPlainTransport is raft's transport as it comes, but for MaxRPCsInFlight.
+// newPlainTransport returns raft's own transport, unchanged except for MaxRPCsInFlight.
 func newPlainTransport(t testing.TB, h *hub, id string) *raft.NetworkTransport {
 	t.Helper()
 	c := transportConfig(t, h, id)
@@ -68,7 +68,7 @@ func newPlainTransport(t testing.TB, h *hub, id string) *raft.NetworkTransport {
 	return tr
 }
 
-// answer plays a member that grants every vote and stores nothing.
+// answer simulates a member that grants every vote and stores nothing.
 func answer(t testing.TB, tr raft.Transport) {
 	t.Helper()
 	stop := make(chan struct{})
@@ -122,7 +122,7 @@ func (f *listFSM) has(index uint64) bool {
 	return slices.ContainsFunc(f.logs, func(l *raft.Log) bool { return l.Index == index })
 }
 
-// marks returns what becomes of a machine that applies the list.
+// marks returns the digest points of a state machine that applies the list.
 func (f *listFSM) marks(t *testing.T) fsm.Marks {
 	t.Helper()
 	m, err := fsm.Open("state", fsm.Options{FS: vfs.NewMem()})
@@ -144,7 +144,7 @@ func (f *listFSM) marks(t *testing.T) fsm.Marks {
 	return marks
 }
 
-// gate is a slog handler that holds up the goroutine that logs a message.
+// gate is a slog handler that blocks the goroutine that logs a given message.
 type gate struct {
 	slog.Handler
 	message         string
@@ -166,8 +166,8 @@ func sealed(l raft.Log) *raft.Log {
 	return &l
 }
 
-// A call that replicates to a peer that is away ends when the peer is back, and not
-// with an error, after which raft waits for up to ten seconds.
+// A replication RPC to an unavailable peer succeeds once the peer returns. An error would make raft
+// back off for up to ten seconds.
 func TestTransport_CallWaitsForUnavailablePeer(t *testing.T) {
 	h := newHub()
 	a := newTestTransport(t, h, "a", &fakeReceiver{leads: true})
@@ -199,8 +199,8 @@ func TestTransport_CallWaitsForUnavailablePeer(t *testing.T) {
 	}
 }
 
-// While entries wait for a machine that is far behind, heartbeats get through to raft: the
-// leader may need this member for its majority.
+// While entries are delayed for a lagging state machine, heartbeats still reach raft, because the
+// leader may need this member for its quorum.
 func TestTransport_HeartbeatsPassEntriesThatWait(t *testing.T) {
 	h := newHub()
 	a, b := newTestTransport(t, h, "a", &fakeReceiver{leads: true}), newTestTransport(t, h, "b", &fakeReceiver{behind: true})
@@ -239,12 +239,11 @@ func TestTransport_HeartbeatsPassEntriesThatWait(t *testing.T) {
 	})
 }
 
-// raft#695. A is elected in term T and held up just as it becomes leader. C is
-// elected in T+1 and sends a heartbeat. With raft's fast path the heartbeat
-// raises A's term at once, and A goes on as a leader of T+1: it stores its own
-// no-op of T+1, takes C's entry of the same index and term for it, and never
-// applies what C committed. Without the fast path it does. A replica to which
-// this happens shows it at the next check of digests.
+// This reproduces raft#695. A is elected in term T, and blocked just as it becomes the leader. C is
+// elected in T+1 and sends a heartbeat. With raft's fast path, the heartbeat raises A's term
+// immediately, and A continues as a leader of T+1. A stores its own no-op in T+1, mistakes it for
+// C's entry with the same index and term, and never applies the entry that C committed. Without the
+// fast path, A applies it. The next digest check exposes a replica that diverged in this way.
 func TestTransport_HeartbeatsDoNotRaceWithElections(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -271,7 +270,7 @@ func TestTransport_HeartbeatsDoNotRaceWithElections(t *testing.T) {
 	}
 }
 
-// heartbeatRace returns what A has applied, and what was committed.
+// heartbeatRace returns the entries that A applied and the entries that were committed.
 func heartbeatRace(t *testing.T, h *hub, a raft.Transport) (applied, committed *listFSM) {
 	t.Helper()
 	b, c := newPlainTransport(t, h, "B"), newPlainTransport(t, h, "C")
@@ -298,7 +297,7 @@ func heartbeatRace(t *testing.T, h *hub, a raft.Transport) (applied, committed *
 	go func() {
 		heartbeat <- c.AppendEntries("A", "A", &raft.AppendEntriesRequest{RPCHeader: head, Term: term}, &raft.AppendEntriesResponse{})
 	}()
-	// With the fast path it is answered now; without, only after A goes on.
+	// With the fast path the heartbeat is answered now. Without it, only after A resumes.
 	select {
 	case <-heartbeat:
 		heartbeat <- nil
@@ -327,9 +326,8 @@ func heartbeatRace(t *testing.T, h *hub, a raft.Transport) (applied, committed *
 	return f, committed
 }
 
-// A vote over pooled connections that the other end closed (it was restarted)
-// is asked again; raft's transport alone answers with an error, which costs
-// the candidate a whole election timeout.
+// A vote request is retried if a restarted peer has closed the pooled connections. Raft's own
+// transport returns an error, which costs the candidate a whole election timeout.
 func TestTransport_VotesSurviveStaleConnections(t *testing.T) {
 	vote := func(tr raft.Transport) error {
 		req := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, Term: 2}
@@ -379,8 +377,8 @@ func fillPool(t *testing.T, h *hub, from raft.Transport, vote func(raft.Transpor
 	_ = first.Close()
 }
 
-// raft#612: a pipeline to a follower deadlocks for good after one refused
-// append. There is none: raft falls back to one request at a time.
+// A pipeline to a follower deadlocks permanently after one rejected append (raft#612). The
+// transport offers no pipeline, so raft sends one request at a time.
 func TestTransport_DoesNotPipeline(t *testing.T) {
 	h := newHub()
 	tr := newTestTransport(t, h, "A", &fakeReceiver{})
@@ -411,8 +409,8 @@ func TestTransport_RefusesDamagedEntries(t *testing.T) {
 	}
 }
 
-// No snapshot reaches raft, and no answer asks a leader for the data. The answers are those that
-// released leaders understand. Data that comes unasked is read to its end.
+// No snapshot reaches raft, and no response asks the leader for the data. Leaders of older releases
+// understand all responses. Unrequested data is drained.
 func TestTransport_AnswersOffers(t *testing.T) {
 	const fetches = "this node fetches a checkpoint itself"
 	for name, c := range map[string]struct {
@@ -450,7 +448,7 @@ func TestTransport_AnswersOffers(t *testing.T) {
 	}
 }
 
-// After the latch closed nothing goes out and nothing comes in.
+// After the replica fails, the transport neither sends nor receives.
 func TestTransport_IsSilentAfterAFailure(t *testing.T) {
 	h := newHub()
 	tr, other := newTestTransport(t, h, "A", &fakeReceiver{}), newPlainTransport(t, h, "B")
@@ -469,15 +467,15 @@ func TestTransport_IsSilentAfterAFailure(t *testing.T) {
 	}
 }
 
-// A peer that stands still in the middle of a request is given up: raft sets
-// no deadline where it receives.
+// A peer that stalls in the middle of a request is disconnected. Raft sets no deadline when it
+// receives.
 func TestStreams_GiveUpAStalledPeer(t *testing.T) {
 	h := newHub()
 	c := transportConfig(t, h, "A")
 	c.Timeouts.Stall = 50 * time.Millisecond
 	tr := newTransport(c, newFailStop(disk.OS, c.Dir, time.Minute, c.Logger, func(error) {}), &fakeReceiver{})
 	defer func() { _ = tr.stop() }()
-	// The connection ends only when the other side gives it up.
+	// The connection ends only when the other side closes it.
 	peer := h.listen(t, "B")
 	defer func() { _ = peer.Close() }()
 	conn, err := peer.Dial("A", time.Minute)

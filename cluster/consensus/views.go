@@ -3,7 +3,7 @@
 
 package consensus
 
-// progress is the replica as its log sees it.
+// progress adapts a Replica to the logProgress interface.
 type progress Replica
 
 // Applied implements logProgress.
@@ -23,7 +23,7 @@ func (p *progress) Commit() uint64 {
 // IsLeader implements logProgress.
 func (p *progress) IsLeader() bool { return (*Replica)(p).isLeading() }
 
-// inbound is the replica as its transport sees it.
+// inbound adapts a Replica to the receiver interface.
 type inbound Replica
 
 // Term implements receiver.

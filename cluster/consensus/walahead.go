@@ -6,29 +6,32 @@ package consensus
 import "github.com/hawserdb/hawser/internal/storage/disk"
 
 const (
-	// prezeroBytes is how many zeros follow an append that reaches bytes which were never written.
+	// prezeroBytes is the number of zeros written after an append that reaches unwritten space.
 	prezeroBytes = 128 << 10
-	// pageBytes is how many zeros one write has. Linux keeps the bytes of a longer write in one large
-	// page, and counts the whole page as written when an append changes a part of it.
+	// pageBytes is the maximum size of one write of zeros. Linux caches a longer write in one large
+	// page, and treats the whole page as dirty when an append changes part of it.
 	pageBytes = 4 << 10
-	// maxPrezeroAppend is the longest append that zeros follow: of longer ones the fsync is a small part.
+	// maxPrezeroAppend is the size of the largest append that is followed by zeros. For larger
+	// appends, the fsync is a small part of the cost.
 	maxPrezeroAppend = 64 << 10
 )
 
-// prezeroFile is a file of size bytes, to which one goroutine appends. It writes zeros behind short
-// appends, where a reader finds zeros anyway. The next appends go over space that was written before,
-// so that their fsync need not wait for the journal of the file system: it takes half as long.
+// prezeroFile is a preallocated file that one goroutine appends to. After a short append it writes
+// zeros into the following space, which reads as zeros anyway. Later appends then overwrite written
+// blocks, so their fsync does not wait for the file system's journal and takes half as long.
 type prezeroFile struct {
 	disk.File
 	size int64
-	// written is where the bytes end that were written once.
+	// written is the end offset of the space that has been written at least once.
 	written int64
-	// skipUntil is up to where appends get no zeros, because a long one came shortly before. The next part
-	// of a large state would go over the zeros, so that its space is written twice.
+	// skipUntil is the offset up to which no zeros are written, because a long append came shortly
+	// before. The next part of a large state would overwrite the zeros, so the space would be
+	// written twice.
 	skipUntil int64
-	// isSynced is whether the file was synced once, with its size and, if it is new, its name.
+	// isSynced reports whether the file has had a full sync, covering its size and, for a new file,
+	// its name.
 	isSynced bool
-	// syncName makes the name of a new file durable; nil for a file that is not new.
+	// syncName makes the name of a new file durable. It is nil for an existing file.
 	syncName func() error
 }
 
@@ -47,7 +50,7 @@ func (f *prezeroFile) WriteAt(p []byte, off int64) (int, error) {
 		return n, nil
 	}
 	for end = min(end+prezeroBytes, f.size); f.written < end; {
-		// Up to the end of a page: the appended bytes end somewhere in theirs.
+		// Align to a page boundary, because the append may end in the middle of a page.
 		piece := min(pageBytes-f.written%pageBytes, end-f.written)
 		if _, err := f.File.WriteAt(zeros[:piece], f.written); err != nil {
 			return 0, err
@@ -57,7 +60,7 @@ func (f *prezeroFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// zeros are never changed.
+// zeros must not be modified.
 var zeros [pageBytes]byte
 
 // Sync implements types.WritableFile.

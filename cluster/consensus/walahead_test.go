@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Claim: whatever is appended, and also after it was opened again, a file has the same bytes with
-// zeros written ahead as without them, and does not grow by them.
+// Claim: for any appends, also after reopening, a file has the same contents and size with and
+// without pre-zeroing.
 func TestPrezeroFile_ChangesNoBytes(t *testing.T) {
 	const size = 2 << 20
 	random := rand.New(rand.NewPCG(1, 2))
@@ -53,7 +53,8 @@ func TestPrezeroFile_ChangesNoBytes(t *testing.T) {
 	}
 }
 
-// Claim: most short appends go where zeros were written before, and long ones have none written.
+// Claim: most short appends land on pre-zeroed space, and long appends cause no zeros to be
+// written.
 func TestPrezeroFile_ZeroesAfterShortAppends(t *testing.T) {
 	for _, tt := range []struct {
 		name             string

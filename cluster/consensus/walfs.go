@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// walFS has the segments of the log on the node's file system.
+// walFS stores WAL segments on the node's file system.
 type walFS struct{ files disk.FS }
 
 // ListDir implements types.VFS.
@@ -45,8 +45,8 @@ func (v walFS) Create(dir, name string, size uint64) (types.WritableFile, error)
 	return &prezeroFile{File: f, size: int64(size), syncName: func() error { return disk.SyncDir(v.files, dir) }}, nil
 }
 
-// OpenWriter implements types.VFS. What lies behind the place of the first append is the rest of one
-// that a crash cut off.
+// OpenWriter implements types.VFS. Any data after the first append position is left over from an
+// append that a crash interrupted.
 func (v walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	f, err := v.files.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
 	if err != nil {

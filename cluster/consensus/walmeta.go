@@ -17,14 +17,13 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// walMeta keeps raft-wal's list of segments in one small file:
+// walMeta stores raft-wal's segment list in one small file, which it replaces atomically:
 //
 //	8 hex digits of CRC32C, a space, JSON, a newline
 //
-// replaced atomically. It stands in for raft-wal's own store, a bbolt file
-// that carries no checksum over its content, that raft-wal takes for a new
-// log when it is lost or empty (and then deletes every segment as unused),
-// and that raft-wal never closes.
+// It replaces raft-wal's own bbolt store, which has no checksum over its content and is never
+// closed. If that store is lost or empty, raft-wal assumes a new log and deletes every segment as
+// unused.
 type walMeta struct {
 	files disk.FS
 	path  string
@@ -32,7 +31,7 @@ type walMeta struct {
 
 var _ types.MetaStore = (*walMeta)(nil)
 
-// errNoStable: term and vote live in the stable store.
+// errNoStable is returned by the unused stable store methods. stableStore holds the term and vote.
 var errNoStable = errors.New("the log does not store term and vote")
 
 // walMetaFile is the file's name within the log's directory.
@@ -61,7 +60,7 @@ func decodeWalMeta(b []byte) (types.PersistentState, error) {
 	return state, nil
 }
 
-// Load implements types.MetaStore. The file exists: opening the log made it.
+// Load implements types.MetaStore. The file must exist, because prepareWAL creates it.
 func (m *walMeta) Load(string) (types.PersistentState, error) {
 	b, err := disk.ReadFile(m.files, m.path)
 	if err != nil {
@@ -92,9 +91,9 @@ func (m *walMeta) SetStable(_, _ []byte) error { return errNoStable }
 // Close implements types.MetaStore.
 func (m *walMeta) Close() error { return nil }
 
-// prepareWAL makes dir a log without entries if it is new, and otherwise
-// refuses it when files that every log has are missing. The mark is made
-// last, so a crash on the way leaves a directory that counts as new.
+// prepareWAL initializes an empty log in dir if dir is new. It returns an error if dir has segments
+// but no end marker. The marker is created last, so a directory whose initialization crashed still
+// counts as new.
 func prepareWAL(files disk.FS, dir string) error {
 	meta, mk := filepath.Join(dir, walMetaFile), filepath.Join(dir, markFile)
 	_, err := files.Stat(mk)

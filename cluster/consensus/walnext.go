@@ -16,13 +16,13 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// walLog is raft-wal with one difference: an append that fills the newest file returns
-// after the next file is there.
+// walLog wraps raft-wal so that an append that fills the newest segment returns only after the next
+// segment exists.
 //
-// raft-wal lists and makes the next file in the background, and lets only appends wait for
-// that. A deletion that came first had it seal the wrong file and list a new one from entry
-// 1 on: the list of files was destroyed. An error, such as a full disk, was only logged, and
-// the next append failed without it.
+// raft-wal lists and creates the next segment in the background, and only appends wait for that. A
+// deletion that runs first makes it seal the wrong segment and list a new one that starts at entry
+// 1, which destroys the segment list. Also, raft-wal only logs a rotation error such as a full
+// disk, and the next append fails without reporting the cause.
 type walLog struct {
 	*wal.WAL
 	next *rotation
@@ -60,21 +60,24 @@ func (l *walLog) Close() error {
 	return l.WAL.Close()
 }
 
-// rotation follows how raft-wal makes a new file: it lists the file, then creates it. Both
-// go through our types, and raft-wal holds its own lock until it uses the new file.
+// rotation tracks raft-wal's creation of a new segment. raft-wal first lists the segment and then
+// creates its file. Both steps call this package's wrappers, and raft-wal holds its own lock until
+// it uses the new segment.
 type rotation struct {
-	// pending is set while an append waits for the file; only that goroutine uses it.
+	// pending is set while an append waits for the segment. Only the appending goroutine uses it.
 	pending bool
-	// result gets how the attempt ended; capacity 1, a new one for each file that is due.
+	// result receives the outcome of the rotation. It has capacity 1, and is recreated for each
+	// rotation.
 	result chan error
 }
 
-// expect notes that the newest file is full.
+// expect records that the newest segment is full.
 func (n *rotation) expect() {
 	n.pending, n.result = true, make(chan error, 1)
 }
 
-// ended notes how an attempt to make a file ended. Nobody waits for some of them.
+// ended records the outcome of an attempt to create a segment. It does not block, because some
+// attempts have no waiter.
 func (n *rotation) ended(err error) {
 	select {
 	case n.result <- err:
@@ -82,7 +85,7 @@ func (n *rotation) ended(err error) {
 	}
 }
 
-// await waits for the next file if one is due.
+// await waits for the pending rotation, if any, and returns its error.
 func (n *rotation) await() error {
 	if !n.pending {
 		return nil
@@ -91,7 +94,7 @@ func (n *rotation) await() error {
 	return <-n.result
 }
 
-// rotationMeta tells next when a file could not be listed.
+// rotationMeta notifies next when the segment list cannot be written.
 type rotationMeta struct {
 	*walMeta
 	next *rotation
@@ -106,13 +109,13 @@ func (m rotationMeta) CommitState(state types.PersistentState) error {
 	return err
 }
 
-// rotationWriter tells next when its file is full.
+// rotationWriter notifies next when its segment is full.
 type rotationWriter struct {
 	types.SegmentWriter
 	next *rotation
 }
 
-// Sealed implements types.SegmentWriter. raft-wal asks after each append.
+// Sealed implements types.SegmentWriter. raft-wal calls it after each append.
 func (w rotationWriter) Sealed() (full bool, indexStart uint64, err error) {
 	full, indexStart, err = w.SegmentWriter.Sealed()
 	if full && err == nil {
@@ -140,15 +143,15 @@ func (f *walFiler) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, err
 	return rotationWriter{w, f.next}, nil
 }
 
-// finishRotation does what raft-wal does after an append has filled the newest segment, if
-// the process has ended before: it lists the segment as full, and a new one after it. raft-wal
-// would take the full one for one to append to, and refuse every append for good
-// (types.ErrSealed). Replicas fill theirs at the same entry, so that a power failure of all
-// could do that to a majority.
+// finishRotation completes a segment rotation that a crash interrupted: it lists the full segment
+// as sealed and adds a new one. Otherwise raft-wal would try to append to the full segment, and
+// permanently reject every append with types.ErrSealed. Replicas fill their segments at the same
+// entry, so a cluster-wide power failure could do that to a quorum.
 //
-// An append that did not wholly reach the disk is left out, as it always is.
+// As usual, an append that did not completely reach the disk is discarded.
 //
-// If always is set it does so whether the newest segment is full or not: nobody appends to it.
+// If always is set, finishRotation rotates even if the newest segment is not full, so that it is
+// never appended to.
 func finishRotation(dir string, filer *segment.Filer, meta *walMeta, size int, always bool) error {
 	state, err := meta.Load("")
 	if err != nil || len(state.Segments) == 0 {
@@ -160,7 +163,7 @@ func finishRotation(dir string, filer *segment.Filer, meta *walMeta, size int, a
 	}
 	w, err := filer.RecoverTail(*newest)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // it was listed, and not made yet
+		return nil // listed but not yet created
 	}
 	if err != nil {
 		return err
@@ -173,7 +176,7 @@ func finishRotation(dir string, filer *segment.Filer, meta *walMeta, size int, a
 	if err != nil || last == 0 || !full && !always {
 		return err
 	}
-	// Without an IndexStart, see walFiler: that of a torn append is wrong.
+	// Leave IndexStart unset, because it is wrong after a torn append; see walFiler.
 	newest.SealTime, newest.MaxIndex = time.Now(), last
 	state.Segments = append(state.Segments, types.SegmentInfo{
 		ID: state.NextSegmentID, BaseIndex: last + 1, MinIndex: last + 1, SizeLimit: uint32(size), Codec: newest.Codec, CreateTime: time.Now(),

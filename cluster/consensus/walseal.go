@@ -15,14 +15,14 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// encryptedVFS encrypts the files of the wal. An encrypted file is written only by the process
-// that made it, so every open log begins a new one, see finishRotation.
+// encryptedVFS encrypts the WAL's files. Only the process that created an encrypted file may write
+// to it, so each open of the log starts a new segment; see finishRotation.
 type encryptedVFS struct {
 	types.VFS
 	keys *encryption.Keys
 }
 
-// Create implements types.VFS. What the encryption adds needs space too.
+// Create implements types.VFS. It allocates extra space for the encryption overhead.
 func (v encryptedVFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	return v.keys.CreateWith(filepath.Join(dir, name), func(path string) (encryption.Raw, error) {
 		return v.VFS.Create(filepath.Dir(path), filepath.Base(path), size+size/32)
@@ -37,7 +37,8 @@ func (v encryptedVFS) OpenReader(dir, name string) (types.ReadableFile, error) {
 	})
 }
 
-// OpenWriter implements types.VFS for files that are only read from now on.
+// OpenWriter implements types.VFS. It returns a read-only file, because existing segments are never
+// appended to.
 func (v encryptedVFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	f, err := v.OpenReader(dir, name)
 	if err != nil {
@@ -51,17 +52,17 @@ func (v encryptedVFS) Delete(dir, name string) error {
 	return v.keys.Removing(func() error { return v.VFS.Delete(dir, name) })
 }
 
-// readOnly is a file that takes no writes.
+// readOnly is a file that rejects writes.
 type readOnly struct{ types.ReadableFile }
 
-// WriteAt refuses to write.
+// WriteAt always returns an error.
 func (readOnly) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
 
-// Sync has nothing to do.
+// Sync does nothing.
 func (readOnly) Sync() error { return nil }
 
-// dropEmpty removes the newest file of an encrypted log, which has no entry, so that raft-wal makes
-// it anew. It refuses one whose entries cannot be read.
+// dropEmpty removes the empty newest segment of an encrypted log, so that raft-wal recreates it. It
+// returns an error if the end marker shows that the segment has entries that cannot be read.
 func dropEmpty(files disk.FS, filer *segment.Filer, dir string, newest types.SegmentInfo) error {
 	b, err := disk.ReadFile(files, filepath.Join(dir, markFile))
 	if err != nil {
@@ -77,7 +78,7 @@ func dropEmpty(files disk.FS, filer *segment.Filer, dir string, newest types.Seg
 	return filer.Delete(newest.BaseIndex, newest.ID)
 }
 
-// checkKeys refuses keys for a log that cannot be encrypted.
+// checkKeys returns an error if keys are set for a log store that does not support encryption.
 func (c Config) checkKeys() error {
 	if c.Keys != nil && c.LogStore == LogBoltDB {
 		return fmt.Errorf("consensus config: a log of kind %q cannot be encrypted", c.LogStore)

@@ -13,10 +13,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// testKeys are the keys of the logs that tests open; nil leaves them plain.
+// testKeys encrypt the logs that tests open. If it is nil, they are not encrypted.
 var testKeys *encryption.Keys
 
-// withKeys has a test's logs encrypted.
+// withKeys enables log encryption for a test.
 func withKeys(t *testing.T) {
 	t.Helper()
 	secrets, err := encryption.ParseSecrets([]byte("hawser-secret-1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8"))
@@ -31,8 +31,8 @@ func withKeys(t *testing.T) {
 	t.Cleanup(func() { testKeys, logKinds = nil, kinds })
 }
 
-// Claim: an encrypted log keeps the promises of a plain one. Method: the tests of those promises,
-// with keys.
+// Claim: an encrypted log gives the same guarantees as an unencrypted one. Method: run the tests of
+// those guarantees with keys.
 func TestEncryptedLog_KeepsPlainLogGuarantees(t *testing.T) {
 	testutil.Medium(t)
 	withKeys(t)
@@ -58,7 +58,7 @@ func TestEncryptedLog_KeepsPlainLogGuarantees(t *testing.T) {
 	}
 }
 
-// Claim: an encrypted file that is closed gives back the space that was set aside for more.
+// Claim: closing an encrypted file releases its unused preallocated space.
 func TestEncryptedLog_ReleasesSpace(t *testing.T) {
 	withKeys(t)
 	c := logConfig(t, t.TempDir(), LogWAL)
