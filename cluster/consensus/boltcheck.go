@@ -106,3 +106,138 @@ func decodeBoltMeta(b []byte, id uint64) (boltMeta, error) {
 	}
 	return m, nil
 }
+
+// boltTree validates the pages reachable from the root of a bbolt file. bbolt does the same walk on
+// open to find the free pages. But it does so on its own goroutine and panics at the first invalid
+// page, and callers cannot recover from that panic. The layout is:
+//
+//	page header: id u64, flags u16, count u16, overflow u32
+//	branch element: position u32, key size u32, page u64
+//	leaf element: flags u32, position u32, key size u32, value size u32
+//	bucket, the value of a leaf element with that flag: root u64, sequence u64;
+//	root 0 is a bucket whose only page follows in the value
+//
+// Positions are relative to the start of their element.
+type boltTree struct {
+	file io.ReaderAt
+	meta boltMeta
+	seen map[uint64]bool
+}
+
+const (
+	boltBranchFlag = 0x01
+	boltLeafFlag   = 0x02
+	boltBucketFlag = 0x01
+
+	boltElementSize = 16
+	boltBucketSize  = 16
+	// boltMaxDepth is far above the depth of any valid tree, including nested buckets.
+	boltMaxDepth = 64
+)
+
+// check validates the subtree rooted at page id. No page may be reached twice.
+func (t *boltTree) check(id uint64, depth int) error {
+	if depth > boltMaxDepth {
+		return fmt.Errorf("page %d: deeper than %d levels", id, boltMaxDepth)
+	}
+	b, err := t.page(id)
+	if err != nil {
+		return fmt.Errorf("page %d: %w", id, err)
+	}
+	below, err := boltChildren(b)
+	if err != nil {
+		return fmt.Errorf("page %d: %w", id, err)
+	}
+	for _, next := range below {
+		if err := t.check(next, depth+1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// page reads page id and its overflow pages.
+func (t *boltTree) page(id uint64) ([]byte, error) {
+	if id < 2 || id >= t.meta.pages {
+		return nil, fmt.Errorf("is not one of pages 2 to %d", t.meta.pages-1)
+	}
+	size := int64(t.meta.pageSize)
+	var head [boltHeaderSize]byte
+	if _, err := t.file.ReadAt(head[:], int64(id)*size); err != nil {
+		return nil, err
+	}
+	order := binary.LittleEndian
+	overflow := uint64(order.Uint32(head[12:]))
+	if order.Uint64(head[:]) != id || overflow >= t.meta.pages-id {
+		return nil, errors.New("its header is not that of a page")
+	}
+	for i := range overflow + 1 {
+		if t.seen[id+i] {
+			return nil, errors.New("is reached twice")
+		}
+		t.seen[id+i] = true
+	}
+	b := make([]byte, int64(overflow+1)*size)
+	_, err := t.file.ReadAt(b, int64(id)*size)
+	return b, err
+}
+
+// boltChildren returns the IDs of the pages that page b refers to.
+func boltChildren(b []byte) ([]uint64, error) {
+	if len(b) < boltHeaderSize {
+		return nil, errors.New("cut short")
+	}
+	order := binary.LittleEndian
+	flags, count := order.Uint16(b[8:]), int(order.Uint16(b[10:]))
+	if flags != boltBranchFlag && flags != boltLeafFlag {
+		return nil, fmt.Errorf("has the impossible type %#x", flags)
+	}
+	if count*boltElementSize > len(b)-boltHeaderSize || flags == boltBranchFlag && count == 0 {
+		return nil, fmt.Errorf("has an impossible number of elements, %d", count)
+	}
+	var below []uint64
+	for i := range count {
+		at := boltHeaderSize + i*boltElementSize
+		if flags == boltBranchFlag {
+			if _, err := boltBytes(b, at, order.Uint32(b[at:]), 0, order.Uint32(b[at+4:])); err != nil {
+				return nil, err
+			}
+			below = append(below, order.Uint64(b[at+8:]))
+			continue
+		}
+		value, err := boltBytes(b, at, order.Uint32(b[at+4:]), order.Uint32(b[at+8:]), order.Uint32(b[at+12:]))
+		if err != nil {
+			return nil, err
+		}
+		if order.Uint32(b[at:])&boltBucketFlag == 0 {
+			continue
+		}
+		roots, err := boltBucketRoots(value)
+		if err != nil {
+			return nil, err
+		}
+		below = append(below, roots...)
+	}
+	return below, nil
+}
+
+// boltBucketRoots returns the pages that a bucket refers to.
+func boltBucketRoots(value []byte) ([]uint64, error) {
+	if len(value) < boltBucketSize {
+		return nil, errors.New("has a bucket that is cut short")
+	}
+	if root := binary.LittleEndian.Uint64(value); root != 0 {
+		return []uint64{root}, nil
+	}
+	return boltChildren(value[boltBucketSize:])
+}
+
+// boltBytes returns size bytes of b from offset at+position+skip, or an error if they are out of
+// bounds.
+func boltBytes(b []byte, at int, position, skip, size uint32) ([]byte, error) {
+	from := uint64(at) + uint64(position) + uint64(skip)
+	if from+uint64(size) > uint64(len(b)) {
+		return nil, errors.New("has an element that lies outside")
+	}
+	return b[from : from+uint64(size)], nil
+}

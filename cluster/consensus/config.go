@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -189,4 +190,21 @@ func (c Config) validate() error {
 		errs = append(errs, fmt.Errorf("consensus config: Timeouts.Lease %v is over Timeouts.Heartbeat %v", c.Timeouts.Lease, c.Timeouts.Heartbeat))
 	}
 	return errors.Join(append(errs, c.checkKeys())...)
+}
+
+// Dialer accepts raft streams from other nodes and opens streams to them by ServerID. It lets other
+// packages supply a transport without importing raft.
+type Dialer interface {
+	net.Listener
+	Dial(node string, timeout time.Duration) (net.Conn, error)
+}
+
+// StreamsOf adapts a Dialer for use as [Config.Streams].
+func StreamsOf(d Dialer) raft.StreamLayer { return streamLayer{d} }
+
+type streamLayer struct{ Dialer }
+
+// Dial implements raft.StreamLayer. Addresses are ServerIDs.
+func (s streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	return s.Dialer.Dial(string(address), timeout)
 }

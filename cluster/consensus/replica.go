@@ -235,3 +235,111 @@ func (r *Replica) closeStores() error {
 	}
 	return errors.Join(errs...)
 }
+
+// control reports leadership and configuration changes from a single goroutine.
+func (r *Replica) control() {
+	var seen reportedState
+	for {
+		select {
+		case <-r.closing:
+			r.report(&seen, Leadership{})
+			return
+		case <-r.wake:
+			r.report(&seen, r.leadership())
+		}
+	}
+}
+
+// reportedState is the state last reported to the replica's owner.
+type reportedState struct {
+	leadership    Leadership
+	configuration uint64
+}
+
+// leadership returns raft's current role and term. The two are consistent, because raft leaves the
+// Leader state before it changes its term.
+func (r *Replica) leadership() Leadership {
+	instance := r.raft.Load()
+	for {
+		term := instance.CurrentTerm()
+		leader := r.isLeading()
+		if instance.CurrentTerm() == term {
+			return Leadership{Term: term, Leader: leader}
+		}
+	}
+}
+
+// report calls the callbacks for changes since seen. If the leadership was lost and regained
+// between two samples, the term differs, and report reports both the loss and the win.
+func (r *Replica) report(seen *reportedState, now Leadership) {
+	was := seen.leadership
+	if now != was && r.cfg.OnLeadership != nil {
+		if was.Leader {
+			r.cfg.OnLeadership(Leadership{Term: was.Term})
+		}
+		if now.Leader {
+			r.cfg.OnLeadership(now)
+		}
+	}
+	if now.Leader && now.Term != was.Term {
+		r.trans.peers.reset()
+	}
+	seen.leadership = now
+	if conf := r.Configuration(); conf.Index != seen.configuration {
+		seen.configuration = conf.Index
+		if r.cfg.OnConfiguration != nil {
+			r.cfg.OnConfiguration(conf)
+		}
+	}
+}
+
+// isLeading reports whether raft is the leader and the replica has not failed.
+func (r *Replica) isLeading() bool {
+	instance := r.raft.Load()
+	return instance != nil && instance.State() == raft.Leader && r.failStop.Err() == nil
+}
+
+// progress adapts a Replica to the logProgress interface.
+type progress Replica
+
+// Applied implements logProgress.
+func (p *progress) Applied() uint64 { return (*Replica)(p).appliedIndex() }
+
+// Durable implements logProgress.
+func (p *progress) Durable() (uint64, error) {
+	meta, err := p.cfg.Machine.Durable()
+	return meta.Index, err
+}
+
+// Commit implements logProgress.
+func (p *progress) Commit() uint64 {
+	return max(p.commitFile.newest().index, (*Replica)(p).CommitIndex())
+}
+
+// IsLeader implements logProgress.
+func (p *progress) IsLeader() bool { return (*Replica)(p).isLeading() }
+
+// inbound adapts a Replica to the receiver interface.
+type inbound Replica
+
+// Term implements receiver.
+func (i *inbound) Term() uint64 { return (*Replica)(i).Term() }
+
+// Holds implements receiver.
+func (i *inbound) Holds(id entryID) bool { return i.logs.contains(id) }
+
+// Emptied implements receiver.
+func (i *inbound) Emptied() entryID {
+	i.logs.mu.Lock()
+	defer i.logs.mu.Unlock()
+	if i.logs.last != 0 {
+		return entryID{}
+	}
+	return i.logs.installed
+}
+
+// Applied implements receiver.
+func (i *inbound) Applied() uint64 { return (*Replica)(i).appliedIndex() }
+
+// Offered implements receiver.
+func (i *inbound) Offered() bool { return i.cfg.OnOffer != nil && i.cfg.OnOffer() }

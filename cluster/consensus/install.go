@@ -6,11 +6,14 @@ package consensus
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // ErrNotNeeded is returned by [Adopt] if the replica already has the contents of the checkpoint.
@@ -118,4 +121,77 @@ func (r *Replica) checkAdoptable(meta fsm.Meta) error {
 		return fmt.Errorf("the log holds entry %d and what follows: %w", meta.Index, ErrNotNeeded)
 	}
 	return nil
+}
+
+// Found bootstraps a new cluster from the complete checkpoint in the directory checkpoint. The only
+// member is the replica cfg.ID, in the new directory cfg.Dir. The state machine must be empty and
+// on the same file system as the checkpoint. The index and term continue from the checkpoint's.
+// Found returns the same errors as [Adopt], and the directory is unusable after an error.
+func Found(cfg Config, checkpoint string, meta fsm.Meta) error {
+	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(cfg.ID), Address: raft.ServerAddress(cfg.ID)}
+	meta.Configuration = raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})
+	meta.ConfigurationIndex = meta.Index
+	return Adopt(cfg, checkpoint, meta)
+}
+
+// ConfigurationOf returns the cluster configuration recorded in meta.
+func ConfigurationOf(meta fsm.Meta) (Configuration, error) {
+	conf, err := decodeConfiguration(meta.Configuration)
+	if err != nil {
+		return Configuration{}, damaged("state", "configuration: %w", err)
+	}
+	return configEntry{meta.ConfigurationIndex, conf}.export(), nil
+}
+
+// intentFile marks a checkpoint install in progress. An install has two atomic, durable steps: it
+// swaps the state, and then empties the log, which precedes the checkpoint or conflicts with it. A
+// crash between the steps leaves a log that does not match the state, which looks exactly like
+// corruption. So the intent is written first, and the next start completes the install.
+
+const intentFile = "swap-intent"
+
+func intentPath(dir string) string { return filepath.Join(dir, intentFile) }
+
+// writeIntent durably records that the state is about to be replaced by the checkpoint at id.
+func writeIntent(files disk.FS, dir string, id entryID) error {
+	text := fmt.Appendf(nil, "%d %d", id.index, id.term)
+	return disk.WriteFile(files, intentPath(dir), appendCRC(text))
+}
+
+// removeIntent durably removes the intent file.
+func removeIntent(files disk.FS, dir string) error {
+	if err := files.Remove(intentPath(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return disk.SyncDir(files, dir)
+}
+
+// readIntent returns the zero entryID if there is no intent.
+func readIntent(files disk.FS, dir string) (entryID, error) {
+	b, err := disk.ReadFile(files, intentPath(dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return entryID{}, nil
+	}
+	if err != nil {
+		return entryID{}, err
+	}
+	id, err := decodeIntent(b)
+	if err != nil {
+		return entryID{}, damaged(intentPath(dir), "%w", err)
+	}
+	return id, nil
+}
+
+func decodeIntent(b []byte) (entryID, error) {
+	if len(b) < 4 {
+		return entryID{}, errors.New("cut short")
+	}
+	if err := checkCRC(b); err != nil {
+		return entryID{}, err
+	}
+	var id entryID
+	if n, err := fmt.Sscanf(string(b[:len(b)-4]), "%d %d", &id.index, &id.term); err != nil || n != 2 {
+		return entryID{}, fmt.Errorf("not an entry: %w", err)
+	}
+	return id, nil
 }

@@ -1,0 +1,268 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+)
+
+const (
+	// sendDir contains the checkpoints that the leader offers.
+	sendDir = "send/raft"
+	// installDir is where older releases stored received checkpoints.
+	installDir = "install"
+)
+
+// snapshotStore implements raft.SnapshotStore without storing anything. The state machine's durable
+// state is the only snapshot, and is always current. Taking a snapshot flushes the state machine so
+// that raft may truncate the log. The cost does not depend on the size of the state.
+type snapshotStore struct {
+	files   disk.FS
+	machine Machine
+	keys    *encryption.Keys
+	// checkHealthy returns an error if the state must not be offered. It may be nil.
+	checkHealthy func() error
+	send         string
+	// opened counts the calls of Open.
+	opened atomic.Uint64
+}
+
+// newSnapshotStore returns a snapshotStore, and removes the files left by an interrupted transfer.
+func newSnapshotStore(cfg Config) (*snapshotStore, error) {
+	s := &snapshotStore{files: cfg.FS, machine: cfg.Machine, keys: cfg.Keys, checkHealthy: cfg.Sound, send: filepath.Join(cfg.Dir, sendDir)}
+	return s, errors.Join(s.close(), s.files.RemoveAll(filepath.Join(cfg.Dir, installDir)))
+}
+
+// snapshotMeta converts meta to a raft.SnapshotMeta.
+func snapshotMeta(meta fsm.Meta, size int64) (*raft.SnapshotMeta, error) {
+	conf, err := decodeConfiguration(meta.Configuration)
+	if err != nil {
+		return nil, err
+	}
+	return &raft.SnapshotMeta{
+		Version: raft.SnapshotVersionMax, ID: fmt.Sprintf("%d-%d", meta.Term, meta.Index), Index: meta.Index, Term: meta.Term,
+		Configuration: conf, ConfigurationIndex: meta.ConfigurationIndex, Size: size,
+	}, nil
+}
+
+// List implements raft.SnapshotStore. It describes the state that would survive a power failure.
+func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
+	meta, err := s.machine.Durable()
+	if err != nil || meta.Index == 0 {
+		return nil, err
+	}
+	m, err := snapshotMeta(meta, 0)
+	if err != nil {
+		return nil, err
+	}
+	return []*raft.SnapshotMeta{m}, nil
+}
+
+// Create implements raft.SnapshotStore. Raft calls it only for local snapshots, which contain no
+// data; see persister.
+func (*snapshotStore) Create(raft.SnapshotVersion, uint64, uint64, raft.Configuration, uint64, raft.Transport) (raft.SnapshotSink, error) {
+	return &raft.DiscardSnapshotSink{}, nil
+}
+
+// Open implements raft.SnapshotStore. Raft calls it when a member needs entries that the leader's
+// log no longer contains. Open ignores the ID, and returns a new checkpoint with its metadata.
+func (s *snapshotStore) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	if err := s.files.MkdirAll(s.send, 0o700); err != nil {
+		return nil, nil, err
+	}
+	dir := filepath.Join(s.send, strconv.FormatUint(s.opened.Add(1), 10))
+	meta, stream, err := s.openCheckpoint(dir)
+	if err != nil {
+		return nil, nil, errors.Join(fmt.Errorf("checkpoint to send: %w", err), s.files.RemoveAll(dir))
+	}
+	return meta, &checkpointReader{PipeReader: stream, files: s.files, dir: dir}, nil
+}
+
+// close removes the checkpoints that were offered.
+func (s *snapshotStore) close() error { return s.files.RemoveAll(s.send) }
+
+// snapshotTimeout limits the wait for a snapshot, which flushes the state machine and truncates the
+// log.
+const snapshotTimeout = time.Minute
+
+// snapshotPoint records the state of the log at the last snapshot.
+type snapshotPoint struct {
+	at      time.Time
+	bytes   int64
+	applied uint64
+}
+
+// maintain takes snapshots when they are due.
+func (r *Replica) maintain() {
+	tick := time.NewTicker(r.cfg.Retention.CheckEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-r.closing:
+			return
+		case <-tick.C:
+		}
+		if !r.snapshotDue() || r.failStop.Err() != nil {
+			continue
+		}
+		if err := r.Snapshot(); err != nil {
+			r.logger.Warn("could not let the log be truncated; trying again later", "err", err)
+		}
+	}
+}
+
+func (r *Replica) snapshotDue() bool {
+	r.snapshots.Lock()
+	defer r.snapshots.Unlock()
+	if r.appliedIndex() <= r.lastSnapshot.applied {
+		return false
+	}
+	_, last := r.logs.bounds()
+	return r.logs.sizes.total(last)-r.lastSnapshot.bytes >= r.cfg.Retention.SnapshotBytes ||
+		time.Since(r.lastSnapshot.at) >= r.cfg.Retention.SnapshotEvery
+}
+
+// Snapshot flushes the state machine and lets raft truncate the entries that are no longer needed.
+// Its cost does not depend on the size of the state. It returns nil if there is nothing to do.
+func (r *Replica) Snapshot() error {
+	r.snapshots.Lock()
+	defer r.snapshots.Unlock()
+	_, last := r.logs.bounds()
+	now := snapshotPoint{at: time.Now(), bytes: r.logs.sizes.total(last), applied: r.appliedIndex()}
+	instance := r.raft.Load()
+	r.logs.keepFrom.Store(r.keepFrom())
+	ctx, cancel := context.WithTimeout(context.Background(), snapshotTimeout)
+	defer cancel()
+	err := await(ctx, r.closing, func() raft.Future { return instance.Snapshot() })
+	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		return fmt.Errorf("snapshot: %w", err)
+	}
+	r.lastSnapshot = now
+	r.snapshotsTaken.Add(1)
+	return nil
+}
+
+// keepFrom returns the first entry that must be kept. A leader also keeps the newest entry that all
+// members have, because raft needs the entry before the first one that it sends. A member that is
+// fetching a checkpoint places a hold on every replica that may be the leader when the fetch ends.
+func (r *Replica) keepFrom() uint64 {
+	keep := r.logs.sizes.from(r.cfg.Retention.KeepBytes)
+	behind := r.holds.lowest(time.Now())
+	if r.isLeading() {
+		behind = min(behind, r.minMatchIndex())
+	}
+	limit := r.logs.sizes.from(r.cfg.Retention.KeepBehindBytes)
+	return min(keep, max(limit, behind))
+}
+
+// minMatchIndex returns the lowest match index of all members, or 0 if any is unknown.
+func (r *Replica) minMatchIndex() uint64 {
+	peers := r.trans.peers.all()
+	_, lowest := r.logs.bounds()
+	for _, s := range r.Configuration().Servers {
+		if s.ID != r.cfg.ID {
+			lowest = min(lowest, peers[s.ID].Match)
+		}
+	}
+	return lowest
+}
+
+// await calls raft, which may block, and waits for the returned future, which may never complete
+// (raft#498). It returns early if ctx is done or closing is closed.
+func await(ctx context.Context, closing <-chan struct{}, call func() raft.Future) error {
+	done := make(chan error, 1)
+	go func() { done <- call().Error() }()
+	select {
+	case err := <-done:
+		return err
+	case <-closing:
+		return errClosing
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+var errClosing = errors.New("the replica is closing")
+
+// HoldTime is how long a call of [Replica.Hold] keeps the log.
+const HoldTime = 30 * time.Second
+
+// maxHolds is the maximum number of members that can hold the log at once.
+const maxHolds = 256
+
+// holds tracks the entries that members need retained while they fetch a checkpoint. It is safe for
+// concurrent use, and the zero value is ready to use.
+type holds struct {
+	mu   sync.Mutex
+	held map[string]hold // by member
+}
+
+type hold struct {
+	from  uint64
+	until time.Time
+}
+
+func (h *holds) set(member string, held hold) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.held == nil {
+		h.held = map[string]hold{}
+	}
+	if _, known := h.held[member]; known || len(h.held) < maxHolds {
+		h.held[member] = held
+	}
+}
+
+// lowest drops expired holds and returns the lowest held index, or MaxUint64 if there is none.
+func (h *holds) lowest(now time.Time) uint64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	lowest := uint64(math.MaxUint64)
+	for member, held := range h.held {
+		if now.After(held.until) {
+			delete(h.held, member)
+			continue
+		}
+		lowest = min(lowest, held.from)
+	}
+	return lowest
+}
+
+// Hold retains the log from index on for [HoldTime], on behalf of a member that is fetching a
+// checkpoint. Index 0 retains the whole log. A later call for the same member replaces the earlier
+// one. The retained log is limited by KeepBehindBytes, as for any lagging member. Hold also works
+// on a follower, which may become the leader.
+func (r *Replica) Hold(member string, index uint64) {
+	first, _ := r.logs.bounds()
+	r.holds.set(member, hold{from: max(first, index), until: time.Now().Add(HoldTime)})
+	// Keep a truncation that is already planned from passing the held index.
+	for {
+		keep := r.logs.keepFrom.Load()
+		if next := r.keepFrom(); next >= keep || r.logs.keepFrom.CompareAndSwap(keep, next) {
+			return
+		}
+	}
+}
+
+// Reach returns the range of entries that the replica can send to others. If the log is empty,
+// first is 0 and last is the applied index.
+func (r *Replica) Reach() (first, last uint64) {
+	first, last = r.logs.bounds()
+	return first, max(last, r.appliedIndex())
+}
