@@ -137,7 +137,7 @@ func All() []Mutant {
 		{
 			Name: "failure-retried", Defect: "a node goes on after an error of its log",
 			By:   []string{"goes on although a sync failed"},
-			File: "cluster/consensus/latch.go",
+			File: "cluster/consensus/failstop.go",
 			Change: []string{
 				"return l.fail(halt.Wrap(reason, where, fmt.Errorf(\"%s: %w\", what, err)))", "return halt.Wrap(reason, where, fmt.Errorf(\"%s: %w\", what, err))",
 			},
@@ -146,7 +146,7 @@ func All() []Mutant {
 		{
 			Name: "sync-dropped", Defect: "the log is written and never synced",
 			By:   []string{Ended, "versions", "linearizable"},
-			File: "cluster/consensus/logwal.go", Change: []string{
+			File: "cluster/consensus/wal.go", Change: []string{
 				"func (v *trackingVFS) closeAll() error {", "type unsynced struct{ types.WritableFile }\n\nfunc (unsynced) Sync() error { return nil }\n\nfunc (v *trackingVFS) closeAll() error {",
 				"\tf, err := v.VFS.Create(dir, name, size)\n\tif err == nil {\n", "\tf, err := v.VFS.Create(dir, name, size)\n\tif err == nil {\n\t\tf = unsynced{f}\n",
 				"\tf, err := v.VFS.OpenWriter(dir, name)\n\tif err == nil {\n", "\tf, err := v.VFS.OpenWriter(dir, name)\n\tif err == nil {\n\t\tf = unsynced{f}\n",
@@ -318,7 +318,7 @@ func All() []Mutant {
 		{
 			Name: "log-end-unchecked", Defect: "a node whose log has lost its end goes on with what is left",
 			By:   []string{"has lost the end of its log, and goes on"},
-			File: "cluster/consensus/logopen.go", Change: []string{
+			File: "cluster/consensus/logstore.go", Change: []string{
 				"if at.index > last {", "if at.index > last && false {", "if at.index >= s.first {", "if at.index >= s.first && at.index <= last {",
 			},
 			Faults: []string{"lost-writes-one"}, Workloads: []string{"register"},

@@ -15,7 +15,7 @@ func Simulated() []Mutant {
 		{
 			Name: "log-name-unsynced", Defect: "the directory of a new file of the log is not synced",
 			By:   []string{Ended, "versions", "linearizable"},
-			File: "cluster/consensus/walahead.go", Change: []string{"err = f.syncName()", "err = nil"},
+			File: "cluster/consensus/wal_fs.go", Change: []string{"err = f.syncName()", "err = nil"},
 			Faults: []string{"power-all", "power-one"},
 		},
 		{
