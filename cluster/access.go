@@ -11,12 +11,11 @@ import (
 // clusterTime is the cluster's clock as far as this node knows it. An idle cluster tells its other
 // nodes no time, so that there it goes on by this machine's clock.
 func (n *Node) clusterTime() time.Time {
-	c := n.core.Load()
-	if c == nil {
+	if !n.built.Load() {
 		return n.machine.Info().Time
 	}
-	if c.leads() {
-		return c.now()
+	if n.Leads() {
+		return n.now()
 	}
 	return n.idle.now(n.machine.Info().Time)
 }

@@ -105,8 +105,7 @@ func (n *Node) accessNow(ctx context.Context) (record *access.Record, isUsed boo
 func (n *Node) enforceAccess(ctx context.Context, record *access.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	c, err := n.joined()
-	if err != nil {
+	if err := n.checkJoined(); err != nil {
 		return err
 	}
 	commands := []fsm.Command{&access.Enforce{On: true}}
@@ -119,7 +118,7 @@ func (n *Node) enforceAccess(ctx context.Context, record *access.Record) error {
 		commands = slices.Insert(commands, 0, fsm.Command(&access.AddToken{ID: access.TokenID(hash[:8]), Hash: hash, Identity: firstAdmin, Admin: true}))
 	}
 	for _, command := range commands {
-		result, err := c.proposer.Submit(ctx, command)
+		result, err := n.proposer.Submit(ctx, command)
 		if err = errors.Join(err, result.Err); err != nil {
 			return err
 		}
@@ -180,7 +179,7 @@ func (n *Node) tellAdministrator(record *access.Record, isNew bool) {
 			n.log.Info("access control is on; the first administrator has the token of --admin-token-file", "file", n.cfg.AdminTokenFile)
 		}
 	case isNew:
-		n.log.Info("access control is on; the log of the node that switched it on says where the first administrator's token is", "leader", n.core.Load().replica.Leader())
+		n.log.Info("access control is on; the log of the node that switched it on says where the first administrator's token is", "leader", n.replica.Leader())
 	}
 }
 

@@ -65,31 +65,31 @@ func (b Backup) check(ctx context.Context) error {
 }
 
 // startBackup starts the schedule of archives, if there is one.
-func (c *core) startBackup() {
-	cfg := c.node.cfg.Backup
+func (n *Node) startBackup() {
+	cfg := n.cfg.Backup
 	if cfg.To == nil {
 		return
 	}
-	c.backups = backup.Start(backup.Config{
-		To: cfg.To, Every: cfg.Every, Keep: cfg.Keep, Turn: c.backupTurn, Write: c.writeArchive, Secrets: c.node.cfg.encryptionKey().Read,
-		Cluster: func() string { return backupstore.ClusterOf(c.node.machine.Info().ClusterID) }, Logger: c.node.part("backup"),
-		Now: c.leaderTime, Unchanged: c.unchangedSince, Purges: c.purges, Rest: flowcontrol.NewThrottle(archiveRate, &c.node.machine.Disk().Pacer).Wait,
+	n.backups = backup.Start(backup.Config{
+		To: cfg.To, Every: cfg.Every, Keep: cfg.Keep, Turn: n.backupTurn, Write: n.writeArchive, Secrets: n.cfg.encryptionKey().Read,
+		Cluster: func() string { return backupstore.ClusterOf(n.machine.Info().ClusterID) }, Logger: n.part("backup"),
+		Now: n.leaderTime, Unchanged: n.unchangedSince, Purges: n.purges, Rest: flowcontrol.NewThrottle(archiveRate, &n.machine.Disk().Pacer).Wait,
 	})
 }
 
 // leaderTime returns the cluster's time. A follower asks the leader: its own machine knows only the
 // time of the last entry.
-func (c *core) leaderTime(ctx context.Context) (time.Time, error) {
+func (n *Node) leaderTime(ctx context.Context) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	if err := c.reads.Wait(ctx); err != nil { // the leader's clock runs once it serves
+	if err := n.reads.Wait(ctx); err != nil { // the leader's clock runs once it serves
 		return time.Time{}, err
 	}
-	leader := c.replica.Leader()
-	if leader == c.node.id {
-		return c.now(), nil
+	leader := n.replica.Leader()
+	if leader == n.id {
+		return n.now(), nil
 	}
-	conn, err := c.node.port.Conn(leader)
+	conn, err := n.port.Conn(leader)
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -104,14 +104,14 @@ func (c *core) leaderTime(ctx context.Context) (time.Time, error) {
 }
 
 // newestView returns a view with all that was acknowledged before.
-func (c *core) newestView(ctx context.Context) (*fsm.View, error) {
-	if err := c.reads.Wait(ctx); err != nil {
+func (n *Node) newestView(ctx context.Context) (*fsm.View, error) {
+	if err := n.reads.Wait(ctx); err != nil {
 		return nil, err
 	}
-	return c.node.machine.View()
+	return n.machine.View()
 }
 
-func (c *core) purges(ctx context.Context) (backup.Purges, error) { return c.newestView(ctx) }
+func (n *Node) purges(ctx context.Context) (backup.Purges, error) { return n.newestView(ctx) }
 
 // archiveHead returns the header of an archive of a view, and the tokens and rules that it holds.
 func archiveHead(view *fsm.View, at time.Time) (snapshot.Header, snapshot.Access, error) {
@@ -124,8 +124,8 @@ func archiveHead(view *fsm.View, at time.Time) (snapshot.Header, snapshot.Access
 }
 
 // unchangedSince reports whether the cluster has what an archive holds. Tokens and rules make no revision.
-func (c *core) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool, err error) {
-	view, err := c.newestView(ctx)
+func (n *Node) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool, err error) {
+	view, err := n.newestView(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -140,19 +140,19 @@ func (c *core) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool,
 
 // backupTurn returns how many members come before this node when an archive is due: the
 // leader, which has most to do, is the last.
-func (c *core) backupTurn() (before int, able bool) {
-	info := c.node.machine.Info()
-	servers, leader := c.replica.Configuration().Servers, c.replica.Leader()
+func (n *Node) backupTurn() (before int, able bool) {
+	info := n.machine.Info()
+	servers, leader := n.replica.Configuration().Servers, n.replica.Leader()
 	slices.SortFunc(servers, func(a, b membership.Server) int {
 		return cmp.Or(int(boolNumber(a.ID == leader)-boolNumber(b.ID == leader)), cmp.Compare(a.ID, b.ID))
 	})
-	before = slices.IndexFunc(servers, func(s membership.Server) bool { return s.ID == c.node.id })
+	before = slices.IndexFunc(servers, func(s membership.Server) bool { return s.ID == n.id })
 	return before, before >= 0 && leader != "" && info.Generation != 0 && !info.Importing
 }
 
 // writeArchive writes an archive of all that was acknowledged before.
-func (c *core) writeArchive(ctx context.Context, f io.Writer, at time.Time) (err error) {
-	view, err := c.newestView(ctx)
+func (n *Node) writeArchive(ctx context.Context, f io.Writer, at time.Time) (err error) {
+	view, err := n.newestView(ctx)
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func (c *core) writeArchive(ctx context.Context, f io.Writer, at time.Time) (err
 	if err := access.Each(w.Append); err != nil {
 		return err
 	}
-	reading, read := flowcontrol.NewThrottle(archiveRate, &c.node.machine.Disk().Pacer), 0
+	reading, read := flowcontrol.NewThrottle(archiveRate, &n.machine.Disk().Pacer), 0
 	var encoded []byte
 	err = view.ExportAll(ctx, "", "", func(item snapshot.Item) error {
 		encoded = snapshot.AppendItem(encoded[:0], item)

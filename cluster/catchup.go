@@ -22,8 +22,7 @@ import (
 
 // openCatchUp makes both sides of catching up: the node's own fetches, and the
 // checkpoints that others fetch from it.
-func (c *core) openCatchUp() error {
-	n := c.node
+func (n *Node) openCatchUp() error {
 	source, err := catchup.NewSource(catchup.SourceConfig{
 		Dir: filepath.Join(n.dir.Path(), "send", "catchup"), FS: n.dir.FS(), Checkpoint: n.machine.Checkpoint, Keys: n.keys,
 		BytesPerSecond: n.cfg.Tuning.FetchBytesPerSecond, Pacer: &n.machine.Disk().Pacer, Logger: n.part("catchup"),
@@ -31,41 +30,41 @@ func (c *core) openCatchUp() error {
 	if err != nil {
 		return &halt.Error{Reason: halt.Directory, Where: n.dir.Path(), Err: err}
 	}
-	c.source = source
-	c.catchUp = catchup.New(catchup.Config{
-		Dir: filepath.Join(n.dir.Path(), "fetch"), FS: n.dir.FS(), Members: catchUpPeers{c}, Reach: c.reach, Adopt: c.adopt,
+	n.source = source
+	n.catchUp = catchup.New(catchup.Config{
+		Dir: filepath.Join(n.dir.Path(), "fetch"), FS: n.dir.FS(), Members: catchUpPeers{n}, Reach: n.reach, Adopt: n.adopt,
 		Free: func() (uint64, error) { s, err := n.space(); return s.free, err }, Keys: n.keys, Halt: n.halt, Logger: n.part("catchup"),
 	})
 	return nil
 }
 
-func (c *core) reach() (last, applied uint64) {
-	applied, _ = c.node.machine.Applied()
-	return max(c.replica.LastIndex(), applied), applied
+func (n *Node) reach() (last, applied uint64) {
+	applied, _ = n.machine.Applied()
+	return max(n.replica.LastIndex(), applied), applied
 }
 
 // adopt takes over a checkpoint that was fetched, while raft is stopped.
-func (c *core) adopt(ctx context.Context, dir string, meta fsm.Meta) error {
-	if err := c.vet(ctx, dir); err != nil {
+func (n *Node) adopt(ctx context.Context, dir string, meta fsm.Meta) error {
+	if err := n.vet(ctx, dir); err != nil {
 		return err
 	}
-	resume, err := c.replica.Quiesce(context.WithoutCancel(ctx))
+	resume, err := n.replica.Quiesce(context.WithoutCancel(ctx))
 	if err != nil {
 		return &halt.Error{Reason: halt.Hung, Where: "raft", Err: fmt.Errorf("stop raft to take over a checkpoint: %w", err)}
 	}
 	defer resume()
-	return consensus.Adopt(c.raftConfig(), dir, meta)
+	return consensus.Adopt(n.raftConfig(), dir, meta)
 }
 
 // catchUpPeers is catchup.Members.
-type catchUpPeers struct{ core *core }
+type catchUpPeers struct{ node *Node }
 
 // IDs implements catchup.Members.
-func (p catchUpPeers) IDs() []string { return p.core.roster.others() }
+func (p catchUpPeers) IDs() []string { return p.node.roster.others() }
 
 // Log implements catchup.Members.
 func (p catchUpPeers) Log(ctx context.Context, node string, q catchup.LogRequest) (catchup.Log, error) {
-	r, err := ask(ctx, p.core, node, peerpb.PeerClient.Log, &peerpb.LogRequest{
+	r, err := ask(ctx, p.node, node, peerpb.PeerClient.Log, &peerpb.LogRequest{
 		Keep: q.Keep, From: q.From, Source: q.Progress.Source, Fetched: uint64(q.Progress.Done), Total: uint64(q.Progress.Total),
 	})
 	if err != nil {
@@ -77,10 +76,10 @@ func (p catchUpPeers) Log(ctx context.Context, node string, q catchup.LogRequest
 // Manifest implements catchup.Remote. A state is taken over only from a member that
 // does not contradict what was committed here.
 func (p catchUpPeers) Manifest(ctx context.Context, node, id string, minIndex uint64, preparing func(prepared, total int64)) (*catchup.Manifest, error) {
-	if err := p.core.roster.recall(ctx, node); err != nil {
+	if err := p.node.roster.recall(ctx, node); err != nil {
 		return nil, err
 	}
-	client, err := p.core.peer(node)
+	client, err := p.node.peer(node)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +88,7 @@ func (p catchUpPeers) Manifest(ctx context.Context, node, id string, minIndex ui
 
 // Read implements catchup.Remote.
 func (p catchUpPeers) Read(ctx context.Context, node, id, file string, offset int64, take func([]byte) error) error {
-	client, err := p.core.peer(node)
+	client, err := p.node.peer(node)
 	if err != nil {
 		return err
 	}
@@ -98,40 +97,40 @@ func (p catchUpPeers) Read(ctx context.Context, node, id, file string, offset in
 
 // Log implements peerpb.PeerServer.
 func (p *peerServer) Log(ctx context.Context, r *peerpb.LogRequest) (*peerpb.LogResponse, error) {
-	c, caller, err := p.fromMember(ctx)
+	caller, err := p.fromMember(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if r.GetKeep() {
-		c.replica.hold(caller, r.GetFrom())
-		c.fetchers.heard(caller, catchup.Progress{Source: r.GetSource(), Index: r.GetFrom(), Done: int64(r.GetFetched()), Total: int64(r.GetTotal())})
+		p.node.replica.hold(caller, r.GetFrom())
+		p.node.fetchers.heard(caller, catchup.Progress{Source: r.GetSource(), Index: r.GetFrom(), Done: int64(r.GetFetched()), Total: int64(r.GetTotal())})
 	}
-	resp := &peerpb.LogResponse{Leads: c.replica.IsLeader()}
-	resp.FirstIndex, resp.LastIndex = c.replica.reach()
+	resp := &peerpb.LogResponse{Leads: p.node.replica.IsLeader()}
+	resp.FirstIndex, resp.LastIndex = p.node.replica.reach()
 	resp.AppliedIndex, _ = p.node.machine.Applied()
 	return resp, nil
 }
 
 // Checkpoint implements peerpb.PeerServer.
 func (p *peerServer) Checkpoint(r *peerpb.CheckpointRequest, stream grpc.ServerStreamingServer[peerpb.CheckpointResponse]) error {
-	c, _, err := p.fromMember(stream.Context())
+	_, err := p.fromMember(stream.Context())
 	if err == nil {
-		err = c.sound()
+		err = p.node.sound()
 	}
 	if err == nil {
-		err = c.source.SendManifest(r, stream)
+		err = p.node.source.SendManifest(r, stream)
 	}
 	return err
 }
 
 // ReadCheckpoint implements peerpb.PeerServer.
 func (p *peerServer) ReadCheckpoint(r *peerpb.ReadCheckpointRequest, stream grpc.ServerStreamingServer[peerpb.ReadCheckpointResponse]) error {
-	c, _, err := p.fromMember(stream.Context())
+	_, err := p.fromMember(stream.Context())
 	if err == nil {
-		err = c.sound()
+		err = p.node.sound()
 	}
 	if err == nil {
-		err = c.source.SendFile(r, stream)
+		err = p.node.source.SendFile(r, stream)
 	}
 	return err
 }

@@ -36,14 +36,13 @@ func (n *Node) Crash() {
 var errCrash = errors.New("crashed on purpose")
 
 func (n *Node) close(ctx context.Context) error {
-	if n.health != nil {
-		n.health.Shutdown()
+	if n.grpcHealth != nil {
+		n.grpcHealth.Shutdown()
 	}
 	n.isReady.Store(false)
-	c := n.core.Load()
-	stopped := n.Err() != nil
-	if c != nil && !stopped {
-		n.handOver(ctx, c)
+	built, stopped := n.built.Load(), n.Err() != nil
+	if built && !stopped {
+		n.handOver(ctx)
 	}
 	errs := n.closeServers(ctx)
 	if n.trail != nil {
@@ -51,8 +50,8 @@ func (n *Node) close(ctx context.Context) error {
 	}
 	n.tasks.Close()
 	n.quarantining.Wait()
-	if c != nil {
-		errs = append(errs, c.close(ctx, !stopped))
+	if built {
+		errs = append(errs, n.closeComponents(ctx, !stopped))
 	}
 	if n.peers != nil {
 		drain, cancel := context.WithTimeout(ctx, time.Second)
@@ -79,13 +78,13 @@ func (n *Node) close(ctx context.Context) error {
 
 // handOver gives the leadership to another voter, so that the cluster does
 // not have to miss this node first.
-func (n *Node) handOver(ctx context.Context, c *core) {
-	if !c.replica.IsLeader() || len(c.replica.voters()) < 2 {
+func (n *Node) handOver(ctx context.Context) {
+	if !n.replica.IsLeader() || len(n.replica.voters()) < 2 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	if err := c.replica.Transfer(ctx, ""); err != nil {
+	if err := n.replica.Transfer(ctx, ""); err != nil {
 		n.log.Warn("leadership was not handed over", "error", err)
 	}
 }

@@ -27,7 +27,7 @@ const (
 )
 
 // lookForConditions tells the board what holds now.
-func (c *core) lookForConditions() { postConditions(c.node.board, c.see()) }
+func (n *Node) lookForConditions() { postConditions(n.board, n.see()) }
 
 // postConditions tells a board what holds of what a node sees.
 func postConditions(board *condition.Board, s *sight) {

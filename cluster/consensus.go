@@ -232,23 +232,22 @@ func (r *replica) Quiesce(ctx context.Context) (resume func(), err error) {
 	}, nil
 }
 
-func (c *core) openRaft() (*consensus.Replica, error) {
-	cfg := c.raftConfig()
-	cfg.Streams = consensus.StreamsOf(recalling{c.node.port.Raft(), c.roster})
+func (n *Node) openRaft() (*consensus.Replica, error) {
+	cfg := n.raftConfig()
+	cfg.Streams = consensus.StreamsOf(recalling{n.port.Raft(), n.roster})
 	return consensus.Open(cfg)
 }
 
-func (c *core) raftConfig() consensus.Config {
-	n := c.node
+func (n *Node) raftConfig() consensus.Config {
 	return consensus.Config{
 		ID: n.id, Dir: n.dir.Path(), FS: n.dir.FS(), LogStore: n.cfg.LogStore, Machine: timedMachine{n.machine, n.writes}, Keys: n.keys,
 		Logger: n.part("raft"), Halt: n.halt, Timeouts: n.cfg.Tuning.Raft, Retention: n.retention(),
-		OnApplied:       c.applied,
+		OnApplied:       n.applied,
 		OnAppend:        n.writes.appended,
-		OnSwapped:       c.swapped,
-		OnLeadership:    func(l consensus.Leadership) { c.proposer.OnLeadership(propose.Leadership(l)) },
-		OnConfiguration: c.configured,
-		OnOffer:         c.catchUp.OnOffer,
-		Sound:           c.sound,
+		OnSwapped:       n.swapped,
+		OnLeadership:    func(l consensus.Leadership) { n.proposer.OnLeadership(propose.Leadership(l)) },
+		OnConfiguration: n.configured,
+		OnOffer:         n.catchUp.OnOffer,
+		Sound:           n.sound,
 	}
 }

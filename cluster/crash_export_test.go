@@ -7,7 +7,6 @@ import "github.com/hawserdb/hawser/cluster/consensus"
 
 // Reach returns n's term and the last entry that its log or its state has.
 func Reach(n *Node) (term, last uint64) {
-	c := n.core.Load()
-	last, _ = c.reach()
-	return get(c.replica, (*consensus.Replica).Standing).Term, last
+	last, _ = n.reach()
+	return get(n.replica, (*consensus.Replica).Standing).Term, last
 }

@@ -15,14 +15,13 @@ import (
 )
 
 // newDetector starts to watch the leader.
-func (c *core) newDetector() *failover.Detector {
-	n := c.node
+func (n *Node) newDetector() *failover.Detector {
 	return failover.New(failover.Config{
 		Self:      n.id,
-		Standing:  func() consensus.Standing { return get(c.replica, (*consensus.Replica).Standing) },
-		LastEntry: c.replica.lastEntry, Voters: c.replica.voters, Campaign: c.replica.campaign,
-		Fetching: func() bool { return c.catchUp.Progress().Source != "" },
-		Liveness: c.liveness, Answered: c.answered, Refused: peer.Refused, Ping: c.ping, Ask: c.askSuspicion, Logger: n.part("detect"),
+		Standing:  func() consensus.Standing { return get(n.replica, (*consensus.Replica).Standing) },
+		LastEntry: n.replica.lastEntry, Voters: n.replica.voters, Campaign: n.replica.campaign,
+		Fetching: func() bool { return n.catchUp.Progress().Source != "" },
+		Liveness: n.liveness, Answered: n.answered, Refused: peer.Refused, Ping: n.ping, Ask: n.askSuspicion, Logger: n.part("detect"),
 		Dial: func(ctx context.Context, id string) (failover.Line, error) {
 			line, err := n.port.DialLine(ctx, id)
 			if err != nil {
@@ -34,14 +33,14 @@ func (c *core) newDetector() *failover.Detector {
 }
 
 // ping asks whether the process of a node answers.
-func (c *core) ping(ctx context.Context, id string) error {
-	_, err := ask(ctx, c, id, peerpb.PeerClient.Ping, &peerpb.PingRequest{})
+func (n *Node) ping(ctx context.Context, id string) error {
+	_, err := ask(ctx, n, id, peerpb.PeerClient.Ping, &peerpb.PingRequest{})
 	return err
 }
 
 // askSuspicion asks a voter whether it takes the leader of a term for gone.
-func (c *core) askSuspicion(ctx context.Context, voter, leader string, term uint64) (policy.Answer, error) {
-	r, err := ask(ctx, c, voter, peerpb.PeerClient.Suspicion, &peerpb.SuspicionRequest{Leader: leader, Term: term})
+func (n *Node) askSuspicion(ctx context.Context, voter, leader string, term uint64) (policy.Answer, error) {
+	r, err := ask(ctx, n, voter, peerpb.PeerClient.Suspicion, &peerpb.SuspicionRequest{Leader: leader, Term: term})
 	if err != nil {
 		return policy.Answer{}, err
 	}
@@ -58,15 +57,14 @@ func (p *peerServer) Ping(context.Context, *peerpb.PingRequest) (*peerpb.PingRes
 
 // Suspicion implements peerpb.PeerServer.
 func (p *peerServer) Suspicion(ctx context.Context, r *peerpb.SuspicionRequest) (*peerpb.SuspicionResponse, error) {
-	c, err := p.node.joined()
-	if err != nil {
+	if err := p.node.checkJoined(); err != nil {
 		return nil, err
 	}
 	caller, _ := peer.RemoteFrom(ctx)
-	if !c.roster.isMember(caller.NodeID) {
+	if !p.node.roster.isMember(caller.NodeID) {
 		return nil, &hawser.Error{Code: hawser.CodeRefused, Op: "suspicion", Key: caller.NodeID, Msg: "only members may ask"}
 	}
-	a := c.detector.Answer(r.GetLeader(), r.GetTerm())
+	a := p.node.detector.Answer(r.GetLeader(), r.GetTerm())
 	return &peerpb.SuspicionResponse{
 		Node: a.Voter, Term: a.Term, Suspects: a.Suspects, Reason: a.Reason,
 		LastTerm: a.Log.Term, LastIndex: a.Log.Index, MayLead: a.MayLead, Stands: a.Stands,

@@ -15,52 +15,51 @@ import (
 
 // newChecker makes the node's checker of digests, which compares what is applied from now
 // on and asks others once it is started.
-func (c *core) newChecker() (*digest.Checker, error) {
-	n := c.node
+func (n *Node) newChecker() (*digest.Checker, error) {
 	return digest.New(digest.Config{
-		Self: n.id, Marks: n.machine.Marks, Peers: digestPeers{c}, Halt: n.halt, Logger: n.part("digest"),
+		Self: n.id, Marks: n.machine.Marks, Peers: digestPeers{n}, Halt: n.halt, Logger: n.part("digest"),
 	})
 }
 
 // sound returns why this node's state is not to be given to another one.
-func (c *core) sound() error {
-	if err := c.node.Err(); err != nil {
+func (n *Node) sound() error {
+	if err := n.Err(); err != nil {
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "give the state", Msg: "this node stops itself", Err: err}
 	}
-	return c.digests.Doubt()
+	return n.digests.Doubt()
 }
 
 // vet asks the other members whether they have had the state in dir too, which
 // was fetched from one of them.
-func (c *core) vet(ctx context.Context, dir string) error {
-	marks, err := fsm.ReadMarks(dir, fsm.Options{FS: c.node.dir.FS(), Keys: c.node.keys})
+func (n *Node) vet(ctx context.Context, dir string) error {
+	marks, err := fsm.ReadMarks(dir, fsm.Options{FS: n.dir.FS(), Keys: n.keys})
 	if err != nil || marks.Checked.Index == 0 {
 		return err
 	}
-	if err := c.digests.Vet(ctx, c.roster.others(), marks); err != nil {
+	if err := n.digests.Vet(ctx, n.roster.others(), marks); err != nil {
 		return fmt.Errorf("a fetched state is not taken over: %w", err)
 	}
 	return nil
 }
 
 // digestPeers is digest.Peers.
-type digestPeers struct{ core *core }
+type digestPeers struct{ node *Node }
 
 // Voters implements digest.Peers.
-func (p digestPeers) Voters() []string { return p.core.replica.voters() }
+func (p digestPeers) Voters() []string { return p.node.replica.voters() }
 
 // Compare implements digest.Peers.
 func (p digestPeers) Compare(ctx context.Context, node string, own fsm.Mark) (theirs uint64, known bool, err error) {
-	r, err := ask(ctx, p.core, node, peerpb.PeerClient.Compare, &peerpb.CompareRequest{Index: own.Index, Digest: own.Digest})
+	r, err := ask(ctx, p.node, node, peerpb.PeerClient.Compare, &peerpb.CompareRequest{Index: own.Index, Digest: own.Digest})
 	return r.GetDigest(), r.GetKnown(), err
 }
 
 // Compare implements peerpb.PeerServer.
 func (p *peerServer) Compare(ctx context.Context, r *peerpb.CompareRequest) (*peerpb.CompareResponse, error) {
-	c, caller, err := p.fromMember(ctx)
+	caller, err := p.fromMember(ctx)
 	if err != nil {
 		return nil, err
 	}
-	own, known := c.digests.Compare(caller, fsm.Mark{Index: r.GetIndex(), Digest: r.GetDigest()})
+	own, known := p.node.digests.Compare(caller, fsm.Mark{Index: r.GetIndex(), Digest: r.GetDigest()})
 	return &peerpb.CompareResponse{Known: known, Digest: own}, nil
 }

@@ -82,15 +82,15 @@ func (w *diskWatch) hasRoom(s space) bool {
 
 // lookAtDisks judges the disks of the voters: its own, and the others by their last answers to this
 // node as their leader.
-func (c *core) lookAtDisks(own space) {
-	c.disks.observe(c.node.id, own)
-	voters := c.replica.voters()
+func (n *Node) lookAtDisks(own space) {
+	n.disks.observe(n.id, own)
+	voters := n.replica.voters()
 	for _, id := range voters {
-		if f, told := c.tracker.Follower(id); told {
-			c.disks.observe(id, space{free: f.FreeBytes, total: f.TotalBytes, mark: f.MinFreeBytes})
+		if f, told := n.tracker.Follower(id); told {
+			n.disks.observe(id, space{free: f.FreeBytes, total: f.TotalBytes, mark: f.MinFreeBytes})
 		}
 	}
-	c.storageFull.Store(c.disks.full(voters))
+	n.storageFull.Store(n.disks.full(voters))
 }
 
 // forget drops what is known of nodes that are no longer members.

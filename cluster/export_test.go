@@ -23,29 +23,26 @@ func Digest(ctx context.Context, n *Node) (hawser.Hash, error) { return n.machin
 // AskToStand has n ask another node to stand for election against the leader of a
 // term, as a leader that does badly does.
 func AskToStand(ctx context.Context, n *Node, voter string, term uint64) error {
-	c, err := n.joined()
-	if err != nil {
+	if err := n.checkJoined(); err != nil {
 		return err
 	}
-	return c.askToStand(ctx, voter, term)
+	return n.askToStand(ctx, voter, term)
 }
 
 // Term is the term of n's raft, and ID how others know it.
 func Term(n *Node) (term uint64, id string) {
-	c, err := n.joined()
-	if err != nil {
+	if !n.hasJoined() {
 		return 0, n.id
 	}
-	return get(c.replica, (*consensus.Replica).Standing).Term, n.id
+	return get(n.replica, (*consensus.Replica).Standing).Term, n.id
 }
 
 // WithoutLeader returns what n says of itself while it knows no leader.
 func WithoutLeader(n *Node) []condition.Finding {
-	c, err := n.joined()
-	if err != nil {
+	if !n.hasJoined() {
 		return nil
 	}
-	return leaderMissing(c.see())
+	return leaderMissing(n.see())
 }
 
 // CheckCertificate is checkCertificate.
@@ -53,11 +50,11 @@ func (c Config) CheckCertificate(now time.Time) error { return c.checkCertificat
 
 // Submit proposes a command at n, which leads.
 func Submit(ctx context.Context, n *Node, c fsm.Command) (fsm.Result, error) {
-	return n.core.Load().proposer.Submit(ctx, c)
+	return n.proposer.Submit(ctx, c)
 }
 
 // Proposed is what n has proposed.
-func Proposed(n *Node) propose.Stats { return n.core.Load().proposer.Stats() }
+func Proposed(n *Node) propose.Stats { return n.proposer.Stats() }
 
 // FeatureLevel is that of n's machine.
 func FeatureLevel(n *Node) uint32 { return n.machine.Info().Level }

@@ -17,26 +17,25 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-func (c *core) openGossip(ctx context.Context) error {
-	n := c.node
+func (n *Node) openGossip(ctx context.Context) error {
 	id, _ := n.dir.Node().State().Identity()
 	key, other := n.secret.gossipKeys()
 	cfg := gossip.Config{
 		ID: n.id, BindAddr: n.cfg.GossipAddr, AdvertiseAddr: n.cfg.gossipAdvertise(), Key: key,
 		OtherKey: other, UseOther: n.port.OtherSecretNeeded,
-		ClusterLabel: hex.EncodeToString(id[:]), Meta: c.meta(), Seeds: func() []string { return c.gossipSeeds(ctx) },
+		ClusterLabel: hex.EncodeToString(id[:]), Meta: n.meta(), Seeds: func() []string { return n.gossipSeeds(ctx) },
 		RejoinEvery: rejoinEvery, Ports: n.cfg.Tuning.Ports, Logger: n.part("gossip"),
 	}
 	if network := n.cfg.Tuning.Network; network != nil {
 		cfg.Dial, cfg.Delivers = network.DialContext, network.Delivers
 	}
-	pool, err := whenNamed(ctx, n.log, func() (*gossip.Pool, error) { //nolint:contextcheck // lives until core.close
+	pool, err := whenNamed(ctx, n.log, func() (*gossip.Pool, error) { //nolint:contextcheck // lives until Close
 		return gossip.Open(cfg)
 	})
 	if err != nil {
 		return err
 	}
-	c.pool.Store(pool)
+	n.pool.Store(pool)
 	return nil
 }
 
@@ -45,20 +44,19 @@ func (c *core) openGossip(ctx context.Context) error {
 const rejoinEvery = 2 * time.Second
 
 // meta describes this node to the others.
-func (c *core) meta() gossip.Meta {
-	n := c.node
+func (n *Node) meta() gossip.Meta {
 	id, _ := n.dir.Node().State().Identity()
 	applied, _ := n.machine.Applied()
 	m := gossip.Meta{
 		PeerAddress: n.peerAddr, ClientAddress: n.clientAddr, HTTPAddress: n.httpAddr,
-		Leader: c.leads(), Term: c.replica.Term(), AppliedIndex: applied, FeatureLevel: fsm.MaxLevel,
+		Leader: n.Leads(), Term: n.replica.Term(), AppliedIndex: applied, FeatureLevel: fsm.MaxLevel,
 		BootID: n.bootID, Version: n.cfg.Version,
 	}
 	copy(m.ClusterID[:], id[:])
 	if s, ok := n.lastSpace.Load().(space); ok {
 		m.FreeBytes = s.free
 	}
-	if self, member := c.replica.Configuration().Find(n.id); member {
+	if self, member := n.replica.Configuration().Find(n.id); member {
 		m.Role = gossip.RoleStandby
 		if self.Voter {
 			m.Role = gossip.RoleVoter
@@ -67,16 +65,16 @@ func (c *core) meta() gossip.Meta {
 	return m
 }
 
-func (c *core) gossipAddress() string {
-	if pool := c.pool.Load(); pool != nil {
+func (n *Node) gossipAddress() string {
+	if pool := n.pool.Load(); pool != nil {
 		return pool.Address()
 	}
 	return ""
 }
 
 // members returns what gossip lists, by id.
-func (c *core) members() map[string]gossip.Member {
-	pool := c.pool.Load()
+func (n *Node) members() map[string]gossip.Member {
+	pool := n.pool.Load()
 	if pool == nil {
 		return nil
 	}
@@ -88,8 +86,8 @@ func (c *core) members() map[string]gossip.Member {
 }
 
 // liveness is membership.Gossip.
-func (c *core) liveness(id string) policy.Liveness {
-	m, listed := c.members()[id]
+func (n *Node) liveness(id string) policy.Liveness {
+	m, listed := n.members()[id]
 	if !listed {
 		return policy.Unknown
 	}
@@ -105,11 +103,11 @@ func (c *core) liveness(id string) policy.Liveness {
 }
 
 // answered returns the part of gossip's probes of late that a node has answered.
-func (c *core) answered(id string) float64 { return c.members()[id].Answered }
+func (n *Node) answered(id string) float64 { return n.members()[id].Answered }
 
 // clientAddress returns where the node id serves clients, as far as known.
-func (c *core) clientAddress(id string) string {
-	if addrs, known := c.addresses.Load(id); known {
+func (n *Node) clientAddress(id string) string {
+	if addrs, known := n.addresses.Load(id); known {
 		return addrs.(string)
 	}
 	return ""
@@ -117,13 +115,13 @@ func (c *core) clientAddress(id string) string {
 
 // gossipSeeds asks the members that gossip does not list as alive where they
 // gossip.
-func (c *core) gossipSeeds(ctx context.Context) (seeds []string) {
-	missed := slices.DeleteFunc(c.node.book.IDs(), func(id string) bool { return id == c.node.id || c.liveness(id) == policy.Alive })
+func (n *Node) gossipSeeds(ctx context.Context) (seeds []string) {
+	missed := slices.DeleteFunc(n.book.IDs(), func(id string) bool { return id == n.id || n.liveness(id) == policy.Alive })
 	for a := range async.PollEach(ctx, askTime, missed, func(ctx context.Context, id string) (*peerpb.TermResponse, error) {
-		return c.askTerm(ctx, id, &peerpb.TermRequest{})
+		return n.askTerm(ctx, id, &peerpb.TermRequest{})
 	}) {
 		if addr := a.Value.GetGossipAddress(); addr != "" {
-			c.addresses.Store(a.Node, a.Value.GetClientAddress())
+			n.addresses.Store(a.Node, a.Value.GetClientAddress())
 			seeds = append(seeds, addr)
 		}
 	}
@@ -131,17 +129,17 @@ func (c *core) gossipSeeds(ctx context.Context) (seeds []string) {
 }
 
 // learnAddresses takes up what gossip says of the members' addresses.
-func (c *core) learnAddresses() error {
+func (n *Node) learnAddresses() error {
 	var known []membership.Address
-	configuration := c.replica.Configuration()
-	for id, m := range c.members() {
+	configuration := n.replica.Configuration()
+	for id, m := range n.members() {
 		if !m.MetaKnown || m.Liveness != gossip.Alive {
 			continue
 		}
-		c.addresses.Store(id, m.Meta.ClientAddress)
-		if _, member := configuration.Find(id); member && id != c.node.id {
+		n.addresses.Store(id, m.Meta.ClientAddress)
+		if _, member := configuration.Find(id); member && id != n.id {
 			known = append(known, membership.Address{ID: id, Peer: m.Meta.PeerAddress})
 		}
 	}
-	return c.node.book.Learn(known...)
+	return n.book.Learn(known...)
 }

@@ -23,16 +23,16 @@ const shapeEvery = 500 * time.Millisecond
 const standTime = 5 * time.Second
 
 // handOverWhenSlow is the [leader.Job] that hands the leadership on when this node leads badly.
-func (c *core) handOverWhenSlow(ctx context.Context, t leader.Term) {
+func (n *Node) handOverWhenSlow(ctx context.Context, t leader.Term) {
 	since := time.Now()
 	async.Every(ctx, shapeEvery, func() {
-		to, reason := policy.HandOver(c.tenure(time.Since(since)))
+		to, reason := policy.HandOver(n.tenure(time.Since(since)))
 		if to == "" {
 			return
 		}
 		t.Logger.Warn("this node leads badly and hands the leadership on", "to", to, "reason", reason)
 		// Raft's own transfer would wait until the other has this node's log.
-		if err := c.askToStand(ctx, to, t.Number); err != nil && ctx.Err() == nil {
+		if err := n.askToStand(ctx, to, t.Number); err != nil && ctx.Err() == nil {
 			t.Logger.Warn("the leadership could not be handed on", "to", to, "error", err)
 		}
 		since = time.Now()
@@ -40,35 +40,34 @@ func (c *core) handOverWhenSlow(ctx context.Context, t leader.Term) {
 }
 
 // askToStand has a voter stand for election against this leader.
-func (c *core) askToStand(ctx context.Context, voter string, term uint64) error {
+func (n *Node) askToStand(ctx context.Context, voter string, term uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, standTime)
 	defer cancel()
-	_, err := ask(ctx, c, voter, peerpb.PeerClient.Stand, &peerpb.StandRequest{Term: term})
+	_, err := ask(ctx, n, voter, peerpb.PeerClient.Stand, &peerpb.StandRequest{Term: term})
 	return err
 }
 
 // Stand implements peerpb.PeerServer.
 func (p *peerServer) Stand(ctx context.Context, r *peerpb.StandRequest) (*peerpb.StandResponse, error) {
-	c, err := p.node.joined()
-	if err != nil {
+	if err := p.node.checkJoined(); err != nil {
 		return nil, err
 	}
 	caller, _ := peer.RemoteFrom(ctx)
-	if leader := c.replica.Leader(); leader != caller.NodeID {
+	if leader := p.node.replica.Leader(); leader != caller.NodeID {
 		return nil, &hawser.Error{Code: hawser.CodeRefused, Op: "stand for election", Key: caller.NodeID, Msg: "only the leader may ask for it"}
 	}
-	return &peerpb.StandResponse{}, c.replica.campaign(ctx, r.GetTerm())
+	return &peerpb.StandResponse{}, p.node.replica.campaign(ctx, r.GetTerm())
 }
 
 // tenure is how this leader and the other voters do.
-func (c *core) tenure(leading time.Duration) policy.Tenure {
-	voters := c.replica.voters()
+func (n *Node) tenure(leading time.Duration) policy.Tenure {
+	voters := n.replica.voters()
 	t := policy.Tenure{
-		Leading: leading, Waiting: c.proposer.Stats().Waiting, Append: get(c.replica, (*consensus.Replica).AppendTime), Voters: len(voters),
+		Leading: leading, Waiting: n.proposer.Stats().Waiting, Append: get(n.replica, (*consensus.Replica).AppendTime), Voters: len(voters),
 	}
 	for _, id := range voters {
-		if f, told := c.tracker.Follower(id); told && id != c.node.id {
-			t.Others = append(t.Others, policy.Successor{ID: id, Contact: time.Since(f.Contact), LastIndex: f.LastIndex, Append: f.Append, Alive: c.liveness(id) == policy.Alive})
+		if f, told := n.tracker.Follower(id); told && id != n.id {
+			t.Others = append(t.Others, policy.Successor{ID: id, Contact: time.Since(f.Contact), LastIndex: f.LastIndex, Append: f.Append, Alive: n.liveness(id) == policy.Alive})
 		}
 	}
 	return t

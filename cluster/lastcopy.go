@@ -14,30 +14,30 @@ import (
 )
 
 // copies is the directory for copies of the state that are being read.
-func (c *core) copies() string { return filepath.Join(c.node.dir.Path(), "send", "copies") }
+func (n *Node) copies() string { return filepath.Join(n.dir.Path(), "send", "copies") }
 
 // lastCopy returns all that this node has, as of now: its state, and what its log has beyond
 // that. Only a leader tells which of the newest entries are committed, so a node that has
 // lost the others may hold acknowledged saves that its own state does not show.
-func (c *core) lastCopy(ctx context.Context) (service.LastCopy, error) {
-	raft := c.replica.now()
+func (n *Node) lastCopy(ctx context.Context) (service.LastCopy, error) {
+	raft := n.replica.now()
 	if raft == nil {
 		return service.LastCopy{}, errQuiesced
 	}
-	applied, _ := c.node.machine.Applied()
+	applied, _ := n.machine.Applied()
 	if last := raft.LastIndex(); last <= applied {
-		view, err := c.node.machine.View()
+		view, err := n.machine.View()
 		return service.LastCopy{View: view, Committed: applied, Last: applied, Close: func() error { return nil }}, err
 	}
-	files := c.node.dir.FS()
-	if err := files.MkdirAll(c.copies(), 0o700); err != nil {
+	files := n.dir.FS()
+	if err := files.MkdirAll(n.copies(), 0o700); err != nil {
 		return service.LastCopy{}, err
 	}
-	dir, err := disk.MakeTempDir(files, c.copies(), "")
+	dir, err := disk.MakeTempDir(files, n.copies(), "")
 	if err != nil {
 		return service.LastCopy{}, err
 	}
-	machine, err := c.copyMachine(dir)
+	machine, err := n.copyMachine(dir)
 	if err != nil {
 		return service.LastCopy{}, errors.Join(err, files.RemoveAll(dir))
 	}
@@ -55,13 +55,13 @@ func (c *core) lastCopy(ctx context.Context) (service.LastCopy, error) {
 }
 
 // copyMachine returns a machine in dir that has what the node's has.
-func (c *core) copyMachine(dir string) (*fsm.Machine, error) {
+func (n *Node) copyMachine(dir string) (*fsm.Machine, error) {
 	checkpoint := filepath.Join(dir, "checkpoint")
-	meta, err := c.node.machine.Checkpoint(checkpoint)
+	meta, err := n.machine.Checkpoint(checkpoint)
 	if err != nil {
 		return nil, err
 	}
-	machine, err := fsm.Open(filepath.Join(dir, "state"), fsm.Options{FS: c.node.dir.FS(), Logger: c.node.part("copy"), Keys: c.node.keys})
+	machine, err := fsm.Open(filepath.Join(dir, "state"), fsm.Options{FS: n.dir.FS(), Logger: n.part("copy"), Keys: n.keys})
 	if err != nil {
 		return nil, err
 	}

@@ -11,24 +11,23 @@ import (
 )
 
 // startJobs starts the jobs that this node does while it leads.
-func (c *core) startJobs() {
-	n := c.node
-	c.janitor = &gc.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return c.upgrade().due() }, Full: c.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
-	c.signals.Tokens, c.signals.Pacer, c.webhook.File = n.guard.Ending, &n.machine.Disk().Pacer, n.cfg.WebhookFile
-	c.signals.Waits = c.health
-	c.jobs = leader.Start(leader.Config{
-		Await: c.proposer.AwaitTerm, Submit: c.proposer.Submit, View: n.machine.View, Now: c.now, Logger: n.log,
+func (n *Node) startJobs() {
+	n.janitor = &gc.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return n.upgrade().due() }, Full: n.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
+	n.signals.Tokens, n.signals.Pacer, n.webhook.File = n.guard.Ending, &n.machine.Disk().Pacer, n.cfg.WebhookFile
+	n.signals.Waits = n.health
+	n.jobs = leader.Start(leader.Config{
+		Await: n.proposer.AwaitTerm, Submit: n.proposer.Submit, View: n.machine.View, Now: n.now, Logger: n.log,
 	}, leader.Jobs{
-		"janitor":  c.janitor.Run,
+		"janitor":  n.janitor.Run,
 		"sweeper":  gc.Sweep,
-		"handover": c.handOverWhenSlow,
-		"digest":   c.digests.Propose,
+		"handover": n.handOverWhenSlow,
+		"digest":   n.digests.Propose,
 		"trail":    audit.Tidy,
-		"members":  audit.TellMembers(c.configuredMembers, func() uint32 { return n.machine.Info().Level }),
+		"members":  audit.TellMembers(n.configuredMembers, func() uint32 { return n.machine.Info().Level }),
 		"quota":    ratelimit.Count,
-		"health":   c.health.Run,
-		"lease":    c.leases.Run,
-		"signals":  c.signals.Run,
-		"webhook":  c.webhook.Run,
+		"health":   n.health.Run,
+		"lease":    n.leases.Run,
+		"signals":  n.signals.Run,
+		"webhook":  n.webhook.Run,
 	})
 }

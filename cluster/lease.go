@@ -12,14 +12,14 @@ import (
 )
 
 // newLeases makes the table of the deadlines of leases.
-func (c *core) newLeases() *lease.Manager {
+func (n *Node) newLeases() *lease.Manager {
 	return lease.New(lease.Config{
-		Self: c.node.id, ReadyTerm: c.proposer.ReadyTerm, Health: c.health.State,
+		Self: n.id, ReadyTerm: n.proposer.ReadyTerm, Health: n.health.State,
 		Round: func(ctx context.Context) error {
-			_, err := c.reads.LeaderIndex(ctx)
+			_, err := n.reads.LeaderIndex(ctx)
 			return err
 		},
-		View: func() (lease.View, error) { return c.claims() },
+		View: func() (lease.View, error) { return n.claims() },
 	})
 }
 
@@ -29,8 +29,8 @@ type claims struct {
 	io.Closer
 }
 
-func (c *core) claims() (claims, error) {
-	view, err := c.node.machine.View()
+func (n *Node) claims() (claims, error) {
+	view, err := n.machine.View()
 	if err != nil {
 		return claims{}, err
 	}

@@ -47,7 +47,7 @@ func dialOnce[T any](ctx context.Context, d founderDialer, addr string, call fun
 func closeConn(conn *grpc.ClientConn) { _ = conn.Close() }
 
 // prepareMembership makes the founder or the joiner that run will use.
-func (n *Node) prepareMembership(c *core) error {
+func (n *Node) prepareMembership() error {
 	self := membership.Address{ID: n.id, Peer: n.peerAddr}
 	canonical, err := membership.CanonicalAddress(n.peerAddr)
 	if err != nil {
@@ -56,7 +56,7 @@ func (n *Node) prepareMembership(c *core) error {
 	self.Peer = canonical
 	dialer := founderDialer{port: n.port}
 	founding := membership.FounderConfig{
-		Self: self, Store: n.dir.Node(), Dialer: dialer, Replica: c.replica, FeatureLevel: fsm.MaxLevel, Logger: n.part("membership"),
+		Self: self, Store: n.dir.Node(), Dialer: dialer, Replica: n.replica, FeatureLevel: fsm.MaxLevel, Logger: n.part("membership"),
 	}
 	// A member has no use for its start line, which may be one of before it moved.
 	member := !n.dir.Node().State().ClusterID.IsZero()
@@ -80,7 +80,7 @@ func (n *Node) prepareMembership(c *core) error {
 
 func (n *Node) becomeMember(ctx context.Context) error {
 	if n.joiner != nil {
-		if n.core.Load().replica.HasState() {
+		if n.replica.HasState() {
 			return membership.MarkStarted(n.dir.Node())
 		}
 		return n.joiner.Run(ctx)
@@ -105,40 +105,39 @@ func (p *peerServer) Promise(ctx context.Context, r *peerpb.PromiseRequest) (*pe
 
 // Join implements peerpb.PeerServer.
 func (p *peerServer) Join(ctx context.Context, r *peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
-	c, err := p.node.joined()
-	if err != nil {
+	if err := p.node.checkJoined(); err != nil {
 		return nil, err
 	}
 	caller, _ := peer.RemoteFrom(ctx)
-	return c.taker.Take(ctx, r, caller.NodeID)
+	return p.node.taker.Take(ctx, r, caller.NodeID)
 }
 
 // askTerm is membership's question to one member.
-func (c *core) askTerm(ctx context.Context, id string, r *peerpb.TermRequest) (*peerpb.TermResponse, error) {
-	return ask(ctx, c, id, peerpb.PeerClient.Term, r)
+func (n *Node) askTerm(ctx context.Context, id string, r *peerpb.TermRequest) (*peerpb.TermResponse, error) {
+	return ask(ctx, n, id, peerpb.PeerClient.Term, r)
 }
 
 // configured follows changes of the configuration: who is no longer a member
 // is cut off and forgotten.
-func (c *core) configured(configuration consensus.Configuration) {
+func (n *Node) configured(configuration consensus.Configuration) {
 	ids := make([]string, len(configuration.Servers))
 	for i, s := range configuration.Servers {
 		ids[i] = s.ID
 	}
-	c.disks.forget(ids)
-	c.addresses.Range(func(id, _ any) bool {
+	n.disks.forget(ids)
+	n.addresses.Range(func(id, _ any) bool {
 		if !slices.Contains(ids, id.(string)) {
-			c.addresses.Delete(id)
+			n.addresses.Delete(id)
 		}
 		return true
 	})
 	if len(ids) == 0 {
 		return
 	}
-	for _, gone := range c.roster.replaced(ids) {
-		c.node.port.Drop(gone)
+	for _, gone := range n.roster.replaced(ids) {
+		n.port.Drop(gone)
 	}
-	if err := c.node.book.Retain(ids); err != nil {
-		c.node.halt(err)
+	if err := n.book.Retain(ids); err != nil {
+		n.halt(err)
 	}
 }

@@ -50,13 +50,10 @@ type number struct {
 // gauges go up and down.
 var gauges = []number{
 	{"hawser_ready", "1 while the node knows a leader and has caught up.", func(n *Node) float64 { return boolNumber(n.isReady.Load()) }},
-	{"hawser_leader", "1 while the node leads and serves.", func(n *Node) float64 {
-		c := n.core.Load()
-		return boolNumber(c != nil && c.proposer.ReadyTerm() != 0)
-	}},
-	{"hawser_term", "Raft term.", fromCore(func(c *core) float64 { return float64(c.replica.Term()) })},
-	{"hawser_commit_index", "Newest log index known to be committed.", fromCore(func(c *core) float64 { return float64(c.replica.CommitIndex()) })},
-	{"hawser_last_index", "Newest log index on this node.", fromCore(func(c *core) float64 { return float64(c.replica.LastIndex()) })},
+	{"hawser_leader", "1 while the node leads and serves.", func(n *Node) float64 { return boolNumber(n.Leads()) }},
+	{"hawser_term", "Raft term.", func(n *Node) float64 { return float64(n.replica.Term()) }},
+	{"hawser_commit_index", "Newest log index known to be committed.", func(n *Node) float64 { return float64(n.replica.CommitIndex()) }},
+	{"hawser_last_index", "Newest log index on this node.", func(n *Node) float64 { return float64(n.replica.LastIndex()) }},
 	{"hawser_applied_index", "Newest log index that the state machine reflects.", func(n *Node) float64 {
 		index, _ := n.machine.Applied()
 		return float64(index)
@@ -83,9 +80,9 @@ var gauges = []number{
 		}
 		return float64(marks.Checked.Index)
 	}},
-	{"hawser_replicas_differ", "1 while replicas differ and this node does not know yet whether a majority has its state; writes are refused.", fromCore(func(c *core) float64 {
-		return boolNumber(c.digests.Held() != nil)
-	})},
+	{"hawser_replicas_differ", "1 while replicas differ and this node does not know yet whether a majority has its state; writes are refused.", func(n *Node) float64 {
+		return boolNumber(n.digests.Held() != nil)
+	}},
 	{"hawser_encryption_pending_bytes", "Bytes of the node's files that are not under its newest encryption key yet.", func(n *Node) float64 {
 		rest, _ := n.encryption.rest()
 		return float64(rest)
@@ -118,24 +115,24 @@ var gauges = []number{
 var counters = []number{
 	{"hawser_snapshots_taken_total", "Times since the start that the state was made durable so that the log can be cut.", fromStats(func(s consensus.Stats) float64 { return float64(s.Snapshots) })},
 	{"hawser_installs_total", "Always 0: a node fetches checkpoints itself, and hawser_fetches_total counts them.", func(*Node) float64 { return 0 }},
-	{"hawser_fetches_total", "Checkpoints of the state fetched from other members and taken over since the start.", fromCore(func(c *core) float64 {
-		checkpoints, _ := c.catchUp.Fetched()
+	{"hawser_fetches_total", "Checkpoints of the state fetched from other members and taken over since the start.", func(n *Node) float64 {
+		checkpoints, _ := n.catchUp.Fetched()
 		return float64(checkpoints)
-	})},
-	{"hawser_fetched_bytes_total", "Bytes of such checkpoints that came since the start.", fromCore(func(c *core) float64 {
-		_, bytes := c.catchUp.Fetched()
+	}},
+	{"hawser_fetched_bytes_total", "Bytes of such checkpoints that came since the start.", func(n *Node) float64 {
+		_, bytes := n.catchUp.Fetched()
 		return float64(bytes)
-	})},
-	{"hawser_fetch_sent_bytes_total", "Bytes of checkpoints sent to members that fetch, since the start.", fromCore(func(c *core) float64 { return float64(c.source.Sent()) })},
+	}},
+	{"hawser_fetch_sent_bytes_total", "Bytes of checkpoints sent to members that fetch, since the start.", func(n *Node) float64 { return float64(n.source.Sent()) }},
 	{"hawser_raft_restarts_total", "Always 0: only nodes of earlier releases restart raft after a checkpoint from the leader.", func(*Node) float64 { return 0 }},
-	{"hawser_store_compactions_total", "Times since the start that the store was compacted because much had been removed.", fromMember(func(c *core) float64 {
-		return float64(c.compactor.Runs())
+	{"hawser_store_compactions_total", "Times since the start that the store was compacted because much had been removed.", fromMember(func(n *Node) float64 {
+		return float64(n.compactor.Runs())
 	})},
-	{"hawser_pruned_versions_total", "Versions that this node, as leader, removed by retention since the start.", fromMember(func(c *core) float64 {
-		return float64(c.janitor.Stats().Pruned)
+	{"hawser_pruned_versions_total", "Versions that this node, as leader, removed by retention since the start.", fromMember(func(n *Node) float64 {
+		return float64(n.janitor.Stats().Pruned)
 	})},
-	{"hawser_rewritten_segments_total", "Segments that this node, as leader, gave a new keyframe since the start.", fromMember(func(c *core) float64 {
-		return float64(c.janitor.Stats().Rewrites)
+	{"hawser_rewritten_segments_total", "Segments that this node, as leader, gave a new keyframe since the start.", fromMember(func(n *Node) float64 {
+		return float64(n.janitor.Stats().Rewrites)
 	})},
 	{"hawser_verified_versions_total", "Versions that this node rebuilt and found to be what was saved, since the start.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Verified) })},
 	{"hawser_bad_versions_total", "Versions that this node, as leader, marked bad since the start.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Bad) })},
@@ -153,7 +150,7 @@ var counters = []number{
 }
 
 func instancesOf(state hawser.HealthState) func(*Node) float64 {
-	return fromCore(func(c *core) float64 { return float64(c.health.Counts()[state]) })
+	return func(n *Node) float64 { return float64(n.health.Counts()[state]) }
 }
 
 func fromClients(read func(*clients) float64) func(*Node) float64 {
@@ -164,35 +161,25 @@ func fromClients(read func(*clients) float64) func(*Node) float64 {
 	}
 }
 
-func fromCore(read func(*core) float64) func(*Node) float64 {
-	return func(n *Node) float64 {
-		if c := n.core.Load(); c != nil {
-			return read(c)
-		}
-		return 0
-	}
-}
-
 // fromMember reads what runs once the node belongs to a cluster.
-func fromMember(read func(*core) float64) func(*Node) float64 {
+func fromMember(read func(*Node) float64) func(*Node) float64 {
 	return func(n *Node) float64 {
-		c, err := n.joined()
-		if err != nil {
+		if !n.hasJoined() {
 			return 0
 		}
-		return read(c)
+		return read(n)
 	}
 }
 
 func fromBackup(n *Node) backup.Status {
-	if c, err := n.joined(); err == nil {
-		return c.backups.Status()
+	if n.hasJoined() {
+		return n.backups.Status()
 	}
 	return backup.Status{}
 }
 
 func fromScrub(read func(scrub.Stats) float64) func(*Node) float64 {
-	return fromCore(func(c *core) float64 { return read(c.scrubber.Stats()) })
+	return func(n *Node) float64 { return read(n.scrubber.Stats()) }
 }
 
 func fromStore(read func(engine.Metrics) uint64) func(*Node) float64 {
@@ -206,7 +193,7 @@ func fromStore(read func(engine.Metrics) uint64) func(*Node) float64 {
 }
 
 func fromStats(read func(consensus.Stats) float64) func(*Node) float64 {
-	return fromCore(func(c *core) float64 { return read(get(c.replica, (*consensus.Replica).Stats)) })
+	return func(n *Node) float64 { return read(get(n.replica, (*consensus.Replica).Stats)) }
 }
 
 func boolNumber(b bool) float64 {

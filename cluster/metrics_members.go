@@ -45,11 +45,10 @@ func (memberMetrics) Describe(descs chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector. A member that never answered this leader has only
 // the metric silentSeconds, with an infinite value.
 func (c memberMetrics) Collect(metrics chan<- prometheus.Metric) {
-	core, err := c.node.joined()
-	if err != nil || !core.leads() {
+	if !c.node.hasJoined() || !c.node.Leads() {
 		return
 	}
-	for _, m := range core.others() {
+	for _, m := range c.node.others() {
 		if m.last.Contact.IsZero() {
 			metrics <- prometheus.MustNewConstMetric(memberDesc(silentSeconds, silentHelp), prometheus.GaugeValue, math.Inf(1), m.ID)
 			continue

@@ -14,18 +14,31 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/health"
+	grpchealth "google.golang.org/grpc/health"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/cluster/authz"
+	"github.com/hawserdb/hawser/cluster/backup"
+	"github.com/hawserdb/hawser/cluster/catchup"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/digest"
+	"github.com/hawserdb/hawser/cluster/failover"
+	"github.com/hawserdb/hawser/cluster/leader"
+	"github.com/hawserdb/hawser/cluster/leader/alert"
+	"github.com/hawserdb/hawser/cluster/leader/gc"
+	"github.com/hawserdb/hawser/cluster/leader/health"
+	"github.com/hawserdb/hawser/cluster/leader/lease"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cluster/propose"
 	"github.com/hawserdb/hawser/cluster/ratelimit"
+	"github.com/hawserdb/hawser/cluster/readindex"
+	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/service"
+	"github.com/hawserdb/hawser/cluster/watch"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/gossip"
 	"github.com/hawserdb/hawser/internal/async"
@@ -71,72 +84,126 @@ type machineClock struct{}
 // Now returns time.Now.
 func (machineClock) Now() time.Time { return time.Now() }
 
-// Node is one node of a cluster. Its methods may be called from any goroutine.
+// Node is one node of a cluster. Its methods are safe for concurrent use.
 type Node struct {
 	cfg     Config
 	log     *slog.Logger
+	tracer  *tracing.Tracer
 	id      string
 	started time.Time
-	// bootID is a random number of this start.
+	// bootID is a random number that identifies this run of the node.
 	bootID uint64
 
+	// Storage.
+
 	dir     *membership.Directory
-	book    *membership.Book
 	machine *fsm.Machine
-	port    *peer.Port
-	founder *membership.Founder
-	joiner  *membership.Joiner
-	service *service.Service
-	health  *health.Server
+	// keys and encryption are nil if the node's files are not encrypted.
+	keys       *encryption.Keys
+	encryption *encrypter
+	disks      *diskWatch
+	lastSpace  atomic.Value // holds a space
+	// storageFull caches the result of the last disk check. Every save reads it, while the disk
+	// reports behind it arrive only once per second.
+	storageFull atomic.Bool
+
+	// Ports and servers.
 
 	clientAddr, peerAddr, httpAddr string
 	secret                         *secret
-
-	// tracer follows calls that are traced.
-	tracer *tracing.Tracer
-	// guard decides who may do what.
+	port                           *peer.Port
+	// certificate is nil if the client port does not use TLS.
+	certificate *certificate
+	// connections accepts and limits the TCP connections of the client port.
+	connections    *clients
+	inside         inside
+	clients, peers *grpcServer
+	http           *httpServer
+	// exchanges serves the client calls that are multiplexed on one stream.
+	exchanges  *mux.Server
+	grpcHealth *grpchealth.Server
+	service    *service.Service
+	// guard authenticates and authorizes callers.
 	guard *authz.Guard
-	// limits holds callers to their limits, on both ports.
+	idle  idleClock
+	// limits enforces the callers' rate limits on the client port and the peer port.
 	limits *ratelimit.Keeper
-	// recovering says that a recovered administrator is yet to be brought to the leader.
-	recovering atomic.Bool
-	idle       idleClock
+	// trail collects the audit records of refused calls and reads.
+	trail *audit.Gatherer
 
-	// connections are those of clients, which the server clients serves.
-	connections *clients
-	inside      inside
+	// Replication and membership. These components run from the start, so that Raft can answer as
+	// soon as the node has promised to bootstrap a cluster.
 
-	// trail notes refused calls and reads.
-	trail   *audit.Gatherer
-	clients *grpcServer
-	// exchanges carries calls of clients.
-	exchanges *mux.Server
-	peers     *grpcServer
-	http      *httpServer
-	core      atomic.Pointer[core]
-	// settled is closed once the node belongs to a cluster and serves.
-	settled   chan struct{}
-	isReady   atomic.Bool
-	lastSpace atomic.Value // space
-	// board has what hurts and does not stop the node.
+	replica  *replica
+	clock    *propose.Clock
+	proposer *propose.Proposer
+	reads    *readindex.Indexer
+	source   *catchup.Source
+	catchUp  *catchup.CatchUp
+	fetchers fetchers
+	book     *membership.Book
+	roster   *roster
+	founder  *membership.Founder
+	joiner   *membership.Joiner
+	taker    *membership.Taker
+	tracker  *membership.Tracker
+	manager  *membership.Manager
+	// addresses maps the IDs of other nodes to their client addresses.
+	addresses sync.Map
+
+	// Observers of applied entries. They receive entries from the start, but scrubber and digests
+	// begin their background work only when the node has joined a cluster.
+
+	leases   *lease.Manager
+	health   *health.Manager
+	hub      *watch.Hub
+	scrubber *scrub.Scrubber
+	digests  *digest.Checker
+	// gate limits how many versions this node rebuilds concurrently.
+	gate *scrub.Gate
+	// While the node leads, signals raises alerts and webhook posts them.
+	signals alert.Finder
+	webhook alert.Sender
+
+	// Components of a member. They are set before settled is closed. Except for pool, other
+	// goroutines must not read them until then.
+
+	// pool is nil until the node has joined a cluster.
+	pool       atomic.Pointer[gossip.Pool]
+	controller *membership.Controller
+	detector   *failover.Detector
+	jobs       *leader.Runner
+	janitor    *gc.Janitor
+	compactor  *gc.Compactor
+	// backups is nil if no backup destination is configured.
+	backups *backup.Schedule
+
+	// Monitoring.
+
+	// board holds the current conditions: problems that do not stop the node.
 	board *condition.Board
-	// busiest has the agents that write most.
+	// busiest tracks the agents that write the most.
 	busiest *busiest
 	writes  *writeTimes
 	trend   *monitor.Recorder
-	// keys and encryption are nil if the files are plain.
-	keys       *encryption.Keys
-	encryption *encrypter
-	// certificate is nil if the port for clients is plain.
-	certificate *certificate
 
-	tasks async.Group
+	// Lifecycle.
+
+	// built is set when openComponents has succeeded. The peer port and Raft run before that, so
+	// their callbacks must check built before they use a component that may not exist yet.
+	built atomic.Bool
+	// settled is closed when the node has joined a cluster and serves clients.
+	settled chan struct{}
+	isReady atomic.Bool
+	// recovering is true while a recovered administrator token has not reached the leader yet.
+	recovering atomic.Bool
+	tasks      async.Group
 
 	haltOnce sync.Once
-	// quarantining is the writing of the quarantine file.
+	haltErr  error
+	// quarantining tracks the goroutine that writes the quarantine file.
 	quarantining sync.WaitGroup
-	haltErr      error
-	// done is closed when the node has stopped itself or was closed.
+	// done is closed when the node has halted or was closed.
 	done      chan struct{}
 	closeOnce sync.Once
 	closeErr  error
@@ -151,7 +218,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg.withDefaults(), started: time.Now(), bootID: rand.Uint64(), health: health.NewServer(), inside: newInside(),
+		cfg: cfg.withDefaults(), started: time.Now(), bootID: rand.Uint64(), grpcHealth: grpchealth.NewServer(), inside: newInside(),
 		settled: make(chan struct{}), done: make(chan struct{}),
 	}
 	n.log, n.tracer = n.cfg.Logger, tracing.New(n.cfg.Traces)
@@ -272,10 +339,7 @@ func (n *Node) openPort(ports listeners) error {
 		},
 		Succeeds:    func(cluster [16]byte) bool { return cluster == n.machine.Info().Continues },
 		OnSucceeded: n.succeeded,
-		AllowRaft: func(node string) bool {
-			c := n.core.Load()
-			return c != nil && c.roster.allowsRaft(node)
-		},
+		AllowRaft:   func(node string) bool { return n.built.Load() && n.roster.allowsRaft(node) },
 	}
 	if network := n.cfg.Tuning.Network; network != nil {
 		cfg.Dial = network.DialContext
@@ -284,7 +348,7 @@ func (n *Node) openPort(ports listeners) error {
 	return err
 }
 
-// serve builds the core and the servers and starts them.
+// serve builds the components and the servers and starts them.
 func (n *Node) serve(ports listeners) error {
 	calls, metrics, err := n.metrics()
 	if err != nil {
@@ -295,12 +359,11 @@ func (n *Node) serve(ports listeners) error {
 		return err
 	}
 	n.trend = n.openTrend()
-	c, err := newCore(n)
-	if err != nil {
+	if err := n.openComponents(); err != nil {
 		return err
 	}
-	n.core.Store(c)
-	if err := n.prepareMembership(c); err != nil {
+	n.built.Store(true)
+	if err := n.prepareMembership(); err != nil {
 		return err
 	}
 	n.limits = ratelimit.New(n.machine)
@@ -346,22 +409,22 @@ func (n *Node) waiting() string {
 	return "this node does not belong to a cluster yet: " + why
 }
 
-// runningCore returns the node's core once it runs.
-func (n *Node) runningCore() (*core, error) {
-	if c := n.core.Load(); c != nil {
-		return c, nil
-	}
-	return nil, &hawser.Error{Code: hawser.CodeUnavailable, Msg: "this node is starting or stopping"}
-}
-
-// joined returns the core once the node belongs to a cluster.
-func (n *Node) joined() (*core, error) {
+// hasJoined reports whether the node belongs to a cluster and has started the components of a member.
+func (n *Node) hasJoined() bool {
 	select {
 	case <-n.settled:
-		return n.runningCore()
+		return true
 	default:
-		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Msg: n.waiting()}
+		return false
 	}
+}
+
+// checkJoined returns an Unavailable error unless the node belongs to a cluster.
+func (n *Node) checkJoined() error {
+	if n.hasJoined() {
+		return nil
+	}
+	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: n.waiting()}
 }
 
 // halt is the halt.Func of everything in the node: it stops the node from
@@ -403,10 +466,7 @@ func (n *Node) PeerAddr() string { return n.peerAddr }
 func (n *Node) HTTPAddr() string { return n.httpAddr }
 
 // Leads reports whether the node leads the cluster and serves.
-func (n *Node) Leads() bool {
-	c := n.core.Load()
-	return c != nil && c.leads()
-}
+func (n *Node) Leads() bool { return n.proposer.ReadyTerm() != 0 }
 
 // Done is closed when the node has stopped itself or was closed.
 func (n *Node) Done() <-chan struct{} { return n.done }

@@ -38,8 +38,8 @@ func (n *Node) peersServer() *grpc.Server {
 }
 
 // peer returns the client for calls to another node.
-func (c *core) peer(node string) (peerpb.PeerClient, error) {
-	conn, err := c.node.port.Conn(node)
+func (n *Node) peer(node string) (peerpb.PeerClient, error) {
+	conn, err := n.port.Conn(node)
 	if err != nil {
 		return nil, err
 	}
@@ -49,9 +49,9 @@ func (c *core) peer(node string) (peerpb.PeerClient, error) {
 // ask makes one call to another node. The caller names the call as peerpb.PeerClient.Term, for
 // example. Errors have Hawser's codes. Package async asks several nodes at once.
 func ask[Q, A any](
-	ctx context.Context, c *core, node string, rpc func(peerpb.PeerClient, context.Context, Q, ...grpc.CallOption) (*A, error), question Q, options ...grpc.CallOption,
+	ctx context.Context, n *Node, node string, rpc func(peerpb.PeerClient, context.Context, Q, ...grpc.CallOption) (*A, error), question Q, options ...grpc.CallOption,
 ) (*A, error) {
-	client, err := c.peer(node)
+	client, err := n.peer(node)
 	if err != nil {
 		return nil, err
 	}
@@ -59,16 +59,12 @@ func ask[Q, A any](
 	return answer, wire.FromStatus(err)
 }
 
-// fromMember returns the core and the caller's id, if the caller is a member or was taken
+// fromMember returns the caller's id, if the caller is a member or was taken
 // in a moment ago.
-func (p *peerServer) fromMember(ctx context.Context) (*core, string, error) {
-	c, err := p.node.runningCore()
-	if err != nil {
-		return nil, "", err
-	}
+func (p *peerServer) fromMember(ctx context.Context) (string, error) {
 	caller, _ := peer.RemoteFrom(ctx)
-	if !c.roster.isMember(caller.NodeID) {
-		return nil, "", &hawser.Error{Code: hawser.CodePermissionDenied, Op: "fetch state", Key: caller.NodeID, Msg: "is no member of the cluster, as far as this node knows"}
+	if !p.node.roster.isMember(caller.NodeID) {
+		return "", &hawser.Error{Code: hawser.CodePermissionDenied, Op: "fetch state", Key: caller.NodeID, Msg: "is no member of the cluster, as far as this node knows"}
 	}
-	return c, caller.NodeID, nil
+	return caller.NodeID, nil
 }

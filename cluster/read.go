@@ -18,27 +18,23 @@ import (
 // Term implements peerpb.PeerServer. The answer must be the node's present
 // term, read after the question arrived.
 func (p *peerServer) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermResponse, error) {
-	c, err := p.node.runningCore()
-	if err != nil {
-		return nil, err
-	}
-	applied, _ := c.node.machine.Applied()
+	applied, _ := p.node.machine.Applied()
 	resp := &peerpb.TermResponse{
-		Node: c.node.id, Term: c.replica.Term(), Wall: c.node.cfg.Tuning.Wall.Now().UnixNano(), AppliedIndex: applied, LastIndex: c.replica.LastIndex(),
-		FeatureLevel: fsm.MaxLevel, HoldNanos: int64(c.node.holdLeft()),
-		GossipAddress: c.gossipAddress(), ClientAddress: c.node.clientAddr, PeerAddress: c.node.peerAddr,
-		AppendMicros: uint64(get(c.replica, (*consensus.Replica).AppendTime).Microseconds()),
+		Node: p.node.id, Term: p.node.replica.Term(), Wall: p.node.cfg.Tuning.Wall.Now().UnixNano(), AppliedIndex: applied, LastIndex: p.node.replica.LastIndex(),
+		FeatureLevel: fsm.MaxLevel, HoldNanos: int64(p.node.holdLeft()),
+		GossipAddress: p.node.gossipAddress(), ClientAddress: p.node.clientAddr, PeerAddress: p.node.peerAddr,
+		AppendMicros: uint64(get(p.node.replica, (*consensus.Replica).AppendTime).Microseconds()),
 	}
-	if s, ok := c.node.lastSpace.Load().(space); ok {
-		mark := c.disks.mark(s.total)
+	if s, ok := p.node.lastSpace.Load().(space); ok {
+		mark := p.node.disks.mark(s.total)
 		resp.FreeBytes, resp.TotalBytes, resp.MinFreeBytes = s.free, s.total, &mark
 	}
 	return resp, nil
 }
 
 // askVoter asks another voter for its term and its clock.
-func (c *core) askVoter(ctx context.Context, voter string, term uint64) (readindex.Answer, error) {
-	r, err := c.askTerm(ctx, voter, &peerpb.TermRequest{Leader: c.node.id, Term: term})
+func (n *Node) askVoter(ctx context.Context, voter string, term uint64) (readindex.Answer, error) {
+	r, err := n.askTerm(ctx, voter, &peerpb.TermRequest{Leader: n.id, Term: term})
 	if err != nil {
 		return readindex.Answer{}, err
 	}
@@ -47,24 +43,20 @@ func (c *core) askVoter(ctx context.Context, voter string, term uint64) (readind
 
 // ReadIndex implements peerpb.PeerServer.
 func (p *peerServer) ReadIndex(ctx context.Context, _ *peerpb.ReadIndexRequest) (*peerpb.ReadIndexResponse, error) {
-	c, err := p.node.runningCore()
+	index, err := p.node.reads.LeaderIndex(ctx)
 	if err != nil {
 		return nil, err
 	}
-	index, err := c.reads.LeaderIndex(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &peerpb.ReadIndexResponse{Index: index, Term: c.replica.Term()}, nil
+	return &peerpb.ReadIndexResponse{Index: index, Term: p.node.replica.Term()}, nil
 }
 
 // readIndexAtLeader asks the leader for the index of a linearizable read.
-func (c *core) readIndexAtLeader(ctx context.Context) (uint64, error) {
-	leader := c.replica.Leader()
-	if leader == "" || leader == c.node.id {
+func (n *Node) readIndexAtLeader(ctx context.Context) (uint64, error) {
+	leader := n.replica.Leader()
+	if leader == "" || leader == n.id {
 		return 0, &hawser.Error{Code: hawser.CodeUnavailable, Op: "read", Msg: "the cluster has no leader at the moment"}
 	}
-	client, err := c.peer(leader)
+	client, err := n.peer(leader)
 	if err != nil {
 		return 0, err
 	}

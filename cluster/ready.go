@@ -60,24 +60,21 @@ func (n *Node) watch(ctx context.Context) {
 func (n *Node) look(ctx context.Context, told *gossip.Meta) {
 	if s, err := n.space(); err == nil {
 		n.lastSpace.Store(s)
-		if c := n.core.Load(); c != nil {
-			c.lookAtDisks(s)
-		}
+		n.lookAtDisks(s)
 	}
-	c, err := n.joined()
-	if err != nil {
+	if !n.hasJoined() {
 		n.setReady(false)
 		return
 	}
-	if err := errors.Join(c.learnAddresses(), c.markStarted()); err != nil {
+	if err := errors.Join(n.learnAddresses(), n.markStarted()); err != nil {
 		n.halt(err)
 		return
 	}
-	if m := c.meta(); worthTelling(m, *told) {
-		c.pool.Load().Update(m)
+	if m := n.meta(); worthTelling(m, *told) {
+		n.pool.Load().Update(m)
 		*told = m
 	}
-	c.lookForConditions()
+	n.lookForConditions()
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	begun := time.Now()
@@ -114,7 +111,7 @@ func (n *Node) setReady(ready bool) {
 	if n.isReady.Swap(ready) != ready {
 		n.log.Info("readiness changed", "ready", ready)
 	}
-	n.health.SetServingStatus("", status)
+	n.grpcHealth.SetServingStatus("", status)
 }
 
 // Ready returns nil once the node can take calls: it belongs to a cluster,
@@ -124,17 +121,16 @@ func (n *Node) Ready(ctx context.Context) error {
 	if err := n.healthy(ctx); err != nil {
 		return err
 	}
-	c, err := n.joined()
-	if err != nil {
+	if err := n.checkJoined(); err != nil {
 		return err
 	}
-	if p := c.catchUp.Progress(); p.Source != "" {
+	if p := n.catchUp.Progress(); p.Source != "" {
 		return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "this node is far behind: " + p.String()}
 	}
 	if n.recovering.Load() {
 		return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "a recovered administrator's token is not good yet"}
 	}
-	if err := c.reads.Wait(ctx); err != nil {
+	if err := n.reads.Wait(ctx); err != nil {
 		return err
 	}
 	return n.guard.CheckOn()
@@ -142,17 +138,15 @@ func (n *Node) Ready(ctx context.Context) error {
 
 // newest returns when the machine has all that the cluster had when it was called.
 func (n *Node) newest(ctx context.Context) error {
-	c, err := n.joined()
-	if err != nil {
+	if err := n.checkJoined(); err != nil {
 		return err
 	}
-	return c.reads.Wait(ctx)
+	return n.reads.Wait(ctx)
 }
 
 // hasLeader reports whether the node knows a leader.
 func (n *Node) hasLeader() bool {
-	c, err := n.joined()
-	return err == nil && c.replica.Leader() != ""
+	return n.hasJoined() && n.replica.Leader() != ""
 }
 
 // healthy returns nil while the process works as it should.
@@ -180,9 +174,9 @@ func (n *Node) removed() {
 // markStarted makes durable that raft has state here, once it has: from then on
 // the node does not start without that state, which may hold a vote. A node that
 // was taken in gets it only after it belongs to the cluster.
-func (c *core) markStarted() error {
-	store := c.node.dir.Node()
-	if store.State().Started || !c.replica.HasState() {
+func (n *Node) markStarted() error {
+	store := n.dir.Node()
+	if store.State().Started || !n.replica.HasState() {
 		return nil
 	}
 	return membership.MarkStarted(store)

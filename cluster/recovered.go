@@ -100,14 +100,13 @@ func (n *Node) recoverAccess(ctx context.Context) {
 
 // admitRecovered asks the leader, as a node: no client can.
 func (n *Node) admitRecovered(ctx context.Context, r recovered) error {
-	c, err := n.joined()
-	if err != nil {
+	if err := n.checkJoined(); err != nil {
 		return err
 	}
 	req := &hawserv1.CreateTokenRequest{Id: r.ID, Sha256: r.SHA256, Identity: r.Identity, Ttl: durationpb.New(recoveredTime), Admin: true}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	leader := c.replica.Leader()
+	leader := n.replica.Leader()
 	if leader != "" {
 		defer n.recovering.Store(false) // the node must not stay away because of a leader that refuses
 	}

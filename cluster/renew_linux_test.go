@@ -19,7 +19,6 @@ func TestRenewable_LeavesPipes(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := &Node{}
-	n.core.Store(&core{})
 	s := &secret{node: n, path: pipe}
 	s.current.Store(&peer.Secret{Value: []byte("x")})
 	for _, r := range []renewable{s, &certificate{certFile: pipe, keyFile: pipe}} {

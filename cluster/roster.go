@@ -34,7 +34,7 @@ const (
 //
 // A complete cluster with a leader therefore sends no questions.
 type roster struct {
-	core  *core
+	node  *Node
 	loops async.Group
 	// join has the peer addresses of the start line.
 	join []string
@@ -66,16 +66,16 @@ type roster struct {
 	refused  map[string]time.Time
 }
 
-func openRoster(c *core) (*roster, error) {
-	dir := c.node.dir
+func openRoster(n *Node) (*roster, error) {
+	dir := n.dir
 	marks, err := membership.OpenMarks(dir.FS(), dir.Path())
 	if err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: dir.Path(), Err: err}
 	}
 	r := &roster{
-		core: c, marks: marks, foreign: map[string]bool{}, heard: map[string]time.Time{}, recalled: map[string]bool{}, refused: map[string]time.Time{},
+		node: n, marks: marks, foreign: map[string]bool{}, heard: map[string]time.Time{}, recalled: map[string]bool{}, refused: map[string]time.Time{},
 	}
-	for _, addr := range c.node.cfg.Join {
+	for _, addr := range n.cfg.Join {
 		if canonical, err := membership.CanonicalAddress(addr); err == nil {
 			r.join = append(r.join, canonical)
 		}
@@ -106,19 +106,19 @@ func (r *roster) allowsRaft(node string) bool { return r.isMember(node) && r.has
 // that another node reports. Both sides have proved that they know the cluster secret, and raft
 // still checks terms and logs.
 func (r *roster) isMember(node string) bool {
-	unconfigured := len(r.core.replica.Configuration().Servers) == 0
-	return unconfigured && r.core.node.dir.Node().State().Founder(node) || slices.Contains(r.members(), node)
+	unconfigured := len(r.node.replica.Configuration().Servers) == 0
+	return unconfigured && r.node.dir.Node().State().Founder(node) || slices.Contains(r.members(), node)
 }
 
 // members returns the ids of the node's own configuration, and of a newer one that was reported. A
 // node that was taken in a moment ago has no configuration yet, and goes by its address book.
 func (r *roster) members() (ids []string) {
-	configuration := r.core.replica.Configuration()
+	configuration := r.node.replica.Configuration()
 	if len(configuration.Servers) == 0 {
-		if r.core.node.dir.Node().State().ClusterID.IsZero() {
+		if r.node.dir.Node().State().ClusterID.IsZero() {
 			return nil
 		}
-		return r.core.node.book.IDs()
+		return r.node.book.IDs()
 	}
 	for _, s := range configuration.Servers {
 		ids = append(ids, s.ID)
@@ -132,12 +132,12 @@ func (r *roster) members() (ids []string) {
 }
 
 // others returns the members except this node.
-func (r *roster) others() []string { return async.Except(r.members(), r.core.node.id) }
+func (r *roster) others() []string { return async.Except(r.members(), r.node.id) }
 
 // leaderless returns for how long the node has known no leader, 0 while it knows one. After
 // a start without one it is the age of the newest entry that the node's state reflects.
 func (r *roster) leaderless() time.Duration {
-	leader := r.core.replica.Leader()
+	leader := r.node.replica.Leader()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if leader != "" {
@@ -146,7 +146,7 @@ func (r *roster) leaderless() time.Duration {
 	}
 	since := r.led
 	if since.IsZero() {
-		since = r.core.node.machine.Info().Time
+		since = r.node.machine.Info().Time
 	}
 	return max(time.Since(since), 1)
 }
@@ -179,11 +179,11 @@ func (r *roster) askMembers(ctx context.Context) {
 	if r.leaderless() == 0 {
 		return
 	}
-	n := r.core.node
+	n := r.node
 	r.learnFromGossip()
 	withLeader, leaveOut := 0, 0
 	for a := range async.PollEach(ctx, askTime, async.Except(n.book.IDs(), n.id), func(ctx context.Context, node string) (*peerpb.BookResponse, error) {
-		return ask(ctx, r.core, node, peerpb.PeerClient.Book, &peerpb.BookRequest{})
+		return ask(ctx, r.node, node, peerpb.PeerClient.Book, &peerpb.BookRequest{})
 	}) {
 		if a.Err != nil {
 			continue
@@ -191,7 +191,7 @@ func (r *roster) askMembers(ctx context.Context) {
 		r.mu.Lock()
 		r.heard[a.Node] = time.Now()
 		r.mu.Unlock()
-		if a.Value.GetConfigurationIndex() < r.core.replica.Configuration().Index {
+		if a.Value.GetConfigurationIndex() < r.node.replica.Configuration().Index {
 			continue
 		}
 		if ids := r.learnMembers(a.Value); a.Value.GetLeader() != "" {
@@ -229,12 +229,11 @@ func (r *roster) learnMembers(book *peerpb.BookResponse) (ids []string) {
 // committed from a leader. Without one it tells what it has, for others to let it
 // and its candidates in.
 func (p *peerServer) Book(context.Context, *peerpb.BookRequest) (*peerpb.BookResponse, error) {
-	c, err := p.node.joined()
-	if err != nil {
+	if err := p.node.checkJoined(); err != nil {
 		return nil, err
 	}
-	configuration, leader := c.replica.Configuration(), c.replica.Leader()
-	if leader != "" && c.replica.CommitIndex() < configuration.Index {
+	configuration, leader := p.node.replica.Configuration(), p.node.replica.Leader()
+	if leader != "" && p.node.replica.CommitIndex() < configuration.Index {
 		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "book", Msg: "the newest configuration known here is not known to be committed"}
 	}
 	resp := &peerpb.BookResponse{Leader: leader, ConfigurationIndex: configuration.Index}

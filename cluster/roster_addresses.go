@@ -28,8 +28,8 @@ const (
 // have moved, also to each other's addresses, or all at once. The handshake of the peer port
 // refuses a node of another cluster.
 func (r *roster) findMembers(ctx context.Context) {
-	n := r.core.node
-	for a := range async.PollEach(ctx, findTimeout, r.candidates(r.core.members()), r.askWho) {
+	n := r.node
+	for a := range async.PollEach(ctx, findTimeout, r.candidates(r.node.members()), r.askWho) {
 		addr, foreign := a.Node, errors.Is(a.Err, peer.ErrWrongCluster)
 		if foreign && !r.foreign[addr] {
 			n.part("membership").Warn("an address where a member of this cluster was, or that --join names, belongs to another cluster, or to none yet; it is not used",
@@ -42,7 +42,7 @@ func (r *roster) findMembers(ctx context.Context) {
 		}
 		// The member names its own address, because addr may be a name for several nodes.
 		at := membership.Address{ID: a.Value.GetNode(), Peer: cmp.Or(a.Value.GetPeerAddress(), addr)}
-		_, member := r.core.replica.Configuration().Find(at.ID)
+		_, member := r.node.replica.Configuration().Find(at.ID)
 		if known, _ := n.book.Resolve(at.ID); a.Err == nil && member && at.ID != n.id && known != at.Peer {
 			n.part("membership").Info("a member has moved", "member", at.ID, "address", at.Peer)
 			r.learn(at)
@@ -56,20 +56,20 @@ func (r *roster) findMembers(ctx context.Context) {
 func (r *roster) candidates(gossiped map[string]gossip.Member) []string {
 	alive := func(id string) bool {
 		m, listed := gossiped[id]
-		return id == r.core.node.id || listed && m.Liveness == gossip.Alive
+		return id == r.node.id || listed && m.Liveness == gossip.Alive
 	}
-	servers := r.core.replica.Configuration().Servers
+	servers := r.node.replica.Configuration().Servers
 	if len(servers) > 0 && !slices.ContainsFunc(servers, func(s membership.Server) bool { return !alive(s.ID) }) {
 		return nil
 	}
-	taken := []string{r.core.node.peerAddr}
+	taken := []string{r.node.peerAddr}
 	for id, m := range gossiped {
 		if alive(id) && m.MetaKnown {
 			taken = append(taken, m.Meta.PeerAddress)
 		}
 	}
 	addrs := slices.Clone(r.join)
-	for _, a := range r.core.node.book.Addresses() {
+	for _, a := range r.node.book.Addresses() {
 		addrs = append(addrs, a.Peer)
 	}
 	slices.Sort(addrs)
@@ -78,7 +78,7 @@ func (r *roster) candidates(gossiped map[string]gossip.Member) []string {
 
 // askWho asks the node at addr who it is.
 func (r *roster) askWho(ctx context.Context, addr string) (*peerpb.TermResponse, error) {
-	conn, err := r.core.node.port.DialAddress(ctx, addr, false)
+	conn, err := r.node.port.DialAddress(ctx, addr, false)
 	if err != nil {
 		return nil, err
 	}
@@ -90,8 +90,8 @@ func (r *roster) askWho(ctx context.Context, addr string) (*peerpb.TermResponse,
 // for a majority is known only from gossip.
 func (r *roster) learnFromGossip() {
 	var seen []membership.Address
-	for id, m := range r.core.members() {
-		if m.MetaKnown && m.Liveness == gossip.Alive && id != r.core.node.id {
+	for id, m := range r.node.members() {
+		if m.MetaKnown && m.Liveness == gossip.Alive && id != r.node.id {
 			seen = append(seen, membership.Address{ID: id, Peer: m.Meta.PeerAddress})
 		}
 	}
@@ -100,7 +100,7 @@ func (r *roster) learnFromGossip() {
 
 // learn writes addresses to the book. If that fails, the node stops.
 func (r *roster) learn(known ...membership.Address) {
-	if err := r.core.node.book.Learn(known...); err != nil {
-		r.core.node.halt(err)
+	if err := r.node.book.Learn(known...); err != nil {
+		r.node.halt(err)
 	}
 }

@@ -42,9 +42,9 @@ const (
 
 // updateMarks notes how far the others are, and asks those that have not told yet.
 func (r *roster) updateMarks(ctx context.Context) {
-	n, gossiped := r.core.node, r.core.members()
+	n, gossiped := r.node, r.node.members()
 	var ids []string
-	for _, s := range r.core.replica.Configuration().Servers {
+	for _, s := range r.node.replica.Configuration().Servers {
 		ids = append(ids, s.ID)
 	}
 	others := async.Except(ids, n.id)
@@ -52,7 +52,7 @@ func (r *roster) updateMarks(ctx context.Context) {
 		if m := gossiped[id]; m.Liveness == gossip.Alive && m.MetaKnown {
 			r.marks.Learn(id, membership.Mark{Index: m.Meta.AppliedIndex, Term: m.Meta.Term})
 		}
-		if f, told := r.core.tracker.Follower(id); told {
+		if f, told := r.node.tracker.Follower(id); told {
 			r.marks.Learn(id, membership.Mark{Index: f.AppliedIndex})
 		}
 	}
@@ -79,7 +79,7 @@ func (r *roster) hasRecalled(member string) bool {
 	if !known {
 		r.refused[member] = time.Now()
 	}
-	return known && time.Since(since) > recallPatience && r.core.node.Err() == nil
+	return known && time.Since(since) > recallPatience && r.node.Err() == nil
 }
 
 // recall returns nil once member has told what it remembers of this node, and that is
@@ -91,14 +91,14 @@ func (r *roster) recall(ctx context.Context, member string) error {
 	if recalled {
 		return nil
 	}
-	raft := r.core.replica.now()
+	raft := r.node.replica.now()
 	if raft == nil {
 		return errQuiesced
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	index, term := raft.Committed()
-	answer, err := ask(ctx, r.core, member, peerpb.PeerClient.Recall, &peerpb.RecallRequest{CommittedIndex: index, CommittedTerm: term}, grpc.WaitForReady(true))
+	answer, err := ask(ctx, r.node, member, peerpb.PeerClient.Recall, &peerpb.RecallRequest{CommittedIndex: index, CommittedTerm: term}, grpc.WaitForReady(true))
 	if err != nil && hawser.CodeOf(err) != hawser.CodeUnimplemented { // a node of 4d792ae remembers nothing
 		return err
 	}
@@ -116,9 +116,9 @@ func (r *roster) recall(ctx context.Context, member string) error {
 // must not go on.
 func (r *roster) checkRecalled(member string, raft *consensus.Replica, answer *peerpb.RecallResponse) error {
 	known := membership.Mark{Index: answer.GetIndex(), Term: answer.GetTerm()}
-	applied, _ := r.core.node.machine.Applied()
+	applied, _ := r.node.machine.Applied()
 	own := membership.Mark{Index: max(raft.LastIndex(), applied), Term: raft.Term()}
-	dir := r.core.node.dir.Path()
+	dir := r.node.dir.Path()
 	var err error
 	switch {
 	case answer.GetOtherTerm() != 0:
@@ -130,7 +130,7 @@ func (r *roster) checkRecalled(member string, raft *consensus.Replica, answer *p
 	default:
 		return nil
 	}
-	r.core.node.halt(errors.Join(err, consensus.Quarantine(r.core.node.dir.FS(), dir, err)))
+	r.node.halt(errors.Join(err, consensus.Quarantine(r.node.dir.FS(), dir, err)))
 	return err
 }
 
@@ -146,16 +146,12 @@ func rolledBack(dir, member string, own, known membership.Mark) error {
 
 // Recall implements peerpb.PeerServer.
 func (p *peerServer) Recall(ctx context.Context, req *peerpb.RecallRequest) (*peerpb.RecallResponse, error) {
-	c, err := p.node.runningCore()
-	if err != nil {
-		return nil, err
-	}
-	raft := c.replica.now()
+	raft := p.node.replica.now()
 	if raft == nil {
 		return nil, errQuiesced
 	}
 	caller, _ := peer.RemoteFrom(ctx)
-	known := c.roster.marks.Of(caller.NodeID)
+	known := p.node.roster.marks.Of(caller.NodeID)
 	resp := &peerpb.RecallResponse{Index: known.Index, Term: known.Term}
 	resp.OtherIndex, resp.OtherTerm = raft.Contradicts(req.GetCommittedIndex(), req.GetCommittedTerm())
 	return resp, nil

@@ -20,28 +20,27 @@ const contentTime = 10 * time.Second
 
 // newScrubber makes the node's scrubber, which notes what is applied from now
 // on and works once it is started.
-func (c *core) newScrubber() *scrub.Scrubber {
-	n := c.node
+func (n *Node) newScrubber() *scrub.Scrubber {
 	return scrub.New(scrub.Config{
-		Self: n.id, View: func() (scrub.View, error) { return n.machine.View() }, Gate: c.gate,
-		Repair: n.machine.Repair, RepairPart: n.machine.RepairPart, Peers: scrubPeers{c},
-		Leads: c.leads, Submit: func(ctx context.Context, cmd fsm.Command) (fsm.Result, error) { return c.proposer.Submit(ctx, cmd) },
+		Self: n.id, View: func() (scrub.View, error) { return n.machine.View() }, Gate: n.gate,
+		Repair: n.machine.Repair, RepairPart: n.machine.RepairPart, Peers: scrubPeers{n},
+		Leads: n.Leads, Submit: func(ctx context.Context, cmd fsm.Command) (fsm.Result, error) { return n.proposer.Submit(ctx, cmd) },
 		Halt: n.halt, Logger: n.part("scrub"), Delay: n.cfg.Tuning.ScrubDelay,
 	})
 }
 
 // scrubPeers is scrub.Peers.
-type scrubPeers struct{ core *core }
+type scrubPeers struct{ node *Node }
 
 // Voters implements scrub.Peers.
-func (p scrubPeers) Voters() []string { return p.core.replica.voters() }
+func (p scrubPeers) Voters() []string { return p.node.replica.voters() }
 
 // Leader implements scrub.Peers.
-func (p scrubPeers) Leader() string { return p.core.replica.Leader() }
+func (p scrubPeers) Leader() string { return p.node.replica.Leader() }
 
 // Stored implements scrub.Peers.
 func (p scrubPeers) Stored(ctx context.Context, node string, version hawser.VersionRef) (scrub.Report, error) {
-	r, err := ask(ctx, p.core, node, peerpb.PeerClient.Stored, &peerpb.StoredRequest{Version: storedVersion(version)})
+	r, err := ask(ctx, p.node, node, peerpb.PeerClient.Stored, &peerpb.StoredRequest{Version: storedVersion(version)})
 	if err != nil {
 		return scrub.Report{}, err
 	}
@@ -77,12 +76,12 @@ func (p scrubPeers) Part(ctx context.Context, node string, upload [16]byte, inde
 func (p scrubPeers) content(ctx context.Context, node string, r *peerpb.ContentRequest) (*peerpb.ContentResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, contentTime)
 	defer cancel()
-	return ask(ctx, p.core, node, peerpb.PeerClient.Content, r)
+	return ask(ctx, p.node, node, peerpb.PeerClient.Content, r)
 }
 
 // Suspect implements scrub.Peers.
 func (p scrubPeers) Suspect(ctx context.Context, leader string, version hawser.VersionRef) error {
-	_, err := ask(ctx, p.core, leader, peerpb.PeerClient.Suspect, &peerpb.SuspectRequest{Version: storedVersion(version)})
+	_, err := ask(ctx, p.node, leader, peerpb.PeerClient.Suspect, &peerpb.SuspectRequest{Version: storedVersion(version)})
 	return err
 }
 
@@ -101,15 +100,14 @@ func parseStoredVersion(v *peerpb.StoredVersion) (hawser.VersionRef, error) {
 
 // Stored implements peerpb.PeerServer.
 func (p *peerServer) Stored(ctx context.Context, r *peerpb.StoredRequest) (*peerpb.StoredResponse, error) {
-	c, _, err := p.fromMember(ctx)
-	if err != nil {
+	if _, err := p.fromMember(ctx); err != nil {
 		return nil, err
 	}
 	version, err := parseStoredVersion(r.GetVersion())
 	if err != nil {
 		return nil, err
 	}
-	report, err := c.scrubber.Inspect(ctx, version)
+	report, err := p.node.scrubber.Inspect(ctx, version)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +122,7 @@ func (p *peerServer) Stored(ctx context.Context, r *peerpb.StoredRequest) (*peer
 
 // Content implements peerpb.PeerServer.
 func (p *peerServer) Content(ctx context.Context, r *peerpb.ContentRequest) (*peerpb.ContentResponse, error) {
-	if _, _, err := p.fromMember(ctx); err != nil {
+	if _, err := p.fromMember(ctx); err != nil {
 		return nil, err
 	}
 	view, err := p.node.machine.View()
@@ -147,14 +145,13 @@ func (p *peerServer) Content(ctx context.Context, r *peerpb.ContentRequest) (*pe
 
 // Suspect implements peerpb.PeerServer.
 func (p *peerServer) Suspect(ctx context.Context, r *peerpb.SuspectRequest) (*peerpb.SuspectResponse, error) {
-	c, _, err := p.fromMember(ctx)
-	if err != nil {
+	if _, err := p.fromMember(ctx); err != nil {
 		return nil, err
 	}
 	version, err := parseStoredVersion(r.GetVersion())
 	if err != nil {
 		return nil, err
 	}
-	c.scrubber.Suspect(version)
+	p.node.scrubber.Suspect(version)
 	return &peerpb.SuspectResponse{}, nil
 }

@@ -79,7 +79,7 @@ func (s *secret) renew(ctx context.Context) (changed bool, err error) {
 		why = err.Error()
 	}
 	s.ignored.Store(why)
-	return changed, errors.Join(err, s.share(s.node.core.Load()))
+	return changed, errors.Join(err, s.share())
 }
 
 // whyIgnored says why the node did not take up its file the last time, "" if it did.
@@ -91,7 +91,7 @@ func (s *secret) whyIgnored() string {
 // take takes up the file. The others are met before connections close and gossip
 // forgets a key, so that they know which secrets this node takes.
 func (s *secret) take(ctx context.Context) (changed bool, err error) {
-	now, c := s.current.Load(), s.node.core.Load()
+	now := s.current.Load()
 	if isPiped(s.path) {
 		return false, nil
 	}
@@ -101,20 +101,20 @@ func (s *secret) take(ctx context.Context) (changed bool, err error) {
 		return false, err
 	case read.Equal(*now):
 		return false, nil
-	case !read.Meets(*now) && !c.isWelcome(ctx, read):
+	case !read.Meets(*now) && !s.node.isWelcome(ctx, read):
 		return false, errStranger
 	}
 	s.current.Store(&read)
 	s.isShared = false
 	s.node.port.SetSecret(read.Value, read.Other())
-	c.meet(ctx)
+	s.node.meet(ctx)
 	s.node.port.DropOutdated()
 	return true, nil
 }
 
 // share gives gossip the keys that are made of the secret, once it runs.
-func (s *secret) share(c *core) error {
-	pool := c.pool.Load()
+func (s *secret) share() error {
+	pool := s.node.pool.Load()
 	if s.isShared || pool == nil {
 		return nil
 	}
@@ -151,10 +151,10 @@ func (s *secret) tell(changed bool, err error) {
 const meetTime = 30 * time.Second
 
 // meet has every other member learn which secrets this node has.
-func (c *core) meet(ctx context.Context) {
+func (n *Node) meet(ctx context.Context) {
 	// A member that is away learns them when it is back.
-	async.PollAll(ctx, meetTime, c.otherMembers(), func(ctx context.Context, id string) (struct{}, error) {
-		line, err := c.node.port.DialLine(ctx, id)
+	async.PollAll(ctx, meetTime, n.otherMembers(), func(ctx context.Context, id string) (struct{}, error) {
+		line, err := n.port.DialLine(ctx, id)
 		if err == nil {
 			line.Close()
 		}
@@ -164,8 +164,8 @@ func (c *core) meet(ctx context.Context) {
 
 // isWelcome reports whether the node may change to secrets that are all new to it: another member
 // has one of them, so the file is no mistake, or there is no other member to lose.
-func (c *core) isWelcome(ctx context.Context, read peer.Secret) bool {
-	others, port := c.otherMembers(), c.node.port
+func (n *Node) isWelcome(ctx context.Context, read peer.Secret) bool {
+	others, port := n.otherMembers(), n.port
 	accepts := async.PollAll(ctx, meetTime, others, func(ctx context.Context, id string) (bool, error) {
 		return port.TrySecret(ctx, id, read.Value) || read.Other() != nil && port.TrySecret(ctx, id, read.Other()), nil
 	})
@@ -174,9 +174,9 @@ func (c *core) isWelcome(ctx context.Context, read peer.Secret) bool {
 
 // otherMembers returns the ids in the configuration, except this node. Unlike roster.others it leaves
 // out members that only other nodes have named.
-func (c *core) otherMembers() (ids []string) {
-	for _, member := range c.replica.Configuration().Servers {
-		if member.ID != c.node.id {
+func (n *Node) otherMembers() (ids []string) {
+	for _, member := range n.replica.Configuration().Servers {
+		if member.ID != n.id {
 			ids = append(ids, member.ID)
 		}
 	}
@@ -184,8 +184,8 @@ func (c *core) otherMembers() (ids []string) {
 }
 
 // strangers returns the members that refuse the secret of this node.
-func (c *core) strangers() []string {
-	return slices.DeleteFunc(c.otherMembers(), func(id string) bool { return !c.node.port.RefusesSecret(id) })
+func (n *Node) strangers() []string {
+	return slices.DeleteFunc(n.otherMembers(), func(id string) bool { return !n.port.RefusesSecret(id) })
 }
 
 // secretsDiffer names the nodes that are cut off. A node that has a leader belongs to the majority.

@@ -12,7 +12,7 @@ func Secrets(n *Node) int {
 }
 
 // Strangers returns the members that refuse the secret of n.
-func Strangers(n *Node) []string { return n.core.Load().strangers() }
+func Strangers(n *Node) []string { return n.strangers() }
 
 // SecretIgnored says why n does not use its secret file.
 func SecretIgnored(n *Node) string { return n.secret.whyIgnored() }

@@ -126,6 +126,6 @@ func (n *Node) clientServer(calls *callMetrics, secure ...grpc.ServerOption) *gr
 	n.service.Register(n.exchanges)
 	hawserv1.RegisterWatchServer(server, n.service)
 	hawserv1.RegisterCallsServer(server, n.exchanges)
-	grpc_health_v1.RegisterHealthServer(server, n.health)
+	grpc_health_v1.RegisterHealthServer(server, n.grpcHealth)
 	return server
 }

@@ -17,20 +17,19 @@ import (
 )
 
 // describe is the node's own view of itself and of the cluster.
-func (c *core) describe() *hawserv1.StatusResponse {
-	n := c.node
-	c.lookForConditions()
-	leader := c.replica.Leader()
-	gossiped := c.members()
+func (n *Node) describe() *hawserv1.StatusResponse {
+	n.lookForConditions()
+	leader := n.replica.Leader()
+	gossiped := n.members()
 	applied, _ := n.machine.Applied()
 	info := n.machine.Info()
 	resp := &hawserv1.StatusResponse{
-		Ready: n.isReady.Load(), CommitIndex: c.replica.CommitIndex(), AppliedIndex: applied, FeatureLevel: info.Level,
-		StartedAt: timestamppb.New(n.started), Agents: info.Agents, Notes: c.notes(),
+		Ready: n.isReady.Load(), CommitIndex: n.replica.CommitIndex(), AppliedIndex: applied, FeatureLevel: info.Level,
+		StartedAt: timestamppb.New(n.started), Agents: info.Agents, Notes: n.notes(),
 		Conditions: tellConditions(n.board),
 	}
-	resp.LastTerm, resp.LastIndex = c.replica.lastEntry()
-	if leaderless := c.roster.leaderless(); leaderless > 0 {
+	resp.LastTerm, resp.LastIndex = n.replica.lastEntry()
+	if leaderless := n.roster.leaderless(); leaderless > 0 {
 		resp.Leaderless = durationpb.New(leaderless)
 	}
 	if backup := n.cfg.Backup; backup.To != nil {
@@ -44,12 +43,12 @@ func (c *core) describe() *hawserv1.StatusResponse {
 		if leader == "" {
 			resp.Reason = "no leader is known"
 		}
-		if p := c.catchUp.Progress(); p.Source != "" {
+		if p := n.catchUp.Progress(); p.Source != "" {
 			resp.Reason = p.String()
 		}
 	}
-	for _, s := range c.replica.Configuration().Servers {
-		m := c.member(s, gossiped[s.ID])
+	for _, s := range n.replica.Configuration().Servers {
+		m := n.member(s, gossiped[s.ID])
 		m.Leader = s.ID == leader
 		if s.ID == n.id {
 			resp.Self = m
@@ -57,18 +56,18 @@ func (c *core) describe() *hawserv1.StatusResponse {
 		resp.Members = append(resp.Members, m)
 	}
 	if resp.GetSelf() == nil {
-		resp.Self = c.member(membership.Server{ID: n.id}, gossiped[n.id])
+		resp.Self = n.member(membership.Server{ID: n.id}, gossiped[n.id])
 		resp.Self.Role = hawserv1.Role_ROLE_UNSPECIFIED
 	}
 	return resp
 }
 
-func (c *core) notes() []string {
-	notes := append(c.controller.Notes(), c.fetchers.notes()...)
-	return append(notes, c.detector.Notes()...)
+func (n *Node) notes() []string {
+	notes := append(n.controller.Notes(), n.fetchers.notes()...)
+	return append(notes, n.detector.Notes()...)
 }
 
-func (c *core) member(s membership.Server, g gossip.Member) *hawserv1.Member {
+func (n *Node) member(s membership.Server, g gossip.Member) *hawserv1.Member {
 	m := &hawserv1.Member{
 		Id: s.ID, Name: membership.NodeName(s.ID), Role: hawserv1.Role_ROLE_STANDBY, GossipAddress: g.GossipAddress,
 		PeerAddress: g.Meta.PeerAddress, ClientAddress: g.Meta.ClientAddress, HttpAddress: g.Meta.HTTPAddress,
@@ -86,12 +85,12 @@ func (c *core) member(s membership.Server, g gossip.Member) *hawserv1.Member {
 		m.Liveness = hawserv1.Liveness_LIVENESS_LEFT
 	}
 	if m.GetPeerAddress() == "" {
-		m.PeerAddress, _ = c.node.book.Resolve(s.ID)
+		m.PeerAddress, _ = n.book.Resolve(s.ID)
 	}
-	if s.ID == c.node.id {
-		m.AppliedIndex, _ = c.node.machine.Applied()
+	if s.ID == n.id {
+		m.AppliedIndex, _ = n.machine.Applied()
 	}
-	if f, told := c.tracker.Follower(s.ID); told {
+	if f, told := n.tracker.Follower(s.ID); told {
 		m.AppliedIndex = max(m.GetAppliedIndex(), f.AppliedIndex)
 	}
 	return m
@@ -99,11 +98,11 @@ func (c *core) member(s membership.Server, g gossip.Member) *hawserv1.Member {
 
 // compact frees the space of what was removed from the store, and says what
 // is on disk.
-func (c *core) compact(ctx context.Context) (service.Disk, error) {
-	if err := c.node.machine.Compact(ctx); err != nil {
+func (n *Node) compact(ctx context.Context) (service.Disk, error) {
+	if err := n.machine.Compact(ctx); err != nil {
 		return service.Disk{}, err
 	}
-	m, err := c.node.machine.Metrics()
-	stats := get(c.replica, (*consensus.Replica).Stats)
+	m, err := n.machine.Metrics()
+	stats := get(n.replica, (*consensus.Replica).Stats)
 	return service.Disk{Engine: int64(m.DiskBytes), Log: stats.LogBytes, LogAppended: stats.AppendedBytes}, err
 }

@@ -83,30 +83,29 @@ type member struct {
 }
 
 // see returns what the node knows now.
-func (c *core) see() *sight {
-	n := c.node
+func (n *Node) see() *sight {
 	s := &sight{
-		node: n.id, version: n.cfg.Version, leads: c.leads(), leader: c.replica.Leader(),
-		voters: len(c.replica.voters()), wanted: n.cfg.Voters,
-		disk: get(c.replica, (*consensus.Replica).Disk), logBytes: get(c.replica, (*consensus.Replica).Stats).LogBytes,
-		storageFull: c.storageFull.Load(), held: c.digests.Held(), scrub: c.scrubber.Stats(),
-		backupAhead:   c.backups.Status().Ahead,
-		backupOverdue: c.backups.Overdue(), unpurged: c.backups.Status().Unpurged, clientsFull: n.connections.full(), mostClients: n.connections.most,
+		node: n.id, version: n.cfg.Version, leads: n.Leads(), leader: n.replica.Leader(),
+		voters: len(n.replica.voters()), wanted: n.cfg.Voters,
+		disk: get(n.replica, (*consensus.Replica).Disk), logBytes: get(n.replica, (*consensus.Replica).Stats).LogBytes,
+		storageFull: n.storageFull.Load(), held: n.digests.Held(), scrub: n.scrubber.Stats(),
+		backupAhead:   n.backups.Status().Ahead,
+		backupOverdue: n.backups.Overdue(), unpurged: n.backups.Status().Unpurged, clientsFull: n.connections.full(), mostClients: n.connections.most,
 	}
 	if last, known := n.lastSpace.Load().(space); known {
-		s.space, s.mark = last, c.disks.mark(last.total)
+		s.space, s.mark = last, n.disks.mark(last.total)
 	}
-	s.strangers, s.secretIgnored = c.strangers(), n.secret.whyIgnored()
+	s.strangers, s.secretIgnored = n.strangers(), n.secret.whyIgnored()
 	s.unencrypted, s.sealable = n.encryption.rest()
 	if n.certificate != nil {
 		s.certificate = n.certificate.lifetime()
 	}
 	if s.leader == "" {
-		s.missed, s.join = c.missedVoters()
+		s.missed, s.join = n.missedVoters()
 	}
 	if s.leads {
-		s.plans, s.members, s.upgrade = c.controller.Notes(), c.others(), c.upgrade()
-		s.tokens, s.now, s.webhookFailure = n.guard.Ending(), c.now(), c.webhook.Failure()
+		s.plans, s.members, s.upgrade = n.controller.Notes(), n.others(), n.upgrade()
+		s.tokens, s.now, s.webhookFailure = n.guard.Ending(), n.now(), n.webhook.Failure()
 		s.timeAhead = s.now.Sub(n.cfg.Tuning.Wall.Now())
 	}
 	return s
@@ -114,12 +113,12 @@ func (c *core) see() *sight {
 
 // missedVoters returns the voters that a node without a leader does not find, with the
 // addresses where they were last, and the addresses of its start line at which none was.
-func (c *core) missedVoters() (missed, join []string) {
-	join = slices.Clone(c.roster.join)
-	for _, id := range c.replica.voters() {
-		addr, known := c.node.book.Resolve(id)
-		join = slices.DeleteFunc(join, func(a string) bool { return a == addr || a == c.node.peerAddr })
-		if id == c.node.id || c.liveness(id) == policy.Alive || c.roster.hears(id) {
+func (n *Node) missedVoters() (missed, join []string) {
+	join = slices.Clone(n.roster.join)
+	for _, id := range n.replica.voters() {
+		addr, known := n.book.Resolve(id)
+		join = slices.DeleteFunc(join, func(a string) bool { return a == addr || a == n.peerAddr })
+		if id == n.id || n.liveness(id) == policy.Alive || n.roster.hears(id) {
 			continue
 		}
 		if known {
@@ -131,17 +130,17 @@ func (c *core) missedVoters() (missed, join []string) {
 }
 
 // others returns the other members as this node, which leads, knows them.
-func (c *core) others() []member {
+func (n *Node) others() []member {
 	var others []member
-	gossiped := c.members()
-	for _, server := range c.replica.Configuration().Servers {
-		if server.ID == c.node.id {
+	gossiped := n.members()
+	for _, server := range n.replica.Configuration().Servers {
+		if server.ID == n.id {
 			continue
 		}
-		last, told := c.tracker.Follower(server.ID)
+		last, told := n.tracker.Follower(server.ID)
 		g := gossiped[server.ID]
 		others = append(others, member{
-			Server: server, answers: told && time.Since(last.Contact) < freshAnswer, last: last, liveness: c.liveness(server.ID),
+			Server: server, answers: told && time.Since(last.Contact) < freshAnswer, last: last, liveness: n.liveness(server.ID),
 			version: g.Meta.Version, versionKnown: g.Liveness == gossip.Alive && g.MetaKnown,
 		})
 	}

@@ -16,7 +16,7 @@ import (
 // back after a recovery it stops, before it and others that come back find a majority of the old
 // cluster again. While it knows a leader a majority works, and people have to decide.
 func (n *Node) succeeded(by peer.Identity) {
-	if c := n.core.Load(); c != nil && c.replica.Leader() != "" {
+	if n.built.Load() && n.replica.Leader() != "" {
 		return
 	}
 	dir := n.dir.Path()

@@ -36,11 +36,10 @@ func (n *Node) startTrail() *clusteraudit.Gatherer {
 			default:
 				return nil // there is no trail yet
 			}
-			c, err := n.joined()
-			if err != nil {
+			if err := n.checkJoined(); err != nil {
 				return err
 			}
-			return c.record(ctx, r)
+			return n.record(ctx, r)
 		},
 		Settings: n.trailSettings,
 	})
@@ -66,8 +65,8 @@ func factOf(c condition.Condition, ended bool) audit.Fact {
 }
 
 // configuredMembers are the nodes of the newest configuration.
-func (c *core) configuredMembers() (members []audit.Member) {
-	for _, s := range c.replica.Configuration().Servers {
+func (n *Node) configuredMembers() (members []audit.Member) {
+	for _, s := range n.replica.Configuration().Servers {
 		members = append(members, audit.Member{Node: s.ID, Voter: s.Voter})
 	}
 	return members
@@ -75,16 +74,14 @@ func (c *core) configuredMembers() (members []audit.Member) {
 
 // electionReason says why this node has stood for election, unless raft has decided that alone, and for
 // how long nobody led, as far as this node knows.
-func (c *core) electionReason() string {
+func (n *Node) electionReason() string {
 	var known []string
-	select {
-	case <-c.node.settled:
-		if stood := c.detector.Stood(); stood != "" {
+	if n.hasJoined() { // before that there is no detector
+		if stood := n.detector.Stood(); stood != "" {
 			known = append(known, stood)
 		}
-	default: // there is no detector yet
 	}
-	heard := get(c.replica, (*consensus.Replica).Standing).Contact // or when this node itself ceased to lead
+	heard := get(n.replica, (*consensus.Replica).Standing).Contact // or when this node itself ceased to lead
 	if gap := time.Since(heard); !heard.IsZero() && gap >= noticed {
 		known = append(known, fmt.Sprintf("nobody led for %v", gap.Round(noticed)))
 	}
@@ -104,29 +101,28 @@ func (n *Node) trailSettings() (audit.Settings, error) {
 }
 
 // record takes notes to the leader.
-func (c *core) record(ctx context.Context, r *audit.Record) error {
-	leader := c.replica.Leader()
+func (n *Node) record(ctx context.Context, r *audit.Record) error {
+	leader := n.replica.Leader()
 	switch leader {
 	case "":
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "audit", Msg: "no leader is known"}
-	case c.node.id:
-		res, err := c.proposer.Submit(ctx, r)
+	case n.id:
+		res, err := n.proposer.Submit(ctx, r)
 		return errors.Join(err, res.Err)
 	}
-	_, err := ask(ctx, c, leader, peerpb.PeerClient.Record, &peerpb.RecordRequest{Record: table.Encode(nil, r)})
+	_, err := ask(ctx, n, leader, peerpb.PeerClient.Record, &peerpb.RecordRequest{Record: table.Encode(nil, r)})
 	return err
 }
 
 // Record implements peerpb.PeerServer.
 func (p *peerServer) Record(ctx context.Context, m *peerpb.RecordRequest) (*peerpb.RecordResponse, error) {
-	c, _, err := p.fromMember(ctx)
-	if err != nil {
+	if _, err := p.fromMember(ctx); err != nil {
 		return nil, err
 	}
 	r := &audit.Record{}
 	if err := table.Decode(m.GetRecord(), r); err != nil {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "audit", Err: err}
 	}
-	res, err := c.proposer.Submit(ctx, r)
+	res, err := p.node.proposer.Submit(ctx, r)
 	return &peerpb.RecordResponse{}, errors.Join(err, res.Err)
 }

@@ -29,9 +29,7 @@ func (n *Node) diskUse() (used, free uint64) {
 	if m, err := n.machine.Metrics(); err == nil {
 		used = m.DiskBytes
 	}
-	if c := n.core.Load(); c != nil {
-		used += uint64(get(c.replica, (*consensus.Replica).Stats).LogBytes)
-	}
+	used += uint64(get(n.replica, (*consensus.Replica).Stats).LogBytes)
 	s, _ := n.lastSpace.Load().(space)
 	return used, s.free
 }

@@ -40,20 +40,20 @@ type upgrade struct {
 }
 
 // upgrade looks at the members. The node must lead.
-func (c *core) upgrade() *upgrade {
-	u := &upgrade{level: c.node.machine.Info().Level, known: fsm.MaxLevel}
+func (n *Node) upgrade() *upgrade {
+	u := &upgrade{level: n.machine.Info().Level, known: fsm.MaxLevel}
 	if u.level == fsm.MaxLevel {
 		return u
 	}
-	u.add(c.node.id, fsm.MaxLevel, c.node.holdLeft())
-	for _, m := range c.others() {
+	u.add(n.id, fsm.MaxLevel, n.holdLeft())
+	for _, m := range n.others() {
 		if m.answers {
 			u.add(m.ID, m.last.FeatureLevel, m.last.Hold)
 		} else {
 			u.silent = append(u.silent, m.ID)
 		}
 	}
-	u.releaseIfNew(c.node.dir.Node().State().ClusterID)
+	u.releaseIfNew(n.dir.Node().State().ClusterID)
 	return u
 }
 
