@@ -55,17 +55,18 @@ func (n *Node) openComponents() error {
 		Why: n.electionReason,
 	})
 	if err != nil {
-		return errors.Join(err, n.source.Close(), n.roster.close())
+		return errors.Join(err, n.checkpoints.Source.Close(), n.roster.close())
 	}
 	n.proposer, n.replica.proposer = proposer, proposer
+	readClient := readindex.RPCClient{Port: n.port, Self: n.id, Leader: n.replica.Leader}
 	reads, err := readindex.New(readindex.Config{
 		Self: n.id, Term: n.replica.Term, ReadyTerm: n.proposer.ReadyTerm, CommitIndex: n.replica.CommitIndex,
-		Voters: n.replica.voters, Ask: n.askVoter, ReadIndexAtLeader: n.readIndexAtLeader, Machine: n.machine,
+		Voters: n.replica.voters, Ask: readClient.Term, ReadIndexAtLeader: readClient.ReadIndex, Machine: n.machine,
 		OnAnswer: func(voter string, a readindex.Answer) { n.clock.Observe(voter, a.Wall) },
 	})
 	if err != nil {
 		n.proposer.Close()
-		return errors.Join(err, n.source.Close(), n.roster.close())
+		return errors.Join(err, n.checkpoints.Source.Close(), n.roster.close())
 	}
 	n.reads = reads
 	n.health = health.New(health.Config{Self: n.id, View: func() (health.View, error) { return n.claims() }})
@@ -186,7 +187,7 @@ func (n *Node) closeComponents(ctx context.Context, goodbye bool) error {
 	n.hub.Close()
 	n.reads.Close()
 	n.proposer.Close()
-	err := errors.Join(n.roster.close(), n.replica.end(ctx), n.source.Close())
+	err := errors.Join(n.roster.close(), n.replica.end(ctx), n.checkpoints.Source.Close())
 	if pool := n.pool.Load(); pool != nil {
 		if goodbye {
 			_ = pool.Leave(ctx)

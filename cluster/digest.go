@@ -9,7 +9,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/digest"
-	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/fsm"
 )
 
@@ -17,7 +16,7 @@ import (
 // on and asks others once it is started.
 func (n *Node) newChecker() (*digest.Checker, error) {
 	return digest.New(digest.Config{
-		Self: n.id, Marks: n.machine.Marks, Peers: digestPeers{n}, Halt: n.halt, Logger: n.part("digest"),
+		Self: n.id, Marks: n.machine.Marks, Peers: digest.RPCClient{Port: n.port, VoterIDs: n.replica.voters}, Halt: n.halt, Logger: n.part("digest"),
 	})
 }
 
@@ -40,26 +39,4 @@ func (n *Node) vet(ctx context.Context, dir string) error {
 		return fmt.Errorf("a fetched state is not taken over: %w", err)
 	}
 	return nil
-}
-
-// digestPeers is digest.Peers.
-type digestPeers struct{ node *Node }
-
-// Voters implements digest.Peers.
-func (p digestPeers) Voters() []string { return p.node.replica.voters() }
-
-// Compare implements digest.Peers.
-func (p digestPeers) Compare(ctx context.Context, node string, own fsm.Mark) (theirs uint64, known bool, err error) {
-	r, err := ask(ctx, p.node, node, peerpb.PeerClient.Compare, &peerpb.CompareRequest{Index: own.Index, Digest: own.Digest})
-	return r.GetDigest(), r.GetKnown(), err
-}
-
-// Compare implements peerpb.PeerServer.
-func (p *peerServer) Compare(ctx context.Context, r *peerpb.CompareRequest) (*peerpb.CompareResponse, error) {
-	caller, err := p.fromMember(ctx)
-	if err != nil {
-		return nil, err
-	}
-	own, known := p.node.digests.Compare(caller, fsm.Mark{Index: r.GetIndex(), Digest: r.GetDigest()})
-	return &peerpb.CompareResponse{Known: known, Digest: own}, nil
 }

@@ -43,18 +43,15 @@ func (n *Node) handOverWhenSlow(ctx context.Context, t leader.Term) {
 func (n *Node) askToStand(ctx context.Context, voter string, term uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, standTime)
 	defer cancel()
-	_, err := ask(ctx, n, voter, peerpb.PeerClient.Stand, &peerpb.StandRequest{Term: term})
+	_, err := peer.Call(ctx, n.port, voter, peerpb.PeerClient.Stand, &peerpb.StandRequest{Term: term})
 	return err
 }
 
 // Stand implements peerpb.PeerServer.
 func (p *peerServer) Stand(ctx context.Context, r *peerpb.StandRequest) (*peerpb.StandResponse, error) {
-	if err := p.node.checkJoined(); err != nil {
-		return nil, err
-	}
-	caller, _ := peer.RemoteFrom(ctx)
-	if leader := p.node.replica.Leader(); leader != caller.NodeID {
-		return nil, &hawser.Error{Code: hawser.CodeRefused, Op: "stand for election", Key: caller.NodeID, Msg: "only the leader may ask for it"}
+	caller := peer.CallerID(ctx)
+	if p.node.replica.Leader() != caller {
+		return nil, &hawser.Error{Code: hawser.CodeRefused, Op: "stand for election", Key: caller, Msg: "only the leader may ask for it"}
 	}
 	return &peerpb.StandResponse{}, p.node.replica.campaign(ctx, r.GetTerm())
 }

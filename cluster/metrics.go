@@ -123,7 +123,7 @@ var counters = []number{
 		_, bytes := n.catchUp.Fetched()
 		return float64(bytes)
 	}},
-	{"hawser_fetch_sent_bytes_total", "Bytes of checkpoints sent to members that fetch, since the start.", func(n *Node) float64 { return float64(n.source.Sent()) }},
+	{"hawser_fetch_sent_bytes_total", "Bytes of checkpoints sent to members that fetch, since the start.", func(n *Node) float64 { return float64(n.checkpoints.Source.Sent()) }},
 	{"hawser_raft_restarts_total", "Always 0: only nodes of earlier releases restart raft after a checkpoint from the leader.", func(*Node) float64 { return 0 }},
 	{"hawser_store_compactions_total", "Times since the start that the store was compacted because much had been removed.", fromMember(func(n *Node) float64 {
 		return float64(n.compactor.Runs())

@@ -134,20 +134,19 @@ type Node struct {
 	// Replication and membership. These components run from the start, so that Raft can answer as
 	// soon as the node has promised to bootstrap a cluster.
 
-	replica  *replica
-	clock    *propose.Clock
-	proposer *propose.Proposer
-	reads    *readindex.Indexer
-	source   *catchup.Source
-	catchUp  *catchup.CatchUp
-	fetchers fetchers
-	book     *membership.Book
-	roster   *roster
-	founder  *membership.Founder
-	joiner   *membership.Joiner
-	taker    *membership.Taker
-	tracker  *membership.Tracker
-	manager  *membership.Manager
+	replica     *replica
+	clock       *propose.Clock
+	proposer    *propose.Proposer
+	reads       *readindex.Indexer
+	checkpoints *catchup.RPCServer
+	catchUp     *catchup.CatchUp
+	book        *membership.Book
+	roster      *roster
+	founder     *membership.Founder
+	joiner      *membership.Joiner
+	taker       *membership.Taker
+	tracker     *membership.Tracker
+	manager     *membership.Manager
 	// addresses maps the IDs of other nodes to their client addresses.
 	addresses sync.Map
 

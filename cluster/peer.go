@@ -5,22 +5,52 @@ package cluster
 
 import (
 	"context"
+	"strings"
 
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/catchup"
+	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/digest"
+	"github.com/hawserdb/hawser/cluster/failover"
+	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/cluster/readindex"
+	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/service"
-	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/fsm"
 )
 
-// peerServer answers what other nodes ask. Those nodes have proved that they know
-// the cluster secret.
+// peerServer implements the Peer service. Every caller has proved that it knows the cluster secret,
+// and [Node.authorizePeer] applies the remaining checks. Most methods come from the packages that
+// own the protocols. Term, Stand, Book, Recall and Record are implemented in this package.
 type peerServer struct {
-	peerpb.UnimplementedPeerServer
+	unimplementedPeerServer
+	*catchupServer
+	digestServer
+	failoverServer
+	membershipServer
+	readIndexServer
+	scrubServer
+
 	node *Node
 }
+
+// These aliases give the embedded fields of peerServer distinct names.
+type (
+	catchupServer    = catchup.RPCServer
+	digestServer     = digest.RPCServer
+	failoverServer   = failover.RPCServer
+	membershipServer = membership.RPCServer
+	readIndexServer  = readindex.RPCServer
+	scrubServer      = scrub.RPCServer
+)
+
+// unimplementedPeerServer embeds the generated defaults one level deeper than the real handlers, so
+// that the real handlers take precedence.
+type unimplementedPeerServer struct{ peerpb.UnimplementedPeerServer }
 
 // peersServer returns the server of the peer port. Calls of clients that other
 // nodes forward arrive there too.
@@ -30,41 +60,78 @@ func (n *Node) peersServer() *grpc.Server {
 		grpc.InTapHandle(service.Tap),
 		grpc.StaticStreamWindowSize(streamWindow),
 		grpc.StaticConnWindowSize(connWindow),
-		grpc.ChainUnaryInterceptor(path.Unary),
-		grpc.ChainStreamInterceptor(path.Stream))...)
-	peerpb.RegisterPeerServer(server, &peerServer{node: n})
+		grpc.ChainUnaryInterceptor(path.Unary, n.authorizePeerUnary),
+		grpc.ChainStreamInterceptor(path.Stream, n.authorizePeerStream))...)
+	peerpb.RegisterPeerServer(server, &peerServer{
+		node:             n,
+		catchupServer:    n.checkpoints,
+		digestServer:     digestServer{Checker: n.digests},
+		failoverServer:   failoverServer{Self: n.id, BootID: n.bootID, Detector: func() *failover.Detector { return n.detector }},
+		membershipServer: membershipServer{Bootstrapper: n.founder, JoinHandler: n.taker, Halt: n.halt},
+		readIndexServer:  readIndexServer{Indexer: n.reads, CurrentTerm: n.replica.Term},
+		scrubServer:      scrubServer{Scrubber: n.scrubber, Machine: n.machine},
+	})
 	n.service.Register(server)
 	return server
 }
 
-// peer returns the client for calls to another node.
-func (n *Node) peer(node string) (peerpb.PeerClient, error) {
-	conn, err := n.port.Conn(node)
-	if err != nil {
-		return nil, err
+// peerMethodPrefix starts the full name of every method of the Peer service.
+var peerMethodPrefix = "/" + peerpb.Peer_ServiceDesc.ServiceName + "/"
+
+// authorizePeer returns an error if the calling node may not call method now. A Peer method that is
+// not listed here is for members only, which includes nodes that were added a moment ago.
+func (n *Node) authorizePeer(ctx context.Context, method string) error {
+	if !strings.HasPrefix(method, peerMethodPrefix) {
+		return nil // a forwarded client call, which the service's interceptor checks
 	}
-	return peerpb.NewPeerClient(conn), nil
+	switch method {
+	case peerpb.Peer_Promise_FullMethodName, peerpb.Peer_Ping_FullMethodName, peerpb.Peer_Term_FullMethodName,
+		peerpb.Peer_ReadIndex_FullMethodName, peerpb.Peer_Recall_FullMethodName:
+		return nil
+	case peerpb.Peer_Join_FullMethodName, peerpb.Peer_Book_FullMethodName, peerpb.Peer_Stand_FullMethodName:
+		return n.checkJoined()
+	case peerpb.Peer_Suspicion_FullMethodName:
+		if err := n.checkJoined(); err != nil {
+			return err
+		}
+		if caller := peer.CallerID(ctx); !n.roster.isMember(caller) {
+			return &hawser.Error{Code: hawser.CodeRefused, Op: "suspicion", Key: caller, Msg: "only members may ask"}
+		}
+		return nil
+	}
+	if caller := peer.CallerID(ctx); !n.roster.isMember(caller) {
+		return &hawser.Error{Code: hawser.CodePermissionDenied, Op: "fetch state", Key: caller, Msg: "is no member of the cluster, as far as this node knows"}
+	}
+	return nil
 }
 
-// ask makes one call to another node. The caller names the call as peerpb.PeerClient.Term, for
-// example. Errors have Hawser's codes. Package async asks several nodes at once.
-func ask[Q, A any](
-	ctx context.Context, n *Node, node string, rpc func(peerpb.PeerClient, context.Context, Q, ...grpc.CallOption) (*A, error), question Q, options ...grpc.CallOption,
-) (*A, error) {
-	client, err := n.peer(node)
-	if err != nil {
+func (n *Node) authorizePeerUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	if err := n.authorizePeer(ctx, info.FullMethod); err != nil {
 		return nil, err
 	}
-	answer, err := rpc(client, ctx, question, options...)
-	return answer, wire.FromStatus(err)
+	return handler(ctx, req)
 }
 
-// fromMember returns the caller's id, if the caller is a member or was taken
-// in a moment ago.
-func (p *peerServer) fromMember(ctx context.Context) (string, error) {
-	caller, _ := peer.RemoteFrom(ctx)
-	if !p.node.roster.isMember(caller.NodeID) {
-		return "", &hawser.Error{Code: hawser.CodePermissionDenied, Op: "fetch state", Key: caller.NodeID, Msg: "is no member of the cluster, as far as this node knows"}
+func (n *Node) authorizePeerStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+	if err := n.authorizePeer(stream.Context(), info.FullMethod); err != nil {
+		return err
 	}
-	return caller.NodeID, nil
+	return handler(srv, stream)
+}
+
+// Term implements peerpb.PeerServer. The answer must be the node's present
+// term, read after the question arrived.
+func (p *peerServer) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermResponse, error) {
+	applied, _ := p.node.machine.Applied()
+	resp := &peerpb.TermResponse{
+		Node: p.node.id, Term: p.node.replica.Term(), Wall: p.node.cfg.Tuning.Wall.Now().UnixNano(), AppliedIndex: applied, LastIndex: p.node.replica.LastIndex(),
+		FeatureLevel: fsm.MaxLevel, HoldNanos: int64(p.node.holdLeft()),
+		GossipAddress: p.node.gossipAddress(), ClientAddress: p.node.clientAddr, PeerAddress: p.node.peerAddr,
+		AppendMicros: uint64(get(p.node.replica, (*consensus.Replica).AppendTime).Microseconds()),
+	}
+	if s, ok := p.node.lastSpace.Load().(space); ok {
+		mark := p.node.disks.mark(s.total)
+		resp.FreeBytes, resp.TotalBytes, resp.MinFreeBytes = s.free, s.total, &mark
+	}
+	return resp, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
@@ -183,7 +184,7 @@ func (r *roster) askMembers(ctx context.Context) {
 	r.learnFromGossip()
 	withLeader, leaveOut := 0, 0
 	for a := range async.PollEach(ctx, askTime, async.Except(n.book.IDs(), n.id), func(ctx context.Context, node string) (*peerpb.BookResponse, error) {
-		return ask(ctx, r.node, node, peerpb.PeerClient.Book, &peerpb.BookRequest{})
+		return peer.Call(ctx, r.node.port, node, peerpb.PeerClient.Book, &peerpb.BookRequest{})
 	}) {
 		if a.Err != nil {
 			continue
@@ -229,9 +230,6 @@ func (r *roster) learnMembers(book *peerpb.BookResponse) (ids []string) {
 // committed from a leader. Without one it tells what it has, for others to let it
 // and its candidates in.
 func (p *peerServer) Book(context.Context, *peerpb.BookRequest) (*peerpb.BookResponse, error) {
-	if err := p.node.checkJoined(); err != nil {
-		return nil, err
-	}
 	configuration, leader := p.node.replica.Configuration(), p.node.replica.Leader()
 	if leader != "" && p.node.replica.CommitIndex() < configuration.Index {
 		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "book", Msg: "the newest configuration known here is not known to be committed"}

@@ -82,7 +82,7 @@ func (r *roster) askWho(ctx context.Context, addr string) (*peerpb.TermResponse,
 	if err != nil {
 		return nil, err
 	}
-	defer closeConn(conn)
+	defer func() { _ = conn.Close() }()
 	return peerpb.NewPeerClient(conn).Term(ctx, &peerpb.TermRequest{})
 }
 

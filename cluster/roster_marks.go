@@ -98,7 +98,7 @@ func (r *roster) recall(ctx context.Context, member string) error {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	index, term := raft.Committed()
-	answer, err := ask(ctx, r.node, member, peerpb.PeerClient.Recall, &peerpb.RecallRequest{CommittedIndex: index, CommittedTerm: term}, grpc.WaitForReady(true))
+	answer, err := peer.Call(ctx, r.node.port, member, peerpb.PeerClient.Recall, &peerpb.RecallRequest{CommittedIndex: index, CommittedTerm: term}, grpc.WaitForReady(true))
 	if err != nil && hawser.CodeOf(err) != hawser.CodeUnimplemented { // a node of 4d792ae remembers nothing
 		return err
 	}
@@ -150,8 +150,8 @@ func (p *peerServer) Recall(ctx context.Context, req *peerpb.RecallRequest) (*pe
 	if raft == nil {
 		return nil, errQuiesced
 	}
-	caller, _ := peer.RemoteFrom(ctx)
-	known := p.node.roster.marks.Of(caller.NodeID)
+	caller := peer.CallerID(ctx)
+	known := p.node.roster.marks.Of(caller)
 	resp := &peerpb.RecallResponse{Index: known.Index, Term: known.Term}
 	resp.OtherIndex, resp.OtherTerm = raft.Contradicts(req.GetCommittedIndex(), req.GetCommittedTerm())
 	return resp, nil

@@ -63,7 +63,7 @@ func (n *Node) describe() *hawserv1.StatusResponse {
 }
 
 func (n *Node) notes() []string {
-	notes := append(n.controller.Notes(), n.fetchers.notes()...)
+	notes := append(n.controller.Notes(), n.checkpoints.Notes()...)
 	return append(notes, n.detector.Notes()...)
 }
 

@@ -14,6 +14,7 @@ import (
 	clusteraudit "github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -110,15 +111,12 @@ func (n *Node) record(ctx context.Context, r *audit.Record) error {
 		res, err := n.proposer.Submit(ctx, r)
 		return errors.Join(err, res.Err)
 	}
-	_, err := ask(ctx, n, leader, peerpb.PeerClient.Record, &peerpb.RecordRequest{Record: table.Encode(nil, r)})
+	_, err := peer.Call(ctx, n.port, leader, peerpb.PeerClient.Record, &peerpb.RecordRequest{Record: table.Encode(nil, r)})
 	return err
 }
 
 // Record implements peerpb.PeerServer.
 func (p *peerServer) Record(ctx context.Context, m *peerpb.RecordRequest) (*peerpb.RecordResponse, error) {
-	if _, err := p.fromMember(ctx); err != nil {
-		return nil, err
-	}
 	r := &audit.Record{}
 	if err := table.Decode(m.GetRecord(), r); err != nil {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "audit", Err: err}
