@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
@@ -122,7 +123,7 @@ func (c Config) checkCertificate(now time.Time) error {
 // cluster.
 func (c Config) checkStartLine(ctx context.Context) error {
 	bound, err := net.ResolveTCPAddr("tcp", c.PeerAddr)
-	if c.BootstrapExpect <= 0 || err != nil || bound.Port == 0 || c.AdvertiseHost == "" && unspecified(c.PeerAddr) {
+	if c.BootstrapExpect <= 0 || err != nil || bound.Port == 0 || c.AdvertiseHost == "" && listener.IsUnspecified(c.PeerAddr) {
 		return nil //nolint:nilerr // told elsewhere, or known only when the node runs
 	}
 	own, err := c.advertisedPeer(ctx, bound, false)

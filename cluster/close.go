@@ -55,7 +55,7 @@ func (n *Node) close(ctx context.Context) error {
 	}
 	if n.peers != nil {
 		drain, cancel := context.WithTimeout(ctx, time.Second)
-		errs = append(errs, n.peers.close(drain))
+		errs = append(errs, n.peers.Close(drain))
 		cancel()
 	}
 	if n.port != nil {
@@ -97,7 +97,7 @@ func (n *Node) closeServers(ctx context.Context) (errs []error) {
 	}
 	if n.clients != nil {
 		n.exchanges.Drain()
-		errs = append(errs, n.clients.close(drain))
+		errs = append(errs, n.clients.Close(drain))
 		n.exchanges.Close()
 	}
 	if n.http != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/leader/alert"
+	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/cluster/membership"
 )
 
@@ -150,10 +151,10 @@ func (c Config) Validate() error {
 			fault("join address %q: %w", addr, err)
 		}
 	}
-	if c.AdvertiseHost == "" && unspecified(c.PeerAddr) {
+	if c.AdvertiseHost == "" && listener.IsUnspecified(c.PeerAddr) {
 		fault("peer address %q: other nodes cannot dial it; give the host under which they reach this node with --advertise-host", c.PeerAddr)
 	}
-	if c.AdvertiseHost != "" && unspecified(net.JoinHostPort(c.AdvertiseHost, "1")) {
+	if c.AdvertiseHost != "" && listener.IsUnspecified(net.JoinHostPort(c.AdvertiseHost, "1")) {
 		fault("advertise host %q: is not an address that others can dial", c.AdvertiseHost)
 	}
 	if c.LogStore != "wal" && c.LogStore != "boltdb" {
@@ -197,7 +198,7 @@ func (c Config) checkSecurity() (faults []error) {
 	if c.TLSClientRequired && c.TLSClientCA == "" {
 		faults = append(faults, errors.New("client TLS: --tls-client-required needs the authorities of those certificates: --tls-client-ca"))
 	}
-	if !loopback(c.ClientAddr) && c.TLSCert == "" && !c.Insecure {
+	if !listener.IsLoopback(c.ClientAddr) && c.TLSCert == "" && !c.Insecure {
 		faults = append(faults, fmt.Errorf("client address %q: is not loopback, so it needs TLS: make certificates with \"hawser cert create-ca\" and %s, and name them with --tls-cert and --tls-key (or say --insecure, which sends states in clear and lets everybody do everything)", c.ClientAddr,
 			hawser.Suggest("hawser cert create-node", []string{cmp.Or(c.Name, "NAME")}, "--host", "HOST").InText()))
 	}
@@ -206,7 +207,7 @@ func (c Config) checkSecurity() (faults []error) {
 
 // alone reports whether the node needs nobody else's secret.
 func (c Config) alone() bool {
-	return c.BootstrapExpect <= 1 && len(c.Join) == 0 && loopback(c.PeerAddr) && loopback(c.GossipAddr)
+	return c.BootstrapExpect <= 1 && len(c.Join) == 0 && listener.IsLoopback(c.PeerAddr) && listener.IsLoopback(c.GossipAddr)
 }
 
 func compareText(a, b error) int {
@@ -228,28 +229,10 @@ func checkAddr(addr string, zeroPort bool) error {
 	if err != nil || n == 0 && !zeroPort {
 		return errors.New("its port is not a number from 1 to 65535")
 	}
-	if !zeroPort && (host == "" || unspecified(addr)) {
+	if !zeroPort && (host == "" || listener.IsUnspecified(addr)) {
 		return errors.New("its host cannot be dialled")
 	}
 	return nil
-}
-
-func unspecified(addr string) bool {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return false
-	}
-	ip := net.ParseIP(host)
-	return host == "" || ip != nil && ip.IsUnspecified()
-}
-
-func loopback(addr string) bool {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return false
-	}
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 // advertised returns the address under which others reach a listener.

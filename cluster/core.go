@@ -113,7 +113,7 @@ func (n *Node) startMember() {
 		Self: n.id, Machine: n.machine, Gate: n.gate, Proposer: n.proposer, Reads: n.reads, Members: n.manager,
 		Leader: n.leader, Term: n.replica.Term, Conn: n.port.Conn, Describe: n.describe,
 		Compact: n.compact, Trend: n.trend.Points, Leases: n.leases, Health: n.health, Hub: n.hub, Now: n.now,
-		LastCopy: n.lastCopy, Access: n.guard, CheckUpgraded: func() error { return n.upgrade().checkUpgraded() },
+		LastCopy: n.lastCopy, Access: n.guard, CheckUpgraded: func() error { return n.upgrade().CheckUpgraded() },
 	})
 	n.catchUp.Start()
 }
@@ -129,7 +129,7 @@ func (n *Node) applied(applied []fsm.Applied) {
 	n.scrubber.OnApplied(applied)
 	n.digests.OnApplied(applied)
 	if n.Leads() {
-		n.busiest.onApplied(applied)
+		n.busiest.OnApplied(applied)
 		n.signals.OnApplied(applied)
 	}
 }

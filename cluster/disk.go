@@ -105,9 +105,6 @@ const (
 	// behindShare the share of the disk that it may take: 1/5 = 20 %.
 	maxBehindBytes = 8 << 30
 	behindShare    = 5
-	// alarmLogBytes is the size of a log that an operator should look at: twice
-	// what is always kept.
-	alarmLogBytes = 2 << 30
 )
 
 // keepBehind returns how much log is kept for a member that is behind, on a

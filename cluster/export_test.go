@@ -10,6 +10,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cluster/propose"
 	"github.com/hawserdb/hawser/fsm"
 )
@@ -42,7 +43,7 @@ func WithoutLeader(n *Node) []condition.Finding {
 	if !n.hasJoined() {
 		return nil
 	}
-	return leaderMissing(n.see())
+	return monitor.LeaderMissing(n.see())
 }
 
 // CheckCertificate is checkCertificate.

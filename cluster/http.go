@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/internal/auth"
 	"github.com/hawserdb/hawser/internal/flowcontrol/connlimit"
 )
@@ -54,9 +55,11 @@ func serveHTTP(l net.Listener, metrics exported, n *Node) *httpServer {
 	mux.Handle("GET /metrics", n.shown(metricsPage(metrics, n.readsAll)))
 	h := &httpServer{done: make(chan error, 1)}
 	h.server = &http.Server{
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return connlimit.WithConn(withConn(ctx, c), c) },
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return connlimit.WithConn(listener.WithConn(ctx, c), c)
+		},
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			r.TLS = tlsOf(r)
+			r.TLS = listener.TLSState(r)
 			connlimit.Begin(w, r)
 			if others := h.others.Load(); others != nil && !isProbe(r.URL.Path) {
 				(*others).ServeHTTP(w, r.WithContext(connlimit.WithCaller(r.Context(), n.callerOf(r))))

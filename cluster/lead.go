@@ -12,7 +12,7 @@ import (
 
 // startJobs starts the jobs that this node does while it leads.
 func (n *Node) startJobs() {
-	n.janitor = &gc.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return n.upgrade().due() }, Full: n.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
+	n.janitor = &gc.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return n.upgrade().Due() }, Full: n.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
 	n.signals.Tokens, n.signals.Pacer, n.webhook.File = n.guard.Ending, &n.machine.Disk().Pacer, n.cfg.WebhookFile
 	n.signals.Waits = n.health
 	n.jobs = leader.Start(leader.Config{

@@ -18,8 +18,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/backup"
-	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
@@ -100,8 +100,8 @@ var gauges = []number{
 	{"hawser_backup_purged_timestamp_seconds", "No archive that the node sees has an agent that was purged before this time, unix seconds; 0 until the node has looked.", func(n *Node) float64 {
 		return max(0, float64(fromBackup(n).Purged.Unix()))
 	}},
-	{"hawser_client_connections", "Connections of clients.", fromClients(func(c *clients) float64 { return float64(len(c.open)) })},
-	{"hawser_client_connections_most", "How many the node may have.", fromClients(func(c *clients) float64 { return float64(c.most) })},
+	{"hawser_client_connections", "Connections of clients.", func(n *Node) float64 { return float64(n.connections.Stats().Open) }},
+	{"hawser_client_connections_most", "How many the node may have.", func(n *Node) float64 { return float64(n.connections.Stats().Max) }},
 	{"hawser_disk_free_bytes", "Free bytes of the data directory's file system.", func(n *Node) float64 {
 		s, err := n.space()
 		if err != nil {
@@ -141,24 +141,16 @@ var counters = []number{
 	{"hawser_backup_failures_total", "Times since the start that this node could not list, write or remove archives.", func(n *Node) float64 {
 		return float64(fromBackup(n).Failed)
 	}},
-	{"hawser_client_connections_closed_total", "Idle ones that were closed for new ones since the start, because there were most.", fromClients(func(c *clients) float64 {
-		return float64(c.closed)
-	})},
-	{"hawser_client_calls_refused_total", "Calls that were refused since the start because there were most and none was idle.", fromClients(func(c *clients) float64 {
-		return float64(c.refused)
-	})},
+	{"hawser_client_connections_closed_total", "Idle ones that were closed for new ones since the start, because there were most.", func(n *Node) float64 {
+		return float64(n.connections.Stats().Evicted)
+	}},
+	{"hawser_client_calls_refused_total", "Calls that were refused since the start because there were most and none was idle.", func(n *Node) float64 {
+		return float64(n.connections.Stats().Refused)
+	}},
 }
 
 func instancesOf(state hawser.HealthState) func(*Node) float64 {
 	return func(n *Node) float64 { return float64(n.health.Counts()[state]) }
-}
-
-func fromClients(read func(*clients) float64) func(*Node) float64 {
-	return func(n *Node) float64 {
-		n.connections.mu.Lock()
-		defer n.connections.mu.Unlock()
-		return read(n.connections)
-	}
 }
 
 // fromMember reads what runs once the node belongs to a cluster.
@@ -233,7 +225,7 @@ func (g withoutAgents) Gather() ([]*dto.MetricFamily, error) {
 	families, err := g.Gatherer.Gather()
 	return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool {
 		return slices.ContainsFunc(f.GetMetric(), func(m *dto.Metric) bool {
-			return slices.ContainsFunc(m.GetLabel(), func(l *dto.LabelPair) bool { return l.GetName() == agentLabel })
+			return slices.ContainsFunc(m.GetLabel(), func(l *dto.LabelPair) bool { return l.GetName() == monitor.AgentLabel })
 		})
 	}), err
 }
@@ -255,7 +247,7 @@ func (n *Node) metrics() (*callMetrics, exported, error) {
 			Name: strings.TrimSuffix(c.name, "_total"), Help: "Old name of " + c.name + ".",
 		}, read))
 	}
-	registry.MustRegister(conditionMetrics(n.board)...)
+	registry.MustRegister(monitor.ConditionMetrics(n.board)...)
 	registry.MustRegister(memberMetrics{n}, signalMetrics{n.machine}, n.busiest, n.writes)
 	calls := &callMetrics{
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -271,16 +263,4 @@ func (n *Node) metrics() (*callMetrics, exported, error) {
 		metrics: prometheus.Gatherers{registry, conventional(library)},
 		old:     prometheus.Gatherers{registry, old, library},
 	}, nil
-}
-
-// conditionMetrics has a gauge for each condition.
-func conditionMetrics(board *condition.Board) []prometheus.Collector {
-	gauges := make([]prometheus.Collector, len(conditions))
-	for i, w := range conditions {
-		gauges[i] = prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "hawser_condition", Help: "Members that the condition holds of, as this node sees it.",
-			ConstLabels: prometheus.Labels{"name": w.Name},
-		}, func() float64 { return float64(board.Count(w.Name)) })
-	}
-	return gauges
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hawserdb/hawser/cluster/monitor"
 )
 
 // memberMetrics are what the leader knows of each other member. Other nodes have none.
@@ -21,13 +23,13 @@ const (
 // memberValues has each of them.
 var memberValues = []struct {
 	name, help string
-	read       func(member) float64
+	read       func(monitor.Member) float64
 }{
-	{"hawser_member_lag_entries", "Log entries by which the member was behind the leader when it last answered.", func(m member) float64 { return float64(m.last.Lag) }},
-	{silentSeconds, silentHelp, func(m member) float64 { return time.Since(m.last.Contact).Seconds() }},
-	{"hawser_member_append_seconds", "Time that the log of the member took to write and sync its last entry.", func(m member) float64 { return m.last.Append.Seconds() }},
-	{"hawser_member_clock_ahead_seconds", "How far the clock of the member is ahead of the leader's.", func(m member) float64 {
-		return time.Unix(0, m.last.Wall).Sub(m.last.Contact).Seconds()
+	{"hawser_member_lag_entries", "Log entries by which the member was behind the leader when it last answered.", func(m monitor.Member) float64 { return float64(m.Last.Lag) }},
+	{silentSeconds, silentHelp, func(m monitor.Member) float64 { return time.Since(m.Last.Contact).Seconds() }},
+	{"hawser_member_append_seconds", "Time that the log of the member took to write and sync its last entry.", func(m monitor.Member) float64 { return m.Last.Append.Seconds() }},
+	{"hawser_member_clock_ahead_seconds", "How far the clock of the member is ahead of the leader's.", func(m monitor.Member) float64 {
+		return time.Unix(0, m.Last.Wall).Sub(m.Last.Contact).Seconds()
 	}},
 }
 
@@ -49,7 +51,7 @@ func (c memberMetrics) Collect(metrics chan<- prometheus.Metric) {
 		return
 	}
 	for _, m := range c.node.others() {
-		if m.last.Contact.IsZero() {
+		if m.Last.Contact.IsZero() {
 			metrics <- prometheus.MustNewConstMetric(memberDesc(silentSeconds, silentHelp), prometheus.GaugeValue, math.Inf(1), m.ID)
 			continue
 		}

@@ -26,9 +26,6 @@ func TestMetrics_AreDocumented(t *testing.T) {
 	for _, v := range signalValues {
 		rows[v.name+"{name}"] = v.help
 	}
-	for _, m := range busiestMeasures {
-		rows[m.name+"{agent}"] = m.help
-	}
 	rows[writeSecondsName+"{stage}"] = writeSecondsHelp
 	for name, help := range rows {
 		if row := "| `" + name + "` | " + help + " |"; !strings.Contains(string(guide), row) {

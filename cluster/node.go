@@ -30,6 +30,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/leader/gc"
 	"github.com/hawserdb/hawser/cluster/leader/health"
 	"github.com/hawserdb/hawser/cluster/leader/lease"
+	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cluster/peer"
@@ -115,9 +116,9 @@ type Node struct {
 	// certificate is nil if the client port does not use TLS.
 	certificate *certificate
 	// connections accepts and limits the TCP connections of the client port.
-	connections    *clients
-	inside         inside
-	clients, peers *grpcServer
+	connections    *listener.ConnLimiter
+	inside         listener.InProcess
+	clients, peers *listener.GRPCServer
 	http           *httpServer
 	// exchanges serves the client calls that are multiplexed on one stream.
 	exchanges  *mux.Server
@@ -182,7 +183,7 @@ type Node struct {
 	// board holds the current conditions: problems that do not stop the node.
 	board *condition.Board
 	// busiest tracks the agents that write the most.
-	busiest *busiest
+	busiest *monitor.HotAgents
 	writes  *writeTimes
 	trend   *monitor.Recorder
 
@@ -217,7 +218,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg.withDefaults(), started: time.Now(), bootID: rand.Uint64(), grpcHealth: grpchealth.NewServer(), inside: newInside(),
+		cfg: cfg.withDefaults(), started: time.Now(), bootID: rand.Uint64(), grpcHealth: grpchealth.NewServer(), inside: listener.NewInProcess(),
 		settled: make(chan struct{}), done: make(chan struct{}),
 	}
 	n.log, n.tracer = n.cfg.Logger, tracing.New(n.cfg.Traces)
@@ -240,30 +241,35 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openEncryption(ctx); err != nil {
 		return err
 	}
-	ports, err := whenNamed(ctx, n.log, func() (listeners, error) { return listen(ctx, n.cfg) })
+	ports, err := whenNamed(ctx, n.log, func() (listener.Set, error) {
+		return listener.Open(ctx, listener.Config{
+			Ports: n.cfg.Tuning.Ports, HTTPConnections: n.cfg.Tuning.HTTPConnections,
+			ClientAddr: n.cfg.ClientAddr, PeerAddr: n.cfg.PeerAddr, GossipAddr: n.cfg.GossipAddr, HTTPAddr: n.cfg.HTTPAddr,
+		})
+	})
 	if err != nil {
 		return err
 	}
 	if network := n.cfg.Tuning.Network; network != nil {
-		ports.client, ports.http = network.Listener(ports.client), network.Listener(ports.http)
+		ports.Client, ports.HTTP = network.Listener(ports.Client), network.Listener(ports.HTTP)
 	}
-	n.clientAddr = n.cfg.advertised(ports.client.Addr())
-	n.cfg.GossipAddr = ports.gossip
+	n.clientAddr = n.cfg.advertised(ports.Client.Addr())
+	n.cfg.GossipAddr = ports.GossipAddr
 	n.peerAddr, err = whenNamed(ctx, n.log, func() (string, error) {
-		return n.cfg.advertisedPeer(ctx, ports.peer.Addr(), !n.dir.Node().State().ClusterID.IsZero())
+		return n.cfg.advertisedPeer(ctx, ports.Peer.Addr(), !n.dir.Node().State().ClusterID.IsZero())
 	})
 	if err != nil {
-		return errors.Join(err, ports.close())
+		return errors.Join(err, ports.Close())
 	}
-	n.httpAddr = n.cfg.advertised(ports.http.Addr())
+	n.httpAddr = n.cfg.advertised(ports.HTTP.Addr())
 	if err := n.openMachine(); err != nil {
-		return errors.Join(err, ports.close())
+		return errors.Join(err, ports.Close())
 	}
 	if err := n.openPort(ports); err != nil { //nolint:contextcheck // what it starts lives until Close
-		return errors.Join(err, ports.close())
+		return errors.Join(err, ports.Close())
 	}
 	if err := n.serve(ports); err != nil { //nolint:contextcheck // as above
-		return errors.Join(err, ports.close())
+		return errors.Join(err, ports.Close())
 	}
 	n.recovering.Store(n.hasRecovered())
 	n.tasks.Go(n.run)
@@ -297,7 +303,7 @@ func (n *Node) openDirectory() error {
 		n.log.Warn("others than its owner can use the data directory; that is well if the platform has chosen its mode, as Kubernetes does for fsGroup",
 			"directory", dir.Path(), "mode", mode)
 	}
-	n.board, n.busiest, n.writes = condition.NewBoard(n.part("conditions")), newBusiest(), newWriteTimes()
+	n.board, n.busiest, n.writes = condition.NewBoard(n.part("conditions")), monitor.NewHotAgents(), newWriteTimes()
 	// Before the engine: a damaged one can take long to open.
 	if err := consensus.CheckQuarantine(dir.FS(), dir.Path()); err != nil {
 		return err
@@ -320,7 +326,7 @@ func (n *Node) openMachine() error {
 	return err
 }
 
-func (n *Node) openPort(ports listeners) error {
+func (n *Node) openPort(ports listener.Set) error {
 	secret, err := n.openSecret()
 	if err != nil {
 		return err
@@ -331,7 +337,7 @@ func (n *Node) openPort(ports listeners) error {
 		CallOptions: []grpc.DialOption{
 			grpc.WithChainUnaryInterceptor(authz.Forward, n.tracer.Call), grpc.WithChainStreamInterceptor(authz.ForwardStream, n.tracer.CallStream),
 		},
-		Listener: ports.peer, Secret: read.Value, OtherSecret: read.Other(), Logger: n.part("peer"), Resolve: n.book.Resolve,
+		Listener: ports.Peer, Secret: read.Value, OtherSecret: read.Other(), Logger: n.part("peer"), Resolve: n.book.Resolve,
 		Identity: func() peer.Identity {
 			id, _ := n.dir.Node().State().Identity()
 			return peer.Identity{ClusterID: id, NodeID: n.id, BootID: n.bootID}
@@ -348,7 +354,7 @@ func (n *Node) openPort(ports listeners) error {
 }
 
 // serve builds the components and the servers and starts them.
-func (n *Node) serve(ports listeners) error {
+func (n *Node) serve(ports listener.Set) error {
 	calls, metrics, err := n.metrics()
 	if err != nil {
 		return err
@@ -366,14 +372,14 @@ func (n *Node) serve(ports listeners) error {
 		return err
 	}
 	n.limits = ratelimit.New(n.machine)
-	n.peers = serveGRPC(n.peersServer(), n.port.RPC())
-	n.connections = limitClients(ports.client, n.part("clients"))
+	n.peers = listener.ServeGRPC(n.peersServer(), n.port.RPC())
+	n.connections = listener.LimitConns(ports.Client, n.part("clients"))
 	n.trail = n.startTrail()
-	n.clients = serveGRPC(n.clientServer(calls, secure...), n.connections, n.inside)
+	n.clients = listener.ServeGRPC(n.clientServer(calls, secure...), n.connections, n.inside)
 	if n.certificate != nil {
-		ports.http = eitherTLS{ports.http, n.certificate, n.certificate.config(n.cfg.TLSClientRequired, "http/1.1")}
+		ports.HTTP = listener.OptionalTLS(ports.HTTP, n.certificate.Certificate, n.cfg.TLSClientRequired)
 	}
-	n.http = serveHTTP(ports.http, metrics, n)
+	n.http = serveHTTP(ports.HTTP, metrics, n)
 	return nil
 }
 

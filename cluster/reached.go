@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 
+	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/internal/auth"
 )
@@ -14,7 +15,7 @@ import (
 // isReached reports whether other machines reach the node's API, which nobody has called safe
 // without access control (Insecure).
 func (c Config) isReached() bool {
-	return !c.Insecure && (!loopback(c.ClientAddr) || !loopback(c.HTTPAddr) && c.TLSCert != "")
+	return !c.Insecure && (!listener.IsLoopback(c.ClientAddr) || !listener.IsLoopback(c.HTTPAddr) && c.TLSCert != "")
 }
 
 // wantsAccess reports whether a new cluster has access control from its founding.
@@ -23,7 +24,7 @@ func (c Config) wantsAccess() bool { return c.isReached() || c.AdminTokenFile !=
 // warnInsecure says what follows from Insecure. Without other machines nothing does.
 func (c Config) warnInsecure(log *slog.Logger) {
 	switch {
-	case !c.Insecure || loopback(c.ClientAddr) && loopback(c.HTTPAddr):
+	case !c.Insecure || listener.IsLoopback(c.ClientAddr) && listener.IsLoopback(c.HTTPAddr):
 	case c.TLSCert == "":
 		log.Warn("INSECURE: whoever is in the network can read and change states and tokens, and without access control everybody who reaches this node may do everything",
 			"client_addr", c.ClientAddr, "http_addr", c.HTTPAddr, "instead", "--tls-cert and --tls-key in the place of --insecure")
@@ -49,7 +50,7 @@ const (
 // mayRead says that the caller has proved to have the right to read everything.
 func (c Config) probeView(cluster membership.ClusterID, mayRead bool) probeView {
 	switch {
-	case c.Insecure || loopback(c.HTTPAddr) || !cluster.IsZero() && !cluster.HasSafeDefaults() || mayRead:
+	case c.Insecure || listener.IsLoopback(c.HTTPAddr) || !cluster.IsZero() && !cluster.HasSafeDefaults() || mayRead:
 		return probeFull
 	case c.OpenProbes || cluster.IsZero():
 		return probeBrief

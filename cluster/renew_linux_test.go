@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/cluster/peer"
 )
 
@@ -21,7 +22,7 @@ func TestRenewable_LeavesPipes(t *testing.T) {
 	n := &Node{}
 	s := &secret{node: n, path: pipe}
 	s.current.Store(&peer.Secret{Value: []byte("x")})
-	for _, r := range []renewable{s, &certificate{certFile: pipe, keyFile: pipe}} {
+	for _, r := range []renewable{s, &certificate{Certificate: &listener.Certificate{}, certFile: pipe, keyFile: pipe}} {
 		if changed, err := r.renew(t.Context()); changed || err != nil {
 			t.Errorf("%T: changed %v, %v", r, changed, err)
 		}

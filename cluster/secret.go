@@ -10,11 +10,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/storage/disk"
@@ -186,24 +184,4 @@ func (n *Node) otherMembers() (ids []string) {
 // strangers returns the members that refuse the secret of this node.
 func (n *Node) strangers() []string {
 	return slices.DeleteFunc(n.otherMembers(), func(id string) bool { return !n.port.RefusesSecret(id) })
-}
-
-// secretsDiffer names the nodes that are cut off. A node that has a leader belongs to the majority.
-func secretsDiffer(s *sight) (found []condition.Finding) {
-	const text = "its cluster secret differs from that of %s, so they refuse each other: give every node the same --cluster-secret-file. " +
-		"Nodes read it within 10 s, without a restart"
-	if s.leader == "" && len(s.strangers) > 0 {
-		return s.own(text, strings.Join(s.strangers, ", "))
-	}
-	for _, id := range s.strangers {
-		found = append(found, condition.Finding{Node: id, Text: fmt.Sprintf(text, s.node)})
-	}
-	return found
-}
-
-func secretFileIgnored(s *sight) []condition.Finding {
-	if s.secretIgnored == "" {
-		return nil
-	}
-	return s.own("it does not use its cluster secret file, and would at its next start: %s", s.secretIgnored)
 }

@@ -5,18 +5,16 @@ package cluster
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
 )
@@ -33,71 +31,15 @@ const (
 	connWindow = 4 << 20
 	// maxAnswer is above the largest page of a list.
 	maxAnswer = 4 << 20
-	// maxClientStreams bounds the streams of a connection. Each claim that a
-	// program waits for, each inbox and each watch is a stream, and a program has one
-	// connection: if they filled it, its saves and renewals would wait for them.
-	maxClientStreams = maxWatches + maxCalls
 	// streamWorkers are goroutines that stay, with their stacks grown, from
 	// call to call; calls beyond them get goroutines of their own.
 	streamWorkers = 256
 )
 
-// grpcServer is a gRPC server with a goroutine for each of its listeners.
-type grpcServer struct {
-	server *grpc.Server
-	done   []chan error
-}
-
-func serveGRPC(server *grpc.Server, listeners ...net.Listener) *grpcServer {
-	g := &grpcServer{server: server}
-	for _, l := range listeners {
-		done := make(chan error, 1)
-		g.done = append(g.done, done)
-		go func() { done <- server.Serve(l) }()
-	}
-	return g
-}
-
-// close lets running calls end within ctx, then cuts them off, and joins.
-func (g *grpcServer) close(ctx context.Context) error {
-	drained := make(chan struct{})
-	go func() {
-		defer close(drained)
-		g.server.GracefulStop()
-	}()
-	select {
-	case <-drained:
-	case <-ctx.Done():
-		g.server.Stop()
-		<-drained
-	}
-	var errs []error
-	for _, done := range g.done {
-		if err := <-done; !errors.Is(err, grpc.ErrServerStopped) { // closed before it served
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// clientTLS returns the options that make the client port speak TLS, none
-// where it is plain.
-func (n *Node) clientTLS() ([]grpc.ServerOption, error) {
-	if n.cfg.TLSCert == "" {
-		return nil, nil
-	}
-	certificate, err := openCertificate(n.cfg, n.part("clients"))
-	if err != nil {
-		return nil, fmt.Errorf("client TLS: %w", err)
-	}
-	n.certificate = certificate
-	return []grpc.ServerOption{grpc.Creds(outsideTLS{credentials.NewTLS(certificate.config(n.cfg.TLSClientRequired, "h2")), certificate})}, nil
-}
-
 // clientServer returns the server of the client port. It has goroutines from
 // the start, which end only when it served and was stopped.
 func (n *Node) clientServer(calls *callMetrics, secure ...grpc.ServerOption) *grpc.Server {
-	admitted := &admission{limit: maxCalls, shortLimit: maxShortCalls, arrival: maxArrival}
+	admitted := listener.NewAdmission()
 	path := &service.Path{
 		Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer,
 		Limits: n.limits, Trail: n.trail, AwaitArchive: n.cfg.AwaitArchive,
@@ -111,15 +53,15 @@ func (n *Node) clientServer(calls *callMetrics, secure ...grpc.ServerOption) *gr
 		grpc.MaxSendMsgSize(maxAnswer),
 		grpc.StaticStreamWindowSize(streamWindow),
 		grpc.StaticConnWindowSize(connWindow),
-		grpc.MaxConcurrentStreams(maxClientStreams),
+		grpc.MaxConcurrentStreams(listener.MaxStreamsPerConn),
 		grpc.MaxHeaderListSize(16 << 10),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.ConnectionTimeout(5 * time.Second),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}),
-		grpc.InTapHandle(admitted.tap),
-		grpc.ChainUnaryInterceptor(admitted.unary, path.Unary),
-		grpc.ChainStreamInterceptor(admitted.stream, path.Stream, admitted.shares()),
+		grpc.InTapHandle(admitted.Tap),
+		grpc.ChainUnaryInterceptor(admitted.Unary, path.Unary),
+		grpc.ChainStreamInterceptor(admitted.Stream, path.Stream, admitted.FairShare()),
 	}, secure...)...)
 	n.exchanges = mux.NewServer(admitted, path.Unary)
 	n.service.Register(server)
@@ -128,4 +70,14 @@ func (n *Node) clientServer(calls *callMetrics, secure ...grpc.ServerOption) *gr
 	hawserv1.RegisterCallsServer(server, n.exchanges)
 	grpc_health_v1.RegisterHealthServer(server, n.grpcHealth)
 	return server
+}
+
+// DialClient connects to the port for clients from within the process. The connection is in
+// plain text also where that port has TLS. The HTTP API reaches its node this way.
+func (n *Node) DialClient(ctx context.Context) (net.Conn, error) {
+	conn, err := n.inside.DialContext(ctx)
+	if err != nil {
+		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "connect", Key: n.id, Msg: "this node has stopped", Err: err}
+	}
+	return conn, nil
 }

@@ -12,6 +12,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/gossip"
 )
@@ -26,7 +27,7 @@ func (n *Node) describe() *hawserv1.StatusResponse {
 	resp := &hawserv1.StatusResponse{
 		Ready: n.isReady.Load(), CommitIndex: n.replica.CommitIndex(), AppliedIndex: applied, FeatureLevel: info.Level,
 		StartedAt: timestamppb.New(n.started), Agents: info.Agents, Notes: n.notes(),
-		Conditions: tellConditions(n.board),
+		Conditions: monitor.StatusConditions(n.board),
 	}
 	resp.LastTerm, resp.LastIndex = n.replica.lastEntry()
 	if leaderless := n.roster.leaderless(); leaderless > 0 {

@@ -9,104 +9,40 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cluster/policy"
-	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/gossip"
 )
 
 // freshAnswer is how old an answer may be of a member that is there.
 const freshAnswer = 5 * time.Second
 
-// sight is a node's knowledge at a moment of itself and, while it leads, of the other
-// members. Conditions are judged by it alone.
-type sight struct {
-	node, version string
-	leads         bool
-
-	// leader is "" while none is known. missed are the voters that the node does not
-	// find then, join the addresses of its start line at which none was before.
-	leader       string
-	missed, join []string
-	// voters there are, and wanted there should be. plans says what the leader is about
-	// to do about that.
-	voters, wanted int
-	plans          []string
-	members        []member
-	// upgrade is nil unless the node leads.
-	upgrade *upgrade
-	// strangers are the members that refuse the secret of this node.
-	strangers []string
-	// secretIgnored says why the node does not use what its secret file holds.
-	secretIgnored string
-
-	disk     consensus.Disk
-	logBytes int64
-	// mark is how much of space must stay free.
-	space       space
-	mark        uint64
-	storageFull bool
-	// held has the reason for refusing writes while replicas differ.
-	held  error
-	scrub scrub.Stats
-	// certificate is that for clients, zero if there is none.
-	certificate condition.Lifetime
-	// tokens are those that end and have no successor, and now is the cluster's clock. Only a leader has them.
-	tokens []condition.Token
-	now    time.Time
-	// webhookFailure says why the webhook does not take the leader's signals.
-	webhookFailure string
-	// timeAhead is how far now is ahead of the leader's own clock.
-	timeAhead time.Duration
-	// unencrypted bytes, of sealable, are not under the newest encryption key.
-	unencrypted, sealable int64
-	// backupOverdue says what is wrong if the newest archive is too old.
-	backupOverdue string
-	// backupAhead says which archives have dates in the future.
-	backupAhead string
-	// unpurged says why archives still have agents that were purged.
-	unpurged    string
-	clientsFull bool
-	mostClients int
-}
-
-// member is another member, as its leader knows it.
-type member struct {
-	membership.Server
-	// answers says that it has answered this leader of late, with last.
-	answers  bool
-	last     membership.Follower
-	liveness policy.Liveness
-	// version is that of its program, if gossip has told it.
-	version      string
-	versionKnown bool
-}
-
 // see returns what the node knows now.
-func (n *Node) see() *sight {
-	s := &sight{
-		node: n.id, version: n.cfg.Version, leads: n.Leads(), leader: n.replica.Leader(),
-		voters: len(n.replica.voters()), wanted: n.cfg.Voters,
-		disk: get(n.replica, (*consensus.Replica).Disk), logBytes: get(n.replica, (*consensus.Replica).Stats).LogBytes,
-		storageFull: n.storageFull.Load(), held: n.digests.Held(), scrub: n.scrubber.Stats(),
-		backupAhead:   n.backups.Status().Ahead,
-		backupOverdue: n.backups.Overdue(), unpurged: n.backups.Status().Unpurged, clientsFull: n.connections.full(), mostClients: n.connections.most,
+func (n *Node) see() *monitor.Snapshot {
+	conns := n.connections.Stats()
+	s := &monitor.Snapshot{
+		Node: n.id, Version: n.cfg.Version, Leads: n.Leads(), Leader: n.replica.Leader(),
+		Voters: len(n.replica.voters()), Wanted: n.cfg.Voters,
+		Disk: get(n.replica, (*consensus.Replica).Disk), LogBytes: get(n.replica, (*consensus.Replica).Stats).LogBytes,
+		StorageFull: n.storageFull.Load(), Diverged: n.digests.Held(), Scrub: n.scrubber.Stats(),
+		BackupAhead:   n.backups.Status().Ahead,
+		BackupOverdue: n.backups.Overdue(), Unpurged: n.backups.Status().Unpurged, ClientsFull: conns.Full, MaxClients: conns.Max,
 	}
 	if last, known := n.lastSpace.Load().(space); known {
-		s.space, s.mark = last, n.disks.mark(last.total)
+		s.FreeBytes, s.MinFreeBytes = last.free, n.disks.mark(last.total)
 	}
-	s.strangers, s.secretIgnored = n.strangers(), n.secret.whyIgnored()
-	s.unencrypted, s.sealable = n.encryption.rest()
+	s.SecretRefusedBy, s.SecretIgnored = n.strangers(), n.secret.whyIgnored()
+	s.UnencryptedBytes, s.EncryptableBytes = n.encryption.rest()
 	if n.certificate != nil {
-		s.certificate = n.certificate.lifetime()
+		s.Certificate = n.certificate.lifetime()
 	}
-	if s.leader == "" {
-		s.missed, s.join = n.missedVoters()
+	if s.Leader == "" {
+		s.Missed, s.Join = n.missedVoters()
 	}
-	if s.leads {
-		s.plans, s.members, s.upgrade = n.controller.Notes(), n.others(), n.upgrade()
-		s.tokens, s.now, s.webhookFailure = n.guard.Ending(), n.now(), n.webhook.Failure()
-		s.timeAhead = s.now.Sub(n.cfg.Tuning.Wall.Now())
+	if s.Leads {
+		s.Plans, s.Members, s.Upgrade = n.controller.Notes(), n.others(), n.upgrade()
+		s.Tokens, s.Now, s.WebhookFailure = n.guard.Ending(), n.now(), n.webhook.Failure()
+		s.TimeAhead = s.Now.Sub(n.cfg.Tuning.Wall.Now())
 	}
 	return s
 }
@@ -130,8 +66,8 @@ func (n *Node) missedVoters() (missed, join []string) {
 }
 
 // others returns the other members as this node, which leads, knows them.
-func (n *Node) others() []member {
-	var others []member
+func (n *Node) others() []monitor.Member {
+	var others []monitor.Member
 	gossiped := n.members()
 	for _, server := range n.replica.Configuration().Servers {
 		if server.ID == n.id {
@@ -139,10 +75,16 @@ func (n *Node) others() []member {
 		}
 		last, told := n.tracker.Follower(server.ID)
 		g := gossiped[server.ID]
-		others = append(others, member{
-			Server: server, answers: told && time.Since(last.Contact) < freshAnswer, last: last, liveness: n.liveness(server.ID),
-			version: g.Meta.Version, versionKnown: g.Liveness == gossip.Alive && g.MetaKnown,
+		others = append(others, monitor.Member{
+			Server: server, Responsive: told && time.Since(last.Contact) < freshAnswer, Last: last, Liveness: n.liveness(server.ID),
+			Version: g.Meta.Version, VersionKnown: g.Liveness == gossip.Alive && g.MetaKnown,
 		})
 	}
 	return others
 }
+
+// lookForConditions evaluates the rules for conditions and updates the board.
+func (n *Node) lookForConditions() { monitor.Evaluate(n.board, n.see()) }
+
+// Conditions returns the conditions that a node checks for, with advice on each.
+func Conditions() []condition.Kind { return monitor.Conditions() }

@@ -14,6 +14,7 @@ import (
 	clusteraudit "github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/fsm/audit"
@@ -55,7 +56,7 @@ func factOf(c condition.Condition, ended bool) audit.Fact {
 	if ended {
 		f.Kind, f.Reason = hawser.MomentConditionEnded, ""
 	}
-	if c.Name != silentMember {
+	if c.Name != monitor.MemberSilent {
 		return f
 	}
 	f.Name, f.Reason = "", ""

@@ -1,14 +1,6 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package monitor keeps a node's saves, their latency and its disk use for a day, for the console's charts.
-//
-// A [Recorder] makes one point for each [Step], and keeps at most a day of points. It writes them to
-// one file after each step and when it stops, so a crash loses at most one step. The file is a
-// hawser.v1.TrendResponse in protobuf. Nothing else depends on the file: a Recorder that cannot read
-// or write it logs a warning and goes on.
-//
-// The caller owns the only goroutine, which is [Recorder.Run].
 package monitor
 
 import (

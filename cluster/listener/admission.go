@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package listener
 
 import (
 	"context"
@@ -57,9 +57,14 @@ const (
 	maxExchanges = 2 * maxClients
 )
 
+// MaxStreamsPerConn is the limit on the gRPC streams of one connection. A program has one connection,
+// and uses one stream for each awaited claim, inbox and watch. If these filled the connection, the
+// program's saves and lease renewals would have to wait for them.
+const MaxStreamsPerConn = maxWatches + maxCalls
+
 // admission counts the calls under way. A call is counted from its headers,
 // before a byte of its message is read, until its stream ends.
-type admission struct {
+type Admission struct {
 	limit, shortLimit   int64
 	arrival             time.Duration
 	calls, shortCalls   atomic.Int64
@@ -67,9 +72,14 @@ type admission struct {
 	exchanges           atomic.Int64
 }
 
+// NewAdmission returns an Admission with the default limits.
+func NewAdmission() *Admission {
+	return &Admission{limit: maxCalls, shortLimit: maxShortCalls, arrival: maxArrival}
+}
+
 // standing returns the counter of a method whose streams stay, with its limit;
 // nil for others.
-func (a *admission) standing(method string) (counter *atomic.Int64, limit int64) {
+func (a *Admission) standing(method string) (counter *atomic.Int64, limit int64) {
 	switch method {
 	case hawserv1.Watch_Watch_FullMethodName, hawserv1.Coordination_Observe_FullMethodName,
 		hawserv1.Transactions_Transact_FullMethodName, hawserv1.Transactions_Participate_FullMethodName,
@@ -113,7 +123,7 @@ func (p place) end() {
 // hawser.ErrOverloaded. The stream's context ends with the stream, whatever
 // becomes of it, so nothing is counted for ever: a call whose first message does
 // not arrive in time ends.
-func (a *admission) tap(ctx context.Context, call *tap.Info) (context.Context, error) {
+func (a *Admission) Tap(ctx context.Context, call *tap.Info) (context.Context, error) {
 	conn := connOf(ctx)
 	if err := conn.begin(call.FullMethodName); err != nil {
 		return nil, wire.ToStatus(err, wire.Leader{})
@@ -145,7 +155,7 @@ func (a *admission) tap(ctx context.Context, call *tap.Info) (context.Context, e
 
 // unary ends the count of a call that was answered, without the goroutine
 // that the end of its context would take.
-func (a *admission) unary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+func (a *Admission) Unary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	p := placeOf(ctx)
 	p.arrived()
 	defer p.end()
@@ -153,7 +163,7 @@ func (a *admission) unary(ctx context.Context, req any, _ *grpc.UnaryServerInfo,
 }
 
 // stream is unary for streaming calls.
-func (a *admission) stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+func (a *Admission) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	p := placeOf(stream.Context())
 	if counter, limit := a.standing(info.FullMethod); counter != nil {
 		defer counter.Add(-1)
@@ -175,7 +185,7 @@ func (a *admission) stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 
 // shares returns the interceptor that keeps one identity from taking all streams that stay. It comes
 // after the caller is known.
-func (a *admission) shares() grpc.StreamServerInterceptor {
+func (a *Admission) FairShare() grpc.StreamServerInterceptor {
 	const weight = 9 // an identity alone gets nine tenths
 	places := map[*atomic.Int64]*flowcontrol.Places{&a.watches: flowcontrol.NewPlaces(maxWatches, weight), &a.keepAlives: flowcontrol.NewPlaces(maxKeepAlives, weight)}
 	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
@@ -195,7 +205,7 @@ var errShare error = &hawser.Error{
 }
 
 // Begin implements mux.Admission.
-func (a *admission) Begin(ctx context.Context, method string) error {
+func (a *Admission) Begin(ctx context.Context, method string) error {
 	conn := connOf(ctx)
 	if err := conn.begin(method); err != nil {
 		return wire.ToStatus(err, wire.Leader{})
@@ -208,14 +218,14 @@ func (a *admission) Begin(ctx context.Context, method string) error {
 }
 
 // End implements mux.Admission.
-func (a *admission) End(ctx context.Context, method string) {
+func (a *Admission) End(ctx context.Context, method string) {
 	counter, weight, _ := a.counted(method)
 	counter.Add(-weight)
 	connOf(ctx).end()
 }
 
 // counted returns the counter of a call that came with others, what it counts there, and the limit.
-func (a *admission) counted(method string) (counter *atomic.Int64, weight, limit int64) {
+func (a *Admission) counted(method string) (counter *atomic.Int64, weight, limit int64) {
 	counter, limit = a.standing(method)
 	switch {
 	case counter != nil:

@@ -1,11 +1,15 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package monitor
 
 import (
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/condition"
 )
 
@@ -14,11 +18,11 @@ import (
 type watched struct {
 	condition.Kind
 	members bool
-	look    func(*sight) []condition.Finding
+	look    func(*Snapshot) []condition.Finding
 }
 
 // silentMember is the condition that the history of the cluster tells in its own words.
-const silentMember = "member-silent"
+const MemberSilent = "member-silent"
 
 // conditions is the table of all that hurts without stopping a node.
 var conditions = []watched{
@@ -42,7 +46,7 @@ var conditions = []watched{
 		Follows: "Agents cannot save through this node. If too few voters are left, they cannot save at all.",
 		Do:      "hawser cluster members\nsystemctl restart hawser   # on each machine whose node is missing",
 		More:    "troubleshooting.md#losing-a-majority",
-	}, false, leaderMissing},
+	}, false, LeaderMissing},
 	{condition.Kind{
 		Name:    "certificate-ends",
 		Help:    "The certificate for clients is in the last sixth of its lifetime and ends within 14 days, or has ended.",
@@ -129,7 +133,7 @@ var conditions = []watched{
 		More:    "operations.md#encrypt-the-disk",
 	}, false, encryptionBehind},
 	{condition.Kind{
-		Name: silentMember, After: 10 * time.Second,
+		Name: MemberSilent, After: 10 * time.Second,
 		Help:    "A member does not answer the leader.",
 		Follows: "The cluster survives one failure less. After a while a standby takes its place, if there is one.",
 		Do:      "systemctl status hawser   # on its machine\njournalctl -u hawser -e",
@@ -214,4 +218,38 @@ func Conditions() []condition.Kind {
 		kinds[i] = w.Kind
 	}
 	return kinds
+}
+
+// postConditions tells a board what holds of what a node sees.
+func Evaluate(board *condition.Board, s *Snapshot) {
+	for _, w := range conditions {
+		if w.members && !s.Leads {
+			board.Forget(w.Kind)
+			continue
+		}
+		board.Tell(w.Kind, w.look(s)...)
+	}
+}
+
+// tellConditions returns what a board holds, for the status.
+func StatusConditions(board *condition.Board) []*hawserv1.Condition {
+	var all []*hawserv1.Condition
+	for _, held := range board.Holds() {
+		all = append(all, &hawserv1.Condition{
+			Name: held.Name, Critical: held.Critical, Node: held.Node, Text: held.Text, Since: timestamppb.New(held.Since),
+		})
+	}
+	return all
+}
+
+// conditionMetrics has a gauge for each condition.
+func ConditionMetrics(board *condition.Board) []prometheus.Collector {
+	gauges := make([]prometheus.Collector, len(conditions))
+	for i, w := range conditions {
+		gauges[i] = prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "hawser_condition", Help: "Members that the condition holds of, as this node sees it.",
+			ConstLabels: prometheus.Labels{"name": w.Name},
+		}, func() float64 { return float64(board.Count(w.Name)) })
+	}
+	return gauges
 }

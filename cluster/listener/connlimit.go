@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package listener
 
 import (
 	"context"
@@ -41,7 +41,7 @@ var errClients error = &hawser.Error{
 // the one that was without a call for the longest time is closed for a new one.
 // If all are in use, the new one gets a spare place, in which it can make the
 // calls of operators and is refused others.
-type clients struct {
+type ConnLimiter struct {
 	net.Listener
 	most int
 
@@ -55,20 +55,20 @@ type clients struct {
 }
 
 // limitClients returns l with as many places as the limit of open files allows.
-func limitClients(l net.Listener, log *slog.Logger) *clients {
+func LimitConns(l net.Listener, log *slog.Logger) *ConnLimiter {
 	files := fdlimit.Limit()
 	most := min(fdlimit.Clients(files)-spareClients, maxClients)
 	if most < maxClients {
 		log.Warn("this process may open few files; raise the limit for more clients (LimitNOFILE, ulimit -n)", "files", files, "most_clients", most)
 	}
-	return &clients{Listener: l, most: most, open: map[*clientConn]struct{}{}}
+	return &ConnLimiter{Listener: l, most: most, open: map[*clientConn]struct{}{}}
 }
 
 // clientConn is the connection of a client. Its remote address leads a call
 // back to it.
 type clientConn struct {
 	net.Conn
-	clients *clients
+	clients *ConnLimiter
 	// host is the address of the client, without its port.
 	host string
 	// calls counts those under way, idle is when the last one ended or, before
@@ -99,7 +99,7 @@ func (c *clientConn) Close() error {
 }
 
 // Accept implements net.Listener.
-func (l *clients) Accept() (net.Conn, error) {
+func (l *ConnLimiter) Accept() (net.Conn, error) {
 	for {
 		raw, err := l.Listener.Accept()
 		if err != nil {
@@ -117,7 +117,7 @@ func (l *clients) Accept() (net.Conn, error) {
 
 // add gives c a place, a spare one if there is no other, and reports whether
 // there was one.
-func (l *clients) add(c *clientConn) bool {
+func (l *ConnLimiter) add(c *clientConn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.makeRoomLocked() {
@@ -135,7 +135,7 @@ func (l *clients) add(c *clientConn) bool {
 
 // makeRoomLocked reports whether a place is free. If need be it closes the
 // connection that was idle for the longest time.
-func (l *clients) makeRoomLocked() bool {
+func (l *ConnLimiter) makeRoomLocked() bool {
 	if l.placed < l.most {
 		return true
 	}
@@ -150,7 +150,7 @@ func (l *clients) makeRoomLocked() bool {
 
 // makeSpareLocked is makeRoomLocked for the spare places. They are for single
 // calls, so it does not matter how long one was idle.
-func (l *clients) makeSpareLocked() bool {
+func (l *ConnLimiter) makeSpareLocked() bool {
 	if len(l.open)-l.placed < spareClients {
 		return true
 	}
@@ -161,7 +161,7 @@ func (l *clients) makeSpareLocked() bool {
 	return idlest != nil
 }
 
-func (l *clients) idlestLocked(spare bool) (idlest *clientConn) {
+func (l *ConnLimiter) idlestLocked(spare bool) (idlest *clientConn) {
 	for c := range l.open {
 		if c.spare.Load() == spare && c.calls.Load() == 0 && (idlest == nil || c.idle.Load() < idlest.idle.Load()) {
 			idlest = c
@@ -171,12 +171,12 @@ func (l *clients) idlestLocked(spare bool) (idlest *clientConn) {
 }
 
 // cutLocked closes a connection. gRPC learns of that by its end.
-func (l *clients) cutLocked(c *clientConn) {
+func (l *ConnLimiter) cutLocked(c *clientConn) {
 	l.removeLocked(c)
 	_ = c.Conn.Close() // does not wait
 }
 
-func (l *clients) removeLocked(c *clientConn) {
+func (l *ConnLimiter) removeLocked(c *clientConn) {
 	if _, open := l.open[c]; !open {
 		return
 	}
@@ -186,11 +186,22 @@ func (l *clients) removeLocked(c *clientConn) {
 	}
 }
 
-// full reports whether there are most.
-func (l *clients) full() bool {
+// ConnStats describes the connections of a [ConnLimiter].
+type ConnStats struct {
+	// Open counts the open connections, including those in spare slots. Max is the number of regular slots.
+	Open, Max int
+	// Full is true if all regular slots are taken.
+	Full bool
+	// Evicted counts the idle connections that were closed to free a slot. Refused counts the calls
+	// that were refused because no slot was free.
+	Evicted, Refused uint64
+}
+
+// Stats returns the current counts.
+func (l *ConnLimiter) Stats() ConnStats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.placed >= l.most
+	return ConnStats{Open: len(l.open), Max: l.most, Full: l.placed >= l.most, Evicted: l.closed, Refused: l.refused}
 }
 
 // connOf returns the connection on which a call came, nil if it came elsewhere.
@@ -227,7 +238,7 @@ func (c *clientConn) end() {
 }
 
 // place gives c, which has a spare place, another one if it can.
-func (l *clients) place(c *clientConn) bool {
+func (l *ConnLimiter) place(c *clientConn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, open := l.open[c]; !open || !l.makeRoomLocked() {

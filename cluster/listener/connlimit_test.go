@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package listener
 
 import (
 	"context"
@@ -32,24 +32,24 @@ func (describing) Status(context.Context, *hawserv1.StatusRequest) (*hawserv1.St
 
 // serveClients serves at most so many clients until the test ends. What it
 // returns connects one more.
-func serveClients(t *testing.T, most int) (*clients, *stalled, func() *grpc.ClientConn) {
+func serveClients(t *testing.T, most int) (*ConnLimiter, *stalled, func() *grpc.ClientConn) {
 	t.Helper()
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := limitClients(tcp, slog.New(slog.DiscardHandler))
+	l := LimitConns(tcp, slog.New(slog.DiscardHandler))
 	l.most = most
-	a := &admission{limit: 100, arrival: time.Minute}
-	server := grpc.NewServer(grpc.InTapHandle(a.tap), grpc.ChainUnaryInterceptor(a.unary), grpc.ChainStreamInterceptor(a.stream))
+	a := &Admission{limit: 100, arrival: time.Minute}
+	server := grpc.NewServer(grpc.InTapHandle(a.Tap), grpc.ChainUnaryInterceptor(a.Unary), grpc.ChainStreamInterceptor(a.Stream))
 	s := &stalled{entered: make(chan struct{}, 100), leave: make(chan struct{})}
 	hawserv1.RegisterStateServer(server, s)
 	hawserv1.RegisterClusterServer(server, describing{})
-	g := serveGRPC(server, l)
+	g := ServeGRPC(server, l)
 	t.Cleanup(func() {
 		ended, cancel := context.WithCancel(context.Background())
 		cancel()
-		_ = g.close(ended)
+		_ = g.Close(ended)
 	})
 	return l, s, func() *grpc.ClientConn {
 		t.Helper()
@@ -119,7 +119,7 @@ func TestClients_OneTooMany(t *testing.T) {
 }
 
 // age makes all connections look as if nothing had been called for a while.
-func age(l *clients) {
+func age(l *ConnLimiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c := range l.open {

@@ -1,10 +1,12 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package monitor
 
 import (
 	"fmt"
+	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,7 +27,7 @@ func savedBy(name string, bytes int64) fsm.Applied {
 }
 
 // rates returns a metric by agent.
-func rates(t *testing.T, b *busiest, name string) map[string]float64 {
+func rates(t *testing.T, b *HotAgents, name string) map[string]float64 {
 	t.Helper()
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(b)
@@ -48,14 +50,14 @@ func rates(t *testing.T, b *busiest, name string) map[string]float64 {
 // saves much, at their rates; and nobody is two minutes after the last save.
 func TestBusiest_NamesTheFew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBusiest()
+		b := NewHotAgents()
 		for i := range 20_000 {
-			b.onApplied([]fsm.Applied{savedBy(fmt.Sprint("once-", i), 1)})
+			b.OnApplied([]fsm.Applied{savedBy(fmt.Sprint("once-", i), 1)})
 			if i%10 == 0 {
-				b.onApplied([]fsm.Applied{savedBy(fmt.Sprint("often-", i/10%10), 2)})
+				b.OnApplied([]fsm.Applied{savedBy(fmt.Sprint("often-", i/10%10), 2)})
 			}
 			if i%1000 == 0 {
-				b.onApplied([]fsm.Applied{savedBy("much", 1<<20)})
+				b.OnApplied([]fsm.Applied{savedBy("much", 1<<20)})
 			}
 			if len(b.windows[0]) > 2*busiestKept+1 {
 				t.Fatalf("%d agents are counted", len(b.windows[0]))
@@ -86,11 +88,24 @@ func TestBusiest_NamesTheFew(t *testing.T) {
 
 // Claim: where all agents do the same, some of them are still named.
 func TestBusiest_AllAlike(t *testing.T) {
-	b := newBusiest()
+	b := NewHotAgents()
 	for i := range 2*busiestKept + 1 {
 		b.addLocked(hawser.AgentID{Namespace: "default", Name: fmt.Sprint(i)}, activity{1, 1})
 	}
 	if n := len(b.windows[0]); n < busiestShown || n > busiestKept {
 		t.Errorf("%d agents are left", n)
+	}
+}
+
+// The metrics of the busiest agents appear in the reference with their help texts.
+func TestHotAgents_MetricsAreDocumented(t *testing.T) {
+	guide, err := os.ReadFile("../../docs/alerts.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range busiestMeasures {
+		if row := "| `" + m.name + "{agent}` | " + m.help + " |"; !strings.Contains(string(guide), row) {
+			t.Errorf("docs/alerts.md lacks the row %s", row)
+		}
 	}
 }

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package monitor
 
 import (
 	"fmt"
@@ -13,18 +13,18 @@ import (
 )
 
 // clocksApart names the members whose clocks differ from those of the majority, the leader too.
-func clocksApart(s *sight) (found []condition.Finding) {
-	ahead := map[string]time.Duration{s.node: 0} // of the leader's clock
-	for _, m := range s.members {
-		if m.answers {
-			ahead[m.ID] = time.Unix(0, m.last.Wall).Sub(m.last.Contact)
+func clocksApart(s *Snapshot) (found []condition.Finding) {
+	ahead := map[string]time.Duration{s.Node: 0} // of the leader's clock
+	for _, m := range s.Members {
+		if m.Responsive {
+			ahead[m.ID] = time.Unix(0, m.Last.Wall).Sub(m.Last.Contact)
 		}
 	}
 	ids := slices.Sorted(maps.Keys(ahead))
 	agreeing := func(with string) []string {
 		return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return (ahead[id] - ahead[with]).Abs() > maxApart })
 	}
-	right := s.node
+	right := s.Node
 	for _, id := range ids {
 		if most := agreeing(id); len(most) > len(ids)/2 && len(agreeing(right)) <= len(ids)/2 {
 			right = id
@@ -51,14 +51,14 @@ const maxTimeAhead = 10 * time.Minute
 
 // timeAhead tells that the cluster's time is ahead of the clocks of most voters. A majority of wrong
 // clocks has moved it there, and it cannot go back.
-func timeAhead(s *sight) []condition.Finding {
-	leads := []time.Duration{s.timeAhead}
-	for _, m := range s.members {
-		if m.Voter && m.answers {
-			leads = append(leads, s.now.Sub(time.Unix(0, m.last.Wall)))
+func timeAhead(s *Snapshot) []condition.Finding {
+	leads := []time.Duration{s.TimeAhead}
+	for _, m := range s.Members {
+		if m.Voter && m.Responsive {
+			leads = append(leads, s.Now.Sub(time.Unix(0, m.Last.Wall)))
 		}
 	}
-	if leads = slices.DeleteFunc(leads, func(d time.Duration) bool { return d <= maxTimeAhead }); len(leads) <= s.voters/2 {
+	if leads = slices.DeleteFunc(leads, func(d time.Duration) bool { return d <= maxTimeAhead }); len(leads) <= s.Voters/2 {
 		return nil
 	}
 	return []condition.Finding{{Text: fmt.Sprintf("the cluster's time is %v ahead of the clocks of most voters: these clocks were ahead when a leader began, or are behind now",

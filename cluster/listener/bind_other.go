@@ -3,7 +3,7 @@
 
 //go:build !windows
 
-package cluster
+package listener
 
 import "syscall"
 

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package monitor
 
 import (
 	"cmp"
@@ -24,7 +24,7 @@ const (
 	// busiestFor is how long an agent is counted in one window.
 	busiestFor = time.Minute
 	// agentLabel has the name of an agent.
-	agentLabel = "agent"
+	AgentLabel = "agent"
 )
 
 // activity is what an agent did.
@@ -36,20 +36,21 @@ type activity struct {
 // busiest counts the versions of agents in windows of a minute, and forgets those that
 // write least when there are too many agents. It answers for the present window and the
 // one before.
-type busiest struct {
+type HotAgents struct {
 	mu      sync.Mutex
 	windows [2]map[hawser.AgentID]activity
 	began   time.Time // when the older window did
 	turned  time.Time // when the present one did
 }
 
-func newBusiest() *busiest {
+// NewHotAgents returns an empty tracker whose first window starts now.
+func NewHotAgents() *HotAgents {
 	now := time.Now()
-	return &busiest{began: now, turned: now, windows: [2]map[hawser.AgentID]activity{{}, {}}}
+	return &HotAgents{began: now, turned: now, windows: [2]map[hawser.AgentID]activity{{}, {}}}
 }
 
 // onApplied counts what was saved.
-func (b *busiest) onApplied(applied []fsm.Applied) {
+func (b *HotAgents) OnApplied(applied []fsm.Applied) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.turnLocked(time.Now())
@@ -65,7 +66,7 @@ func (b *busiest) onApplied(applied []fsm.Applied) {
 }
 
 // countLocked counts each version by its event, and its bytes by the result of its save.
-func (b *busiest) countLocked(res *fsm.Result) {
+func (b *HotAgents) countLocked(res *fsm.Result) {
 	for i := range res.Events {
 		if e := &res.Events[i]; e.Kind == hawser.EventVersionSaved {
 			b.addLocked(e.Name, activity{saves: 1})
@@ -76,7 +77,7 @@ func (b *busiest) countLocked(res *fsm.Result) {
 	}
 }
 
-func (b *busiest) addLocked(id hawser.AgentID, more activity) {
+func (b *HotAgents) addLocked(id hawser.AgentID, more activity) {
 	counted := b.windows[0]
 	sum := counted[id]
 	counted[id] = activity{sum.saves + more.saves, sum.bytes + more.bytes}
@@ -108,7 +109,7 @@ func forgetLeast(counted map[hawser.AgentID]activity) {
 }
 
 // turnLocked begins a new window when the present one is over.
-func (b *busiest) turnLocked(now time.Time) {
+func (b *HotAgents) turnLocked(now time.Time) {
 	switch since := now.Sub(b.turned); {
 	case since < busiestFor:
 	case since < 2*busiestFor:
@@ -138,18 +139,18 @@ var busiestMeasures = []struct {
 }
 
 func busiestDesc(name, help string) *prometheus.Desc {
-	return prometheus.NewDesc(name, help, []string{agentLabel}, nil)
+	return prometheus.NewDesc(name, help, []string{AgentLabel}, nil)
 }
 
 // Describe implements prometheus.Collector.
-func (*busiest) Describe(descs chan<- *prometheus.Desc) {
+func (*HotAgents) Describe(descs chan<- *prometheus.Desc) {
 	for _, m := range busiestMeasures {
 		descs <- busiestDesc(m.name, m.help)
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (b *busiest) Collect(metrics chan<- prometheus.Metric) {
+func (b *HotAgents) Collect(metrics chan<- prometheus.Metric) {
 	counted, seconds := b.counted()
 	for _, m := range busiestMeasures {
 		for _, id := range most(counted, busiestShown, m.of) {
@@ -159,7 +160,7 @@ func (b *busiest) Collect(metrics chan<- prometheus.Metric) {
 }
 
 // counted returns what agents did in both windows, and how long these have lasted.
-func (b *busiest) counted() (all map[hawser.AgentID]activity, seconds float64) {
+func (b *HotAgents) counted() (all map[hawser.AgentID]activity, seconds float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()

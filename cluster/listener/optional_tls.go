@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package listener
 
 import (
 	"context"
@@ -16,8 +16,15 @@ import (
 // connection tells which it is.
 type eitherTLS struct {
 	net.Listener
-	certificate *certificate
+	certificate *Certificate
 	config      *tls.Config
+}
+
+// OptionalTLS returns a listener for an HTTP server that accepts both TLS and plain text on l. If
+// requireClientCert is true, it rejects TLS clients without a certificate. The server must set
+// [WithConn] as its ConnContext, so that [TLSState] works.
+func OptionalTLS(l net.Listener, cert *Certificate, requireClientCert bool) net.Listener {
+	return eitherTLS{l, cert, cert.config(requireClientCert, "http/1.1")}
 }
 
 // Accept implements net.Listener.
@@ -118,12 +125,12 @@ func (c *eitherConn) Close() error {
 type eitherKey struct{}
 
 // withConn is a ConnContext of http.Server, from which tlsOf finds the connection again.
-func withConn(ctx context.Context, conn net.Conn) context.Context {
+func WithConn(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, eitherKey{}, conn)
 }
 
 // tlsOf returns how a request came in TLS, nil for one in plain text.
-func tlsOf(r *http.Request) *tls.ConnectionState {
+func TLSState(r *http.Request) *tls.ConnectionState {
 	if conn, ok := r.Context().Value(eitherKey{}).(*eitherConn); ok {
 		if secure := conn.secure.Load(); secure != nil {
 			return &secure.state

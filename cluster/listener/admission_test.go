@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cluster
+package listener
 
 import (
 	"context"
@@ -43,16 +43,16 @@ func connectTo(t *testing.T, server *grpc.Server) *grpc.ClientConn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := serveGRPC(server, l)
+	g := ServeGRPC(server, l)
 	conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = conn.Close(); _ = g.close(context.Background()) })
+	t.Cleanup(func() { _ = conn.Close(); _ = g.Close(context.Background()) })
 	return conn
 }
 
-func waitForCalls(t *testing.T, a *admission, calls int64) {
+func waitForCalls(t *testing.T, a *Admission, calls int64) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); a.calls.Load() != calls; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
@@ -65,9 +65,9 @@ func waitForCalls(t *testing.T, a *admission, calls int64) {
 // back off on; a call counts until it is answered, given up or cut off, and
 // half-sent calls, which no handler ever sees, count too.
 func TestAdmission_BoundsCallsUnderWay(t *testing.T) {
-	a := &admission{limit: 2, arrival: time.Minute}
+	a := &Admission{limit: 2, arrival: time.Minute}
 	b := &blocking{entered: make(chan struct{}, 8), leave: make(chan struct{})}
-	server := grpc.NewServer(grpc.InTapHandle(a.tap), grpc.ChainUnaryInterceptor(a.unary))
+	server := grpc.NewServer(grpc.InTapHandle(a.Tap), grpc.ChainUnaryInterceptor(a.Unary))
 	grpc_health_v1.RegisterHealthServer(server, b)
 	conn := connectTo(t, server)
 	check := func(ctx context.Context) <-chan error {
@@ -122,9 +122,9 @@ func (s *stalled) Restore(_ *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 
 // Streams count like other calls, until they end in one way or the other.
 func TestAdmission_CountsStreams(t *testing.T) {
-	a := &admission{limit: 2, arrival: time.Minute}
+	a := &Admission{limit: 2, arrival: time.Minute}
 	s := &stalled{entered: make(chan struct{}, 8), leave: make(chan struct{})}
-	server := grpc.NewServer(grpc.InTapHandle(a.tap), grpc.ChainStreamInterceptor(a.stream))
+	server := grpc.NewServer(grpc.InTapHandle(a.Tap), grpc.ChainStreamInterceptor(a.Stream))
 	hawserv1.RegisterStateServer(server, s)
 	conn := connectTo(t, server)
 	begin := func(ctx context.Context) grpc.ServerStreamingClient[hawserv1.RestoreResponse] {
@@ -168,9 +168,9 @@ func (w *watching) Watch(_ *hawserv1.WatchRequest, stream grpc.ServerStreamingSe
 // Streams that stay are no calls once they have begun: any number of watchers,
 // up to a limit of their own, leaves the places for calls free.
 func TestAdmission_WatchersAreNoCalls(t *testing.T) {
-	a := &admission{limit: 2, arrival: time.Minute}
+	a := &Admission{limit: 2, arrival: time.Minute}
 	w := &watching{entered: make(chan struct{}, 8)}
-	server := grpc.NewServer(grpc.InTapHandle(a.tap), grpc.ChainStreamInterceptor(a.stream))
+	server := grpc.NewServer(grpc.InTapHandle(a.Tap), grpc.ChainStreamInterceptor(a.Stream))
 	hawserv1.RegisterWatchServer(server, w)
 	conn := connectTo(t, server)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -208,9 +208,9 @@ func TestAdmission_WatchersAreNoCalls(t *testing.T) {
 // Calls of which no message ever comes do not keep their places, unary ones and
 // streams; one whose message came keeps its place for as long as it takes.
 func TestAdmission_HeadersAlone(t *testing.T) {
-	a := &admission{limit: 3, arrival: 100 * time.Millisecond}
+	a := &Admission{limit: 3, arrival: 100 * time.Millisecond}
 	b := &blocking{entered: make(chan struct{}, 8), leave: make(chan struct{})}
-	server := grpc.NewServer(grpc.InTapHandle(a.tap), grpc.ChainUnaryInterceptor(a.unary), grpc.ChainStreamInterceptor(a.stream))
+	server := grpc.NewServer(grpc.InTapHandle(a.Tap), grpc.ChainUnaryInterceptor(a.Unary), grpc.ChainStreamInterceptor(a.Stream))
 	grpc_health_v1.RegisterHealthServer(server, b)
 	hawserv1.RegisterStateServer(server, &stalled{})
 	hawserv1.RegisterWatchServer(server, &watching{})
@@ -242,7 +242,7 @@ func TestAdmission_HeadersAlone(t *testing.T) {
 // Calls in an exchange have places of their own. A restore takes several of them, and a transaction
 // that waits for its participants takes none.
 func TestAdmission_CallsInExchanges(t *testing.T) {
-	a := &admission{shortLimit: 1}
+	a := &Admission{shortLimit: 1}
 	if err := a.Begin(t.Context(), hawserv1.State_Save_FullMethodName); err != nil {
 		t.Fatal(err)
 	}
@@ -268,7 +268,7 @@ func TestAdmission_CallsInExchanges(t *testing.T) {
 
 // Claim: one identity cannot take all streams that stay.
 func TestAdmission_SharesStreams(t *testing.T) {
-	shares, info := (&admission{}).shares(), &grpc.StreamServerInfo{FullMethod: hawserv1.Coordination_KeepAlive_FullMethodName}
+	shares, info := (&Admission{}).FairShare(), &grpc.StreamServerInfo{FullMethod: hawserv1.Coordination_KeepAlive_FullMethodName}
 	open := func(identity string, meanwhile func() error) error {
 		stream := wire.Within(auth.With(t.Context(), auth.Caller{Identity: identity}), nil)
 		return shares(nil, stream, info, func(any, grpc.ServerStream) error { return meanwhile() })

@@ -1,0 +1,269 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package monitor
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/cluster/policy"
+)
+
+const (
+	// slowAppend is how long a log takes for an entry whose disk counts as slow:
+	// ten times what a spinning one needs. slowestAppend is the same for the
+	// slowest entry of some seconds.
+	slowAppend, slowestAppend = 100 * time.Millisecond, 500 * time.Millisecond
+	// maxApart is by how much clocks may differ.
+	maxApart = time.Second
+	// farBehind is by how many entries a member may be behind.
+	farBehind = 10_000
+	// alarmLogBytes is the log size above which an operator should act. It is twice the size that
+	// is always retained.
+	alarmLogBytes = 2 << 30
+)
+
+func (s *Snapshot) own(format string, args ...any) []condition.Finding {
+	return []condition.Finding{{Node: s.Node, Text: fmt.Sprintf(format, args...)}}
+}
+
+func diskSlow(s *Snapshot) []condition.Finding {
+	switch {
+	case s.Disk.Slowest == 0: // nothing was written of late
+		return []condition.Finding{{Node: s.Node, Stale: true}}
+	case s.Disk.Append < slowAppend && s.Disk.Slowest < slowestAppend:
+		return nil
+	}
+	return s.own("its disk is slow: the log takes up to %v for an entry, and while this node leads every write waits for that. "+
+		"Look at the disk and at what else uses it; \"hawser cluster transfer\" moves the leadership", s.Disk.Slowest.Round(time.Millisecond))
+}
+
+func diskLow(s *Snapshot) []condition.Finding {
+	if s.FreeBytes >= s.MinFreeBytes {
+		return nil
+	}
+	return s.own("its disk has %d MiB free, less than the mark of %d MiB: free some, or add space. "+
+		"While no majority of the voters is above the mark, saves are refused", s.FreeBytes>>20, s.MinFreeBytes>>20)
+}
+
+func storageFull(s *Snapshot) []condition.Finding {
+	if !s.StorageFull {
+		return nil
+	}
+	return []condition.Finding{{Text: "storage is full: no majority of the voters is above the mark of free disk space, and saves are refused. Delete agents, or add space"}}
+}
+
+func replicasDiffer(s *Snapshot) []condition.Finding {
+	if s.Diverged == nil {
+		return nil
+	}
+	return s.own("%v", s.Diverged)
+}
+
+// LeaderMissing is the rule for the condition leader-missing. It explains why a node knows no leader.
+func LeaderMissing(s *Snapshot) []condition.Finding {
+	if s.Leader != "" {
+		return nil
+	}
+	if len(s.SecretRefusedBy) > 0 { // they run, so neither a start nor a recovery helps
+		return s.own("it knows no leader: it takes no writes, and only stale reads. Its cluster secret is refused by %s", strings.Join(s.SecretRefusedBy, ", "))
+	}
+	return s.own("%s", withoutLeader(s.Voters, s.Missed, s.Join))
+}
+
+// withoutLeader says why a node that misses some voters may know no leader, and what to
+// do. join are peer addresses of its start line at which no voter was before.
+func withoutLeader(voters int, missed, join []string) string {
+	const knows = "it knows no leader: it takes no writes, and only stale reads"
+	if len(missed) == 0 {
+		return fmt.Sprintf("%s. It finds all %d voters: look at the network between them, and at their logs", knows, voters)
+	}
+	text := fmt.Sprintf("%s. It finds %d of %d voters and misses %s", knows, voters-len(missed), voters, strings.Join(missed, ", "))
+	if len(join) > 0 {
+		text += "; nor are they at " + strings.Join(join, ", ") + ", which --join names"
+	}
+	text += ". Start them; if they have moved, restart this node with their new peer addresses in --join"
+	if voters-len(missed) <= voters/2 {
+		text += ". If their disks are lost, stop this node and go on from its data directory: hawser cluster recover DIR"
+	}
+	return text
+}
+
+func certificateEnds(s *Snapshot) []condition.Finding {
+	ends := s.Certificate.Ends
+	switch now := time.Now(); {
+	case !s.Certificate.IsEnding(now):
+		return nil
+	case now.After(ends):
+		return s.own("its certificate for clients has ended on %s, and clients refuse it: renew the files of --tls-cert and --tls-key", ends.UTC().Format(time.DateTime))
+	default:
+		return s.own("its certificate for clients ends on %s: renew the files of --tls-cert and --tls-key before that", ends.UTC().Format(time.DateTime))
+	}
+}
+
+// tokenEnds names no identity, because more callers may read conditions than may list tokens.
+func tokenEnds(s *Snapshot) []condition.Finding {
+	var due []time.Time
+	for _, t := range s.Tokens {
+		if t.IsDue(s.Now) {
+			due = append(due, t.Ends)
+		}
+	}
+	if len(due) == 0 {
+		return nil
+	}
+	return []condition.Finding{{Text: fmt.Sprintf("access tokens end soon or have just ended: %d, the first on %s. \"hawser token list\" names them",
+		len(due), due[0].UTC().Format(time.DateTime))}}
+}
+
+func webhookFails(s *Snapshot) []condition.Finding {
+	if s.WebhookFailure == "" {
+		return nil
+	}
+	return s.own("it cannot post signals to the webhook: %s", s.WebhookFailure)
+}
+
+func clientsFull(s *Snapshot) []condition.Finding {
+	if !s.ClientsFull {
+		return nil
+	}
+	return s.own("it has %d clients, as many as it may: idle ones are closed for new ones, and calls are refused when none is idle. "+
+		"Close clients that are not needed, or raise the limit of open files (LimitNOFILE)", s.MaxClients)
+}
+
+func dataDamaged(s *Snapshot) []condition.Finding {
+	if s.Scrub.Suspects == 0 && s.Scrub.Repaired == 0 {
+		return nil
+	}
+	return s.own("%d stored versions do not verify, and %d contents were repaired since its start: look at its disk and its memory, and replace the node if it happens again", s.Scrub.Suspects, s.Scrub.Repaired)
+}
+
+func logLong(s *Snapshot) []condition.Finding {
+	if s.LogBytes <= alarmLogBytes {
+		return nil
+	}
+	return s.own("its log has %d MiB, kept for a member that is behind: bring that member back, or remove it", s.LogBytes>>20)
+}
+
+func backupOld(s *Snapshot) []condition.Finding {
+	if s.BackupOverdue == "" {
+		return nil
+	}
+	return s.own("%s", s.BackupOverdue)
+}
+
+func backupAhead(s *Snapshot) []condition.Finding {
+	if s.BackupAhead == "" {
+		return nil
+	}
+	return s.own("%s", s.BackupAhead)
+}
+
+func purgeBehind(s *Snapshot) []condition.Finding {
+	if s.Unpurged == "" {
+		return nil
+	}
+	return s.own("%s", s.Unpurged)
+}
+
+func encryptionBehind(s *Snapshot) []condition.Finding {
+	if s.UnencryptedBytes == 0 {
+		return nil
+	}
+	return s.own("%d of %d MiB are not under its newest encryption key yet: it works on that. Keep the old key until then, if it leaked", (s.UnencryptedBytes+1<<20-1)>>20, (s.EncryptableBytes+1<<20-1)>>20)
+}
+
+// each returns what f says of each other member, "" for nothing.
+func (s *Snapshot) each(f func(Member) string) (found []condition.Finding) {
+	for _, m := range s.Members {
+		if text := f(m); text != "" {
+			found = append(found, condition.Finding{Node: m.ID, Text: text})
+		}
+	}
+	return found
+}
+
+func memberSilent(s *Snapshot) []condition.Finding {
+	return s.each(func(m Member) string {
+		if m.Responsive {
+			return ""
+		}
+		return "does not answer the leader: restart it, look at the network between them, or replace it"
+	})
+}
+
+func memberBehind(s *Snapshot) []condition.Finding {
+	return s.each(func(m Member) string {
+		if !m.Responsive || m.Last.Lag <= farBehind {
+			return ""
+		}
+		return fmt.Sprintf("is %d log entries behind the leader: look at its disk, its processor and the network to it", m.Last.Lag)
+	})
+}
+
+func gossipBlocked(s *Snapshot) []condition.Finding {
+	return s.each(func(m Member) string {
+		if !m.Responsive || m.Liveness == policy.Alive || m.Liveness == policy.Suspect {
+			return ""
+		}
+		return "answers the leader, but gossip does not reach it, so that failures are noticed late: open its gossip port for UDP and TCP"
+	})
+}
+
+func noVoterToSpare(s *Snapshot) []condition.Finding {
+	answer := 1
+	for _, m := range s.Members {
+		if m.Voter && m.Responsive {
+			answer++
+		}
+	}
+	if s.Voters == 1 || answer > s.Voters/2+1 {
+		return nil
+	}
+	return []condition.Finding{{Text: fmt.Sprintf("%d of %d voters answer: if one more fails, nothing can be written. Bring the others back, or add a node", answer, s.Voters)}}
+}
+
+func standbyStuck(s *Snapshot) []condition.Finding {
+	if s.Voters >= s.Wanted {
+		return nil
+	}
+	return s.each(func(m Member) string {
+		if m.Voter || !m.Responsive {
+			return ""
+		}
+		return fmt.Sprintf("is a standby and is not promoted, though there are %d of %d voters (%s): add another node, or use \"hawser cluster promote\"",
+			s.Voters, s.Wanted, strings.Join(s.Plans, "; "))
+	})
+}
+
+func versionsDiffer(s *Snapshot) []condition.Finding {
+	return s.each(func(m Member) string {
+		if !m.Responsive || !m.VersionKnown || m.Version == s.Version {
+			return ""
+		}
+		return fmt.Sprintf("runs version %s, and the leader %s: finish the upgrade, new features wait for it", m.Version, s.Version)
+	})
+}
+
+// secretsDiffer names the nodes that are cut off. A node that has a leader belongs to the majority.
+func secretsDiffer(s *Snapshot) (found []condition.Finding) {
+	const text = "its cluster secret differs from that of %s, so they refuse each other: give every node the same --cluster-secret-file. " +
+		"Nodes read it within 10 s, without a restart"
+	if s.Leader == "" && len(s.SecretRefusedBy) > 0 {
+		return s.own(text, strings.Join(s.SecretRefusedBy, ", "))
+	}
+	for _, id := range s.SecretRefusedBy {
+		found = append(found, condition.Finding{Node: id, Text: fmt.Sprintf(text, s.Node)})
+	}
+	return found
+}
+
+func secretFileIgnored(s *Snapshot) []condition.Finding {
+	if s.SecretIgnored == "" {
+		return nil
+	}
+	return s.own("it does not use its cluster secret file, and would at its next start: %s", s.SecretIgnored)
+}

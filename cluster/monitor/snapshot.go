@@ -1,0 +1,84 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package monitor
+
+import (
+	"time"
+
+	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/policy"
+	"github.com/hawserdb/hawser/cluster/scrub"
+)
+
+// Snapshot is a node's view of itself at one moment and, if the node leads, of the other members.
+// The rules for conditions read nothing else about the node.
+type Snapshot struct {
+	// Node is the node's ID, and Version is the version of its program.
+	Node, Version string
+	Leads         bool
+	// Leader is "" if no leader is known. In that case Missed lists the voters that the node cannot
+	// find, and Join lists the --join addresses that belong to no known voter.
+	Leader       string
+	Missed, Join []string
+	// Voters is the current number of voters, and Wanted is the target. Plans describes what the
+	// leader is about to do about the difference.
+	Voters, Wanted int
+	Plans          []string
+	// Members and Upgrade are nil unless the node leads.
+	Members []Member
+	Upgrade *Upgrade
+
+	// SecretRefusedBy lists the members that reject this node's cluster secret.
+	SecretRefusedBy []string
+	// SecretIgnored is the reason why the node does not use the content of its secret file, or "".
+	SecretIgnored string
+
+	Disk     consensus.Disk
+	LogBytes int64
+	// FreeBytes is the free disk space, and MinFreeBytes is the amount that must stay free. Both
+	// are 0 if the disk has not been checked yet.
+	FreeBytes, MinFreeBytes uint64
+	StorageFull             bool
+
+	// Diverged is the reason for refusing writes while replicas differ, or nil.
+	Diverged error
+	Scrub    scrub.Stats
+
+	// Certificate is the validity period of the certificate for clients. It is zero without TLS.
+	Certificate condition.Lifetime
+	// Tokens lists the expiring tokens that have no successor, and Now is the cluster's time. Both
+	// are set only on the leader.
+	Tokens []condition.Token
+	Now    time.Time
+	// WebhookFailure is the reason why the leader cannot post alerts to the webhook, or "".
+	WebhookFailure string
+	// TimeAhead is how far Now is ahead of the leader's wall clock.
+	TimeAhead time.Duration
+	// UnencryptedBytes, out of EncryptableBytes, are not yet encrypted with the newest key.
+	UnencryptedBytes, EncryptableBytes int64
+	// BackupOverdue describes the problem if the newest archive is too old.
+	BackupOverdue string
+	// BackupAhead describes the archives that are dated in the future.
+	BackupAhead string
+	// Unpurged explains why archives still contain purged agents.
+	Unpurged string
+
+	// ClientsFull is true if the client port has reached its limit of MaxClients connections.
+	ClientsFull bool
+	MaxClients  int
+}
+
+// Member is the leader's view of another member.
+type Member struct {
+	membership.Server
+	// Responsive is true if the member has recently answered this leader. Last is its latest answer.
+	Responsive bool
+	Last       membership.Follower
+	Liveness   policy.Liveness
+	// Version is the version of the member's program. VersionKnown is true if gossip has reported it.
+	Version      string
+	VersionKnown bool
+}

@@ -1,0 +1,91 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package monitor
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// HoldUntilFinished is the duration of an upgrade hold that only "hawser cluster finish-upgrade" ends.
+const HoldUntilFinished time.Duration = math.MaxInt64
+
+// Upgrade is the leader's view of the feature levels in its cluster.
+type Upgrade struct {
+	// Level is the cluster's feature level. Supported is the highest level that all responsive
+	// members support.
+	Level, Supported uint32
+	// Silent lists the members that do not respond. They may be rolling back to the earlier version.
+	Silent []string
+
+	// older lists the members that run an earlier version.
+	older []string
+	// holders lists the members that hold the upgrade, and left is the longest remaining hold.
+	holders []string
+	left    time.Duration
+}
+
+// releaseIfNew drops the holds of a new cluster, which has no version to go back to. A cluster with
+// safe defaults is at level 1 only while it is new: every version that founds one knows level 2.
+func (u *Upgrade) ReleaseIfNew(id membership.ClusterID) {
+	if u.Level == table.Level1 && id.HasSafeDefaults() {
+		u.holders, u.left = nil, 0
+	}
+}
+
+// Add records a responsive member with its highest feature level and its remaining hold.
+func (u *Upgrade) Add(id string, level uint32, hold time.Duration) {
+	if u.Supported = min(u.Supported, level); level < fsm.MaxLevel {
+		u.older = append(u.older, id)
+	}
+	if hold > 0 {
+		u.holders, u.left = append(u.holders, id), max(u.left, hold)
+	}
+}
+
+// due returns the level that the cluster takes by itself now.
+func (u *Upgrade) Due() uint32 {
+	if len(u.Silent)+len(u.holders) > 0 {
+		return u.Level
+	}
+	return u.Supported
+}
+
+// checkUpgraded returns an error unless every member is known to run this version.
+func (u *Upgrade) CheckUpgraded() error {
+	switch {
+	case len(u.older) > 0:
+		return &hawser.Error{
+			Code: hawser.CodeRefused, Op: "finish upgrade",
+			Msg: "an earlier version still runs on " + strings.Join(u.older, ", ") + "; upgrade every node first",
+		}
+	case len(u.Silent) > 0:
+		return &hawser.Error{
+			Code: hawser.CodeUnavailable, Op: "finish upgrade",
+			Msg: "the leader has no answer from " + strings.Join(u.Silent, ", ") + "; start every node with the new version, or remove those that are gone",
+		}
+	}
+	return nil
+}
+
+func upgradeHeld(s *Snapshot) []condition.Finding {
+	u := s.Upgrade
+	if u == nil || len(u.holders) == 0 || u.Supported <= u.Level {
+		return nil
+	}
+	until := "until you run \"hawser cluster finish-upgrade\""
+	if u.left != HoldUntilFinished {
+		until = fmt.Sprintf("for another %v, or %s", u.left.Round(time.Second), until)
+	}
+	return []condition.Finding{{Text: fmt.Sprintf("the upgrade from feature level %d to %d is held by --hold-upgrade of %s, %s. "+
+		"New features are off, and each node can go back to the earlier version", u.Level, u.Supported, strings.Join(u.holders, ", "), until)}}
+}

@@ -1,0 +1,60 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package monitor
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
+)
+
+// Claim: the level rises by itself only if every member answers, knows it and holds nothing. The
+// operator's command passes over holds, and over nothing else.
+func TestUpgrade_Due(t *testing.T) {
+	const old = fsm.MaxLevel - 1
+	for name, test := range map[string]struct {
+		change  func(*Upgrade)
+		due     uint32
+		refusal error
+		isHeld  bool
+	}{
+		"all are new":           {func(u *Upgrade) { u.Add("n2", fsm.MaxLevel, 0) }, fsm.MaxLevel, nil, false},
+		"one holds":             {func(u *Upgrade) { u.Add("n2", fsm.MaxLevel, time.Second) }, old, nil, true},
+		"one is old":            {func(u *Upgrade) { u.Add("n2", old, 0) }, old, hawser.ErrRefused, false},
+		"one holds, one is old": {func(u *Upgrade) { u.Add("n2", fsm.MaxLevel, HoldUntilFinished); u.Add("n3", old, 0) }, old, hawser.ErrRefused, false},
+		"one is silent":         {func(u *Upgrade) { u.Silent = []string{"n2"} }, old, hawser.ErrUnavailable, false},
+	} {
+		u := &Upgrade{Level: old, Supported: fsm.MaxLevel}
+		u.Add("n1", fsm.MaxLevel, 0)
+		test.change(u)
+		if held := upgradeHeld(&Snapshot{Upgrade: u}); u.Due() != test.due || !errors.Is(u.CheckUpgraded(), test.refusal) || (held != nil) != test.isHeld {
+			t.Errorf("%s: level %d is due, the command gets %v, the status has %v", name, u.Due(), u.CheckUpgraded(), held)
+		}
+	}
+}
+
+// Claim: the id of a cluster tells whether it is new, so that a leader which has just joined keeps the hold too.
+func TestUpgrade_ReleaseIfNew(t *testing.T) {
+	testutil.Medium(t)
+	for _, test := range []struct {
+		founder, name string
+		level, due    uint32
+	}{{"4d792ae", "n3", 1, 1}, {"bc06c10a", "n1", 1, fsm.MaxLevel}, {"bc06c10a", "n1", 2, 2}, {"8fa9f673", "n1", 1, fsm.MaxLevel}, {"8fa9f673", "n1", 3, 3}} {
+		state, _, err := membership.InspectDirectory(compat.Data(t, test.founder), test.name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		u := &Upgrade{Level: test.level, Supported: fsm.MaxLevel}
+		u.Add("n1", fsm.MaxLevel, HoldUntilFinished)
+		if u.ReleaseIfNew(state.ClusterID); u.Due() != test.due {
+			t.Errorf("%+v: level %d is due", test, u.Due())
+		}
+	}
+}
