@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/catchup"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/fsm"
@@ -58,4 +59,25 @@ func (n *Node) localLog() catchup.Log {
 	log.First, log.Last = n.replica.reach()
 	log.Applied, _ = n.machine.Applied()
 	return log
+}
+
+// sound returns why this node's state is not to be given to another one.
+func (n *Node) sound() error {
+	if err := n.Err(); err != nil {
+		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "give the state", Msg: "this node stops itself", Err: err}
+	}
+	return n.digests.Doubt()
+}
+
+// vet asks the other members whether they have had the state in dir too, which
+// was fetched from one of them.
+func (n *Node) vet(ctx context.Context, dir string) error {
+	marks, err := fsm.ReadMarks(dir, fsm.Options{FS: n.dir.FS(), Keys: n.keys})
+	if err != nil || marks.Checked.Index == 0 {
+		return err
+	}
+	if err := n.digests.Vet(ctx, n.roster.others(), marks); err != nil {
+		return fmt.Errorf("a fetched state is not taken over: %w", err)
+	}
+	return nil
 }

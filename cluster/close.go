@@ -105,3 +105,34 @@ func (n *Node) closeServers(ctx context.Context) (errs []error) {
 	}
 	return errs
 }
+
+// closeComponents stops everything, outermost first. The servers are closed already. A
+// node that stops on purpose says good-bye to the others.
+func (n *Node) closeComponents(ctx context.Context, goodbye bool) error {
+	n.backups.Close()
+	if n.detector != nil {
+		n.detector.Close()
+	}
+	if n.jobs != nil {
+		n.jobs.Close()
+		n.compactor.Close()
+	}
+	n.scrubber.Close()
+	n.digests.Close()
+	if n.controller != nil {
+		n.controller.Close()
+	}
+	n.catchUp.Close()
+	n.tracker.Close()
+	n.hub.Close()
+	n.reads.Close()
+	n.proposer.Close()
+	err := errors.Join(n.roster.close(), n.replica.end(ctx), n.checkpoints.Source.Close())
+	if pool := n.pool.Load(); pool != nil {
+		if goodbye {
+			_ = pool.Leave(ctx)
+		}
+		_ = pool.Close()
+	}
+	return err
+}

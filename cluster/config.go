@@ -5,6 +5,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,9 +17,12 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/leader/alert"
 	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/gossip"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // Defaults of [Config].
@@ -258,4 +262,51 @@ func (c Config) gossipAdvertise() string {
 		return ""
 	}
 	return net.JoinHostPort(c.AdvertiseHost, port)
+}
+
+// Tuning holds what tests and measurements change. Zero values mean the
+// defaults of the packages concerned.
+type Tuning struct {
+	Raft      consensus.Timeouts
+	Retention consensus.Retention
+	// Stabilise is how long a member must be in a state before the
+	// controller acts on it.
+	Stabilise time.Duration
+	// BallastBytes is the size of the ballast file; negative: none.
+	BallastBytes int64
+	// CacheBytes and MemTableBytes size the engine.
+	CacheBytes, MemTableBytes int64
+	// FetchBytesPerSecond bounds what others that are far behind may fetch of
+	// this node's state together.
+	FetchBytesPerSecond int64
+	// ScrubDelay is the time from a save to its verification.
+	ScrubDelay time.Duration
+	// HTTPConnections bounds the connections of the HTTP port; 0 goes by the limit of open files.
+	HTTPConnections int
+	// Network takes the place of the machine's; nil is that.
+	Network Network
+	// Ports opens the node's sockets; nil opens those of the machine.
+	Ports gossip.Ports
+	// Wall is the wall clock from which the voters make the cluster's clock; nil is the machine's.
+	Wall interface{ Now() time.Time }
+	// FS has the data directory in place of the machine's file system; nil is that.
+	FS disk.FS
+}
+
+// machineClock is the default of Tuning.Wall.
+type machineClock struct{}
+
+// Now returns time.Now.
+func (machineClock) Now() time.Time { return time.Now() }
+
+// Network is how a node reaches others and is reached. Its methods are called from any
+// goroutine.
+type Network interface {
+	// DialContext opens a connection to another node, as net.Dialer does.
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+	// Delivers reports whether packets get from this node to an address. If not, they
+	// are lost.
+	Delivers(address string) bool
+	// Listener returns what accepts the connections of clients and probes that reach l.
+	Listener(l net.Listener) net.Listener
 }

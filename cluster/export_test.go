@@ -59,3 +59,32 @@ func Proposed(n *Node) propose.Stats { return n.proposer.Stats() }
 
 // FeatureLevel is that of n's machine.
 func FeatureLevel(n *Node) uint32 { return n.machine.Info().Level }
+
+// Reach returns n's term and the last entry that its log or its state has.
+func Reach(n *Node) (term, last uint64) {
+	last, _ = n.reach()
+	return get(n.replica, (*consensus.Replica).Standing).Term, last
+}
+
+// IsEncrypted reports whether a node has found all its files under the newest key.
+func IsEncrypted(n *Node) bool {
+	share := n.encryption.share.Load()
+	return share != nil && share.Newest > 0 && share.Rest() == 0 && n.keys.IsSettled()
+}
+
+// EncryptionKeyID returns the id of the operator's key that a node uses.
+func EncryptionKeyID(n *Node) string { return n.keys.SecretID() }
+
+// Secrets is how many cluster secrets n takes.
+func Secrets(n *Node) int {
+	if n.secret.current.Load().Other() == nil {
+		return 1
+	}
+	return 2
+}
+
+// Strangers returns the members that refuse the secret of n.
+func Strangers(n *Node) []string { return n.strangers() }
+
+// SecretIgnored says why n does not use its secret file.
+func SecretIgnored(n *Node) string { return n.secret.whyIgnored() }

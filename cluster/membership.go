@@ -5,13 +5,17 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/cluster/recovery"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/halt"
 )
 
 // prepareMembership makes the founder or the joiner that run will use.
@@ -84,4 +88,36 @@ func (n *Node) configured(configuration consensus.Configuration) {
 	if err := n.book.Retain(ids); err != nil {
 		n.halt(err)
 	}
+}
+
+// removed stops a node that the cluster has removed.
+func (n *Node) removed() {
+	n.halt(&halt.Error{
+		Reason: halt.Removed, Where: n.id,
+		Err:  errors.New("the members of the cluster no longer list this node"),
+		Hint: "to add it again, start it with an empty data directory and --join",
+	})
+}
+
+// markStarted makes durable that raft has state here, once it has: from then on
+// the node does not start without that state, which may hold a vote. A node that
+// was taken in gets it only after it belongs to the cluster.
+func (n *Node) markStarted() error {
+	store := n.dir.Node()
+	if store.State().Started || !n.replica.HasState() {
+		return nil
+	}
+	return membership.MarkStarted(store)
+}
+
+// succeeded is told of a node whose cluster has taken the place of this one's. If this node comes
+// back after a recovery it stops, before it and others that come back find a majority of the old
+// cluster again. While it knows a leader a majority works, and people have to decide.
+func (n *Node) succeeded(by peer.Identity) {
+	if n.built.Load() && n.replica.Leader() != "" {
+		return
+	}
+	dir := n.dir.Path()
+	err := recovery.Superseded(dir, n.id, fmt.Sprintf("node %s says that its cluster has taken the place of this node's", by))
+	n.halt(errors.Join(err, consensus.Quarantine(n.dir.FS(), dir, err)))
 }

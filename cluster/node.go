@@ -4,16 +4,12 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc"
 	grpchealth "google.golang.org/grpc/health"
 
 	"github.com/hawserdb/hawser"
@@ -45,45 +41,9 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
-	"github.com/hawserdb/hawser/internal/storage/disk"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
-
-// Tuning holds what tests and measurements change. Zero values mean the
-// defaults of the packages concerned.
-type Tuning struct {
-	Raft      consensus.Timeouts
-	Retention consensus.Retention
-	// Stabilise is how long a member must be in a state before the
-	// controller acts on it.
-	Stabilise time.Duration
-	// BallastBytes is the size of the ballast file; negative: none.
-	BallastBytes int64
-	// CacheBytes and MemTableBytes size the engine.
-	CacheBytes, MemTableBytes int64
-	// FetchBytesPerSecond bounds what others that are far behind may fetch of
-	// this node's state together.
-	FetchBytesPerSecond int64
-	// ScrubDelay is the time from a save to its verification.
-	ScrubDelay time.Duration
-	// HTTPConnections bounds the connections of the HTTP port; 0 goes by the limit of open files.
-	HTTPConnections int
-	// Network takes the place of the machine's; nil is that.
-	Network Network
-	// Ports opens the node's sockets; nil opens those of the machine.
-	Ports gossip.Ports
-	// Wall is the wall clock from which the voters make the cluster's clock; nil is the machine's.
-	Wall interface{ Now() time.Time }
-	// FS has the data directory in place of the machine's file system; nil is that.
-	FS disk.FS
-}
-
-// machineClock is the default of Tuning.Wall.
-type machineClock struct{}
-
-// Now returns time.Now.
-func (machineClock) Now() time.Time { return time.Now() }
 
 // Node is one node of a cluster. Its methods are safe for concurrent use.
 type Node struct {
@@ -209,194 +169,7 @@ type Node struct {
 	closeErr  error
 }
 
-// Open starts a node. It returns once the node listens; the node then founds
-// or joins its cluster in the background. An error names what is wrong and
-// where; a *halt.Error in it carries the exit code. Nothing is left running
-// after an error.
-func Open(ctx context.Context, cfg Config) (*Node, error) {
-	if err := cfg.Validate(); err != nil {
-		return nil, err
-	}
-	n := &Node{
-		cfg: cfg.withDefaults(), started: time.Now(), bootID: rand.Uint64(), grpcHealth: grpchealth.NewServer(), inside: listener.NewInProcess(),
-		settled: make(chan struct{}), done: make(chan struct{}),
-	}
-	n.log, n.tracer = n.cfg.Logger, tracing.New(n.cfg.Traces)
-	n.cfg.warnInsecure(n.log)
-	n.service = service.New(n.waiting)
-	if err := n.open(ctx); err != nil {
-		return nil, errors.Join(err, n.Close(ctx))
-	}
-	return n, nil
-}
-
 func (n *Node) part(name string) *slog.Logger { return n.log.With("component", name) }
-
-// open opens the parts in order. Close closes the parts that
-// were open before an error: ctx bounds the opening alone.
-func (n *Node) open(ctx context.Context) error {
-	if err := n.openDirectory(); err != nil {
-		return err
-	}
-	if err := n.openEncryption(ctx); err != nil {
-		return err
-	}
-	ports, err := whenNamed(ctx, n.log, func() (listener.Set, error) {
-		return listener.Open(ctx, listener.Config{
-			Ports: n.cfg.Tuning.Ports, HTTPConnections: n.cfg.Tuning.HTTPConnections,
-			ClientAddr: n.cfg.ClientAddr, PeerAddr: n.cfg.PeerAddr, GossipAddr: n.cfg.GossipAddr, HTTPAddr: n.cfg.HTTPAddr,
-		})
-	})
-	if err != nil {
-		return err
-	}
-	if network := n.cfg.Tuning.Network; network != nil {
-		ports.Client, ports.HTTP = network.Listener(ports.Client), network.Listener(ports.HTTP)
-	}
-	n.clientAddr = n.cfg.advertised(ports.Client.Addr())
-	n.cfg.GossipAddr = ports.GossipAddr
-	n.peerAddr, err = whenNamed(ctx, n.log, func() (string, error) {
-		return n.cfg.advertisedPeer(ctx, ports.Peer.Addr(), !n.dir.Node().State().ClusterID.IsZero())
-	})
-	if err != nil {
-		return errors.Join(err, ports.Close())
-	}
-	n.httpAddr = n.cfg.advertised(ports.HTTP.Addr())
-	if err := n.openMachine(); err != nil {
-		return errors.Join(err, ports.Close())
-	}
-	if err := n.openPort(ports); err != nil { //nolint:contextcheck // what it starts lives until Close
-		return errors.Join(err, ports.Close())
-	}
-	if err := n.serve(ports); err != nil { //nolint:contextcheck // as above
-		return errors.Join(err, ports.Close())
-	}
-	n.recovering.Store(n.hasRecovered())
-	n.tasks.Go(n.run)
-	n.tasks.Go(n.watch)
-	n.tasks.Go(n.recordTrend)
-	n.tasks.Go(n.recoverAccess)
-	n.tasks.Go(n.foundAccess)
-	n.tasks.Go(func(ctx context.Context) { follow(ctx, n.secret, n.secret.told) })
-	if n.certificate != nil {
-		n.tasks.Go(func(ctx context.Context) { follow(ctx, n.certificate, nil) })
-	}
-	if n.encryption != nil {
-		n.tasks.Go(func(ctx context.Context) { follow(ctx, n.encryption, n.encryption.told) })
-		n.tasks.Go(n.encryption.run)
-	}
-	n.log.Info("node started", "id", n.id, "client", n.clientAddr, "peer", n.peerAddr, "http", n.httpAddr)
-	return nil
-}
-
-func (n *Node) openDirectory() error {
-	dir, err := membership.OpenDirectory(n.cfg.DataDir, n.cfg.Name, membership.DirectoryOptions{
-		FS: n.cfg.Tuning.FS, Halt: n.halt, BallastBytes: n.cfg.Tuning.BallastBytes,
-	})
-	if err != nil {
-		return err
-	}
-	n.dir, n.book = dir, membership.NewBook(dir.Node())
-	n.id = dir.Node().State().Node
-	n.log = n.log.With("node", n.id)
-	if mode := dir.Shared(); mode != 0 {
-		n.log.Warn("others than its owner can use the data directory; that is well if the platform has chosen its mode, as Kubernetes does for fsGroup",
-			"directory", dir.Path(), "mode", mode)
-	}
-	n.board, n.busiest, n.writes = condition.NewBoard(n.part("conditions")), monitor.NewHotAgents(), newWriteTimes()
-	// Before the engine: a damaged one can take long to open.
-	if err := consensus.CheckQuarantine(dir.FS(), dir.Path()); err != nil {
-		return err
-	}
-	if _, err := dir.EnsureBallast(); err != nil {
-		return halt.Wrap(halt.Directory, dir.Path(), err)
-	}
-	return dir.Require(n.cfg.files()...)
-}
-
-func (n *Node) openMachine() error {
-	machine, err := fsm.Open(filepath.Join(n.dir.Path(), "state"), fsm.Options{
-		FS: n.dir.FS(), Logger: n.part("state"), Halt: n.halt, Keys: n.keys, CacheBytes: n.cfg.Tuning.CacheBytes, MemTableBytes: n.cfg.Tuning.MemTableBytes,
-	})
-	n.machine = machine
-	if err != nil {
-		return err
-	}
-	n.guard, err = authz.New(authz.Config{View: machine.View, Newest: n.newest, HasLeader: n.hasLeader, Now: n.clusterTime, Logger: n.part("access")})
-	return err
-}
-
-func (n *Node) openPort(ports listener.Set) error {
-	secret, err := n.openSecret()
-	if err != nil {
-		return err
-	}
-	n.secret = secret
-	read := secret.current.Load()
-	cfg := peer.Config{
-		CallOptions: []grpc.DialOption{
-			grpc.WithChainUnaryInterceptor(authz.Forward, n.tracer.Call), grpc.WithChainStreamInterceptor(authz.ForwardStream, n.tracer.CallStream),
-		},
-		Listener: ports.Peer, Secret: read.Value, OtherSecret: read.Other(), Logger: n.part("peer"), Resolve: n.book.Resolve,
-		Identity: func() peer.Identity {
-			id, _ := n.dir.Node().State().Identity()
-			return peer.Identity{ClusterID: id, NodeID: n.id, BootID: n.bootID}
-		},
-		Succeeds:    func(cluster [16]byte) bool { return cluster == n.machine.Info().Continues },
-		OnSucceeded: n.succeeded,
-		AllowRaft:   func(node string) bool { return n.built.Load() && n.roster.allowsRaft(node) },
-	}
-	if network := n.cfg.Tuning.Network; network != nil {
-		cfg.Dial = network.DialContext
-	}
-	n.port, err = peer.Open(cfg)
-	return err
-}
-
-// serve builds the components and the servers and starts them.
-func (n *Node) serve(ports listener.Set) error {
-	calls, metrics, err := n.metrics()
-	if err != nil {
-		return err
-	}
-	secure, err := n.clientTLS()
-	if err != nil {
-		return err
-	}
-	n.trend = n.openTrend()
-	if err := n.openComponents(); err != nil {
-		return err
-	}
-	n.built.Store(true)
-	if err := n.prepareMembership(); err != nil {
-		return err
-	}
-	n.limits = ratelimit.New(n.machine)
-	n.peers = listener.ServeGRPC(n.peersServer(), n.port.RPC())
-	n.connections = listener.LimitConns(ports.Client, n.part("clients"))
-	n.trail = n.startTrail()
-	n.clients = listener.ServeGRPC(n.clientServer(calls, secure...), n.connections, n.inside)
-	if n.certificate != nil {
-		ports.HTTP = listener.OptionalTLS(ports.HTTP, n.certificate.Certificate, n.cfg.TLSClientRequired)
-	}
-	n.http = serveHTTP(ports.HTTP, metrics, n)
-	return nil
-}
-
-// run makes the node a member of a cluster, then opens it for clients.
-func (n *Node) run(ctx context.Context) {
-	if err := n.becomeMember(ctx); err != nil {
-		if ctx.Err() == nil {
-			n.halt(err)
-		}
-		return
-	}
-	if err := n.belong(ctx); err != nil {
-		n.halt(err)
-		return
-	}
-	n.log.Info("node belongs to the cluster")
-}
 
 // waiting says what the node waits for until it serves, or why it serves no
 // more.

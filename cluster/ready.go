@@ -11,9 +11,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/gossip"
-	"github.com/hawserdb/hawser/internal/halt"
 )
 
 const (
@@ -160,24 +158,4 @@ func (n *Node) healthy(context.Context) error {
 	default:
 		return nil
 	}
-}
-
-// removed stops a node that the cluster has removed.
-func (n *Node) removed() {
-	n.halt(&halt.Error{
-		Reason: halt.Removed, Where: n.id,
-		Err:  errors.New("the members of the cluster no longer list this node"),
-		Hint: "to add it again, start it with an empty data directory and --join",
-	})
-}
-
-// markStarted makes durable that raft has state here, once it has: from then on
-// the node does not start without that state, which may hold a vote. A node that
-// was taken in gets it only after it belongs to the cluster.
-func (n *Node) markStarted() error {
-	store := n.dir.Node()
-	if store.State().Started || !n.replica.HasState() {
-		return nil
-	}
-	return membership.MarkStarted(store)
 }

@@ -4,6 +4,8 @@
 package cluster
 
 import (
+	"context"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -11,7 +13,9 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cluster/policy"
+	"github.com/hawserdb/hawser/cluster/propose"
 	"github.com/hawserdb/hawser/gossip"
+	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
 
 // freshAnswer is how old an answer may be of a member that is there.
@@ -88,3 +92,38 @@ func (n *Node) lookForConditions() { monitor.Evaluate(n.board, n.see()) }
 
 // Conditions returns the conditions that a node checks for, with advice on each.
 func Conditions() []condition.Kind { return monitor.Conditions() }
+
+// openTrend returns the recorder of the node's last day.
+func (n *Node) openTrend() *monitor.Recorder {
+	return monitor.Open(monitor.Config{FS: n.dir.FS(), Path: filepath.Join(n.dir.Path(), "trend"), Disk: n.diskUse, Logger: n.part("trend")})
+}
+
+// recordTrend runs the recorder until ctx ends. A node that has stopped itself leaves its disk alone.
+func (n *Node) recordTrend(ctx context.Context) {
+	n.trend.Run(ctx)
+	if n.Err() == nil {
+		n.trend.Flush()
+	}
+}
+
+// diskUse returns the bytes that the state and the log take, and the free bytes. 0 means unknown.
+func (n *Node) diskUse() (used, free uint64) {
+	if m, err := n.machine.Metrics(); err == nil {
+		used = m.DiskBytes
+	}
+	used += uint64(get(n.replica, (*consensus.Replica).Stats).LogBytes)
+	s, _ := n.lastSpace.Load().(space)
+	return used, s.free
+}
+
+// traceCommand adds to the trace of a call, if there is one, where the time of its command went.
+func (n *Node) traceCommand(ctx context.Context, times propose.Times) {
+	if n.tracer == nil { // every command comes here
+		return
+	}
+	now := time.Now()
+	n.tracer.Stages(ctx, now,
+		tracing.Stage{Name: "queue", Since: times.Submitted},
+		tracing.Stage{Name: "log and commit", Since: times.Proposed},
+		tracing.Stage{Name: "apply", Since: now.Add(-time.Duration(n.writes.applying.Load()))})
+}

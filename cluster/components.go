@@ -6,18 +6,24 @@ package cluster
 import (
 	"context"
 	"errors"
-	"time"
+	"io"
 
 	"github.com/hawserdb/hawser/cluster/audit"
+	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/digest"
+	"github.com/hawserdb/hawser/cluster/failover"
 	"github.com/hawserdb/hawser/cluster/leader/gc"
 	"github.com/hawserdb/hawser/cluster/leader/health"
+	"github.com/hawserdb/hawser/cluster/leader/lease"
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/propose"
 	"github.com/hawserdb/hawser/cluster/readindex"
 	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/cluster/watch"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
@@ -87,17 +93,6 @@ func (n *Node) openComponents() error {
 	return nil
 }
 
-// belong starts what only a member runs, and opens the node for clients.
-func (n *Node) belong(ctx context.Context) error {
-	if err := n.openGossip(ctx); err != nil {
-		return err
-	}
-	n.requireAccess()
-	n.startMember() //nolint:contextcheck // what it starts lives until close
-	close(n.settled)
-	return nil
-}
-
 func (n *Node) startMember() {
 	n.controller = membership.NewController(membership.ControllerConfig{
 		Self: n.id, Raft: n.replica, Progress: n.tracker, Gossip: n.liveness,
@@ -148,15 +143,6 @@ func (n *Node) swapped() {
 	}
 }
 
-// now is the cluster's clock as this node knows it: it runs here while the node
-// leads.
-func (n *Node) now() time.Time {
-	if n.Leads() {
-		return time.Unix(0, n.clock.Stamp())
-	}
-	return n.machine.Info().Time
-}
-
 // leader returns the leader and its client address as far as known.
 func (n *Node) leader() wire.Leader {
 	id := n.replica.Leader()
@@ -166,33 +152,61 @@ func (n *Node) leader() wire.Leader {
 	return wire.Leader{ID: id, Address: n.clientAddress(id)}
 }
 
-// closeComponents stops everything, outermost first. The servers are closed already. A
-// node that stops on purpose says good-bye to the others.
-func (n *Node) closeComponents(ctx context.Context, goodbye bool) error {
-	n.backups.Close()
-	if n.detector != nil {
-		n.detector.Close()
+// newChecker makes the node's checker of digests, which compares what is applied from now
+// on and asks others once it is started.
+func (n *Node) newChecker() (*digest.Checker, error) {
+	return digest.New(digest.Config{
+		Self: n.id, Marks: n.machine.Marks, Peers: digest.RPCClient{Port: n.port, VoterIDs: n.replica.voters}, Halt: n.halt, Logger: n.part("digest"),
+	})
+}
+
+// newLeases makes the table of the deadlines of leases.
+func (n *Node) newLeases() *lease.Manager {
+	return lease.New(lease.Config{
+		Self: n.id, ReadyTerm: n.proposer.ReadyTerm, Health: n.health.State,
+		Round: func(ctx context.Context) error {
+			_, err := n.reads.LeaderIndex(ctx)
+			return err
+		},
+		View: func() (lease.View, error) { return n.claims() },
+	})
+}
+
+// claims is a view of the machine that shows who holds what.
+type claims struct {
+	claim.Claims
+	io.Closer
+}
+
+func (n *Node) claims() (claims, error) {
+	view, err := n.machine.View()
+	if err != nil {
+		return claims{}, err
 	}
-	if n.jobs != nil {
-		n.jobs.Close()
-		n.compactor.Close()
-	}
-	n.scrubber.Close()
-	n.digests.Close()
-	if n.controller != nil {
-		n.controller.Close()
-	}
-	n.catchUp.Close()
-	n.tracker.Close()
-	n.hub.Close()
-	n.reads.Close()
-	n.proposer.Close()
-	err := errors.Join(n.roster.close(), n.replica.end(ctx), n.checkpoints.Source.Close())
-	if pool := n.pool.Load(); pool != nil {
-		if goodbye {
-			_ = pool.Leave(ctx)
-		}
-		_ = pool.Close()
-	}
-	return err
+	return claims{view.Claims(), view}, nil
+}
+
+// newDetector starts to watch the leader.
+func (n *Node) newDetector() *failover.Detector {
+	client := failover.RPCClient{Port: n.port}
+	return failover.New(failover.Config{
+		Self:      n.id,
+		Standing:  func() consensus.Standing { return get(n.replica, (*consensus.Replica).Standing) },
+		LastEntry: n.replica.lastEntry, Voters: n.replica.voters, Campaign: n.replica.campaign,
+		Fetching: func() bool { return n.catchUp.Progress().Source != "" },
+		Liveness: n.liveness, Answered: n.answered, Refused: peer.Refused, Logger: n.part("detect"),
+		Dial: client.Dial, Ping: client.Ping, Ask: client.Suspicion,
+	})
+}
+
+// newScrubber makes the node's scrubber, which notes what is applied from now
+// on and works once it is started.
+func (n *Node) newScrubber() *scrub.Scrubber {
+	return scrub.New(scrub.Config{
+		Self: n.id, View: func() (scrub.View, error) { return n.machine.View() }, Gate: n.gate,
+		Repair: n.machine.Repair, RepairPart: n.machine.RepairPart,
+		Peers: scrub.RPCClient{Port: n.port, VoterIDs: n.replica.voters, LeaderID: n.replica.Leader},
+		Leads: n.Leads, Submit: func(ctx context.Context, cmd fsm.Command) (fsm.Result, error) { return n.proposer.Submit(ctx, cmd) },
+		Halt: n.halt, Logger: n.part("scrub"), Delay: n.cfg.Tuning.ScrubDelay,
+	})
 }

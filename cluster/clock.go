@@ -35,3 +35,12 @@ func (i *idleClock) now(told time.Time) time.Time {
 	}
 	return told.Add(time.Since(i.at))
 }
+
+// now is the cluster's clock as this node knows it: it runs here while the node
+// leads.
+func (n *Node) now() time.Time {
+	if n.Leads() {
+		return time.Unix(0, n.clock.Stamp())
+	}
+	return n.machine.Info().Time
+}

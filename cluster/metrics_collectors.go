@@ -1,0 +1,164 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"errors"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hawserdb/hawser/cluster/monitor"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/alert"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// memberMetrics are what the leader knows of each other member. Other nodes have none.
+type memberMetrics struct{ node *Node }
+
+const (
+	silentSeconds = "hawser_member_silent_seconds"
+	silentHelp    = "Time since the member last answered the leader; +Inf if it has not answered this leader."
+)
+
+// memberValues has each of them.
+var memberValues = []struct {
+	name, help string
+	read       func(monitor.Member) float64
+}{
+	{"hawser_member_lag_entries", "Log entries by which the member was behind the leader when it last answered.", func(m monitor.Member) float64 { return float64(m.Last.Lag) }},
+	{silentSeconds, silentHelp, func(m monitor.Member) float64 { return time.Since(m.Last.Contact).Seconds() }},
+	{"hawser_member_append_seconds", "Time that the log of the member took to write and sync its last entry.", func(m monitor.Member) float64 { return m.Last.Append.Seconds() }},
+	{"hawser_member_clock_ahead_seconds", "How far the clock of the member is ahead of the leader's.", func(m monitor.Member) float64 {
+		return time.Unix(0, m.Last.Wall).Sub(m.Last.Contact).Seconds()
+	}},
+}
+
+func memberDesc(name, help string) *prometheus.Desc {
+	return prometheus.NewDesc(name, help, []string{"member"}, nil)
+}
+
+// Describe implements prometheus.Collector.
+func (memberMetrics) Describe(descs chan<- *prometheus.Desc) {
+	for _, v := range memberValues {
+		descs <- memberDesc(v.name, v.help)
+	}
+}
+
+// Collect implements prometheus.Collector. A member that never answered this leader has only
+// the metric silentSeconds, with an infinite value.
+func (c memberMetrics) Collect(metrics chan<- prometheus.Metric) {
+	if !c.node.hasJoined() || !c.node.Leads() {
+		return
+	}
+	for _, m := range c.node.others() {
+		if m.Last.Contact.IsZero() {
+			metrics <- prometheus.MustNewConstMetric(memberDesc(silentSeconds, silentHelp), prometheus.GaugeValue, math.Inf(1), m.ID)
+			continue
+		}
+		for _, v := range memberValues {
+			metrics <- prometheus.MustNewConstMetric(memberDesc(v.name, v.help), prometheus.GaugeValue, v.read(m), m.ID)
+		}
+	}
+}
+
+// signalMetrics count the signals. Every node has them, so an election does not interrupt an alert.
+type signalMetrics struct{ machine *fsm.Machine }
+
+var signalValues = []struct {
+	name, help string
+	kind       prometheus.ValueType
+	read       func(*alert.Counts) []uint64
+}{
+	{"hawser_signals_open", "Signals that wait for a person now.", prometheus.GaugeValue, func(c *alert.Counts) []uint64 { return c.Open[:] }},
+	{"hawser_signals_begun_total", "Signals that have begun in the cluster.", prometheus.CounterValue, func(c *alert.Counts) []uint64 { return c.Begun[:] }},
+}
+
+func signalDesc(name, help string) *prometheus.Desc {
+	return prometheus.NewDesc(name, help, []string{"name"}, nil)
+}
+
+// Describe implements prometheus.Collector.
+func (signalMetrics) Describe(descs chan<- *prometheus.Desc) {
+	for _, v := range signalValues {
+		descs <- signalDesc(v.name, v.help)
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (m signalMetrics) Collect(metrics chan<- prometheus.Metric) {
+	view, err := m.machine.View()
+	if err != nil {
+		return // the engine stops the node by itself
+	}
+	level := max(view.State.Level, table.Level3)
+	counts, err := alert.Count(view.Tx())
+	if errors.Join(err, view.Close()) != nil {
+		return
+	}
+	for _, v := range signalValues {
+		byName := map[string]uint64{}
+		for kind, n := range v.read(counts) {
+			if kind != 0 && alert.Kind(kind).Level() <= level { // a kind that is not checked yet must not read as 0
+				byName[alert.Kind(kind).String()] += n
+			}
+		}
+		for name, n := range byName {
+			metrics <- prometheus.MustNewConstMetric(signalDesc(v.name, v.help), v.kind, float64(n), name)
+		}
+	}
+}
+
+// writeTimes say where the time of writes goes.
+type writeTimes struct {
+	*prometheus.HistogramVec
+	queue, log, commit, apply prometheus.Observer
+	// applying is how long the machine took for what it has applied last.
+	applying atomic.Int64
+}
+
+const (
+	writeSecondsName = "hawser_write_seconds"
+	writeSecondsHelp = "Time that log entries spend in each stage: queue, log, commit and apply."
+)
+
+func newWriteTimes() *writeTimes {
+	stages := prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name: writeSecondsName, Help: writeSecondsHelp, Buckets: prometheus.ExponentialBuckets(0.000125, 2, 17),
+	}, []string{"stage"})
+	return &writeTimes{
+		HistogramVec: stages,
+		queue:        stages.WithLabelValues("queue"), log: stages.WithLabelValues("log"),
+		commit: stages.WithLabelValues("commit"), apply: stages.WithLabelValues("apply"),
+	}
+}
+
+// appended takes how long the log took to write entries and sync them.
+func (w *writeTimes) appended(took time.Duration) { w.log.Observe(took.Seconds()) }
+
+// proposed takes how long an entry of this leader waited to be handed to raft, and how long it
+// took from there until it was applied here, just now.
+func (w *writeTimes) proposed(queued, took time.Duration) {
+	w.queue.Observe(queued.Seconds())
+	w.commit.Observe(max(0, took-time.Duration(w.applying.Load())).Seconds())
+}
+
+// timedMachine is a machine that is timed.
+type timedMachine struct {
+	*fsm.Machine
+	times *writeTimes
+}
+
+// Apply implements consensus.Machine.
+func (m timedMachine) Apply(entries []fsm.Entry) ([]fsm.Applied, error) {
+	began := time.Now()
+	applied, err := m.Machine.Apply(entries)
+	took := time.Since(began)
+	m.times.applying.Store(int64(took))
+	m.times.apply.Observe(took.Seconds())
+	return applied, err
+}

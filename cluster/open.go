@@ -1,0 +1,226 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"path/filepath"
+	"time"
+
+	"google.golang.org/grpc"
+	grpchealth "google.golang.org/grpc/health"
+
+	"github.com/hawserdb/hawser/cluster/authz"
+	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/listener"
+	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/monitor"
+	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cluster/ratelimit"
+	"github.com/hawserdb/hawser/cluster/service"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/telemetry/tracing"
+)
+
+// Open starts a node. It returns once the node listens; the node then founds
+// or joins its cluster in the background. An error names what is wrong and
+// where; a *halt.Error in it carries the exit code. Nothing is left running
+// after an error.
+func Open(ctx context.Context, cfg Config) (*Node, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	n := &Node{
+		cfg: cfg.withDefaults(), started: time.Now(), bootID: rand.Uint64(), grpcHealth: grpchealth.NewServer(), inside: listener.NewInProcess(),
+		settled: make(chan struct{}), done: make(chan struct{}),
+	}
+	n.log, n.tracer = n.cfg.Logger, tracing.New(n.cfg.Traces)
+	n.cfg.warnInsecure(n.log)
+	n.service = service.New(n.waiting)
+	if err := n.open(ctx); err != nil {
+		return nil, errors.Join(err, n.Close(ctx))
+	}
+	return n, nil
+}
+
+// open opens the parts in order. Close closes the parts that
+// were open before an error: ctx bounds the opening alone.
+func (n *Node) open(ctx context.Context) error {
+	if err := n.openDirectory(); err != nil {
+		return err
+	}
+	if err := n.openEncryption(ctx); err != nil {
+		return err
+	}
+	ports, err := whenNamed(ctx, n.log, func() (listener.Set, error) {
+		return listener.Open(ctx, listener.Config{
+			Ports: n.cfg.Tuning.Ports, HTTPConnections: n.cfg.Tuning.HTTPConnections,
+			ClientAddr: n.cfg.ClientAddr, PeerAddr: n.cfg.PeerAddr, GossipAddr: n.cfg.GossipAddr, HTTPAddr: n.cfg.HTTPAddr,
+		})
+	})
+	if err != nil {
+		return err
+	}
+	if network := n.cfg.Tuning.Network; network != nil {
+		ports.Client, ports.HTTP = network.Listener(ports.Client), network.Listener(ports.HTTP)
+	}
+	n.clientAddr = n.cfg.advertised(ports.Client.Addr())
+	n.cfg.GossipAddr = ports.GossipAddr
+	n.peerAddr, err = whenNamed(ctx, n.log, func() (string, error) {
+		return n.cfg.advertisedPeer(ctx, ports.Peer.Addr(), !n.dir.Node().State().ClusterID.IsZero())
+	})
+	if err != nil {
+		return errors.Join(err, ports.Close())
+	}
+	n.httpAddr = n.cfg.advertised(ports.HTTP.Addr())
+	if err := n.openMachine(); err != nil {
+		return errors.Join(err, ports.Close())
+	}
+	if err := n.openPort(ports); err != nil { //nolint:contextcheck // what it starts lives until Close
+		return errors.Join(err, ports.Close())
+	}
+	if err := n.serve(ports); err != nil { //nolint:contextcheck // as above
+		return errors.Join(err, ports.Close())
+	}
+	n.recovering.Store(n.hasRecovered())
+	n.tasks.Go(n.run)
+	n.tasks.Go(n.watch)
+	n.tasks.Go(n.recordTrend)
+	n.tasks.Go(n.recoverAccess)
+	n.tasks.Go(n.foundAccess)
+	n.tasks.Go(func(ctx context.Context) { follow(ctx, n.secret, n.secret.told) })
+	if n.certificate != nil {
+		n.tasks.Go(func(ctx context.Context) { follow(ctx, n.certificate, nil) })
+	}
+	if n.encryption != nil {
+		n.tasks.Go(func(ctx context.Context) { follow(ctx, n.encryption, n.encryption.told) })
+		n.tasks.Go(n.encryption.run)
+	}
+	n.log.Info("node started", "id", n.id, "client", n.clientAddr, "peer", n.peerAddr, "http", n.httpAddr)
+	return nil
+}
+
+func (n *Node) openDirectory() error {
+	dir, err := membership.OpenDirectory(n.cfg.DataDir, n.cfg.Name, membership.DirectoryOptions{
+		FS: n.cfg.Tuning.FS, Halt: n.halt, BallastBytes: n.cfg.Tuning.BallastBytes,
+	})
+	if err != nil {
+		return err
+	}
+	n.dir, n.book = dir, membership.NewBook(dir.Node())
+	n.id = dir.Node().State().Node
+	n.log = n.log.With("node", n.id)
+	if mode := dir.Shared(); mode != 0 {
+		n.log.Warn("others than its owner can use the data directory; that is well if the platform has chosen its mode, as Kubernetes does for fsGroup",
+			"directory", dir.Path(), "mode", mode)
+	}
+	n.board, n.busiest, n.writes = condition.NewBoard(n.part("conditions")), monitor.NewHotAgents(), newWriteTimes()
+	// Before the engine: a damaged one can take long to open.
+	if err := consensus.CheckQuarantine(dir.FS(), dir.Path()); err != nil {
+		return err
+	}
+	if _, err := dir.EnsureBallast(); err != nil {
+		return halt.Wrap(halt.Directory, dir.Path(), err)
+	}
+	return dir.Require(n.cfg.files()...)
+}
+
+func (n *Node) openMachine() error {
+	machine, err := fsm.Open(filepath.Join(n.dir.Path(), "state"), fsm.Options{
+		FS: n.dir.FS(), Logger: n.part("state"), Halt: n.halt, Keys: n.keys, CacheBytes: n.cfg.Tuning.CacheBytes, MemTableBytes: n.cfg.Tuning.MemTableBytes,
+	})
+	n.machine = machine
+	if err != nil {
+		return err
+	}
+	n.guard, err = authz.New(authz.Config{View: machine.View, Newest: n.newest, HasLeader: n.hasLeader, Now: n.clusterTime, Logger: n.part("access")})
+	return err
+}
+
+func (n *Node) openPort(ports listener.Set) error {
+	secret, err := n.openSecret()
+	if err != nil {
+		return err
+	}
+	n.secret = secret
+	read := secret.current.Load()
+	cfg := peer.Config{
+		CallOptions: []grpc.DialOption{
+			grpc.WithChainUnaryInterceptor(authz.Forward, n.tracer.Call), grpc.WithChainStreamInterceptor(authz.ForwardStream, n.tracer.CallStream),
+		},
+		Listener: ports.Peer, Secret: read.Value, OtherSecret: read.Other(), Logger: n.part("peer"), Resolve: n.book.Resolve,
+		Identity: func() peer.Identity {
+			id, _ := n.dir.Node().State().Identity()
+			return peer.Identity{ClusterID: id, NodeID: n.id, BootID: n.bootID}
+		},
+		Succeeds:    func(cluster [16]byte) bool { return cluster == n.machine.Info().Continues },
+		OnSucceeded: n.succeeded,
+		AllowRaft:   func(node string) bool { return n.built.Load() && n.roster.allowsRaft(node) },
+	}
+	if network := n.cfg.Tuning.Network; network != nil {
+		cfg.Dial = network.DialContext
+	}
+	n.port, err = peer.Open(cfg)
+	return err
+}
+
+// serve builds the components and the servers and starts them.
+func (n *Node) serve(ports listener.Set) error {
+	calls, metrics, err := n.metrics()
+	if err != nil {
+		return err
+	}
+	secure, err := n.clientTLS()
+	if err != nil {
+		return err
+	}
+	n.trend = n.openTrend()
+	if err := n.openComponents(); err != nil {
+		return err
+	}
+	n.built.Store(true)
+	if err := n.prepareMembership(); err != nil {
+		return err
+	}
+	n.limits = ratelimit.New(n.machine)
+	n.peers = listener.ServeGRPC(n.peersServer(), n.port.RPC())
+	n.connections = listener.LimitConns(ports.Client, n.part("clients"))
+	n.trail = n.startTrail()
+	n.clients = listener.ServeGRPC(n.clientServer(calls, secure...), n.connections, n.inside)
+	if n.certificate != nil {
+		ports.HTTP = listener.OptionalTLS(ports.HTTP, n.certificate.Certificate, n.cfg.TLSClientRequired)
+	}
+	n.http = serveHTTP(ports.HTTP, metrics, n)
+	return nil
+}
+
+// run makes the node a member of a cluster, then opens it for clients.
+func (n *Node) run(ctx context.Context) {
+	if err := n.becomeMember(ctx); err != nil {
+		if ctx.Err() == nil {
+			n.halt(err)
+		}
+		return
+	}
+	if err := n.belong(ctx); err != nil {
+		n.halt(err)
+		return
+	}
+	n.log.Info("node belongs to the cluster")
+}
+
+// belong starts what only a member runs, and opens the node for clients.
+func (n *Node) belong(ctx context.Context) error {
+	if err := n.openGossip(ctx); err != nil {
+		return err
+	}
+	n.requireAccess()
+	n.startMember() //nolint:contextcheck // what it starts lives until close
+	close(n.settled)
+	return nil
+}
