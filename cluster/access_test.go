@@ -93,7 +93,7 @@ func identity(t *testing.T, admin *client.Client, rule client.AccessRule) string
 }
 
 // Claim: a token and its role are good at every node as soon as they were given at one.
-func TestAccess_NewTokensAreGoodEverywhere(t *testing.T) {
+func TestAccess_NewTokensAreValidEverywhere(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		admin := as(t, c, 0, guarded(t, c))
@@ -227,7 +227,7 @@ func setString(m protoreflect.Message, f protoreflect.FieldDescriptor, s string)
 
 // Claim: each agent that a call names is judged by itself: one that the caller has no right for refuses
 // all, and nothing is done. Method: calls on agents of which one is the caller's.
-func TestAccess_InnerOperationsAreJudgedAlone(t *testing.T) {
+func TestAccess_InnerOperationsAreCheckedSeparately(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		admin := as(t, c, 0, guarded(t, c))

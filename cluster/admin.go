@@ -26,10 +26,10 @@ const (
 	adminTokenFile = "admin-token"
 	// firstAdmin is the identity of that token.
 	firstAdmin = "admin"
-	// foundAccessEvery is how often a node of a new cluster looks whether access control is on.
-	foundAccessEvery = 200 * time.Millisecond
-	// foundAccessTime is how long that may take before the log says why: nodes first learn of each other.
-	foundAccessTime = 10 * time.Second
+	// bootstrapAccessInterval is how often a node of a new cluster looks whether access control is on.
+	bootstrapAccessInterval = 200 * time.Millisecond
+	// bootstrapAccessWarnAfter is how long that may take before the log says why: nodes first learn of each other.
+	bootstrapAccessWarnAfter = 10 * time.Second
 )
 
 // requireAccess closes the node of a new cluster until access control is on, if it needs that.
@@ -37,34 +37,34 @@ func (n *Node) requireAccess() {
 	n.guard.Require(n.cfg.wantsAccess() && n.dir.Node().State().ClusterID.HasSafeDefaults())
 }
 
-// foundAccess switches access control on in a new cluster that needs it: the leader does, once it has the
+// bootstrapAccess switches access control on in a new cluster that needs it: the leader does, once it has the
 // token of the first administrator on its disk. Where access control stays off, it says what follows.
-func (n *Node) foundAccess(ctx context.Context) {
+func (n *Node) bootstrapAccess(ctx context.Context) {
 	select {
-	case <-n.settled:
+	case <-n.joined:
 	case <-ctx.Done():
 		return
 	}
 	isNew := n.dir.Node().State().ClusterID.HasSafeDefaults()
-	if !n.cfg.isReached() && (!isNew || !n.cfg.wantsAccess()) {
+	if !n.cfg.isExposed() && (!isNew || !n.cfg.wantsAccess()) {
 		return
 	}
-	waited, told, begun := false, "", time.Now()
+	waited, lastErr, start := false, "", time.Now()
 	for {
-		record, isUsed, err := n.accessNow(ctx)
+		record, isUsed, err := n.currentAccess(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil: // it has not found the others yet
 		case record.Enforced:
-			n.guard.Require(n.cfg.isReached())
-			n.tellAdministrator(record, waited)
+			n.guard.Require(n.cfg.isExposed())
+			n.logAdminToken(record, waited)
 			return
 		case !isNew:
 			n.log.Warn("access control is off: everybody who reaches this node may do everything",
 				"client_addr", n.cfg.ClientAddr, "next", "hawser access enable --dry-run")
 			return
-		case isUsed && !n.cfg.isReached():
+		case isUsed && !n.cfg.isExposed():
 			n.log.Warn("--admin-token-file has no effect: this cluster is in use without access control", "next", "hawser access enable --dry-run")
 			n.guard.Require(false)
 			return
@@ -72,23 +72,23 @@ func (n *Node) foundAccess(ctx context.Context) {
 			n.log.Error("this node serves nobody", "error", n.guard.CheckOn())
 			return
 		case n.Leads():
-			if err := n.enforceAccess(ctx, record); err != nil && err.Error() != told && ctx.Err() == nil && time.Since(begun) > foundAccessTime {
-				told = err.Error()
+			if err := n.enforceAccess(ctx, record); err != nil && err.Error() != lastErr && ctx.Err() == nil && time.Since(start) > bootstrapAccessWarnAfter {
+				lastErr = err.Error()
 				n.log.Warn("access control is not on yet, and clients are refused until then", "error", err)
 			}
 		}
 		waited = true
-		if !async.Sleep(ctx, foundAccessEvery) {
+		if !async.Sleep(ctx, bootstrapAccessInterval) {
 			return
 		}
 	}
 }
 
-// accessNow returns the newest rules, and whether somebody has saved anything in the cluster.
-func (n *Node) accessNow(ctx context.Context) (record *access.Record, isUsed bool, err error) {
+// currentAccess returns the newest rules, and whether somebody has saved anything in the cluster.
+func (n *Node) currentAccess(ctx context.Context) (record *access.Record, isUsed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	if err := n.newest(ctx); err != nil {
+	if err := n.waitLinearizable(ctx); err != nil {
 		return nil, false, err
 	}
 	view, err := n.machine.View()
@@ -156,13 +156,13 @@ func readAdminToken(files disk.FS, path string) (string, error) {
 	return token, nil
 }
 
-// tellAdministrator says where the first administrator's token is. isNew says that access control came on
+// logAdminToken says where the first administrator's token is. isNew says that access control came on
 // while the node ran.
-func (n *Node) tellAdministrator(record *access.Record, isNew bool) {
+func (n *Node) logAdminToken(record *access.Record, isNew bool) {
 	path := filepath.Join(n.dir.Path(), adminTokenFile)
 	own, err := readAdminToken(n.dir.FS(), path)
 	switch {
-	case err == nil && isGood(record, own):
+	case err == nil && isValidToken(record, own):
 		n.log.Warn("access control is on; this file has the token of the first administrator: keep it in a safe place, and delete the file",
 			"file", path, "next", string(hawser.Suggest("hawser token create NAME", nil, "--token-file", path)))
 	case err == nil: // another node led when the cluster took one, or it was replaced
@@ -173,7 +173,7 @@ func (n *Node) tellAdministrator(record *access.Record, isNew bool) {
 		token, err := readAdminToken(disk.OS, n.cfg.AdminTokenFile)
 		switch {
 		case err != nil: // nobody needs the file any more
-		case !isGood(record, token):
+		case !isValidToken(record, token):
 			n.log.Warn("the token of --admin-token-file is not good here: it counts only when a cluster is founded", "file", n.cfg.AdminTokenFile)
 		case isNew:
 			n.log.Info("access control is on; the first administrator has the token of --admin-token-file", "file", n.cfg.AdminTokenFile)
@@ -183,7 +183,7 @@ func (n *Node) tellAdministrator(record *access.Record, isNew bool) {
 	}
 }
 
-func isGood(record *access.Record, token string) bool {
+func isValidToken(record *access.Record, token string) bool {
 	hash, _ := auth.HashToken(token)
 	return slices.ContainsFunc(record.Tokens, func(t access.Token) bool { return t.Hash == hash })
 }

@@ -24,16 +24,16 @@ import (
 )
 
 const (
-	// recoveredFile asks a node to make somebody an administrator.
-	recoveredFile = "administrator"
-	// recoveredTime is how long the token is good.
-	recoveredTime = 24 * time.Hour
-	// recoverEvery is how often the node asks the leader.
-	recoverEvery = 200 * time.Millisecond
+	// recoveryFile asks a node to make somebody an administrator.
+	recoveryFile = "administrator"
+	// recoveryTokenTTL is how long the token is good.
+	recoveryTokenTTL = 24 * time.Hour
+	// recoveryRetryInterval is how often the node asks the leader.
+	recoveryRetryInterval = 200 * time.Millisecond
 )
 
-// recovered is what is in the file: no secret.
-type recovered struct {
+// recoveryRequest is what is in the file: no secret.
+type recoveryRequest struct {
 	ID       []byte `json:"id"`
 	SHA256   []byte `json:"sha256"`
 	Identity string `json:"identity"`
@@ -53,28 +53,28 @@ func RecoverToken(dir, identity string) (token string, err error) {
 	hash, _ := auth.HashToken(token)
 	id := make([]byte, 8)
 	_, _ = rand.Read(id) // documented never to fail
-	text, err := json.Marshal(recovered{ID: id, SHA256: hash[:], Identity: identity})
+	text, err := json.Marshal(recoveryRequest{ID: id, SHA256: hash[:], Identity: identity})
 	if err == nil {
-		err = disk.WriteFile(disk.OS, filepath.Join(dir, recoveredFile), text)
+		err = disk.WriteFile(disk.OS, filepath.Join(dir, recoveryFile), text)
 	}
 	return token, err
 }
 
-// hasRecovered reports whether there is such a token, for which the node's readiness waits.
-func (n *Node) hasRecovered() bool {
-	_, err := n.dir.FS().Stat(filepath.Join(n.dir.Path(), recoveredFile))
+// hasRecoveryToken reports whether there is such a token, for which the node's readiness waits.
+func (n *Node) hasRecoveryToken() bool {
+	_, err := n.dir.FS().Stat(filepath.Join(n.dir.Path(), recoveryFile))
 	return err == nil
 }
 
 // recoverAccess brings a token that [RecoverToken] has made into the cluster.
 func (n *Node) recoverAccess(ctx context.Context) {
 	defer n.recovering.Store(false)
-	path := filepath.Join(n.dir.Path(), recoveredFile)
+	path := filepath.Join(n.dir.Path(), recoveryFile)
 	text, err := disk.ReadFile(n.dir.FS(), path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	var r recovered
+	var r recoveryRequest
 	if err == nil {
 		err = json.Unmarshal(text, &r)
 	}
@@ -82,9 +82,9 @@ func (n *Node) recoverAccess(ctx context.Context) {
 		n.log.Error("the file for a new administrator cannot be read; give \"hawser recover token\" again, as the user of this node", "file", path, "error", err)
 		return
 	}
-	n.log.Warn("SOMEBODY WITH ACCESS TO THIS DATA DIRECTORY BECOMES AN ADMINISTRATOR", "identity", r.Identity, "file", path, "for", recoveredTime)
+	n.log.Warn("SOMEBODY WITH ACCESS TO THIS DATA DIRECTORY BECOMES AN ADMINISTRATOR", "identity", r.Identity, "file", path, "for", recoveryTokenTTL)
 	for {
-		err := n.admitRecovered(ctx, r)
+		err := n.submitRecoveryToken(ctx, r)
 		if err == nil || hawser.CodeOf(err).Retry() == hawser.RetryNever {
 			n.log.Warn("a recovered administrator was brought into the cluster", "identity", r.Identity, "error", err)
 			if err := errors.Join(n.dir.FS().Remove(path), disk.SyncDir(n.dir.FS(), n.dir.Path())); err != nil {
@@ -92,18 +92,18 @@ func (n *Node) recoverAccess(ctx context.Context) {
 			}
 			return
 		}
-		if !async.Sleep(ctx, recoverEvery) {
+		if !async.Sleep(ctx, recoveryRetryInterval) {
 			return
 		}
 	}
 }
 
-// admitRecovered asks the leader, as a node: no client can.
-func (n *Node) admitRecovered(ctx context.Context, r recovered) error {
+// submitRecoveryToken asks the leader, as a node: no client can.
+func (n *Node) submitRecoveryToken(ctx context.Context, r recoveryRequest) error {
 	if err := n.checkJoined(); err != nil {
 		return err
 	}
-	req := &hawserv1.CreateTokenRequest{Id: r.ID, Sha256: r.SHA256, Identity: r.Identity, Ttl: durationpb.New(recoveredTime), Admin: true}
+	req := &hawserv1.CreateTokenRequest{Id: r.ID, Sha256: r.SHA256, Identity: r.Identity, Ttl: durationpb.New(recoveryTokenTTL), Admin: true}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	leader := n.replica.Leader()

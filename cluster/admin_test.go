@@ -24,8 +24,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// foundedWith has nodes found their cluster with an administrator's token, which it returns.
-func foundedWith(t *testing.T) (token string, option hawsertest.Option) {
+// bootstrappedWith has nodes found their cluster with an administrator's token, which it returns.
+func bootstrappedWith(t *testing.T) (token string, option hawsertest.Option) {
 	t.Helper()
 	token, file := auth.NewToken(), filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte(token+"\n"), 0o600); err != nil {
@@ -36,7 +36,7 @@ func foundedWith(t *testing.T) (token string, option hawsertest.Option) {
 
 // Claim: a cluster that is founded with an administrator's token serves nobody else from its first
 // moment, however it is founded, and the token is good at every node.
-func TestAccess_FromTheFounding(t *testing.T) {
+func TestAccess_EnabledAtBootstrap(t *testing.T) {
 	testutil.Medium(t)
 	for _, tt := range []struct {
 		name  string
@@ -45,7 +45,7 @@ func TestAccess_FromTheFounding(t *testing.T) {
 	}{{"one node", 1, false}, {"three nodes", 3, false}, {"for an archive", 1, true}} {
 		t.Run(tt.name, func(t *testing.T) {
 			simtest.Run(t, func(t *testing.T) {
-				token, option := foundedWith(t)
+				token, option := bootstrappedWith(t)
 				c := simtest.PrepareCluster(t, tt.nodes, option, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.AwaitArchive = tt.await }))
 				var strangers []hawserv1.AccessClient
 				for i := range tt.nodes {
@@ -79,7 +79,7 @@ func TestAccess_FromTheFounding(t *testing.T) {
 
 // Claim: where a leader died between the token and access control, the next one goes on with that token.
 // Nobody is locked out of a cluster that is in use: there the file has no effect.
-func TestAccess_FoundingGoesOn(t *testing.T) {
+func TestAccess_BootstrapResumes(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		for _, isUsed := range []bool{false, true} {
 			c := simtest.StartCluster(t, 1)
@@ -94,7 +94,7 @@ func TestAccess_FoundingGoesOn(t *testing.T) {
 				}
 			}
 			c.Stop(0)
-			_, option := foundedWith(t)
+			_, option := bootstrappedWith(t)
 			c.Configure(0, option)
 			c.Restart(0)
 			state, err := as(t, c, 0, token).Access().Show(t.Context(), "")
@@ -109,7 +109,7 @@ func TestAccess_FoundingGoesOn(t *testing.T) {
 }
 
 // Claim: who would be locked out is listed once, however many nodes it called, also while a node is down, which is named.
-func TestAccess_StrangersOfSeveralNodes(t *testing.T) {
+func TestAccess_UnauthenticatedCallersOnSeveralNodes(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		for i := range 3 {

@@ -16,25 +16,25 @@ import (
 	"github.com/hawserdb/hawser/cluster/membership"
 )
 
-// nameEvery is how often a name is looked up that the DNS does not know yet.
-const nameEvery = time.Second
+// resolveRetryInterval is how often a name is looked up that the DNS does not know yet.
+const resolveRetryInterval = time.Second
 
-// whenNamed calls open until the DNS knows the names of this node's own addresses: many a
+// retryUntilResolved calls open until the DNS knows the names of this node's own addresses: many a
 // platform adds them only when the node runs.
-func whenNamed[T any](ctx context.Context, log *slog.Logger, open func() (T, error)) (T, error) {
-	for told := false; ; told = true {
+func retryUntilResolved[T any](ctx context.Context, log *slog.Logger, open func() (T, error)) (T, error) {
+	for logged := false; ; logged = true {
 		opened, err := open()
 		if _, isUnknown := errors.AsType[*net.DNSError](err); !isUnknown {
 			return opened, err
 		}
-		if !told {
+		if !logged {
 			log.Warn("the node waits until the DNS knows its own name",
 				"error", err, "hint", "a headless service of Kubernetes needs publishNotReadyAddresses: true")
 		}
 		select {
 		case <-ctx.Done():
 			return opened, err
-		case <-time.After(nameEvery):
+		case <-time.After(resolveRetryInterval):
 		}
 	}
 }
@@ -55,12 +55,12 @@ func (c Config) advertisedPeer(ctx context.Context, bound net.Addr, isMember boo
 	if isMember || len(c.Join) == 0 {
 		return own, nil
 	}
-	founds := func(self string) bool {
+	canBootstrap := func(self string) bool {
 		_, err := membership.NewStartLine(c.BootstrapExpect, self, c.Join)
 		return err == nil
 	}
-	if !founds(own) && founds(c.Join[0]) { // one of them must be this node's
-		return findSame(ctx, own, c.Join)
+	if !canBootstrap(own) && canBootstrap(c.Join[0]) { // one of them must be this node's
+		return findAlias(ctx, own, c.Join)
 	}
 	return own, nil
 }
@@ -69,10 +69,10 @@ func (c Config) advertisedPeer(ctx context.Context, bound net.Addr, isMember boo
 // resolver from trying search domains.
 func withoutDot(addr string) string { return strings.Replace(addr, ".:", ":", 1) }
 
-// findSame returns the one of the addresses that has the port and an IP address of own, under
+// findAlias returns the one of the addresses that has the port and an IP address of own, under
 // another name, or own if none has. While there are names without an address it may be one
 // of those: that is a *net.DNSError.
-func findSame(ctx context.Context, own string, addresses []string) (string, error) {
+func findAlias(ctx context.Context, own string, addresses []string) (string, error) {
 	ips, port, unknown := resolve(ctx, own)
 	for _, addr := range addresses {
 		canonical, err := membership.CanonicalAddress(addr)

@@ -14,12 +14,12 @@ import (
 )
 
 // A node waits for its own name, until it is told to stop, and for nothing else.
-func TestWhenNamed_WaitsForNames(t *testing.T) {
+func TestRetryUntilResolved_WaitsForDNS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		unknown := fmt.Errorf("listen: %w", &net.DNSError{Err: "no such host", Name: "n1.hawser", IsNotFound: true})
 		for _, end := range []error{nil, errors.New("the port is taken")} {
 			calls := 0
-			got, err := whenNamed(t.Context(), slog.New(slog.DiscardHandler), func() (int, error) {
+			got, err := retryUntilResolved(t.Context(), slog.New(slog.DiscardHandler), func() (int, error) {
 				if calls++; calls < 100 {
 					return 0, unknown
 				}
@@ -29,9 +29,9 @@ func TestWhenNamed_WaitsForNames(t *testing.T) {
 				t.Errorf("%d calls, %v; want %v", got, err, end)
 			}
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 10*nameEvery)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*resolveRetryInterval)
 		defer cancel()
-		if _, err := whenNamed(ctx, slog.New(slog.DiscardHandler), func() (int, error) { return 0, unknown }); !errors.Is(err, unknown) {
+		if _, err := retryUntilResolved(ctx, slog.New(slog.DiscardHandler), func() (int, error) { return 0, unknown }); !errors.Is(err, unknown) {
 			t.Errorf("told to stop: %v", err)
 		}
 	})

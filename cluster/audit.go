@@ -21,15 +21,15 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// noticed is how long a cluster must have been without a leader for people to hear of it.
-const noticed = 100 * time.Millisecond
+// minReportedGap is how long a cluster must have been without a leader for people to hear of it.
+const minReportedGap = 100 * time.Millisecond
 
 var errNoHistory = errors.New("the cluster has no history yet, as far as this node knows")
 
-// startTrail starts what notes refused calls and reads of this node, and what it has seen happen.
-func (n *Node) startTrail() *clusteraudit.Gatherer {
+// startAudit starts what notes refused calls and reads of this node, and what it has seen happen.
+func (n *Node) startAudit() *clusteraudit.Gatherer {
 	g := clusteraudit.Start(clusteraudit.Config{
-		Node: n.id, Logger: n.part("audit"),
+		Node: n.id, Logger: n.componentLog("audit"),
 		Send: func(ctx context.Context, r *audit.Record) error {
 			switch {
 			case n.machine.Info().Level >= table.Level2:
@@ -41,17 +41,17 @@ func (n *Node) startTrail() *clusteraudit.Gatherer {
 			if err := n.checkJoined(); err != nil {
 				return err
 			}
-			return n.record(ctx, r)
+			return n.sendAuditRecord(ctx, r)
 		},
-		Settings: n.trailSettings,
+		Settings: n.auditSettings,
 	})
 	g.Tell(audit.Fact{Kind: hawser.MomentNodeStarted, Node: n.id, Name: n.cfg.Version, Since: n.started.UnixNano()})
-	n.board.Told = func(c condition.Condition, ended bool) { g.Tell(factOf(c, ended)) }
+	n.board.Told = func(c condition.Condition, ended bool) { g.Tell(conditionFact(c, ended)) }
 	return g
 }
 
-// factOf is a condition that began or ended, as the history of the cluster has it.
-func factOf(c condition.Condition, ended bool) audit.Fact {
+// conditionFact is a condition that began or ended, as the history of the cluster has it.
+func conditionFact(c condition.Condition, ended bool) audit.Fact {
 	f := audit.Fact{Kind: hawser.MomentConditionBegan, Node: c.Node, Name: c.Name, Reason: c.Text, Since: c.Since.UnixNano()}
 	if ended {
 		f.Kind, f.Reason = hawser.MomentConditionEnded, ""
@@ -83,14 +83,14 @@ func (n *Node) electionReason() string {
 			known = append(known, stood)
 		}
 	}
-	heard := get(n.replica, (*consensus.Replica).Standing).Contact // or when this node itself ceased to lead
-	if gap := time.Since(heard); !heard.IsZero() && gap >= noticed {
-		known = append(known, fmt.Sprintf("nobody led for %v", gap.Round(noticed)))
+	heard := fromRaft(n.replica, (*consensus.Replica).Standing).Contact // or when this node itself ceased to lead
+	if gap := time.Since(heard); !heard.IsZero() && gap >= minReportedGap {
+		known = append(known, fmt.Sprintf("nobody led for %v", gap.Round(minReportedGap)))
 	}
 	return strings.Join(known, "; ")
 }
 
-func (n *Node) trailSettings() (audit.Settings, error) {
+func (n *Node) auditSettings() (audit.Settings, error) {
 	v, err := n.machine.View()
 	if err != nil {
 		return audit.Settings{}, err
@@ -102,8 +102,8 @@ func (n *Node) trailSettings() (audit.Settings, error) {
 	return log.Settings(), nil
 }
 
-// record takes notes to the leader.
-func (n *Node) record(ctx context.Context, r *audit.Record) error {
+// sendAuditRecord takes notes to the leader.
+func (n *Node) sendAuditRecord(ctx context.Context, r *audit.Record) error {
 	leader := n.replica.Leader()
 	switch leader {
 	case "":

@@ -23,10 +23,10 @@ import (
 )
 
 const (
-	// archiveRate bounds how fast the state is read for an archive, archivePiece what is read
+	// archiveRate bounds how fast the state is read for an archive, archiveChunkBytes what is read
 	// at a time.
-	archiveRate  = 64 << 20
-	archivePiece = 128 << 10
+	archiveRate       = 64 << 20
+	archiveChunkBytes = 128 << 10
 	// leaderTimeout bounds the question for the cluster's time.
 	leaderTimeout = 10 * time.Second
 )
@@ -71,8 +71,8 @@ func (n *Node) startBackup() {
 		return
 	}
 	n.backups = backup.Start(backup.Config{
-		To: cfg.To, Every: cfg.Every, Keep: cfg.Keep, Turn: n.backupTurn, Write: n.writeArchive, Secrets: n.cfg.encryptionKey().Read,
-		Cluster: func() string { return backupstore.ClusterOf(n.machine.Info().ClusterID) }, Logger: n.part("backup"),
+		To: cfg.To, Every: cfg.Every, Keep: cfg.Keep, Turn: n.backupRank, Write: n.writeArchive, Secrets: n.cfg.encryptionKey().Read,
+		Cluster: func() string { return backupstore.ClusterOf(n.machine.Info().ClusterID) }, Logger: n.componentLog("backup"),
 		Now: n.leaderTime, Unchanged: n.unchangedSince, Purges: n.purges, Rest: flowcontrol.NewThrottle(archiveRate, &n.machine.Disk().Pacer).Wait,
 	})
 }
@@ -103,15 +103,15 @@ func (n *Node) leaderTime(ctx context.Context) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("%s leads no more", leader)
 }
 
-// newestView returns a view with all that was acknowledged before.
-func (n *Node) newestView(ctx context.Context) (*fsm.View, error) {
+// linearizableView returns a view with all that was acknowledged before.
+func (n *Node) linearizableView(ctx context.Context) (*fsm.View, error) {
 	if err := n.reads.Wait(ctx); err != nil {
 		return nil, err
 	}
 	return n.machine.View()
 }
 
-func (n *Node) purges(ctx context.Context) (backup.Purges, error) { return n.newestView(ctx) }
+func (n *Node) purges(ctx context.Context) (backup.Purges, error) { return n.linearizableView(ctx) }
 
 // archiveHead returns the header of an archive of a view, and the tokens and rules that it holds.
 func archiveHead(view *fsm.View, at time.Time) (snapshot.Header, snapshot.Access, error) {
@@ -125,7 +125,7 @@ func archiveHead(view *fsm.View, at time.Time) (snapshot.Header, snapshot.Access
 
 // unchangedSince reports whether the cluster has what an archive holds. Tokens and rules make no revision.
 func (n *Node) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool, err error) {
-	view, err := n.newestView(ctx)
+	view, err := n.linearizableView(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -138,13 +138,13 @@ func (n *Node) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool,
 	return damage == nil && archived.Equal(access), nil
 }
 
-// backupTurn returns how many members come before this node when an archive is due: the
+// backupRank returns how many members come before this node when an archive is due: the
 // leader, which has most to do, is the last.
-func (n *Node) backupTurn() (before int, able bool) {
+func (n *Node) backupRank() (before int, eligible bool) {
 	info := n.machine.Info()
 	servers, leader := n.replica.Configuration().Servers, n.replica.Leader()
 	slices.SortFunc(servers, func(a, b membership.Server) int {
-		return cmp.Or(int(boolNumber(a.ID == leader)-boolNumber(b.ID == leader)), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(int(boolToFloat(a.ID == leader)-boolToFloat(b.ID == leader)), cmp.Compare(a.ID, b.ID))
 	})
 	before = slices.IndexFunc(servers, func(s membership.Server) bool { return s.ID == n.id })
 	return before, before >= 0 && leader != "" && info.Generation != 0 && !info.Importing
@@ -152,7 +152,7 @@ func (n *Node) backupTurn() (before int, able bool) {
 
 // writeArchive writes an archive of all that was acknowledged before.
 func (n *Node) writeArchive(ctx context.Context, f io.Writer, at time.Time) (err error) {
-	view, err := n.newestView(ctx)
+	view, err := n.linearizableView(ctx)
 	if err != nil {
 		return err
 	}
@@ -175,7 +175,7 @@ func (n *Node) writeArchive(ctx context.Context, f io.Writer, at time.Time) (err
 		if err := w.AppendEncoded(encoded); err != nil {
 			return err
 		}
-		if read += len(encoded); read < archivePiece {
+		if read += len(encoded); read < archiveChunkBytes {
 			return nil
 		}
 		err := reading.Wait(ctx, int64(read))

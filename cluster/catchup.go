@@ -20,29 +20,29 @@ import (
 func (n *Node) openCatchUp() error {
 	source, err := catchup.NewSource(catchup.SourceConfig{
 		Dir: filepath.Join(n.dir.Path(), "send", "catchup"), FS: n.dir.FS(), Checkpoint: n.machine.Checkpoint, Keys: n.keys,
-		BytesPerSecond: n.cfg.Tuning.FetchBytesPerSecond, Pacer: &n.machine.Disk().Pacer, Logger: n.part("catchup"),
+		BytesPerSecond: n.cfg.Tuning.FetchBytesPerSecond, Pacer: &n.machine.Disk().Pacer, Logger: n.componentLog("catchup"),
 	})
 	if err != nil {
 		return &halt.Error{Reason: halt.Directory, Where: n.dir.Path(), Err: err}
 	}
-	n.checkpoints = &catchup.RPCServer{Source: source, LocalLog: n.localLog, Retain: n.replica.hold, CheckState: n.sound}
+	n.checkpoints = &catchup.RPCServer{Source: source, LocalLog: n.localLog, Retain: n.replica.retainLog, CheckState: n.checkStateHealthy}
 	// A checkpoint is installed only from a member that does not contradict what was committed here.
-	members := catchup.RPCClient{Port: n.port, Others: n.roster.others, CheckSource: n.roster.recall}
+	members := catchup.RPCClient{Port: n.port, Others: n.discovery.others, CheckSource: n.discovery.checkRollback}
 	n.catchUp = catchup.New(catchup.Config{
-		Dir: filepath.Join(n.dir.Path(), "fetch"), FS: n.dir.FS(), Members: members, Reach: n.reach, Adopt: n.adopt,
-		Free: func() (uint64, error) { s, err := n.space(); return s.free, err }, Keys: n.keys, Halt: n.halt, Logger: n.part("catchup"),
+		Dir: filepath.Join(n.dir.Path(), "fetch"), FS: n.dir.FS(), Members: members, Reach: n.lastAndApplied, Adopt: n.installCheckpoint,
+		Free: func() (uint64, error) { s, err := n.space(); return s.free, err }, Keys: n.keys, Halt: n.halt, Logger: n.componentLog("catchup"),
 	})
 	return nil
 }
 
-func (n *Node) reach() (last, applied uint64) {
+func (n *Node) lastAndApplied() (last, applied uint64) {
 	applied, _ = n.machine.Applied()
 	return max(n.replica.LastIndex(), applied), applied
 }
 
-// adopt takes over a checkpoint that was fetched, while raft is stopped.
-func (n *Node) adopt(ctx context.Context, dir string, meta fsm.Meta) error {
-	if err := n.vet(ctx, dir); err != nil {
+// installCheckpoint takes over a checkpoint that was fetched, while raft is stopped.
+func (n *Node) installCheckpoint(ctx context.Context, dir string, meta fsm.Meta) error {
+	if err := n.verifyCheckpoint(ctx, dir); err != nil {
 		return err
 	}
 	resume, err := n.replica.Quiesce(context.WithoutCancel(ctx))
@@ -56,27 +56,27 @@ func (n *Node) adopt(ctx context.Context, dir string, meta fsm.Meta) error {
 // localLog describes this node's log to a member that is catching up.
 func (n *Node) localLog() catchup.Log {
 	log := catchup.Log{Leads: n.replica.IsLeader()}
-	log.First, log.Last = n.replica.reach()
+	log.First, log.Last = n.replica.logRange()
 	log.Applied, _ = n.machine.Applied()
 	return log
 }
 
-// sound returns why this node's state is not to be given to another one.
-func (n *Node) sound() error {
+// checkStateHealthy returns why this node's state is not to be given to another one.
+func (n *Node) checkStateHealthy() error {
 	if err := n.Err(); err != nil {
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "give the state", Msg: "this node stops itself", Err: err}
 	}
 	return n.digests.Doubt()
 }
 
-// vet asks the other members whether they have had the state in dir too, which
+// verifyCheckpoint asks the other members whether they have had the state in dir too, which
 // was fetched from one of them.
-func (n *Node) vet(ctx context.Context, dir string) error {
+func (n *Node) verifyCheckpoint(ctx context.Context, dir string) error {
 	marks, err := fsm.ReadMarks(dir, fsm.Options{FS: n.dir.FS(), Keys: n.keys})
 	if err != nil || marks.Checked.Index == 0 {
 		return err
 	}
-	if err := n.digests.Vet(ctx, n.roster.others(), marks); err != nil {
+	if err := n.digests.Vet(ctx, n.discovery.others(), marks); err != nil {
 		return fmt.Errorf("a fetched state is not taken over: %w", err)
 	}
 	return nil

@@ -23,17 +23,17 @@ func (n *Node) clusterTime() time.Time {
 // idleClock goes on from the newest time that the log has told.
 type idleClock struct {
 	mu sync.Mutex // guards what follows
-	// told is the newest time, at is when this node saw it first.
-	told, at time.Time
+	// logTime is the newest time, at is when this node saw it first.
+	logTime, seenAt time.Time
 }
 
-func (i *idleClock) now(told time.Time) time.Time {
+func (i *idleClock) now(logTime time.Time) time.Time {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if !told.Equal(i.told) {
-		i.told, i.at = told, time.Now()
+	if !logTime.Equal(i.logTime) {
+		i.logTime, i.seenAt = logTime, time.Now()
 	}
-	return told.Add(time.Since(i.at))
+	return logTime.Add(time.Since(i.seenAt))
 }
 
 // now is the cluster's clock as this node knows it: it runs here while the node

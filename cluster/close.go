@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// handOverTime bounds the transfer of the leadership, drainTime what is
+	// transferTimeout bounds the transfer of the leadership, drainTimeout what is
 	// left for calls under way after it.
-	handOverTime = 3 * time.Second
-	drainTime    = 3 * time.Second
+	transferTimeout = 3 * time.Second
+	drainTimeout    = 3 * time.Second
 )
 
 // Close stops the node: it says that it is not ready, hands over the
@@ -42,20 +42,20 @@ func (n *Node) close(ctx context.Context) error {
 	n.isReady.Store(false)
 	built, stopped := n.built.Load(), n.Err() != nil
 	if built && !stopped {
-		n.handOver(ctx)
+		n.transferLeadership(ctx)
 	}
 	errs := n.closeServers(ctx)
-	if n.trail != nil {
-		n.trail.Close()
+	if n.auditLog != nil {
+		n.auditLog.Close()
 	}
 	n.tasks.Close()
 	n.quarantining.Wait()
 	if built {
 		errs = append(errs, n.closeComponents(ctx, !stopped))
 	}
-	if n.peers != nil {
+	if n.peerGRPC != nil {
 		drain, cancel := context.WithTimeout(ctx, time.Second)
-		errs = append(errs, n.peers.Close(drain))
+		errs = append(errs, n.peerGRPC.Close(drain))
 		cancel()
 	}
 	if n.port != nil {
@@ -76,13 +76,13 @@ func (n *Node) close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// handOver gives the leadership to another voter, so that the cluster does
+// transferLeadership gives the leadership to another voter, so that the cluster does
 // not have to miss this node first.
-func (n *Node) handOver(ctx context.Context) {
+func (n *Node) transferLeadership(ctx context.Context) {
 	if !n.replica.IsLeader() || len(n.replica.voters()) < 2 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, handOverTime)
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	if err := n.replica.Transfer(ctx, ""); err != nil {
 		n.log.Warn("leadership was not handed over", "error", err)
@@ -90,15 +90,15 @@ func (n *Node) handOver(ctx context.Context) {
 }
 
 func (n *Node) closeServers(ctx context.Context) (errs []error) {
-	drain, cancel := context.WithTimeout(ctx, drainTime)
+	drain, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	if n.Err() != nil {
 		cancel()
 	}
-	if n.clients != nil {
-		n.exchanges.Drain()
-		errs = append(errs, n.clients.Close(drain))
-		n.exchanges.Close()
+	if n.clientGRPC != nil {
+		n.muxServer.Drain()
+		errs = append(errs, n.clientGRPC.Close(drain))
+		n.muxServer.Close()
 	}
 	if n.http != nil {
 		errs = append(errs, n.http.close(drain))
@@ -108,7 +108,7 @@ func (n *Node) closeServers(ctx context.Context) (errs []error) {
 
 // closeComponents stops everything, outermost first. The servers are closed already. A
 // node that stops on purpose says good-bye to the others.
-func (n *Node) closeComponents(ctx context.Context, goodbye bool) error {
+func (n *Node) closeComponents(ctx context.Context, leave bool) error {
 	n.backups.Close()
 	if n.detector != nil {
 		n.detector.Close()
@@ -127,9 +127,9 @@ func (n *Node) closeComponents(ctx context.Context, goodbye bool) error {
 	n.hub.Close()
 	n.reads.Close()
 	n.proposer.Close()
-	err := errors.Join(n.roster.close(), n.replica.end(ctx), n.checkpoints.Source.Close())
+	err := errors.Join(n.discovery.close(), n.replica.shutdown(ctx), n.checkpoints.Source.Close())
 	if pool := n.pool.Load(); pool != nil {
-		if goodbye {
+		if leave {
 			_ = pool.Leave(ctx)
 		}
 		_ = pool.Close()

@@ -31,37 +31,37 @@ import (
 // openComponents creates the components that run from the start, and starts Raft. If it fails, it
 // closes the components that it has opened.
 func (n *Node) openComponents() error {
-	n.gate, n.disks = scrub.NewGate(), newDiskWatch(n.cfg.MinFreeDisk)
-	if err := n.dir.FS().RemoveAll(n.copies()); err != nil {
-		return &halt.Error{Reason: halt.Directory, Where: n.copies(), Err: err}
+	n.gate, n.disks = scrub.NewGate(), newDiskMonitor(n.cfg.MinFreeDisk)
+	if err := n.dir.FS().RemoveAll(n.copiesDir()); err != nil {
+		return &halt.Error{Reason: halt.Directory, Where: n.copiesDir(), Err: err}
 	}
 	hub, err := watch.New(watch.Config{View: func() (watch.View, error) { return n.machine.View() }})
 	if err != nil {
 		return err
 	}
 	n.hub = hub
-	n.replica = &replica{open: n.openRaft, failed: n.halt}
+	n.replica = &replica{open: n.openRaft, halt: n.halt}
 	n.scrubber = n.newScrubber()
-	if n.digests, err = n.newChecker(); err != nil {
+	if n.digests, err = n.newDigestChecker(); err != nil {
 		return err
 	}
-	if n.roster, err = openRoster(n); err != nil {
+	if n.discovery, err = openDiscovery(n); err != nil {
 		return err
 	}
 	if err := n.openCatchUp(); err != nil {
-		return errors.Join(err, n.roster.close())
+		return errors.Join(err, n.discovery.close())
 	}
 	n.clock = propose.NewClock(propose.ClockConfig{Self: n.id, Voters: n.replica.voters, Wall: n.cfg.Tuning.Wall.Now})
 	proposer, err := propose.New(propose.Config{
 		Sample: func(ctx context.Context, term uint64) error { return n.reads.Sample(ctx, term) },
-		Raft:   n.replica, Node: n.id, Machine: n.machine, Clock: n.clock, Logger: n.part("propose"),
+		Raft:   n.replica, Node: n.id, Machine: n.machine, Clock: n.clock, Logger: n.componentLog("propose"),
 		ClusterID:   func() [16]byte { id, _ := n.dir.Node().State().Identity(); return id },
 		Generation:  func() uint64 { _, g := n.dir.Node().State().Identity(); return g },
 		StorageFull: n.storageFull.Load, Held: n.digests.Held, Note: audit.Of, OnEntry: n.writes.proposed, OnCommand: n.traceCommand,
 		Why: n.electionReason,
 	})
 	if err != nil {
-		return errors.Join(err, n.checkpoints.Source.Close(), n.roster.close())
+		return errors.Join(err, n.checkpoints.Source.Close(), n.discovery.close())
 	}
 	n.proposer, n.replica.proposer = proposer, proposer
 	readClient := readindex.RPCClient{Port: n.port, Self: n.id, Leader: n.replica.Leader}
@@ -72,49 +72,49 @@ func (n *Node) openComponents() error {
 	})
 	if err != nil {
 		n.proposer.Close()
-		return errors.Join(err, n.checkpoints.Source.Close(), n.roster.close())
+		return errors.Join(err, n.checkpoints.Source.Close(), n.discovery.close())
 	}
 	n.reads = reads
 	n.health = health.New(health.Config{Self: n.id, View: func() (health.View, error) { return n.claims() }})
 	n.leases = n.newLeases()
 	n.tracker = membership.NewTracker(membership.TrackerConfig{
-		Self: n.id, Raft: n.replica, Logger: n.part("membership"), Ask: n.askTerm,
+		Self: n.id, Raft: n.replica, Logger: n.componentLog("membership"), Ask: n.callTerm,
 	})
 	n.manager = membership.NewManager(n.id, n.replica, n.tracker, n.liveness)
-	n.taker = membership.NewTaker(membership.TakerConfig{
-		Self: n.id, Raft: n.replica, Store: n.dir.Node(), Book: n.book, Progress: n.tracker, Gossip: n.liveness,
+	n.joinHandler = membership.NewTaker(membership.TakerConfig{
+		Self: n.id, Raft: n.replica, Store: n.dir.Node(), Book: n.addressBook, Progress: n.tracker, Gossip: n.liveness,
 		Generation: func() uint64 { return uint64(n.machine.Info().Generation) },
-		Level:      func() uint32 { return n.machine.Info().Level }, Logger: n.part("membership"),
+		Level:      func() uint32 { return n.machine.Info().Level }, Logger: n.componentLog("membership"),
 	})
 	if err := n.replica.start(); err != nil {
 		return errors.Join(err, n.closeComponents(context.Background(), false))
 	}
-	n.roster.start()
+	n.discovery.start()
 	return nil
 }
 
-func (n *Node) startMember() {
+func (n *Node) startMemberComponents() {
 	n.controller = membership.NewController(membership.ControllerConfig{
 		Self: n.id, Raft: n.replica, Progress: n.tracker, Gossip: n.liveness,
-		Wanted: n.cfg.Voters, Stabilise: n.cfg.Tuning.Stabilise, Logger: n.part("membership"),
+		Wanted: n.cfg.Voters, Stabilise: n.cfg.Tuning.Stabilise, Logger: n.componentLog("membership"),
 	})
 	n.detector = n.newDetector()
 	n.startJobs()
-	n.compactor = gc.StartCompactor(n.machine, n.part("janitor"))
+	n.compactor = gc.StartCompactor(n.machine, n.componentLog("janitor"))
 	n.startBackup()
 	n.scrubber.Start()
 	n.digests.Start()
 	n.service.Start(&service.Backend{
 		Self: n.id, Machine: n.machine, Gate: n.gate, Proposer: n.proposer, Reads: n.reads, Members: n.manager,
-		Leader: n.leader, Term: n.replica.Term, Conn: n.port.Conn, Describe: n.describe,
+		Leader: n.leader, Term: n.replica.Term, Conn: n.port.Conn, Describe: n.status,
 		Compact: n.compact, Trend: n.trend.Points, Leases: n.leases, Health: n.health, Hub: n.hub, Now: n.now,
 		LastCopy: n.lastCopy, Access: n.guard, CheckUpgraded: func() error { return n.upgrade().CheckUpgraded() },
 	})
 	n.catchUp.Start()
 }
 
-// applied tells what the machine has applied.
-func (n *Node) applied(applied []fsm.Applied) {
+// onApplied tells what the machine has applied.
+func (n *Node) onApplied(applied []fsm.Applied) {
 	// What a caller may rely on in its next call comes before its answer, and all else afterwards.
 	n.guard.OnApplied(applied)
 	n.leases.OnApplied(applied)
@@ -124,17 +124,17 @@ func (n *Node) applied(applied []fsm.Applied) {
 	n.scrubber.OnApplied(applied)
 	n.digests.OnApplied(applied)
 	if n.Leads() {
-		n.busiest.OnApplied(applied)
-		n.signals.OnApplied(applied)
+		n.hotAgents.OnApplied(applied)
+		n.alerts.OnApplied(applied)
 	}
 }
 
-// swapped tells that the machine's state was replaced.
-func (n *Node) swapped() {
+// onStateReplaced tells that the machine's state was replaced.
+func (n *Node) onStateReplaced() {
 	if err := n.guard.Reload(); err != nil {
 		n.log.Error("the rules of access cannot be read, and stay as they were", "error", err)
 	}
-	n.encryption.again()
+	n.encryption.rescan()
 	if err := n.digests.OnSwapped(); err != nil {
 		n.log.Warn("the replica digest of the new state is not known yet", "error", err)
 	}
@@ -152,11 +152,11 @@ func (n *Node) leader() wire.Leader {
 	return wire.Leader{ID: id, Address: n.clientAddress(id)}
 }
 
-// newChecker makes the node's checker of digests, which compares what is applied from now
+// newDigestChecker makes the node's checker of digests, which compares what is applied from now
 // on and asks others once it is started.
-func (n *Node) newChecker() (*digest.Checker, error) {
+func (n *Node) newDigestChecker() (*digest.Checker, error) {
 	return digest.New(digest.Config{
-		Self: n.id, Marks: n.machine.Marks, Peers: digest.RPCClient{Port: n.port, VoterIDs: n.replica.voters}, Halt: n.halt, Logger: n.part("digest"),
+		Self: n.id, Marks: n.machine.Marks, Peers: digest.RPCClient{Port: n.port, VoterIDs: n.replica.voters}, Halt: n.halt, Logger: n.componentLog("digest"),
 	})
 }
 
@@ -191,10 +191,10 @@ func (n *Node) newDetector() *failover.Detector {
 	client := failover.RPCClient{Port: n.port}
 	return failover.New(failover.Config{
 		Self:      n.id,
-		Standing:  func() consensus.Standing { return get(n.replica, (*consensus.Replica).Standing) },
+		Standing:  func() consensus.Standing { return fromRaft(n.replica, (*consensus.Replica).Standing) },
 		LastEntry: n.replica.lastEntry, Voters: n.replica.voters, Campaign: n.replica.campaign,
 		Fetching: func() bool { return n.catchUp.Progress().Source != "" },
-		Liveness: n.liveness, Answered: n.answered, Refused: peer.Refused, Logger: n.part("detect"),
+		Liveness: n.liveness, Answered: n.probeSuccessRate, Refused: peer.Refused, Logger: n.componentLog("detect"),
 		Dial: client.Dial, Ping: client.Ping, Ask: client.Suspicion,
 	})
 }
@@ -207,6 +207,6 @@ func (n *Node) newScrubber() *scrub.Scrubber {
 		Repair: n.machine.Repair, RepairPart: n.machine.RepairPart,
 		Peers: scrub.RPCClient{Port: n.port, VoterIDs: n.replica.voters, LeaderID: n.replica.Leader},
 		Leads: n.Leads, Submit: func(ctx context.Context, cmd fsm.Command) (fsm.Result, error) { return n.proposer.Submit(ctx, cmd) },
-		Halt: n.halt, Logger: n.part("scrub"), Delay: n.cfg.Tuning.ScrubDelay,
+		Halt: n.halt, Logger: n.componentLog("scrub"), Delay: n.cfg.Tuning.ScrubDelay,
 	})
 }

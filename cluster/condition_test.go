@@ -66,7 +66,7 @@ func conditionsAt(ctx context.Context, n *cluster.Node, alone bool) ([]*hawserv1
 
 // What hurts one node is told by every node: by name, with the node that it is
 // about. The node itself logs it and has a metric of it.
-func TestConditions_EveryNodeTells(t *testing.T) {
+func TestConditions_EveryNodeReports(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		var log lines

@@ -124,7 +124,7 @@ func (c Config) withDefaults() Config {
 		c.Tuning.Ports = new(net.ListenConfig)
 	}
 	if c.Tuning.Wall == nil {
-		c.Tuning.Wall = machineClock{}
+		c.Tuning.Wall = systemClock{}
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -135,82 +135,82 @@ func (c Config) withDefaults() Config {
 // Validate returns every fault of c, joined.
 func (c Config) Validate() error {
 	c = c.withDefaults()
-	var faults []error
-	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
+	var errs []error
+	addErr := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if c.DataDir == "" {
-		fault("data directory: none given; choose one with --data-dir")
+		addErr("data directory: none given; choose one with --data-dir")
 	}
 	if err := membership.CheckNodeName(c.Name); err != nil {
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
 	for name, addr := range map[string]string{
 		"client address": c.ClientAddr, "peer address": c.PeerAddr, "gossip address": c.GossipAddr, "http address": c.HTTPAddr,
 	} {
 		if err := checkAddr(addr, true); err != nil {
-			fault("%s %q: %w", name, addr, err)
+			addErr("%s %q: %w", name, addr, err)
 		}
 	}
 	for _, addr := range c.Join {
 		if err := checkAddr(addr, false); err != nil {
-			fault("join address %q: %w", addr, err)
+			addErr("join address %q: %w", addr, err)
 		}
 	}
 	if c.AdvertiseHost == "" && listener.IsUnspecified(c.PeerAddr) {
-		fault("peer address %q: other nodes cannot dial it; give the host under which they reach this node with --advertise-host", c.PeerAddr)
+		addErr("peer address %q: other nodes cannot dial it; give the host under which they reach this node with --advertise-host", c.PeerAddr)
 	}
 	if c.AdvertiseHost != "" && listener.IsUnspecified(net.JoinHostPort(c.AdvertiseHost, "1")) {
-		fault("advertise host %q: is not an address that others can dial", c.AdvertiseHost)
+		addErr("advertise host %q: is not an address that others can dial", c.AdvertiseHost)
 	}
 	if c.LogStore != "wal" && c.LogStore != "boltdb" {
-		fault("log store %q: is neither wal nor boltdb", c.LogStore)
+		addErr("log store %q: is neither wal nor boltdb", c.LogStore)
 	}
 	if c.EncryptionKeyFile != "" && c.EncryptionKeyCommand != "" {
-		fault("encryption key: --encryption-key-file and --encryption-key-command exclude each other")
+		addErr("encryption key: --encryption-key-file and --encryption-key-command exclude each other")
 	}
 	if c.LogStore == "boltdb" && c.encryptionKey().IsSet() {
-		fault("log store boltdb: cannot be encrypted; start with an empty data directory and the log store wal, and the node joins again as a new one")
+		addErr("log store boltdb: cannot be encrypted; start with an empty data directory and the log store wal, and the node joins again as a new one")
 	}
 	if c.BootstrapExpect < 0 || c.BootstrapExpect > maxVoters || c.Voters < 1 || c.Voters > maxVoters {
-		fault("bootstrap expect %d, voters %d: must be at most %d and not negative", c.BootstrapExpect, c.Voters, maxVoters)
+		addErr("bootstrap expect %d, voters %d: must be at most %d and not negative", c.BootstrapExpect, c.Voters, maxVoters)
 	}
 	if c.BootstrapExpect == 0 && len(c.Join) == 0 {
-		fault("neither --bootstrap-expect nor --join is given: a node founds a cluster (--bootstrap-expect 1 for one alone) or joins one")
+		addErr("neither --bootstrap-expect nor --join is given: a node founds a cluster (--bootstrap-expect 1 for one alone) or joins one")
 	}
 	if err := c.Backup.validate(); err != nil {
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
 	if err := alert.CheckWebhook(c.WebhookFile); err != nil {
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
-	faults = append(faults, c.checkSecurity()...)
-	slices.SortFunc(faults, func(a, b error) int { return compareText(a, b) })
-	return errors.Join(faults...)
+	errs = append(errs, c.checkSecurity()...)
+	slices.SortFunc(errs, func(a, b error) int { return compareText(a, b) })
+	return errors.Join(errs...)
 }
 
 const maxVoters = 7
 
-func (c Config) checkSecurity() (faults []error) {
-	if c.SecretFile == "" && !c.alone() {
-		faults = append(faults, errors.New("cluster secret: a file is needed (--cluster-secret-file) with other nodes or with a peer or gossip address that is not loopback; make one with \"hawser secret generate\""))
+func (c Config) checkSecurity() (errs []error) {
+	if c.SecretFile == "" && !c.isStandalone() {
+		errs = append(errs, errors.New("cluster secret: a file is needed (--cluster-secret-file) with other nodes or with a peer or gossip address that is not loopback; make one with \"hawser secret generate\""))
 	}
 	if (c.TLSCert == "") != (c.TLSKey == "") {
-		faults = append(faults, errors.New("client TLS: certificate and key are given together or not at all; a file that holds both is given twice"))
+		errs = append(errs, errors.New("client TLS: certificate and key are given together or not at all; a file that holds both is given twice"))
 	}
 	if c.TLSClientCA != "" && c.TLSCert == "" {
-		faults = append(faults, errors.New("client TLS: --tls-client-ca asks clients for certificates, which needs TLS: --tls-cert and --tls-key"))
+		errs = append(errs, errors.New("client TLS: --tls-client-ca asks clients for certificates, which needs TLS: --tls-cert and --tls-key"))
 	}
 	if c.TLSClientRequired && c.TLSClientCA == "" {
-		faults = append(faults, errors.New("client TLS: --tls-client-required needs the authorities of those certificates: --tls-client-ca"))
+		errs = append(errs, errors.New("client TLS: --tls-client-required needs the authorities of those certificates: --tls-client-ca"))
 	}
 	if !listener.IsLoopback(c.ClientAddr) && c.TLSCert == "" && !c.Insecure {
-		faults = append(faults, fmt.Errorf("client address %q: is not loopback, so it needs TLS: make certificates with \"hawser cert create-ca\" and %s, and name them with --tls-cert and --tls-key (or say --insecure, which sends states in clear and lets everybody do everything)", c.ClientAddr,
+		errs = append(errs, fmt.Errorf("client address %q: is not loopback, so it needs TLS: make certificates with \"hawser cert create-ca\" and %s, and name them with --tls-cert and --tls-key (or say --insecure, which sends states in clear and lets everybody do everything)", c.ClientAddr,
 			hawser.Suggest("hawser cert create-node", []string{cmp.Or(c.Name, "NAME")}, "--host", "HOST").InText()))
 	}
-	return faults
+	return errs
 }
 
-// alone reports whether the node needs nobody else's secret.
-func (c Config) alone() bool {
+// isStandalone reports whether the node needs nobody else's secret.
+func (c Config) isStandalone() bool {
 	return c.BootstrapExpect <= 1 && len(c.Join) == 0 && listener.IsLoopback(c.PeerAddr) && listener.IsLoopback(c.GossipAddr)
 }
 
@@ -293,11 +293,11 @@ type Tuning struct {
 	FS disk.FS
 }
 
-// machineClock is the default of Tuning.Wall.
-type machineClock struct{}
+// systemClock is the default of Tuning.Wall.
+type systemClock struct{}
 
 // Now returns time.Now.
-func (machineClock) Now() time.Time { return time.Now() }
+func (systemClock) Now() time.Time { return time.Now() }
 
 // Network is how a node reaches others and is reached. Its methods are called from any
 // goroutine.

@@ -59,9 +59,9 @@ type point struct {
 	saved uint64
 }
 
-// life is a cluster whose nodes share one simulated disk, so that a crash takes all of them at one
+// crashRun is a cluster whose nodes share one simulated disk, so that a crash takes all of them at one
 // moment. It lives once, and notes the points at which it could have crashed.
-type life struct {
+type crashRun struct {
 	*hawsertest.Cluster
 	t     *testing.T
 	disk  *simdisk.Disk
@@ -73,9 +73,9 @@ type life struct {
 	points []point
 }
 
-func newLife(t *testing.T, seed uint64) *life {
+func newCrashRun(t *testing.T, seed uint64) *crashRun {
 	t.Helper()
-	l := &life{t: t, disk: simdisk.New(seed), size: 16 << 10}
+	l := &crashRun{t: t, disk: simdisk.New(seed), size: 16 << 10}
 	l.Cluster = simtest.PrepareCluster(t, 1, func(cfg *cluster.Config) {
 		cfg.Tuning = cluster.Tuning{
 			FS: l.disk.FS(), BallastBytes: 1 << 20, CacheBytes: 1 << 20, MemTableBytes: 256 << 10, Stabilise: time.Hour,
@@ -96,9 +96,9 @@ func newLife(t *testing.T, seed uint64) *life {
 }
 
 // watch notes a point at each change from now on.
-func (l *life) watch() { l.watchDisk(l.disk, &l.points) }
+func (l *crashRun) watch() { l.watchDisk(l.disk, &l.points) }
 
-func (l *life) watchDisk(d *simdisk.Disk, points *[]point) {
+func (l *crashRun) watchDisk(d *simdisk.Disk, points *[]point) {
 	root := filepath.Dir(l.Config(0).DataDir) + string(filepath.Separator)
 	d.Watch(func(change string) {
 		l.mu.Lock()
@@ -109,14 +109,14 @@ func (l *life) watchDisk(d *simdisk.Disk, points *[]point) {
 }
 
 // stateOf returns a state that does not compress.
-func (l *life) stateOf(version uint64) []byte {
+func (l *crashRun) stateOf(version uint64) []byte {
 	state := make([]byte, l.size)
 	_, _ = rand.NewChaCha8([32]byte{byte(version)}).Read(state)
 	return state
 }
 
 // saveUntilLogIsCut saves until the node has taken a snapshot and removed its first entries.
-func (l *life) saveUntilLogIsCut() {
+func (l *crashRun) saveUntilLogIsCut() {
 	l.t.Helper()
 	a := l.Client().Agent("a")
 	if _, err := a.Restore(l.t.Context()); err != nil && !errors.Is(err, hawser.ErrNotFound) {
@@ -137,7 +137,7 @@ func (l *life) saveUntilLogIsCut() {
 	})
 }
 
-func (l *life) killAll() {
+func (l *crashRun) killAll() {
 	for i := range l.Size() {
 		if l.Node(i) != nil {
 			l.Kill(i)
@@ -146,7 +146,7 @@ func (l *life) killAll() {
 }
 
 // end stops the life, and returns its points by their kind of change, such as "sync n/wal/-.wal".
-func (l *life) end() map[string][]point {
+func (l *crashRun) end() map[string][]point {
 	l.disk.Watch(nil)
 	l.killAll()
 	l.mu.Lock()
@@ -161,7 +161,7 @@ func (l *life) end() map[string][]point {
 
 // crashAtSome crashes the life at n points, or at as many as the flag says. The kinds of changes
 // take turns, since most changes are writes to the log.
-func (l *life) crashAtSome(seed uint64, n int, needed ...string) {
+func (l *crashRun) crashAtSome(seed uint64, n int, needed ...string) {
 	l.t.Helper()
 	kinds, random := l.end(), rand.New(rand.NewPCG(seed, 0))
 	for _, kind := range needed {
@@ -186,7 +186,7 @@ type reached struct {
 
 // crashAt crashes the nodes at p and starts them. They must have every acknowledged version, and no
 // start may have less than a whole start before it had.
-func (l *life) crashAt(p point, c crash, random *rand.Rand) {
+func (l *crashRun) crashAt(p point, c crash, random *rand.Rand) {
 	l.t.Helper()
 	story := fmt.Sprintf("%d versions, %v before %q", p.saved, c.losses[0], p.change)
 	defer func() {
@@ -217,7 +217,7 @@ func (l *life) crashAt(p point, c crash, random *rand.Rand) {
 
 // peek starts each node alone and without elections, which would sync what the start has not.
 // It leaves d as it is just after the starts.
-func (l *life) peek(d *simdisk.Disk, had []reached) {
+func (l *crashRun) peek(d *simdisk.Disk, had []reached) {
 	l.t.Helper()
 	for i, before := range had {
 		cfg := l.Config(i)
@@ -239,7 +239,7 @@ func (l *life) peek(d *simdisk.Disk, had []reached) {
 }
 
 // serve starts all nodes on d, and demands the versions up to saved, a new save, and one state on all nodes.
-func (l *life) serve(d *simdisk.Disk, saved uint64) {
+func (l *crashRun) serve(d *simdisk.Disk, saved uint64) {
 	l.t.Helper()
 	for i := range l.Size() {
 		l.Configure(i, func(cfg *cluster.Config) { cfg.Tuning.FS = d.FS() })
@@ -266,7 +266,7 @@ func (l *life) serve(d *simdisk.Disk, saved uint64) {
 	})
 }
 
-func (l *life) checkSaved(saved uint64) {
+func (l *crashRun) checkSaved(saved uint64) {
 	l.t.Helper()
 	c, err := simtest.Client(client.Config{Endpoints: []string{l.Endpoint(0)}, RequestTimeout: time.Minute})
 	if err != nil {
@@ -284,7 +284,7 @@ func (l *life) checkSaved(saved uint64) {
 }
 
 // encrypt gives the first node a key, from its next start on.
-func (l *life) encrypt() {
+func (l *crashRun) encrypt() {
 	l.t.Helper()
 	path := filepath.Join(l.t.TempDir(), "key")
 	if err := os.WriteFile(path, []byte(peer.NewSecret()+"\n"), 0o600); err != nil {
@@ -294,7 +294,7 @@ func (l *life) encrypt() {
 }
 
 // liveAlone is the first start of a node, saves, a snapshot, a stop and a start.
-func (l *life) liveAlone() {
+func (l *crashRun) liveAlone() {
 	l.t.Helper()
 	l.watch()
 	l.Restart(0)
@@ -309,7 +309,7 @@ func TestCrash_Alone(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		seed := testutil.Seed(t)
-		l := newLife(t, seed)
+		l := newCrashRun(t, seed)
 		l.liveAlone()
 		l.crashAtSome(seed, 12, "rename n/node.json.tmp", "sync n/stable.db", "sync n/state//.sst", "remove n/wal/-.wal")
 	})
@@ -320,7 +320,7 @@ func TestCrash_LargeStates(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		seed := testutil.Seed(t)
-		l := newLife(t, seed)
+		l := newCrashRun(t, seed)
 		l.size = 130 << 10
 		l.Restart(0)
 		l.Eventually("the cluster has the level for blob files", func() error {
@@ -342,7 +342,7 @@ func TestCrash_Encrypting(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		seed := testutil.Seed(t)
-		l := newLife(t, seed)
+		l := newCrashRun(t, seed)
 		l.Restart(0)
 		l.saveUntilLogIsCut()
 		l.Stop(0)
@@ -361,7 +361,7 @@ func TestCrash_Encrypting(t *testing.T) {
 }
 
 // liveTogether is a second node that joins and fetches the state of the first.
-func (l *life) liveTogether() {
+func (l *crashRun) liveTogether() {
 	l.t.Helper()
 	l.Restart(0)
 	l.saveUntilLogIsCut()
@@ -375,7 +375,7 @@ func TestCrash_CatchingUp(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		seed := testutil.Seed(t)
-		l := newLife(t, seed)
+		l := newCrashRun(t, seed)
 		l.liveTogether()
 		l.crashAtSome(seed, 12, "rename n/fetch/files", "remove n/swap-intent")
 	})
@@ -384,7 +384,7 @@ func TestCrash_CatchingUp(t *testing.T) {
 // Claim: a cluster that was recovered from a node's directory survives a power cut just after the recovery.
 func TestCrash_AfterRecovery(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
-		l := newLife(t, 1)
+		l := newCrashRun(t, 1)
 		l.Restart(0)
 		l.saveUntilLogIsCut()
 		l.killAll()
@@ -405,7 +405,7 @@ func TestCrash_AfterRecovery(t *testing.T) {
 // Claim: a power cut does not bring back the request for a new administrator, whose token may be revoked by then.
 func TestCrash_AdministratorIsRecoveredOnce(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
-		l := newLife(t, 1)
+		l := newCrashRun(t, 1)
 		l.Restart(0)
 		l.Stop(0)
 		path := filepath.Join(l.Config(0).DataDir, "administrator")

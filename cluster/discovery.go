@@ -21,15 +21,15 @@ import (
 )
 
 const (
-	// askTime bounds a question of the roster to other nodes.
-	askTime = time.Second
-	// askMembersEvery is how often a node without a leader asks who the members are.
-	askMembersEvery = 2 * time.Second
-	// heardFor is how long an answer to that question shows that a node is there.
-	heardFor = 10 * time.Second
+	// peerCallTimeout bounds a question of the roster to other nodes.
+	peerCallTimeout = time.Second
+	// pollMembersInterval is how often a node without a leader asks who the members are.
+	pollMembersInterval = 2 * time.Second
+	// contactTTL is how long an answer to that question shows that a node is there.
+	contactTTL = 10 * time.Second
 )
 
-// roster is what this node knows of the other nodes beyond raft's configuration. It asks them
+// discovery is what this node knows of the other nodes beyond raft's configuration. It asks them
 // three questions, each in a loop:
 //
 //   - Who are the members now? Asked while no leader is known; this file.
@@ -37,47 +37,47 @@ const (
 //   - What do you remember of me? Asked once after each start; roster_marks.go.
 //
 // A complete cluster with a leader therefore sends no questions.
-type roster struct {
+type discovery struct {
 	node  *Node
 	loops async.Group
 	// join has the peer addresses of the start line.
 	join []string
-	// marks has how far the other members have come.
-	marks *membership.Marks
+	// progress has how far the other members have come.
+	progress *membership.Marks
 
 	// Each of these belongs to one loop. leftOut counts the rounds in a row in which every answer
 	// left this node out. foreign has the addresses that belonged to another cluster when they
 	// were last asked. unsaved says that the marks could not be written.
-	leftOut int
-	foreign map[string]bool
-	unsaved bool
+	absentRounds int
+	foreign      map[string]bool
+	saveFailed   bool
 
 	mu sync.Mutex // guards all below
-	// own has the ids of the node's latest configuration.
-	own []string
-	// told is the newest configuration that another member has reported. It is a rumour, which
+	// configured has the ids of the node's latest configuration.
+	configured []string
+	// reported is the newest configuration that another member has reported. It is a rumour, which
 	// may come to nothing, if that member had no leader.
-	told      []string
-	toldIndex uint64
-	rumour    bool
-	// led is when the node last knew a leader, zero if it has not since its start.
-	led time.Time
-	// heard has when each node last told who the members are.
-	heard map[string]time.Time
-	// recalled has the members that have told what they remember. refused has since when a member
+	reported      []string
+	reportedIndex uint64
+	unconfirmed   bool
+	// leaderSeen is when the node last knew a leader, zero if it has not since its start.
+	leaderSeen time.Time
+	// lastContact has when each node last told who the members are.
+	lastContact map[string]time.Time
+	// checked has the members that have told what they remember. refused has since when a member
 	// that cannot be asked has been refused.
-	recalled map[string]bool
-	refused  map[string]time.Time
+	checked      map[string]bool
+	refusedSince map[string]time.Time
 }
 
-func openRoster(n *Node) (*roster, error) {
+func openDiscovery(n *Node) (*discovery, error) {
 	dir := n.dir
 	marks, err := membership.OpenMarks(dir.FS(), dir.Path())
 	if err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: dir.Path(), Err: err}
 	}
-	r := &roster{
-		node: n, marks: marks, foreign: map[string]bool{}, heard: map[string]time.Time{}, recalled: map[string]bool{}, refused: map[string]time.Time{},
+	r := &discovery{
+		node: n, progress: marks, foreign: map[string]bool{}, lastContact: map[string]time.Time{}, checked: map[string]bool{}, refusedSince: map[string]time.Time{},
 	}
 	for _, addr := range n.cfg.Join {
 		if canonical, err := membership.CanonicalAddress(addr); err == nil {
@@ -88,19 +88,21 @@ func openRoster(n *Node) (*roster, error) {
 }
 
 // start begins to ask.
-func (r *roster) start() {
-	r.loops.Go(func(ctx context.Context) { async.Every(ctx, askMembersEvery, func() { r.askMembers(ctx) }) })
-	r.loops.Every(findEvery, r.findMembers)
-	r.loops.Every(marksEvery, r.updateMarks)
+func (r *discovery) start() {
+	r.loops.Go(func(ctx context.Context) { async.Every(ctx, pollMembersInterval, func() { r.pollMembers(ctx) }) })
+	r.loops.Every(findInterval, r.findMembers)
+	r.loops.Every(progressInterval, r.updateProgress)
 }
 
-func (r *roster) close() error {
+func (r *discovery) close() error {
 	r.loops.Close()
-	return r.marks.Close()
+	return r.progress.Close()
 }
 
 // allowsRaft reports whether node may speak raft with this node.
-func (r *roster) allowsRaft(node string) bool { return r.isMember(node) && r.hasRecalled(node) }
+func (r *discovery) allowsRaft(node string) bool {
+	return r.isMember(node) && r.passesRollbackCheck(node)
+}
 
 // isMember reports whether node belongs to the cluster, as far as this node knows.
 //
@@ -109,91 +111,91 @@ func (r *roster) allowsRaft(node string) bool { return r.isMember(node) && r.has
 // may not be in it, and could never bring the news. So the node also believes a newer configuration
 // that another node reports. Both sides have proved that they know the cluster secret, and raft
 // still checks terms and logs.
-func (r *roster) isMember(node string) bool {
+func (r *discovery) isMember(node string) bool {
 	unconfigured := len(r.node.replica.Configuration().Servers) == 0
 	return unconfigured && r.node.dir.Node().State().Founder(node) || slices.Contains(r.members(), node)
 }
 
 // members returns the ids of the node's own configuration, and of a newer one that was reported. A
 // node that was taken in a moment ago has no configuration yet, and goes by its address book.
-func (r *roster) members() (ids []string) {
+func (r *discovery) members() (ids []string) {
 	configuration := r.node.replica.Configuration()
 	if len(configuration.Servers) == 0 {
 		if r.node.dir.Node().State().ClusterID.IsZero() {
 			return nil
 		}
-		return r.node.book.IDs()
+		return r.node.addressBook.IDs()
 	}
 	for _, s := range configuration.Servers {
 		ids = append(ids, s.ID)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.toldIndex > configuration.Index {
-		ids = append(ids, async.Except(r.told, ids...)...)
+	if r.reportedIndex > configuration.Index {
+		ids = append(ids, async.Except(r.reported, ids...)...)
 	}
 	return ids
 }
 
 // others returns the members except this node.
-func (r *roster) others() []string { return async.Except(r.members(), r.node.id) }
+func (r *discovery) others() []string { return async.Except(r.members(), r.node.id) }
 
 // leaderless returns for how long the node has known no leader, 0 while it knows one. After
 // a start without one it is the age of the newest entry that the node's state reflects.
-func (r *roster) leaderless() time.Duration {
+func (r *discovery) leaderless() time.Duration {
 	leader := r.node.replica.Leader()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if leader != "" {
-		r.led = time.Now()
+		r.leaderSeen = time.Now()
 		return 0
 	}
-	since := r.led
+	since := r.leaderSeen
 	if since.IsZero() {
 		since = r.node.machine.Info().Time
 	}
 	return max(time.Since(since), 1)
 }
 
-// hears reports whether node has answered of late. Members are asked only while the node
+// inContact reports whether node has answered of late. Members are asked only while the node
 // knows no leader.
-func (r *roster) hears(node string) bool {
+func (r *discovery) inContact(node string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return time.Since(r.heard[node]) < heardFor
+	return time.Since(r.lastContact[node]) < contactTTL
 }
 
-// replaced takes the node's new configuration, and returns the members that have left.
-func (r *roster) replaced(ids []string) (gone []string) {
+// setConfiguration takes the node's new configuration, and returns the members that have left.
+func (r *discovery) setConfiguration(ids []string) (removed []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	gone, r.own = async.Except(r.own, ids...), ids
-	for _, id := range gone {
-		delete(r.heard, id)
+	removed, r.configured = async.Except(r.configured, ids...), ids
+	for _, id := range removed {
+		delete(r.lastContact, id)
 	}
-	return gone
+	return removed
 }
 
-// askMembers asks every known node who the members are, unless this node knows a leader.
+// pollMembers asks every known node who the members are, unless this node knows a leader.
 //
 // This node was removed if every node that has a leader leaves it out, in two rounds in a row.
 // Those nodes are at least as far as this one, and a node that is being taken in is in the
 // configuration before it is told so.
-func (r *roster) askMembers(ctx context.Context) {
+func (r *discovery) pollMembers(ctx context.Context) {
 	if r.leaderless() == 0 {
 		return
 	}
 	n := r.node
 	r.learnFromGossip()
-	withLeader, leaveOut := 0, 0
-	for a := range async.PollEach(ctx, askTime, async.Except(n.book.IDs(), n.id), func(ctx context.Context, node string) (*peerpb.BookResponse, error) {
+	withLeader, withoutSelf := 0, 0
+	for a := range async.PollEach(ctx, peerCallTimeout, async.Except(n.addressBook.IDs(), n.id), func(ctx context.Context, node string) (*peerpb.BookResponse, error) {
 		return peer.Call(ctx, r.node.port, node, peerpb.PeerClient.Book, &peerpb.BookRequest{})
 	}) {
 		if a.Err != nil {
 			continue
 		}
 		r.mu.Lock()
-		r.heard[a.Node] = time.Now()
+		r.lastContact[a.Node] = time.Now()
 		r.mu.Unlock()
 		if a.Value.GetConfigurationIndex() < r.node.replica.Configuration().Index {
 			continue
@@ -201,19 +203,19 @@ func (r *roster) askMembers(ctx context.Context) {
 		if ids := r.learnMembers(a.Value); a.Value.GetLeader() != "" {
 			withLeader++
 			if !slices.Contains(ids, n.id) {
-				leaveOut++
+				withoutSelf++
 			}
 		}
 	}
-	if withLeader == 0 || leaveOut < withLeader {
-		r.leftOut = 0
-	} else if r.leftOut++; r.leftOut >= 2 {
-		n.removed()
+	if withLeader == 0 || withoutSelf < withLeader {
+		r.absentRounds = 0
+	} else if r.absentRounds++; r.absentRounds >= 2 {
+		n.haltRemoved()
 	}
 }
 
 // learnMembers takes up a reported configuration with its addresses, and returns its ids.
-func (r *roster) learnMembers(book *peerpb.BookResponse) (ids []string) {
+func (r *discovery) learnMembers(book *peerpb.BookResponse) (ids []string) {
 	var known []membership.Address
 	for _, m := range book.GetMembers() {
 		ids = append(ids, m.GetId())
@@ -222,9 +224,9 @@ func (r *roster) learnMembers(book *peerpb.BookResponse) (ids []string) {
 	r.learn(known...)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	rumour := book.GetLeader() == ""
-	if book.GetConfigurationIndex() >= r.toldIndex || r.rumour && !rumour {
-		r.told, r.toldIndex, r.rumour = ids, book.GetConfigurationIndex(), rumour
+	unconfirmed := book.GetLeader() == ""
+	if book.GetConfigurationIndex() >= r.reportedIndex || r.unconfirmed && !unconfirmed {
+		r.reported, r.reportedIndex, r.unconfirmed = ids, book.GetConfigurationIndex(), unconfirmed
 	}
 	return ids
 }
@@ -239,28 +241,28 @@ func (p *peerServer) Book(context.Context, *peerpb.BookRequest) (*peerpb.BookRes
 	}
 	resp := &peerpb.BookResponse{Leader: leader, ConfigurationIndex: configuration.Index}
 	for _, s := range configuration.Servers {
-		addr, _ := p.node.book.Resolve(s.ID)
+		addr, _ := p.node.addressBook.Resolve(s.ID)
 		resp.Members = append(resp.Members, &peerpb.Node{Id: s.ID, PeerAddress: addr, Voter: s.Voter})
 	}
 	return resp, nil
 }
 
-// findEvery is how often members that gossip misses are looked for, findTimeout the
+// findInterval is how often members that gossip misses are looked for, findTimeout the
 // bound of one round. A complete cluster pays nothing.
 const (
-	findEvery   = 2 * time.Second
-	findTimeout = 2 * time.Second
+	findInterval = 2 * time.Second
+	findTimeout  = 2 * time.Second
 )
 
 // findMembers looks for the members that gossip misses. It asks by address, not by id: nodes may
 // have moved, also to each other's addresses, or all at once. The handshake of the peer port
 // refuses a node of another cluster.
-func (r *roster) findMembers(ctx context.Context) {
+func (r *discovery) findMembers(ctx context.Context) {
 	n := r.node
-	for a := range async.PollEach(ctx, findTimeout, r.candidates(r.node.members()), r.askWho) {
+	for a := range async.PollEach(ctx, findTimeout, r.candidates(r.node.gossipMembers()), r.identify) {
 		addr, foreign := a.Node, errors.Is(a.Err, peer.ErrWrongCluster)
 		if foreign && !r.foreign[addr] {
-			n.part("membership").Warn("an address where a member of this cluster was, or that --join names, belongs to another cluster, or to none yet; it is not used",
+			n.componentLog("membership").Warn("an address where a member of this cluster was, or that --join names, belongs to another cluster, or to none yet; it is not used",
 				"address", addr, "error", a.Err)
 		}
 		if foreign {
@@ -271,8 +273,8 @@ func (r *roster) findMembers(ctx context.Context) {
 		// The member names its own address, because addr may be a name for several nodes.
 		at := membership.Address{ID: a.Value.GetNode(), Peer: cmp.Or(a.Value.GetPeerAddress(), addr)}
 		_, member := r.node.replica.Configuration().Find(at.ID)
-		if known, _ := n.book.Resolve(at.ID); a.Err == nil && member && at.ID != n.id && known != at.Peer {
-			n.part("membership").Info("a member has moved", "member", at.ID, "address", at.Peer)
+		if known, _ := n.addressBook.Resolve(at.ID); a.Err == nil && member && at.ID != n.id && known != at.Peer {
+			n.componentLog("membership").Info("a member has moved", "member", at.ID, "address", at.Peer)
 			r.learn(at)
 		}
 	}
@@ -281,7 +283,7 @@ func (r *roster) findMembers(ctx context.Context) {
 // candidates returns the addresses at which a missing member may be: all that were
 // known, and those of the start line, except where an alive member is. There are none
 // while gossip lists every member as alive.
-func (r *roster) candidates(gossiped map[string]gossip.Member) []string {
+func (r *discovery) candidates(gossiped map[string]gossip.Member) []string {
 	alive := func(id string) bool {
 		m, listed := gossiped[id]
 		return id == r.node.id || listed && m.Liveness == gossip.Alive
@@ -297,15 +299,15 @@ func (r *roster) candidates(gossiped map[string]gossip.Member) []string {
 		}
 	}
 	addrs := slices.Clone(r.join)
-	for _, a := range r.node.book.Addresses() {
+	for _, a := range r.node.addressBook.Addresses() {
 		addrs = append(addrs, a.Peer)
 	}
 	slices.Sort(addrs)
 	return async.Except(slices.Compact(addrs), taken...)
 }
 
-// askWho asks the node at addr who it is.
-func (r *roster) askWho(ctx context.Context, addr string) (*peerpb.TermResponse, error) {
+// identify asks the node at addr who it is.
+func (r *discovery) identify(ctx context.Context, addr string) (*peerpb.TermResponse, error) {
 	conn, err := r.node.port.DialAddress(ctx, addr, false)
 	if err != nil {
 		return nil, err
@@ -316,9 +318,9 @@ func (r *roster) askWho(ctx context.Context, addr string) (*peerpb.TermResponse,
 
 // learnFromGossip takes up the addresses of all nodes that gossip sees. A new member that looks
 // for a majority is known only from gossip.
-func (r *roster) learnFromGossip() {
+func (r *discovery) learnFromGossip() {
 	var seen []membership.Address
-	for id, m := range r.node.members() {
+	for id, m := range r.node.gossipMembers() {
 		if m.MetaKnown && m.Liveness == gossip.Alive && id != r.node.id {
 			seen = append(seen, membership.Address{ID: id, Peer: m.Meta.PeerAddress})
 		}
@@ -327,8 +329,8 @@ func (r *roster) learnFromGossip() {
 }
 
 // learn writes addresses to the book. If that fails, the node stops.
-func (r *roster) learn(known ...membership.Address) {
-	if err := r.node.book.Learn(known...); err != nil {
+func (r *discovery) learn(known ...membership.Address) {
+	if err := r.node.addressBook.Learn(known...); err != nil {
 		r.node.halt(err)
 	}
 }

@@ -91,7 +91,7 @@ func TestCluster_AllAddressesChange(t *testing.T) {
 }
 
 // A member that moves needs no new start line: the others are where it knows them.
-func TestCluster_MemberMovesWithItsOldStartLine(t *testing.T) {
+func TestCluster_MemberMovesWithItsOldJoinAddresses(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)

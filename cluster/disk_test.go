@@ -6,10 +6,10 @@ package cluster
 import "testing"
 
 // The cluster counts as full exactly while no majority of voters has room.
-func TestDiskWatch_MajorityDecides(t *testing.T) {
+func TestDiskMonitor_MajorityDecides(t *testing.T) {
 	const gib = 1 << 30
 	roomy, tight := space{free: 50 * gib, total: 100 * gib}, space{free: gib, total: 100 * gib}
-	marked := func(s space, mark uint64) space { return space{free: s.free, total: s.total, mark: &mark} }
+	marked := func(s space, minFree uint64) space { return space{free: s.free, total: s.total, minFree: &minFree} }
 	voters := []string{"a", "b", "c"}
 	for _, tt := range []struct {
 		name  string
@@ -27,7 +27,7 @@ func TestDiskWatch_MajorityDecides(t *testing.T) {
 		{"a full node that does not vote", map[string]space{"x": tight, "y": tight, "a": roomy}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			w := newDiskWatch(0)
+			w := newDiskMonitor(0)
 			for node, s := range tt.known {
 				w.observe(node, s)
 			}
@@ -39,7 +39,7 @@ func TestDiskWatch_MajorityDecides(t *testing.T) {
 }
 
 // The mark is the larger of 5 % and 2 GiB, a fixed number, or nothing.
-func TestDiskWatch_Mark(t *testing.T) {
+func TestDiskMonitor_MinFree(t *testing.T) {
 	const gib = 1 << 30
 	for _, tt := range []struct {
 		minFree int64
@@ -48,19 +48,19 @@ func TestDiskWatch_Mark(t *testing.T) {
 	}{
 		{0, 100 * gib, 5 * gib}, {0, 10 * gib, 2 * gib}, {gib, 100 * gib, gib}, {-1, 100 * gib, 0},
 	} {
-		if got := newDiskWatch(tt.minFree).mark(tt.total); got != tt.want {
+		if got := newDiskMonitor(tt.minFree).minFree(tt.total); got != tt.want {
 			t.Errorf("mark(%d) with min free %d = %d, want %d", tt.total, tt.minFree, got, tt.want)
 		}
 	}
 }
 
 // A removed node's disk is forgotten.
-func TestDiskWatch_Forget(t *testing.T) {
-	w := newDiskWatch(10)
+func TestDiskMonitor_Retain(t *testing.T) {
+	w := newDiskMonitor(10)
 	for _, node := range []string{"a", "b", "c"} {
 		w.observe(node, space{free: 1, total: 100})
 	}
-	w.forget([]string{"a"})
+	w.retain([]string{"a"})
 	if w.full([]string{"b", "c"}) {
 		t.Fatal("forgotten nodes still count")
 	}

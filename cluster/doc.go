@@ -46,7 +46,7 @@
 // # Locks
 //
 // No lock of this package is held while another is taken, or while another package is called. The
-// only exception is replica.starting, which is held while raft is opened. It is taken before
+// only exception is replica.startMu, which is held while raft is opened. It is taken before
 // replica.mu, and never by code that raft calls.
 //
 // # Stability

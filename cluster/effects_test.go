@@ -177,7 +177,7 @@ type goBack func(t *testing.T, c *client.Client, a *client.Agent) *client.Agent
 // request, and the agent gets the receipt. The same for a cut that was made at
 // version 7, for a fork of that version, and for one of a source that was deleted
 // since.
-func TestEffects_PaidOnceHoweverOneGoesBack(t *testing.T) {
+func TestEffects_PaidOnceAcrossEveryKindOfRollback(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)

@@ -21,20 +21,20 @@ import (
 const (
 	// encryptionRate bounds how fast files are encrypted that are there already.
 	encryptionRate = 64 << 20
-	// encryptAgain is how long files wait that were in use, or could not be encrypted.
-	encryptAgain = 10 * time.Second
+	// encryptRetryInterval is how long files wait that were in use, or could not be encrypted.
+	encryptRetryInterval = 10 * time.Second
 )
 
 // encrypter follows the operator's key, and encrypts what is not under the newest one.
 type encrypter struct {
 	node   *Node
 	source encryption.Source
-	// told has capacity 1 and asks for the key to be read, isAsked for a command too.
-	told    chan struct{}
-	isAsked atomic.Bool
-	// due has capacity 1: there may be files to encrypt.
-	due   chan struct{}
-	share atomic.Pointer[encryption.Share]
+	// reloadNow has capacity 1 and asks for the key to be read, isAsked for a command too.
+	reloadNow  chan struct{}
+	runCommand atomic.Bool
+	// wake has capacity 1: there may be files to encrypt.
+	wake     chan struct{}
+	progress atomic.Pointer[encryption.Share]
 }
 
 func (c Config) encryptionKey() encryption.Source {
@@ -52,7 +52,7 @@ func (n *Node) openEncryption(ctx context.Context) error {
 	if err != nil || keys == nil && !source.IsSet() {
 		return err
 	}
-	dir, log := n.dir.Path(), n.part("encryption")
+	dir, log := n.dir.Path(), n.componentLog("encryption")
 	if keys == nil {
 		_, err := n.dir.FS().Lstat(filepath.Join(dir, "state"))
 		hasData := !errors.Is(err, fs.ErrNotExist)
@@ -70,7 +70,7 @@ func (n *Node) openEncryption(ctx context.Context) error {
 		return err
 	}
 	n.keys = keys
-	n.encryption = &encrypter{node: n, source: source, told: make(chan struct{}, 1), due: make(chan struct{}, 1)}
+	n.encryption = &encrypter{node: n, source: source, reloadNow: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 	return nil
 }
 
@@ -99,10 +99,10 @@ func (c Config) checkEncryption(ctx context.Context, state membership.State) err
 	return err
 }
 
-// renew implements renewable.
-func (e *encrypter) renew(ctx context.Context) (changed bool, err error) {
-	isAsked := e.isAsked.Swap(false)
-	if e.source.Command != "" && !isAsked || isPiped(e.source.File) {
+// reload implements renewable.
+func (e *encrypter) reload(ctx context.Context) (changed bool, err error) {
+	runCommand := e.runCommand.Swap(false)
+	if e.source.Command != "" && !runCommand || isPipe(e.source.File) {
 		return false, nil
 	}
 	secrets, err := e.source.Read(ctx)
@@ -110,14 +110,14 @@ func (e *encrypter) renew(ctx context.Context) (changed bool, err error) {
 		return false, err
 	}
 	if changed, err = e.node.keys.Use(secrets); changed {
-		e.again()
+		e.rescan()
 	}
 	return changed, err
 }
 
-// tell implements renewable.
-func (e *encrypter) tell(changed bool, err error) {
-	log := e.node.part("encryption")
+// logReload implements renewable.
+func (e *encrypter) logReload(changed bool, err error) {
+	log := e.node.componentLog("encryption")
 	switch {
 	case err != nil:
 		log.Warn("the encryption key stays as it was", "key", e.node.keys.SecretID(), "error", err)
@@ -126,34 +126,34 @@ func (e *encrypter) tell(changed bool, err error) {
 	}
 }
 
-// reload has the key read again.
-func (e *encrypter) reload() {
-	e.isAsked.Store(true)
+// requestReload has the key read again.
+func (e *encrypter) requestReload() {
+	e.runCommand.Store(true)
 	select {
-	case e.told <- struct{}{}:
+	case e.reloadNow <- struct{}{}:
 	default: // it is about to be read
 	}
 }
 
-// again has files looked for that are to be encrypted. e may be nil.
-func (e *encrypter) again() {
+// rescan has files looked for that are to be encrypted. e may be nil.
+func (e *encrypter) rescan() {
 	if e == nil {
 		return
 	}
 	select {
-	case e.due <- struct{}{}:
+	case e.wake <- struct{}{}:
 	default: // that is about to happen
 	}
 }
 
 // run encrypts files until ctx ends.
 func (e *encrypter) run(ctx context.Context) {
-	log, rate := e.node.part("encryption"), flowcontrol.NewThrottle(encryptionRate, &e.node.machine.Disk().Pacer)
+	log, rate := e.node.componentLog("encryption"), flowcontrol.NewThrottle(encryptionRate, &e.node.machine.Disk().Pacer)
 	for {
 		wasSettled := e.node.keys.IsSettled()
 		share, err := e.node.keys.Renew(ctx, encryption.Renewal{
 			Files: []string{"state", "wal"}, Passing: []string{"fetch", "install", "send"}, Rate: rate,
-			Tell: func(s encryption.Share) { e.share.Store(&s) },
+			Tell: func(s encryption.Share) { e.progress.Store(&s) },
 		})
 		if ctx.Err() != nil {
 			return
@@ -162,9 +162,9 @@ func (e *encrypter) run(ctx context.Context) {
 		switch {
 		case err != nil:
 			log.Warn("could not encrypt all files; trying again later", "error", err)
-			retry = time.After(encryptAgain)
+			retry = time.After(encryptRetryInterval)
 		case share.Rest() > 0:
-			retry = time.After(encryptAgain)
+			retry = time.After(encryptRetryInterval)
 		case !wasSettled:
 			log.Info("all files are under the newest key", "bytes", share.Newest)
 		}
@@ -172,16 +172,16 @@ func (e *encrypter) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-retry:
-		case <-e.due:
+		case <-e.wake:
 		}
 	}
 }
 
-// rest returns how many bytes are not under the newest key, and how many there are. e may be nil.
-func (e *encrypter) rest() (rest, all int64) {
-	if e == nil || e.share.Load() == nil {
+// pending returns how many bytes are not under the newest key, and how many there are. e may be nil.
+func (e *encrypter) pending() (rest, all int64) {
+	if e == nil || e.progress.Load() == nil {
 		return 0, 0
 	}
-	share := *e.share.Load()
+	share := *e.progress.Load()
 	return share.Rest(), share.Rest() + share.Newest
 }

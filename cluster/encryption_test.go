@@ -153,8 +153,8 @@ func TestEncryption_NeedsItsKey(t *testing.T) {
 		if stopped, ok := errors.AsType[*halt.Error](err); !ok || stopped.Reason != halt.Directory || !strings.Contains(err.Error(), id) {
 			t.Fatalf("key %q: error %v, want one that names key %s", key, err, id)
 		}
-		if faults := errors.Join(cfg.Check(t.Context())...); faults == nil || !strings.Contains(faults.Error(), id) {
-			t.Errorf("key %q: the check finds %v", key, faults)
+		if errs := errors.Join(cfg.Check(t.Context())...); errs == nil || !strings.Contains(errs.Error(), id) {
+			t.Errorf("key %q: the check finds %v", key, errs)
 		}
 	}
 	c.Restart(0)

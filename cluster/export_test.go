@@ -27,7 +27,7 @@ func AskToStand(ctx context.Context, n *Node, voter string, term uint64) error {
 	if err := n.checkJoined(); err != nil {
 		return err
 	}
-	return n.askToStand(ctx, voter, term)
+	return n.requestCampaign(ctx, voter, term)
 }
 
 // Term is the term of n's raft, and ID how others know it.
@@ -35,7 +35,7 @@ func Term(n *Node) (term uint64, id string) {
 	if !n.hasJoined() {
 		return 0, n.id
 	}
-	return get(n.replica, (*consensus.Replica).Standing).Term, n.id
+	return fromRaft(n.replica, (*consensus.Replica).Standing).Term, n.id
 }
 
 // WithoutLeader returns what n says of itself while it knows no leader.
@@ -43,7 +43,7 @@ func WithoutLeader(n *Node) []condition.Finding {
 	if !n.hasJoined() {
 		return nil
 	}
-	return monitor.LeaderMissing(n.see())
+	return monitor.LeaderMissing(n.snapshot())
 }
 
 // CheckCertificate is checkCertificate.
@@ -62,13 +62,13 @@ func FeatureLevel(n *Node) uint32 { return n.machine.Info().Level }
 
 // Reach returns n's term and the last entry that its log or its state has.
 func Reach(n *Node) (term, last uint64) {
-	last, _ = n.reach()
-	return get(n.replica, (*consensus.Replica).Standing).Term, last
+	last, _ = n.lastAndApplied()
+	return fromRaft(n.replica, (*consensus.Replica).Standing).Term, last
 }
 
 // IsEncrypted reports whether a node has found all its files under the newest key.
 func IsEncrypted(n *Node) bool {
-	share := n.encryption.share.Load()
+	share := n.encryption.progress.Load()
 	return share != nil && share.Newest > 0 && share.Rest() == 0 && n.keys.IsSettled()
 }
 
@@ -83,8 +83,8 @@ func Secrets(n *Node) int {
 	return 2
 }
 
-// Strangers returns the members that refuse the secret of n.
-func Strangers(n *Node) []string { return n.strangers() }
+// SecretRefusedBy returns the members that refuse the secret of n.
+func SecretRefusedBy(n *Node) []string { return n.secretRefusedBy() }
 
 // SecretIgnored says why n does not use its secret file.
-func SecretIgnored(n *Node) string { return n.secret.whyIgnored() }
+func SecretIgnored(n *Node) string { return n.secret.ignoredReason() }

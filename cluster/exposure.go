@@ -12,14 +12,14 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// isReached reports whether other machines reach the node's API, which nobody has called safe
+// isExposed reports whether other machines reach the node's API, which nobody has called safe
 // without access control (Insecure).
-func (c Config) isReached() bool {
+func (c Config) isExposed() bool {
 	return !c.Insecure && (!listener.IsLoopback(c.ClientAddr) || !listener.IsLoopback(c.HTTPAddr) && c.TLSCert != "")
 }
 
 // wantsAccess reports whether a new cluster has access control from its founding.
-func (c Config) wantsAccess() bool { return c.isReached() || c.AdminTokenFile != "" }
+func (c Config) wantsAccess() bool { return c.isExposed() || c.AdminTokenFile != "" }
 
 // warnInsecure says what follows from Insecure. Without other machines nothing does.
 func (c Config) warnInsecure(log *slog.Logger) {
@@ -60,9 +60,9 @@ func (c Config) probeView(cluster membership.ClusterID, mayRead bool) probeView 
 
 // probeView returns what the sender of a request sees of probes and metrics.
 func (n *Node) probeView(r *http.Request) probeView {
-	hasProved := n.guard.Enforced() && n.readsAll(r)
-	view := n.cfg.probeView(n.dir.Node().State().ClusterID, r.TLS != nil && hasProved)
-	if _, isKnown := auth.KnownHost(r.Host, append([]string{n.cfg.AdvertiseHost}, n.cfg.HTTPHosts...)); !isKnown && !hasProved {
+	authorized := n.guard.Enforced() && n.mayReadAll(r)
+	view := n.cfg.probeView(n.dir.Node().State().ClusterID, r.TLS != nil && authorized)
+	if _, isKnown := auth.KnownHost(r.Host, append([]string{n.cfg.AdvertiseHost}, n.cfg.HTTPHosts...)); !isKnown && !authorized {
 		return min(view, probeBrief) // a web page may have sent it
 	}
 	return view

@@ -14,7 +14,7 @@ import (
 
 // Claim: a node needs access control if other machines reach its API and nobody said --insecure, or if
 // it was given an administrator's token. --insecure warns wherever something follows from it.
-func TestConfig_WhoIsReached(t *testing.T) {
+func TestConfig_IsExposed(t *testing.T) {
 	const outside, inside = "10.0.0.1:7420", "127.0.0.1:7420"
 	for _, tt := range []struct {
 		name            string
@@ -35,8 +35,8 @@ func TestConfig_WhoIsReached(t *testing.T) {
 	} {
 		var log bytes.Buffer
 		tt.cfg.warnInsecure(slog.New(slog.NewTextHandler(&log, nil)))
-		if tt.cfg.isReached() != tt.reached || tt.cfg.wantsAccess() != tt.wanted || !strings.Contains(log.String(), tt.warning) || tt.warning == "" && log.Len() > 0 {
-			t.Errorf("%s: reached %v, wanted %v, log %q", tt.name, tt.cfg.isReached(), tt.cfg.wantsAccess(), log.String())
+		if tt.cfg.isExposed() != tt.reached || tt.cfg.wantsAccess() != tt.wanted || !strings.Contains(log.String(), tt.warning) || tt.warning == "" && log.Len() > 0 {
+			t.Errorf("%s: reached %v, wanted %v, log %q", tt.name, tt.cfg.isExposed(), tt.cfg.wantsAccess(), log.String())
 		}
 	}
 }

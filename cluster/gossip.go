@@ -23,13 +23,13 @@ func (n *Node) openGossip(ctx context.Context) error {
 	cfg := gossip.Config{
 		ID: n.id, BindAddr: n.cfg.GossipAddr, AdvertiseAddr: n.cfg.gossipAdvertise(), Key: key,
 		OtherKey: other, UseOther: n.port.OtherSecretNeeded,
-		ClusterLabel: hex.EncodeToString(id[:]), Meta: n.meta(), Seeds: func() []string { return n.gossipSeeds(ctx) },
-		RejoinEvery: rejoinEvery, Ports: n.cfg.Tuning.Ports, Logger: n.part("gossip"),
+		ClusterLabel: hex.EncodeToString(id[:]), Meta: n.gossipMeta(), Seeds: func() []string { return n.gossipSeeds(ctx) },
+		RejoinEvery: rejoinInterval, Ports: n.cfg.Tuning.Ports, Logger: n.componentLog("gossip"),
 	}
 	if network := n.cfg.Tuning.Network; network != nil {
 		cfg.Dial, cfg.Delivers = network.DialContext, network.Delivers
 	}
-	pool, err := whenNamed(ctx, n.log, func() (*gossip.Pool, error) { //nolint:contextcheck // lives until Close
+	pool, err := retryUntilResolved(ctx, n.log, func() (*gossip.Pool, error) { //nolint:contextcheck // lives until Close
 		return gossip.Open(cfg)
 	})
 	if err != nil {
@@ -39,12 +39,12 @@ func (n *Node) openGossip(ctx context.Context) error {
 	return nil
 }
 
-// rejoinEvery is how often members that gossip misses are looked for. Only
+// rejoinInterval is how often members that gossip misses are looked for. Only
 // those are asked, so a complete cluster pays nothing.
-const rejoinEvery = 2 * time.Second
+const rejoinInterval = 2 * time.Second
 
-// meta describes this node to the others.
-func (n *Node) meta() gossip.Meta {
+// gossipMeta describes this node to the others.
+func (n *Node) gossipMeta() gossip.Meta {
 	id, _ := n.dir.Node().State().Identity()
 	applied, _ := n.machine.Applied()
 	m := gossip.Meta{
@@ -72,8 +72,8 @@ func (n *Node) gossipAddress() string {
 	return ""
 }
 
-// members returns what gossip lists, by id.
-func (n *Node) members() map[string]gossip.Member {
+// gossipMembers returns what gossip lists, by id.
+func (n *Node) gossipMembers() map[string]gossip.Member {
 	pool := n.pool.Load()
 	if pool == nil {
 		return nil
@@ -87,7 +87,7 @@ func (n *Node) members() map[string]gossip.Member {
 
 // liveness is membership.Gossip.
 func (n *Node) liveness(id string) policy.Liveness {
-	m, listed := n.members()[id]
+	m, listed := n.gossipMembers()[id]
 	if !listed {
 		return policy.Unknown
 	}
@@ -102,12 +102,12 @@ func (n *Node) liveness(id string) policy.Liveness {
 	return policy.Unknown
 }
 
-// answered returns the part of gossip's probes of late that a node has answered.
-func (n *Node) answered(id string) float64 { return n.members()[id].Answered }
+// probeSuccessRate returns the part of gossip's probes of late that a node has answered.
+func (n *Node) probeSuccessRate(id string) float64 { return n.gossipMembers()[id].Answered }
 
 // clientAddress returns where the node id serves clients, as far as known.
 func (n *Node) clientAddress(id string) string {
-	if addrs, known := n.addresses.Load(id); known {
+	if addrs, known := n.clientAddrs.Load(id); known {
 		return addrs.(string)
 	}
 	return ""
@@ -116,12 +116,12 @@ func (n *Node) clientAddress(id string) string {
 // gossipSeeds asks the members that gossip does not list as alive where they
 // gossip.
 func (n *Node) gossipSeeds(ctx context.Context) (seeds []string) {
-	missed := slices.DeleteFunc(n.book.IDs(), func(id string) bool { return id == n.id || n.liveness(id) == policy.Alive })
-	for a := range async.PollEach(ctx, askTime, missed, func(ctx context.Context, id string) (*peerpb.TermResponse, error) {
-		return n.askTerm(ctx, id, &peerpb.TermRequest{})
+	missed := slices.DeleteFunc(n.addressBook.IDs(), func(id string) bool { return id == n.id || n.liveness(id) == policy.Alive })
+	for a := range async.PollEach(ctx, peerCallTimeout, missed, func(ctx context.Context, id string) (*peerpb.TermResponse, error) {
+		return n.callTerm(ctx, id, &peerpb.TermRequest{})
 	}) {
 		if addr := a.Value.GetGossipAddress(); addr != "" {
-			n.addresses.Store(a.Node, a.Value.GetClientAddress())
+			n.clientAddrs.Store(a.Node, a.Value.GetClientAddress())
 			seeds = append(seeds, addr)
 		}
 	}
@@ -132,14 +132,14 @@ func (n *Node) gossipSeeds(ctx context.Context) (seeds []string) {
 func (n *Node) learnAddresses() error {
 	var known []membership.Address
 	configuration := n.replica.Configuration()
-	for id, m := range n.members() {
+	for id, m := range n.gossipMembers() {
 		if !m.MetaKnown || m.Liveness != gossip.Alive {
 			continue
 		}
-		n.addresses.Store(id, m.Meta.ClientAddress)
+		n.clientAddrs.Store(id, m.Meta.ClientAddress)
 		if _, member := configuration.Find(id); member && id != n.id {
 			known = append(known, membership.Address{ID: id, Peer: m.Meta.PeerAddress})
 		}
 	}
-	return n.book.Learn(known...)
+	return n.addressBook.Learn(known...)
 }

@@ -108,7 +108,7 @@ func TestAccess_TransactionsOfOthersAreLikeNone(t *testing.T) {
 
 // Claim: a refusal by a limit and the list of namespaces tell what a namespace stores only to a caller who may
 // read all of it.
-func TestAccess_LimitsTellNothingOfOthers(t *testing.T) {
+func TestAccess_LimitsRevealNothingOfOthers(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	admin := as(t, c, 0, guarded(t, c))
 	part := as(t, c, 0, identity(t, admin, client.AccessRule{Identity: "part", Role: "write", Namespace: "default", Prefix: "crew"}))

@@ -299,7 +299,7 @@ func TestAccess_RevokedOwnerLosesItsClaim(t *testing.T) {
 }
 
 // Claim: numbers and times that make no sense are refused as such, and wrap around to nothing.
-func TestNode_OddNumbers(t *testing.T) {
+func TestNode_ExtremeNumbers(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("x")); err != nil {
 		t.Fatal(err)

@@ -23,8 +23,8 @@ import (
 // readyTimeout bounds one readiness check.
 const readyTimeout = time.Second
 
-// maxHeader has room for the labels of a version, each byte of them escaped.
-const maxHeader = 80 << 10
+// maxHeaderBytes has room for the labels of a version, each byte of them escaped.
+const maxHeaderBytes = 80 << 10
 
 // httpServer serves probes and metrics:
 //
@@ -38,21 +38,21 @@ const maxHeader = 80 << 10
 // probes and metrics, [Config.probeView] says who sees what of them. If the node has a certificate
 // it takes HTTPS at the same address; http.Request.TLS tells which requests came that way.
 type httpServer struct {
-	server *http.Server
-	done   chan error
-	others atomic.Pointer[http.Handler]
+	server   *http.Server
+	done     chan error
+	fallback atomic.Pointer[http.Handler]
 }
 
 // HandleHTTP has h answer at the node's address for HTTP, but for the paths of probes and
 // metrics. The server's limits are those for probes: a handler of long requests sets
 // deadlines of its own (http.ResponseController). Close waits a moment for it.
-func (n *Node) HandleHTTP(h http.Handler) { n.http.others.Store(&h) }
+func (n *Node) HandleHTTP(h http.Handler) { n.http.fallback.Store(&h) }
 
-func serveHTTP(l net.Listener, metrics exported, n *Node) *httpServer {
+func serveHTTP(l net.Listener, metrics gatherers, n *Node) *httpServer {
 	mux := http.NewServeMux()
-	mux.Handle("GET /healthz", n.shown(probe(n.healthy)))
-	mux.Handle("GET /readyz", n.shown(probe(n.Ready)))
-	mux.Handle("GET /metrics", n.shown(metricsPage(metrics, n.readsAll)))
+	mux.Handle("GET /healthz", n.restrictProbe(probe(n.healthy)))
+	mux.Handle("GET /readyz", n.restrictProbe(probe(n.Ready)))
+	mux.Handle("GET /metrics", n.restrictProbe(metricsPage(metrics, n.mayReadAll)))
 	h := &httpServer{done: make(chan error, 1)}
 	h.server = &http.Server{
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
@@ -61,7 +61,7 @@ func serveHTTP(l net.Listener, metrics exported, n *Node) *httpServer {
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			r.TLS = listener.TLSState(r)
 			connlimit.Begin(w, r)
-			if others := h.others.Load(); others != nil && !isProbe(r.URL.Path) {
+			if others := h.fallback.Load(); others != nil && !isProbe(r.URL.Path) {
 				(*others).ServeHTTP(w, r.WithContext(connlimit.WithCaller(r.Context(), n.callerOf(r))))
 				return
 			}
@@ -72,18 +72,18 @@ func serveHTTP(l net.Listener, metrics exported, n *Node) *httpServer {
 		ReadTimeout:       10 * time.Second,
 		WriteTimeout:      30 * time.Second,
 		IdleTimeout:       time.Minute,
-		MaxHeaderBytes:    maxHeader,
+		MaxHeaderBytes:    maxHeaderBytes,
 	}
 	go func() { h.done <- h.server.Serve(l) }()
 	return h
 }
 
 // metricsPage answers with the metrics, or with their old names for who asks for them.
-func metricsPage(m exported, readsAll func(*http.Request) bool) probeHandler {
+func metricsPage(m gatherers, readsAll func(*http.Request) bool) probeHandler {
 	page := func(g prometheus.Gatherer) http.Handler {
 		return promhttp.HandlerFor(g, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second})
 	}
-	pages := func(m exported) http.HandlerFunc {
+	pages := func(m gatherers) http.HandlerFunc {
 		metrics, old := page(m.metrics), page(m.old)
 		return func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Query().Get("names") == "old" {
@@ -93,7 +93,7 @@ func metricsPage(m exported, readsAll func(*http.Request) bool) probeHandler {
 			metrics.ServeHTTP(w, r)
 		}
 	}
-	all, nameless := pages(m), pages(exported{metrics: withoutAgents{m.metrics}, old: withoutAgents{m.old}})
+	all, nameless := pages(m), pages(gatherers{metrics: withoutAgents{m.metrics}, old: withoutAgents{m.old}})
 	return func(w http.ResponseWriter, r *http.Request, isBrief bool) {
 		if !isBrief && readsAll(r) {
 			all(w, r)
@@ -103,8 +103,8 @@ func metricsPage(m exported, readsAll func(*http.Request) bool) probeHandler {
 	}
 }
 
-// readsAll reports whether a request comes from somebody who may read the whole cluster.
-func (n *Node) readsAll(r *http.Request) bool {
+// mayReadAll reports whether a request comes from somebody who may read the whole cluster.
+func (n *Node) mayReadAll(r *http.Request) bool {
 	return n.guard.MayReadAll(r.Context(), r.Header.Values("Authorization"), certificateOf(r))
 }
 
@@ -127,8 +127,8 @@ func isProbe(path string) bool { return path == "/healthz" || path == "/readyz" 
 // probeHandler answers a probe, or with metrics. A brief answer has no reasons and no names of agents.
 type probeHandler func(w http.ResponseWriter, r *http.Request, isBrief bool)
 
-// shown returns h for those who may see it.
-func (n *Node) shown(h probeHandler) http.HandlerFunc {
+// restrictProbe returns h for those who may see it.
+func (n *Node) restrictProbe(h probeHandler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		view := n.probeView(r)
 		if view == probeRefused {

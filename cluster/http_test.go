@@ -58,7 +58,7 @@ func overHTTP(t *testing.T, c *hawsertest.Cluster, request, host, token, body st
 // Claim: neither strangers nor one reader can block the HTTP port, and every route that waits counts as
 // a stream. Method: a node with 16 connections, more silent connections than that, and all the streams
 // that a reader gets.
-func TestHTTP_NobodyBlocksThePort(t *testing.T) {
+func TestHTTP_NoCallerBlocksThePort(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.HTTPConnections = 16 }))
 	withAPI(t, c)
 	root := guarded(t, c)

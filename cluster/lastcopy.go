@@ -13,14 +13,14 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// copies is the directory for copies of the state that are being read.
-func (n *Node) copies() string { return filepath.Join(n.dir.Path(), "send", "copies") }
+// copiesDir is the directory for copies of the state that are being read.
+func (n *Node) copiesDir() string { return filepath.Join(n.dir.Path(), "send", "copies") }
 
 // lastCopy returns all that this node has, as of now: its state, and what its log has beyond
 // that. Only a leader tells which of the newest entries are committed, so a node that has
 // lost the others may hold acknowledged saves that its own state does not show.
 func (n *Node) lastCopy(ctx context.Context) (service.LastCopy, error) {
-	raft := n.replica.now()
+	raft := n.replica.current()
 	if raft == nil {
 		return service.LastCopy{}, errQuiesced
 	}
@@ -30,10 +30,10 @@ func (n *Node) lastCopy(ctx context.Context) (service.LastCopy, error) {
 		return service.LastCopy{View: view, Committed: applied, Last: applied, Close: func() error { return nil }}, err
 	}
 	files := n.dir.FS()
-	if err := files.MkdirAll(n.copies(), 0o700); err != nil {
+	if err := files.MkdirAll(n.copiesDir(), 0o700); err != nil {
 		return service.LastCopy{}, err
 	}
-	dir, err := disk.MakeTempDir(files, n.copies(), "")
+	dir, err := disk.MakeTempDir(files, n.copiesDir(), "")
 	if err != nil {
 		return service.LastCopy{}, err
 	}
@@ -61,7 +61,7 @@ func (n *Node) copyMachine(dir string) (*fsm.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	machine, err := fsm.Open(filepath.Join(dir, "state"), fsm.Options{FS: n.dir.FS(), Logger: n.part("copy"), Keys: n.keys})
+	machine, err := fsm.Open(filepath.Join(dir, "state"), fsm.Options{FS: n.dir.FS(), Logger: n.componentLog("copy"), Keys: n.keys})
 	if err != nil {
 		return nil, err
 	}

@@ -22,51 +22,51 @@ import (
 // startJobs starts the jobs that this node does while it leads.
 func (n *Node) startJobs() {
 	n.janitor = &gc.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return n.upgrade().Due() }, Full: n.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
-	n.signals.Tokens, n.signals.Pacer, n.webhook.File = n.guard.Ending, &n.machine.Disk().Pacer, n.cfg.WebhookFile
-	n.signals.Waits = n.health
+	n.alerts.Tokens, n.alerts.Pacer, n.webhook.File = n.guard.Ending, &n.machine.Disk().Pacer, n.cfg.WebhookFile
+	n.alerts.Waits = n.health
 	n.jobs = leader.Start(leader.Config{
 		Await: n.proposer.AwaitTerm, Submit: n.proposer.Submit, View: n.machine.View, Now: n.now, Logger: n.log,
 	}, leader.Jobs{
 		"janitor":  n.janitor.Run,
 		"sweeper":  gc.Sweep,
-		"handover": n.handOverWhenSlow,
+		"handover": n.transferWhenSlow,
 		"digest":   n.digests.Propose,
 		"trail":    audit.Tidy,
 		"members":  audit.TellMembers(n.configuredMembers, func() uint32 { return n.machine.Info().Level }),
 		"quota":    ratelimit.Count,
 		"health":   n.health.Run,
 		"lease":    n.leases.Run,
-		"signals":  n.signals.Run,
+		"signals":  n.alerts.Run,
 		"webhook":  n.webhook.Run,
 	})
 }
 
-// shapeEvery is the time between two looks of a leader at how it does.
-const shapeEvery = 500 * time.Millisecond
+// leaderCheckInterval is the time between two looks of a leader at how it does.
+const leaderCheckInterval = 500 * time.Millisecond
 
-// standTime bounds the question to a voter to stand.
-const standTime = 5 * time.Second
+// campaignTimeout bounds the question to a voter to stand.
+const campaignTimeout = 5 * time.Second
 
-// handOverWhenSlow is the [leader.Job] that hands the leadership on when this node leads badly.
-func (n *Node) handOverWhenSlow(ctx context.Context, t leader.Term) {
+// transferWhenSlow is the [leader.Job] that hands the leadership on when this node leads badly.
+func (n *Node) transferWhenSlow(ctx context.Context, t leader.Term) {
 	since := time.Now()
-	async.Every(ctx, shapeEvery, func() {
-		to, reason := policy.HandOver(n.tenure(time.Since(since)))
+	async.Every(ctx, leaderCheckInterval, func() {
+		to, reason := policy.HandOver(n.leaderStats(time.Since(since)))
 		if to == "" {
 			return
 		}
 		t.Logger.Warn("this node leads badly and hands the leadership on", "to", to, "reason", reason)
 		// Raft's own transfer would wait until the other has this node's log.
-		if err := n.askToStand(ctx, to, t.Number); err != nil && ctx.Err() == nil {
+		if err := n.requestCampaign(ctx, to, t.Number); err != nil && ctx.Err() == nil {
 			t.Logger.Warn("the leadership could not be handed on", "to", to, "error", err)
 		}
 		since = time.Now()
 	})
 }
 
-// askToStand has a voter stand for election against this leader.
-func (n *Node) askToStand(ctx context.Context, voter string, term uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, standTime)
+// requestCampaign has a voter stand for election against this leader.
+func (n *Node) requestCampaign(ctx context.Context, voter string, term uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, campaignTimeout)
 	defer cancel()
 	_, err := peer.Call(ctx, n.port, voter, peerpb.PeerClient.Stand, &peerpb.StandRequest{Term: term})
 	return err
@@ -81,14 +81,14 @@ func (p *peerServer) Stand(ctx context.Context, r *peerpb.StandRequest) (*peerpb
 	return &peerpb.StandResponse{}, p.node.replica.campaign(ctx, r.GetTerm())
 }
 
-// tenure is how this leader and the other voters do.
-func (n *Node) tenure(leading time.Duration) policy.Tenure {
+// leaderStats is how this leader and the other voters do.
+func (n *Node) leaderStats(leading time.Duration) policy.Tenure {
 	voters := n.replica.voters()
 	t := policy.Tenure{
-		Leading: leading, Waiting: n.proposer.Stats().Waiting, Append: get(n.replica, (*consensus.Replica).AppendTime), Voters: len(voters),
+		Leading: leading, Waiting: n.proposer.Stats().Waiting, Append: fromRaft(n.replica, (*consensus.Replica).AppendTime), Voters: len(voters),
 	}
 	for _, id := range voters {
-		if f, told := n.tracker.Follower(id); told && id != n.id {
+		if f, known := n.tracker.Follower(id); known && id != n.id {
 			t.Others = append(t.Others, policy.Successor{ID: id, Contact: time.Since(f.Contact), LastIndex: f.LastIndex, Append: f.Append, Alive: n.liveness(id) == policy.Alive})
 		}
 	}

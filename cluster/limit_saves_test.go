@@ -24,7 +24,7 @@ func TestLimits_SlowOnlyTheAgentInALoop(t *testing.T) {
 		})
 		nodes := []*client.Client{as(t, c, 0, ""), as(t, c, 1, ""), as(t, c, 2, "")}
 		for name, size := range map[string]int{"small": 10, "large": 200 << 10} {
-			state, began := make([]byte, size), time.Now()
+			state, start := make([]byte, size), time.Now()
 			for i := range 6 {
 				_, _ = rand.Read(state) // documented never to fail
 				_, err := nodes[i%3].Agent(name).Save(t.Context(), state, client.Overwrite())
@@ -34,7 +34,7 @@ func TestLimits_SlowOnlyTheAgentInALoop(t *testing.T) {
 					t.Fatalf("the crew waited %s: %v", time.Since(crew), err)
 				}
 			}
-			if took := time.Since(began); took < 5*time.Second {
+			if took := time.Since(start); took < 5*time.Second {
 				t.Errorf("6 %s saves took %s", name, took)
 			}
 		}

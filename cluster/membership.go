@@ -27,25 +27,25 @@ func (n *Node) prepareMembership() error {
 	}
 	self.Peer = canonical
 	dialer := membership.RPCClient{Port: n.port}
-	founding := membership.FounderConfig{
-		Self: self, Store: n.dir.Node(), Dialer: dialer, Replica: n.replica, FeatureLevel: fsm.MaxLevel, Logger: n.part("membership"),
+	bootstrapCfg := membership.FounderConfig{
+		Self: self, Store: n.dir.Node(), Dialer: dialer, Replica: n.replica, FeatureLevel: fsm.MaxLevel, Logger: n.componentLog("membership"),
 	}
 	// A member has no use for its start line, which may be one of before it moved.
 	member := !n.dir.Node().State().ClusterID.IsZero()
 	if n.cfg.BootstrapExpect > 0 {
-		founding.StartLine, err = membership.NewStartLine(n.cfg.BootstrapExpect, self.Peer, n.cfg.Join)
+		bootstrapCfg.StartLine, err = membership.NewStartLine(n.cfg.BootstrapExpect, self.Peer, n.cfg.Join)
 		if err != nil && !member {
 			return err
 		}
 	}
-	if n.founder, err = membership.NewFounder(founding); err != nil {
+	if n.bootstrapper, err = membership.NewFounder(bootstrapCfg); err != nil {
 		return err
 	}
 	if n.cfg.BootstrapExpect > 0 || member {
 		return nil
 	}
 	n.joiner, err = membership.NewJoiner(membership.JoinConfig{
-		Self: self, FeatureLevel: fsm.MaxLevel, Addresses: n.cfg.Join, Dialer: dialer, Store: n.dir.Node(), Logger: n.part("membership"),
+		Self: self, FeatureLevel: fsm.MaxLevel, Addresses: n.cfg.Join, Dialer: dialer, Store: n.dir.Node(), Logger: n.componentLog("membership"),
 	})
 	return err
 }
@@ -57,41 +57,41 @@ func (n *Node) becomeMember(ctx context.Context) error {
 		}
 		return n.joiner.Run(ctx)
 	}
-	return n.founder.Run(ctx)
+	return n.bootstrapper.Run(ctx)
 }
 
-// askTerm is membership's question to one member.
-func (n *Node) askTerm(ctx context.Context, id string, r *peerpb.TermRequest) (*peerpb.TermResponse, error) {
+// callTerm is membership's question to one member.
+func (n *Node) callTerm(ctx context.Context, id string, r *peerpb.TermRequest) (*peerpb.TermResponse, error) {
 	return peer.Call(ctx, n.port, id, peerpb.PeerClient.Term, r)
 }
 
-// configured follows changes of the configuration: who is no longer a member
+// onConfiguration follows changes of the configuration: who is no longer a member
 // is cut off and forgotten.
-func (n *Node) configured(configuration consensus.Configuration) {
+func (n *Node) onConfiguration(configuration consensus.Configuration) {
 	ids := make([]string, len(configuration.Servers))
 	for i, s := range configuration.Servers {
 		ids[i] = s.ID
 	}
-	n.disks.forget(ids)
-	n.addresses.Range(func(id, _ any) bool {
+	n.disks.retain(ids)
+	n.clientAddrs.Range(func(id, _ any) bool {
 		if !slices.Contains(ids, id.(string)) {
-			n.addresses.Delete(id)
+			n.clientAddrs.Delete(id)
 		}
 		return true
 	})
 	if len(ids) == 0 {
 		return
 	}
-	for _, gone := range n.roster.replaced(ids) {
-		n.port.Drop(gone)
+	for _, removed := range n.discovery.setConfiguration(ids) {
+		n.port.Drop(removed)
 	}
-	if err := n.book.Retain(ids); err != nil {
+	if err := n.addressBook.Retain(ids); err != nil {
 		n.halt(err)
 	}
 }
 
-// removed stops a node that the cluster has removed.
-func (n *Node) removed() {
+// haltRemoved stops a node that the cluster has removed.
+func (n *Node) haltRemoved() {
 	n.halt(&halt.Error{
 		Reason: halt.Removed, Where: n.id,
 		Err:  errors.New("the members of the cluster no longer list this node"),
@@ -110,10 +110,10 @@ func (n *Node) markStarted() error {
 	return membership.MarkStarted(store)
 }
 
-// succeeded is told of a node whose cluster has taken the place of this one's. If this node comes
+// onSuperseded is told of a node whose cluster has taken the place of this one's. If this node comes
 // back after a recovery it stops, before it and others that come back find a majority of the old
 // cluster again. While it knows a leader a majority works, and people have to decide.
-func (n *Node) succeeded(by peer.Identity) {
+func (n *Node) onSuperseded(by peer.Identity) {
 	if n.built.Load() && n.replica.Leader() != "" {
 		return
 	}

@@ -243,7 +243,7 @@ func TestMessages_FullInbox(t *testing.T) {
 }
 
 // An inbox waits, goes on at another node, and begins anew for who asks again.
-func TestMessages_InboxGoesOn(t *testing.T) {
+func TestMessages_InboxResumes(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		nodes := simtest.StartCluster(t, 3)

@@ -42,16 +42,16 @@ var libraryMetrics = sync.OnceValues(func() (prometheus.Gatherer, error) {
 	return registry, nil
 })
 
-// number is one of the node's own numbers, read when somebody asks.
-type number struct {
+// nodeMetric is one of the node's own numbers, read when somebody asks.
+type nodeMetric struct {
 	name, help string
 	read       func(*Node) float64
 }
 
 // gauges go up and down.
-var gauges = []number{
-	{"hawser_ready", "1 while the node knows a leader and has caught up.", func(n *Node) float64 { return boolNumber(n.isReady.Load()) }},
-	{"hawser_leader", "1 while the node leads and serves.", func(n *Node) float64 { return boolNumber(n.Leads()) }},
+var gauges = []nodeMetric{
+	{"hawser_ready", "1 while the node knows a leader and has caught up.", func(n *Node) float64 { return boolToFloat(n.isReady.Load()) }},
+	{"hawser_leader", "1 while the node leads and serves.", func(n *Node) float64 { return boolToFloat(n.Leads()) }},
 	{"hawser_term", "Raft term.", func(n *Node) float64 { return float64(n.replica.Term()) }},
 	{"hawser_commit_index", "Newest log index known to be committed.", func(n *Node) float64 { return float64(n.replica.CommitIndex()) }},
 	{"hawser_last_index", "Newest log index on this node.", func(n *Node) float64 { return float64(n.replica.LastIndex()) }},
@@ -82,10 +82,10 @@ var gauges = []number{
 		return float64(marks.Checked.Index)
 	}},
 	{"hawser_replicas_differ", "1 while replicas differ and this node does not know yet whether a majority has its state; writes are refused.", func(n *Node) float64 {
-		return boolNumber(n.digests.Held() != nil)
+		return boolToFloat(n.digests.Held() != nil)
 	}},
 	{"hawser_encryption_pending_bytes", "Bytes of the node's files that are not under its newest encryption key yet.", func(n *Node) float64 {
-		rest, _ := n.encryption.rest()
+		rest, _ := n.encryption.pending()
 		return float64(rest)
 	}},
 	{"hawser_backup_timestamp_seconds", "When the newest archive was begun that the node sees, unix seconds; 0 while there is none, or no place for them.", func(n *Node) float64 {
@@ -113,7 +113,7 @@ var gauges = []number{
 }
 
 // counters count from the start of the process.
-var counters = []number{
+var counters = []nodeMetric{
 	{"hawser_snapshots_taken_total", "Times since the start that the state was made durable so that the log can be cut.", fromStats(func(s consensus.Stats) float64 { return float64(s.Snapshots) })},
 	{"hawser_installs_total", "Always 0: a node fetches checkpoints itself, and hawser_fetches_total counts them.", func(*Node) float64 { return 0 }},
 	{"hawser_fetches_total", "Checkpoints of the state fetched from other members and taken over since the start.", func(n *Node) float64 {
@@ -186,10 +186,10 @@ func fromStore(read func(engine.Metrics) uint64) func(*Node) float64 {
 }
 
 func fromStats(read func(consensus.Stats) float64) func(*Node) float64 {
-	return func(n *Node) float64 { return read(get(n.replica, (*consensus.Replica).Stats)) }
+	return func(n *Node) float64 { return read(fromRaft(n.replica, (*consensus.Replica).Stats)) }
 }
 
-func boolNumber(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}
@@ -209,8 +209,8 @@ func (m *callMetrics) observe(method string, code hawser.Code, took time.Duratio
 	m.seconds.WithLabelValues(name).Observe(took.Seconds())
 }
 
-// exported is what a node exports.
-type exported struct {
+// gatherers is what a node exports.
+type gatherers struct {
 	// metrics follow the conventions of Prometheus.
 	metrics prometheus.Gatherer
 	// old has the same, with those names beside or instead of them that were
@@ -232,10 +232,10 @@ func (g withoutAgents) Gather() ([]*dto.MetricFamily, error) {
 }
 
 // metrics returns the node's call metrics and everything that it exports.
-func (n *Node) metrics() (*callMetrics, exported, error) {
+func (n *Node) metrics() (*callMetrics, gatherers, error) {
 	library, err := libraryMetrics()
 	if err != nil {
-		return nil, exported{}, err
+		return nil, gatherers{}, err
 	}
 	registry, old := prometheus.NewRegistry(), prometheus.NewRegistry()
 	for _, g := range gauges {
@@ -249,7 +249,7 @@ func (n *Node) metrics() (*callMetrics, exported, error) {
 		}, read))
 	}
 	registry.MustRegister(monitor.ConditionMetrics(n.board)...)
-	registry.MustRegister(memberMetrics{n}, signalMetrics{n.machine}, n.busiest, n.writes)
+	registry.MustRegister(memberMetrics{n}, alertMetrics{n.machine}, n.hotAgents, n.writes)
 	calls := &callMetrics{
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hawser_calls_total", Help: "Calls on the client port by method and outcome.",
@@ -260,16 +260,16 @@ func (n *Node) metrics() (*callMetrics, exported, error) {
 		}, []string{"method"}),
 	}
 	registry.MustRegister(calls.total, calls.seconds)
-	return calls, exported{
-		metrics: prometheus.Gatherers{registry, conventional(library)},
+	return calls, gatherers{
+		metrics: prometheus.Gatherers{registry, withConventionalNames(library)},
 		old:     prometheus.Gatherers{registry, old, library},
 	}, nil
 }
 
-// conventional gathers what g does, under names that follow the conventions of
+// withConventionalNames gathers what g does, under names that follow the conventions of
 // Prometheus: snake_case, and _total for counters. The libraries of raft and
 // gossip choose other ones.
-func conventional(g prometheus.Gatherer) prometheus.Gatherer {
+func withConventionalNames(g prometheus.Gatherer) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		families, err := g.Gather()
 		for _, f := range families {
@@ -279,15 +279,15 @@ func conventional(g prometheus.Gatherer) prometheus.Gatherer {
 			}
 			f.Name = &name
 			for _, m := range f.GetMetric() {
-				m.Label = renamed(m.GetLabel())
+				m.Label = snakeCaseLabels(m.GetLabel())
 			}
 		}
 		return families, err
 	})
 }
 
-// renamed returns copies of labels: a metric may share its own with others.
-func renamed(labels []*dto.LabelPair) []*dto.LabelPair {
+// snakeCaseLabels returns copies of labels: a metric may share its own with others.
+func snakeCaseLabels(labels []*dto.LabelPair) []*dto.LabelPair {
 	copies := make([]*dto.LabelPair, len(labels))
 	for i, l := range labels {
 		name := snakeCase(l.GetName())

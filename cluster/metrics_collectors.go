@@ -55,7 +55,7 @@ func (c memberMetrics) Collect(metrics chan<- prometheus.Metric) {
 	if !c.node.hasJoined() || !c.node.Leads() {
 		return
 	}
-	for _, m := range c.node.others() {
+	for _, m := range c.node.followers() {
 		if m.Last.Contact.IsZero() {
 			metrics <- prometheus.MustNewConstMetric(memberDesc(silentSeconds, silentHelp), prometheus.GaugeValue, math.Inf(1), m.ID)
 			continue
@@ -66,10 +66,10 @@ func (c memberMetrics) Collect(metrics chan<- prometheus.Metric) {
 	}
 }
 
-// signalMetrics count the signals. Every node has them, so an election does not interrupt an alert.
-type signalMetrics struct{ machine *fsm.Machine }
+// alertMetrics count the signals. Every node has them, so an election does not interrupt an alert.
+type alertMetrics struct{ machine *fsm.Machine }
 
-var signalValues = []struct {
+var alertValues = []struct {
 	name, help string
 	kind       prometheus.ValueType
 	read       func(*alert.Counts) []uint64
@@ -78,19 +78,19 @@ var signalValues = []struct {
 	{"hawser_signals_begun_total", "Signals that have begun in the cluster.", prometheus.CounterValue, func(c *alert.Counts) []uint64 { return c.Begun[:] }},
 }
 
-func signalDesc(name, help string) *prometheus.Desc {
+func alertDesc(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, []string{"name"}, nil)
 }
 
 // Describe implements prometheus.Collector.
-func (signalMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, v := range signalValues {
-		descs <- signalDesc(v.name, v.help)
+func (alertMetrics) Describe(descs chan<- *prometheus.Desc) {
+	for _, v := range alertValues {
+		descs <- alertDesc(v.name, v.help)
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (m signalMetrics) Collect(metrics chan<- prometheus.Metric) {
+func (m alertMetrics) Collect(metrics chan<- prometheus.Metric) {
 	view, err := m.machine.View()
 	if err != nil {
 		return // the engine stops the node by itself
@@ -100,7 +100,7 @@ func (m signalMetrics) Collect(metrics chan<- prometheus.Metric) {
 	if errors.Join(err, view.Close()) != nil {
 		return
 	}
-	for _, v := range signalValues {
+	for _, v := range alertValues {
 		byName := map[string]uint64{}
 		for kind, n := range v.read(counts) {
 			if kind != 0 && alert.Kind(kind).Level() <= level { // a kind that is not checked yet must not read as 0
@@ -108,7 +108,7 @@ func (m signalMetrics) Collect(metrics chan<- prometheus.Metric) {
 			}
 		}
 		for name, n := range byName {
-			metrics <- prometheus.MustNewConstMetric(signalDesc(v.name, v.help), v.kind, float64(n), name)
+			metrics <- prometheus.MustNewConstMetric(alertDesc(v.name, v.help), v.kind, float64(n), name)
 		}
 	}
 }
@@ -117,8 +117,8 @@ func (m signalMetrics) Collect(metrics chan<- prometheus.Metric) {
 type writeTimes struct {
 	*prometheus.HistogramVec
 	queue, log, commit, apply prometheus.Observer
-	// applying is how long the machine took for what it has applied last.
-	applying atomic.Int64
+	// lastApply is how long the machine took for what it has applied last.
+	lastApply atomic.Int64
 }
 
 const (
@@ -144,7 +144,7 @@ func (w *writeTimes) appended(took time.Duration) { w.log.Observe(took.Seconds()
 // took from there until it was applied here, just now.
 func (w *writeTimes) proposed(queued, took time.Duration) {
 	w.queue.Observe(queued.Seconds())
-	w.commit.Observe(max(0, took-time.Duration(w.applying.Load())).Seconds())
+	w.commit.Observe(max(0, took-time.Duration(w.lastApply.Load())).Seconds())
 }
 
 // timedMachine is a machine that is timed.
@@ -155,10 +155,10 @@ type timedMachine struct {
 
 // Apply implements consensus.Machine.
 func (m timedMachine) Apply(entries []fsm.Entry) ([]fsm.Applied, error) {
-	began := time.Now()
+	start := time.Now()
 	applied, err := m.Machine.Apply(entries)
-	took := time.Since(began)
-	m.times.applying.Store(int64(took))
+	took := time.Since(start)
+	m.times.lastApply.Store(int64(took))
 	m.times.apply.Observe(took.Seconds())
 	return applied, err
 }

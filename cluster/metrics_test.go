@@ -23,7 +23,7 @@ func TestMetrics_AreDocumented(t *testing.T) {
 	for _, v := range memberValues {
 		rows[v.name+"{member}"] = v.help
 	}
-	for _, v := range signalValues {
+	for _, v := range alertValues {
 		rows[v.name+"{name}"] = v.help
 	}
 	rows[writeSecondsName+"{stage}"] = writeSecondsHelp

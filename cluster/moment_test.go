@@ -35,7 +35,7 @@ func happened(t *testing.T, c *client.Client) (moments []client.Moment, text str
 
 // Claim: the history has what a node saw before its cluster was founded. Method: the first node is alone
 // until it has tried to tell of its start.
-func TestHistory_BeforeTheFounding(t *testing.T) {
+func TestHistory_BeforeBootstrap(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		var log written
 		c := simtest.PrepareCluster(t, 2, hawsertest.WithConfig(func(cfg *cluster.Config) {

@@ -18,47 +18,47 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
 
-// freshAnswer is how old an answer may be of a member that is there.
-const freshAnswer = 5 * time.Second
+// maxResponseAge is how old an answer may be of a member that is there.
+const maxResponseAge = 5 * time.Second
 
-// see returns what the node knows now.
-func (n *Node) see() *monitor.Snapshot {
+// snapshot returns what the node knows now.
+func (n *Node) snapshot() *monitor.Snapshot {
 	conns := n.connections.Stats()
 	s := &monitor.Snapshot{
 		Node: n.id, Version: n.cfg.Version, Leads: n.Leads(), Leader: n.replica.Leader(),
 		Voters: len(n.replica.voters()), Wanted: n.cfg.Voters,
-		Disk: get(n.replica, (*consensus.Replica).Disk), LogBytes: get(n.replica, (*consensus.Replica).Stats).LogBytes,
+		Disk: fromRaft(n.replica, (*consensus.Replica).Disk), LogBytes: fromRaft(n.replica, (*consensus.Replica).Stats).LogBytes,
 		StorageFull: n.storageFull.Load(), Diverged: n.digests.Held(), Scrub: n.scrubber.Stats(),
 		BackupAhead:   n.backups.Status().Ahead,
 		BackupOverdue: n.backups.Overdue(), Unpurged: n.backups.Status().Unpurged, ClientsFull: conns.Full, MaxClients: conns.Max,
 	}
 	if last, known := n.lastSpace.Load().(space); known {
-		s.FreeBytes, s.MinFreeBytes = last.free, n.disks.mark(last.total)
+		s.FreeBytes, s.MinFreeBytes = last.free, n.disks.minFree(last.total)
 	}
-	s.SecretRefusedBy, s.SecretIgnored = n.strangers(), n.secret.whyIgnored()
-	s.UnencryptedBytes, s.EncryptableBytes = n.encryption.rest()
+	s.SecretRefusedBy, s.SecretIgnored = n.secretRefusedBy(), n.secret.ignoredReason()
+	s.UnencryptedBytes, s.EncryptableBytes = n.encryption.pending()
 	if n.certificate != nil {
 		s.Certificate = n.certificate.lifetime()
 	}
 	if s.Leader == "" {
-		s.Missed, s.Join = n.missedVoters()
+		s.Missed, s.Join = n.missingVoters()
 	}
 	if s.Leads {
-		s.Plans, s.Members, s.Upgrade = n.controller.Notes(), n.others(), n.upgrade()
+		s.Plans, s.Members, s.Upgrade = n.controller.Notes(), n.followers(), n.upgrade()
 		s.Tokens, s.Now, s.WebhookFailure = n.guard.Ending(), n.now(), n.webhook.Failure()
 		s.TimeAhead = s.Now.Sub(n.cfg.Tuning.Wall.Now())
 	}
 	return s
 }
 
-// missedVoters returns the voters that a node without a leader does not find, with the
+// missingVoters returns the voters that a node without a leader does not find, with the
 // addresses where they were last, and the addresses of its start line at which none was.
-func (n *Node) missedVoters() (missed, join []string) {
-	join = slices.Clone(n.roster.join)
+func (n *Node) missingVoters() (missed, join []string) {
+	join = slices.Clone(n.discovery.join)
 	for _, id := range n.replica.voters() {
-		addr, known := n.book.Resolve(id)
+		addr, known := n.addressBook.Resolve(id)
 		join = slices.DeleteFunc(join, func(a string) bool { return a == addr || a == n.peerAddr })
-		if id == n.id || n.liveness(id) == policy.Alive || n.roster.hears(id) {
+		if id == n.id || n.liveness(id) == policy.Alive || n.discovery.inContact(id) {
 			continue
 		}
 		if known {
@@ -69,33 +69,33 @@ func (n *Node) missedVoters() (missed, join []string) {
 	return missed, join
 }
 
-// others returns the other members as this node, which leads, knows them.
-func (n *Node) others() []monitor.Member {
+// followers returns the other members as this node, which leads, knows them.
+func (n *Node) followers() []monitor.Member {
 	var others []monitor.Member
-	gossiped := n.members()
+	gossiped := n.gossipMembers()
 	for _, server := range n.replica.Configuration().Servers {
 		if server.ID == n.id {
 			continue
 		}
-		last, told := n.tracker.Follower(server.ID)
+		last, known := n.tracker.Follower(server.ID)
 		g := gossiped[server.ID]
 		others = append(others, monitor.Member{
-			Server: server, Responsive: told && time.Since(last.Contact) < freshAnswer, Last: last, Liveness: n.liveness(server.ID),
+			Server: server, Responsive: known && time.Since(last.Contact) < maxResponseAge, Last: last, Liveness: n.liveness(server.ID),
 			Version: g.Meta.Version, VersionKnown: g.Liveness == gossip.Alive && g.MetaKnown,
 		})
 	}
 	return others
 }
 
-// lookForConditions evaluates the rules for conditions and updates the board.
-func (n *Node) lookForConditions() { monitor.Evaluate(n.board, n.see()) }
+// checkConditions evaluates the rules for conditions and updates the board.
+func (n *Node) checkConditions() { monitor.Evaluate(n.board, n.snapshot()) }
 
 // Conditions returns the conditions that a node checks for, with advice on each.
 func Conditions() []condition.Kind { return monitor.Conditions() }
 
 // openTrend returns the recorder of the node's last day.
 func (n *Node) openTrend() *monitor.Recorder {
-	return monitor.Open(monitor.Config{FS: n.dir.FS(), Path: filepath.Join(n.dir.Path(), "trend"), Disk: n.diskUse, Logger: n.part("trend")})
+	return monitor.Open(monitor.Config{FS: n.dir.FS(), Path: filepath.Join(n.dir.Path(), "trend"), Disk: n.diskUse, Logger: n.componentLog("trend")})
 }
 
 // recordTrend runs the recorder until ctx ends. A node that has stopped itself leaves its disk alone.
@@ -111,7 +111,7 @@ func (n *Node) diskUse() (used, free uint64) {
 	if m, err := n.machine.Metrics(); err == nil {
 		used = m.DiskBytes
 	}
-	used += uint64(get(n.replica, (*consensus.Replica).Stats).LogBytes)
+	used += uint64(fromRaft(n.replica, (*consensus.Replica).Stats).LogBytes)
 	s, _ := n.lastSpace.Load().(space)
 	return used, s.free
 }
@@ -125,5 +125,5 @@ func (n *Node) traceCommand(ctx context.Context, times propose.Times) {
 	n.tracer.Stages(ctx, now,
 		tracing.Stage{Name: "queue", Since: times.Submitted},
 		tracing.Stage{Name: "log and commit", Since: times.Proposed},
-		tracing.Stage{Name: "apply", Since: now.Add(-time.Duration(n.writes.applying.Load()))})
+		tracing.Stage{Name: "apply", Since: now.Add(-time.Duration(n.writes.lastApply.Load()))})
 }

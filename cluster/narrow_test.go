@@ -19,15 +19,15 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// narrow carries what nodes send each other: each node listens on 127.0.0.1, and the others
+// slowLink carries what nodes send each other: each node listens on 127.0.0.1, and the others
 // know it at 127.0.0.2, where narrow passes its bytes on.
-type narrow struct {
+type slowLink struct {
 	// rate is in bytes a second, to and from each node; 0 for no limit.
 	rate atomic.Int64
 }
 
 // serve carries the bytes to and from the node at addr until the test ends.
-func (n *narrow) serve(t *testing.T, outside, addr string) {
+func (n *slowLink) serve(t *testing.T, outside, addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", outside)
 	if err != nil {
@@ -52,7 +52,7 @@ func (n *narrow) serve(t *testing.T, outside, addr string) {
 	}()
 }
 
-func (n *narrow) carry(to, from net.Conn, way *sync.Mutex) {
+func (n *slowLink) carry(to, from net.Conn, way *sync.Mutex) {
 	defer func() { _, _ = to.Close(), from.Close() }()
 	b := make([]byte, 4<<10)
 	for {
@@ -73,7 +73,7 @@ func (n *narrow) carry(to, from net.Conn, way *sync.Mutex) {
 func TestCluster_FetchesItsStateOverNarrowLinks(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	var links narrow
+	var links slowLink
 	outside := func(addr string) string {
 		_, port, _ := net.SplitHostPort(addr)
 		return net.JoinHostPort("127.0.0.2", port)

@@ -62,7 +62,7 @@ type Node struct {
 	// keys and encryption are nil if the node's files are not encrypted.
 	keys       *encryption.Keys
 	encryption *encrypter
-	disks      *diskWatch
+	disks      *diskMonitor
 	lastSpace  atomic.Value // holds a space
 	// storageFull caches the result of the last disk check. Every save reads it, while the disk
 	// reports behind it arrive only once per second.
@@ -76,12 +76,12 @@ type Node struct {
 	// certificate is nil if the client port does not use TLS.
 	certificate *certificate
 	// connections accepts and limits the TCP connections of the client port.
-	connections    *listener.ConnLimiter
-	inside         listener.InProcess
-	clients, peers *listener.GRPCServer
-	http           *httpServer
-	// exchanges serves the client calls that are multiplexed on one stream.
-	exchanges  *mux.Server
+	connections          *listener.ConnLimiter
+	inProcess            listener.InProcess
+	clientGRPC, peerGRPC *listener.GRPCServer
+	http                 *httpServer
+	// muxServer serves the client calls that are multiplexed on one stream.
+	muxServer  *mux.Server
 	grpcHealth *grpchealth.Server
 	service    *service.Service
 	// guard authenticates and authorizes callers.
@@ -89,27 +89,27 @@ type Node struct {
 	idle  idleClock
 	// limits enforces the callers' rate limits on the client port and the peer port.
 	limits *ratelimit.Keeper
-	// trail collects the audit records of refused calls and reads.
-	trail *audit.Gatherer
+	// auditLog collects the audit records of refused calls and reads.
+	auditLog *audit.Gatherer
 
 	// Replication and membership. These components run from the start, so that Raft can answer as
 	// soon as the node has promised to bootstrap a cluster.
 
-	replica     *replica
-	clock       *propose.Clock
-	proposer    *propose.Proposer
-	reads       *readindex.Indexer
-	checkpoints *catchup.RPCServer
-	catchUp     *catchup.CatchUp
-	book        *membership.Book
-	roster      *roster
-	founder     *membership.Founder
-	joiner      *membership.Joiner
-	taker       *membership.Taker
-	tracker     *membership.Tracker
-	manager     *membership.Manager
-	// addresses maps the IDs of other nodes to their client addresses.
-	addresses sync.Map
+	replica      *replica
+	clock        *propose.Clock
+	proposer     *propose.Proposer
+	reads        *readindex.Indexer
+	checkpoints  *catchup.RPCServer
+	catchUp      *catchup.CatchUp
+	addressBook  *membership.Book
+	discovery    *discovery
+	bootstrapper *membership.Founder
+	joiner       *membership.Joiner
+	joinHandler  *membership.Taker
+	tracker      *membership.Tracker
+	manager      *membership.Manager
+	// clientAddrs maps the IDs of other nodes to their client addresses.
+	clientAddrs sync.Map
 
 	// Observers of applied entries. They receive entries from the start, but scrubber and digests
 	// begin their background work only when the node has joined a cluster.
@@ -122,7 +122,7 @@ type Node struct {
 	// gate limits how many versions this node rebuilds concurrently.
 	gate *scrub.Gate
 	// While the node leads, signals raises alerts and webhook posts them.
-	signals alert.Finder
+	alerts  alert.Finder
 	webhook alert.Sender
 
 	// Components of a member. They are set before settled is closed. Except for pool, other
@@ -142,18 +142,18 @@ type Node struct {
 
 	// board holds the current conditions: problems that do not stop the node.
 	board *condition.Board
-	// busiest tracks the agents that write the most.
-	busiest *monitor.HotAgents
-	writes  *writeTimes
-	trend   *monitor.Recorder
+	// hotAgents tracks the agents that write the most.
+	hotAgents *monitor.HotAgents
+	writes    *writeTimes
+	trend     *monitor.Recorder
 
 	// Lifecycle.
 
 	// built is set when openComponents has succeeded. The peer port and Raft run before that, so
 	// their callbacks must check built before they use a component that may not exist yet.
 	built atomic.Bool
-	// settled is closed when the node has joined a cluster and serves clients.
-	settled chan struct{}
+	// joined is closed when the node has joined a cluster and serves clients.
+	joined  chan struct{}
 	isReady atomic.Bool
 	// recovering is true while a recovered administrator token has not reached the leader yet.
 	recovering atomic.Bool
@@ -169,17 +169,17 @@ type Node struct {
 	closeErr  error
 }
 
-func (n *Node) part(name string) *slog.Logger { return n.log.With("component", name) }
+func (n *Node) componentLog(name string) *slog.Logger { return n.log.With("component", name) }
 
-// waiting says what the node waits for until it serves, or why it serves no
+// unavailableReason says what the node waits for until it serves, or why it serves no
 // more.
-func (n *Node) waiting() string {
+func (n *Node) unavailableReason() string {
 	if err := n.Err(); err != nil {
 		return "this node stops itself: " + err.Error()
 	}
 	why := "it is starting"
-	if n.founder != nil && n.founder.Waiting() != "" {
-		why = n.founder.Waiting()
+	if n.bootstrapper != nil && n.bootstrapper.Waiting() != "" {
+		why = n.bootstrapper.Waiting()
 	}
 	if n.joiner != nil && n.joiner.Waiting() != "" {
 		why = n.joiner.Waiting()
@@ -190,7 +190,7 @@ func (n *Node) waiting() string {
 // hasJoined reports whether the node belongs to a cluster and has started the components of a member.
 func (n *Node) hasJoined() bool {
 	select {
-	case <-n.settled:
+	case <-n.joined:
 		return true
 	default:
 		return false
@@ -202,7 +202,7 @@ func (n *Node) checkJoined() error {
 	if n.hasJoined() {
 		return nil
 	}
-	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: n.waiting()}
+	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: n.unavailableReason()}
 }
 
 // halt is the halt.Func of everything in the node: it stops the node from

@@ -36,12 +36,12 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg.withDefaults(), started: time.Now(), bootID: rand.Uint64(), grpcHealth: grpchealth.NewServer(), inside: listener.NewInProcess(),
-		settled: make(chan struct{}), done: make(chan struct{}),
+		cfg: cfg.withDefaults(), started: time.Now(), bootID: rand.Uint64(), grpcHealth: grpchealth.NewServer(), inProcess: listener.NewInProcess(),
+		joined: make(chan struct{}), done: make(chan struct{}),
 	}
 	n.log, n.tracer = n.cfg.Logger, tracing.New(n.cfg.Traces)
 	n.cfg.warnInsecure(n.log)
-	n.service = service.New(n.waiting)
+	n.service = service.New(n.unavailableReason)
 	if err := n.open(ctx); err != nil {
 		return nil, errors.Join(err, n.Close(ctx))
 	}
@@ -57,7 +57,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openEncryption(ctx); err != nil {
 		return err
 	}
-	ports, err := whenNamed(ctx, n.log, func() (listener.Set, error) {
+	ports, err := retryUntilResolved(ctx, n.log, func() (listener.Set, error) {
 		return listener.Open(ctx, listener.Config{
 			Ports: n.cfg.Tuning.Ports, HTTPConnections: n.cfg.Tuning.HTTPConnections,
 			ClientAddr: n.cfg.ClientAddr, PeerAddr: n.cfg.PeerAddr, GossipAddr: n.cfg.GossipAddr, HTTPAddr: n.cfg.HTTPAddr,
@@ -71,7 +71,7 @@ func (n *Node) open(ctx context.Context) error {
 	}
 	n.clientAddr = n.cfg.advertised(ports.Client.Addr())
 	n.cfg.GossipAddr = ports.GossipAddr
-	n.peerAddr, err = whenNamed(ctx, n.log, func() (string, error) {
+	n.peerAddr, err = retryUntilResolved(ctx, n.log, func() (string, error) {
 		return n.cfg.advertisedPeer(ctx, ports.Peer.Addr(), !n.dir.Node().State().ClusterID.IsZero())
 	})
 	if err != nil {
@@ -87,18 +87,18 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.serve(ports); err != nil { //nolint:contextcheck // as above
 		return errors.Join(err, ports.Close())
 	}
-	n.recovering.Store(n.hasRecovered())
+	n.recovering.Store(n.hasRecoveryToken())
 	n.tasks.Go(n.run)
-	n.tasks.Go(n.watch)
+	n.tasks.Go(n.runSelfChecks)
 	n.tasks.Go(n.recordTrend)
 	n.tasks.Go(n.recoverAccess)
-	n.tasks.Go(n.foundAccess)
-	n.tasks.Go(func(ctx context.Context) { follow(ctx, n.secret, n.secret.told) })
+	n.tasks.Go(n.bootstrapAccess)
+	n.tasks.Go(func(ctx context.Context) { runReloader(ctx, n.secret, n.secret.reloadNow) })
 	if n.certificate != nil {
-		n.tasks.Go(func(ctx context.Context) { follow(ctx, n.certificate, nil) })
+		n.tasks.Go(func(ctx context.Context) { runReloader(ctx, n.certificate, nil) })
 	}
 	if n.encryption != nil {
-		n.tasks.Go(func(ctx context.Context) { follow(ctx, n.encryption, n.encryption.told) })
+		n.tasks.Go(func(ctx context.Context) { runReloader(ctx, n.encryption, n.encryption.reloadNow) })
 		n.tasks.Go(n.encryption.run)
 	}
 	n.log.Info("node started", "id", n.id, "client", n.clientAddr, "peer", n.peerAddr, "http", n.httpAddr)
@@ -112,14 +112,14 @@ func (n *Node) openDirectory() error {
 	if err != nil {
 		return err
 	}
-	n.dir, n.book = dir, membership.NewBook(dir.Node())
+	n.dir, n.addressBook = dir, membership.NewBook(dir.Node())
 	n.id = dir.Node().State().Node
 	n.log = n.log.With("node", n.id)
 	if mode := dir.Shared(); mode != 0 {
 		n.log.Warn("others than its owner can use the data directory; that is well if the platform has chosen its mode, as Kubernetes does for fsGroup",
 			"directory", dir.Path(), "mode", mode)
 	}
-	n.board, n.busiest, n.writes = condition.NewBoard(n.part("conditions")), monitor.NewHotAgents(), newWriteTimes()
+	n.board, n.hotAgents, n.writes = condition.NewBoard(n.componentLog("conditions")), monitor.NewHotAgents(), newWriteTimes()
 	// Before the engine: a damaged one can take long to open.
 	if err := consensus.CheckQuarantine(dir.FS(), dir.Path()); err != nil {
 		return err
@@ -127,18 +127,18 @@ func (n *Node) openDirectory() error {
 	if _, err := dir.EnsureBallast(); err != nil {
 		return halt.Wrap(halt.Directory, dir.Path(), err)
 	}
-	return dir.Require(n.cfg.files()...)
+	return dir.Require(n.cfg.requiredFiles()...)
 }
 
 func (n *Node) openMachine() error {
 	machine, err := fsm.Open(filepath.Join(n.dir.Path(), "state"), fsm.Options{
-		FS: n.dir.FS(), Logger: n.part("state"), Halt: n.halt, Keys: n.keys, CacheBytes: n.cfg.Tuning.CacheBytes, MemTableBytes: n.cfg.Tuning.MemTableBytes,
+		FS: n.dir.FS(), Logger: n.componentLog("state"), Halt: n.halt, Keys: n.keys, CacheBytes: n.cfg.Tuning.CacheBytes, MemTableBytes: n.cfg.Tuning.MemTableBytes,
 	})
 	n.machine = machine
 	if err != nil {
 		return err
 	}
-	n.guard, err = authz.New(authz.Config{View: machine.View, Newest: n.newest, HasLeader: n.hasLeader, Now: n.clusterTime, Logger: n.part("access")})
+	n.guard, err = authz.New(authz.Config{View: machine.View, Newest: n.waitLinearizable, HasLeader: n.hasLeader, Now: n.clusterTime, Logger: n.componentLog("access")})
 	return err
 }
 
@@ -153,14 +153,14 @@ func (n *Node) openPort(ports listener.Set) error {
 		CallOptions: []grpc.DialOption{
 			grpc.WithChainUnaryInterceptor(authz.Forward, n.tracer.Call), grpc.WithChainStreamInterceptor(authz.ForwardStream, n.tracer.CallStream),
 		},
-		Listener: ports.Peer, Secret: read.Value, OtherSecret: read.Other(), Logger: n.part("peer"), Resolve: n.book.Resolve,
+		Listener: ports.Peer, Secret: read.Value, OtherSecret: read.Other(), Logger: n.componentLog("peer"), Resolve: n.addressBook.Resolve,
 		Identity: func() peer.Identity {
 			id, _ := n.dir.Node().State().Identity()
 			return peer.Identity{ClusterID: id, NodeID: n.id, BootID: n.bootID}
 		},
 		Succeeds:    func(cluster [16]byte) bool { return cluster == n.machine.Info().Continues },
-		OnSucceeded: n.succeeded,
-		AllowRaft:   func(node string) bool { return n.built.Load() && n.roster.allowsRaft(node) },
+		OnSucceeded: n.onSuperseded,
+		AllowRaft:   func(node string) bool { return n.built.Load() && n.discovery.allowsRaft(node) },
 	}
 	if network := n.cfg.Tuning.Network; network != nil {
 		cfg.Dial = network.DialContext
@@ -188,10 +188,10 @@ func (n *Node) serve(ports listener.Set) error {
 		return err
 	}
 	n.limits = ratelimit.New(n.machine)
-	n.peers = listener.ServeGRPC(n.peersServer(), n.port.RPC())
-	n.connections = listener.LimitConns(ports.Client, n.part("clients"))
-	n.trail = n.startTrail()
-	n.clients = listener.ServeGRPC(n.clientServer(calls, secure...), n.connections, n.inside)
+	n.peerGRPC = listener.ServeGRPC(n.newPeerServer(), n.port.RPC())
+	n.connections = listener.LimitConns(ports.Client, n.componentLog("clients"))
+	n.auditLog = n.startAudit()
+	n.clientGRPC = listener.ServeGRPC(n.newClientServer(calls, secure...), n.connections, n.inProcess)
 	if n.certificate != nil {
 		ports.HTTP = listener.OptionalTLS(ports.HTTP, n.certificate.Certificate, n.cfg.TLSClientRequired)
 	}
@@ -207,20 +207,20 @@ func (n *Node) run(ctx context.Context) {
 		}
 		return
 	}
-	if err := n.belong(ctx); err != nil {
+	if err := n.startServing(ctx); err != nil {
 		n.halt(err)
 		return
 	}
 	n.log.Info("node belongs to the cluster")
 }
 
-// belong starts what only a member runs, and opens the node for clients.
-func (n *Node) belong(ctx context.Context) error {
+// startServing starts what only a member runs, and opens the node for clients.
+func (n *Node) startServing(ctx context.Context) error {
 	if err := n.openGossip(ctx); err != nil {
 		return err
 	}
 	n.requireAccess()
-	n.startMember() //nolint:contextcheck // what it starts lives until close
-	close(n.settled)
+	n.startMemberComponents() //nolint:contextcheck // what it starts lives until close
+	close(n.joined)
 	return nil
 }

@@ -25,14 +25,14 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// diary notes what a participant is asked for, by transaction.
-type diary struct {
+// callLog notes what a participant is asked for, by transaction.
+type callLog struct {
 	mu    sync.Mutex
 	lines map[string][]string // guarded by mu
 }
 
 // note returns how often something was noted of a transaction before.
-func (d *diary) note(id hawser.TxnID, format string, args ...any) int {
+func (d *callLog) note(id hawser.TxnID, format string, args ...any) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.lines == nil {
@@ -42,7 +42,7 @@ func (d *diary) note(id hawser.TxnID, format string, args ...any) int {
 	return len(d.lines[id.ID]) - 1
 }
 
-func (d *diary) of(id string) string {
+func (d *callLog) of(id string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return strings.Join(d.lines[id], ", ")
@@ -106,7 +106,7 @@ func TestParticipate_TriesUntilTheDeadline(t *testing.T) {
 	if _, err := other.Save(t.Context(), []byte("first")); err != nil {
 		t.Fatal(err)
 	}
-	calls := &diary{}
+	calls := &callLog{}
 	p := client.Participant{
 		Prepare: func(ctx context.Context, req client.TxnRequest) ([]byte, error) {
 			call := calls.note(req.ID, "prepare on %d", req.Head)

@@ -52,9 +52,9 @@ type (
 // that the real handlers take precedence.
 type unimplementedPeerServer struct{ peerpb.UnimplementedPeerServer }
 
-// peersServer returns the server of the peer port. Calls of clients that other
+// newPeerServer returns the server of the peer port. Calls of clients that other
 // nodes forward arrive there too.
-func (n *Node) peersServer() *grpc.Server {
+func (n *Node) newPeerServer() *grpc.Server {
 	path := &service.Path{Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer, Forwarded: true, Limits: n.limits.Forwarded()}
 	server := grpc.NewServer(append(n.port.ServerOptions(),
 		grpc.InTapHandle(service.Tap),
@@ -67,7 +67,7 @@ func (n *Node) peersServer() *grpc.Server {
 		catchupServer:    n.checkpoints,
 		digestServer:     digestServer{Checker: n.digests},
 		failoverServer:   failoverServer{Self: n.id, BootID: n.bootID, Detector: func() *failover.Detector { return n.detector }},
-		membershipServer: membershipServer{Bootstrapper: n.founder, JoinHandler: n.taker, Halt: n.halt},
+		membershipServer: membershipServer{Bootstrapper: n.bootstrapper, JoinHandler: n.joinHandler, Halt: n.halt},
 		readIndexServer:  readIndexServer{Indexer: n.reads, CurrentTerm: n.replica.Term},
 		scrubServer:      scrubServer{Scrubber: n.scrubber, Machine: n.machine},
 	})
@@ -94,12 +94,12 @@ func (n *Node) authorizePeer(ctx context.Context, method string) error {
 		if err := n.checkJoined(); err != nil {
 			return err
 		}
-		if caller := peer.CallerID(ctx); !n.roster.isMember(caller) {
+		if caller := peer.CallerID(ctx); !n.discovery.isMember(caller) {
 			return &hawser.Error{Code: hawser.CodeRefused, Op: "suspicion", Key: caller, Msg: "only members may ask"}
 		}
 		return nil
 	}
-	if caller := peer.CallerID(ctx); !n.roster.isMember(caller) {
+	if caller := peer.CallerID(ctx); !n.discovery.isMember(caller) {
 		return &hawser.Error{Code: hawser.CodePermissionDenied, Op: "fetch state", Key: caller, Msg: "is no member of the cluster, as far as this node knows"}
 	}
 	return nil
@@ -125,13 +125,13 @@ func (p *peerServer) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermRes
 	applied, _ := p.node.machine.Applied()
 	resp := &peerpb.TermResponse{
 		Node: p.node.id, Term: p.node.replica.Term(), Wall: p.node.cfg.Tuning.Wall.Now().UnixNano(), AppliedIndex: applied, LastIndex: p.node.replica.LastIndex(),
-		FeatureLevel: fsm.MaxLevel, HoldNanos: int64(p.node.holdLeft()),
+		FeatureLevel: fsm.MaxLevel, HoldNanos: int64(p.node.remainingHold()),
 		GossipAddress: p.node.gossipAddress(), ClientAddress: p.node.clientAddr, PeerAddress: p.node.peerAddr,
-		AppendMicros: uint64(get(p.node.replica, (*consensus.Replica).AppendTime).Microseconds()),
+		AppendMicros: uint64(fromRaft(p.node.replica, (*consensus.Replica).AppendTime).Microseconds()),
 	}
 	if s, ok := p.node.lastSpace.Load().(space); ok {
-		mark := p.node.disks.mark(s.total)
-		resp.FreeBytes, resp.TotalBytes, resp.MinFreeBytes = s.free, s.total, &mark
+		minFree := p.node.disks.minFree(s.total)
+		resp.FreeBytes, resp.TotalBytes, resp.MinFreeBytes = s.free, s.total, &minFree
 	}
 	return resp, nil
 }

@@ -29,30 +29,30 @@ import (
 // disk. It changes nothing and listens nowhere, so the node may run meanwhile. Ports that are
 // in use are then taken for the node's own.
 func (c Config) Check(ctx context.Context) []error {
-	var faults []error
+	var errs []error
 	if joined, ok := c.Validate().(interface{ Unwrap() []error }); ok {
-		faults = joined.Unwrap()
+		errs = joined.Unwrap()
 	}
 	c = c.withDefaults()
 	add := func(err error) {
 		if err != nil {
-			faults = append(faults, err)
+			errs = append(errs, err)
 		}
 	}
-	mayFound, canOpen := true, c.DataDir != ""
+	mayBootstrap, canOpen := true, c.DataDir != ""
 	if c.DataDir != "" && membership.CheckNodeName(c.Name) == nil {
-		state, there, err := membership.InspectDirectory(c.DataDir, c.Name, c.files()...)
-		mayFound, canOpen = err == nil && state.ClusterID.IsZero(), err == nil
+		state, existingDir, err := membership.InspectDirectory(c.DataDir, c.Name, c.requiredFiles()...)
+		mayBootstrap, canOpen = err == nil && state.ClusterID.IsZero(), err == nil
 		add(err)
-		if there != "" {
-			add(c.checkSpace(there))
+		if existingDir != "" {
+			add(c.checkSpace(existingDir))
 		}
 		if err == nil {
 			add(consensus.CheckQuarantine(disk.OS, c.DataDir))
 			add(c.checkEncryption(ctx, state))
 		}
 	}
-	if c.SecretFile != "" || canOpen && c.alone() { // else it has been told what is missing
+	if c.SecretFile != "" || canOpen && c.isStandalone() { // else it has been told what is missing
 		add(c.checkSecret())
 	}
 	if c.TLSCert != "" && c.TLSKey != "" {
@@ -63,28 +63,28 @@ func (c Config) Check(ctx context.Context) []error {
 		add(err)
 	}
 	add(c.Backup.check(ctx))
-	faults = append(faults, c.checkPorts(ctx)...)
-	if mayFound {
-		add(c.checkStartLine(ctx))
+	errs = append(errs, c.checkPorts(ctx)...)
+	if mayBootstrap {
+		add(c.checkInitialPeers(ctx))
 		add(c.checkAdminToken())
 	}
-	return faults
+	return errs
 }
 
 // checkSpace looks at the disk that has the directory there.
-func (c Config) checkSpace(there string) error {
-	free, total, err := disk.Space(disk.OS, there)
+func (c Config) checkSpace(existingDir string) error {
+	free, total, err := disk.Space(disk.OS, existingDir)
 	if err != nil {
 		return fmt.Errorf("free space: %w", err)
 	}
-	if mark := newDiskWatch(c.MinFreeDisk).mark(total); free < mark {
-		return fmt.Errorf("data directory %s: %d MiB are free, and below %d MiB the node counts as full; make room, or lower --min-free-disk", c.DataDir, free>>20, mark>>20)
+	if minFree := newDiskMonitor(c.MinFreeDisk).minFree(total); free < minFree {
+		return fmt.Errorf("data directory %s: %d MiB are free, and below %d MiB the node counts as full; make room, or lower --min-free-disk", c.DataDir, free>>20, minFree>>20)
 	}
 	return nil
 }
 
-// files are those that a node with a past must have.
-func (c Config) files() []string {
+// requiredFiles are those that a node with a past must have.
+func (c Config) requiredFiles() []string {
 	logFiles := "wal"
 	if c.LogStore == "boltdb" {
 		logFiles = "log.db"
@@ -122,9 +122,9 @@ func (c Config) checkCertificate(now time.Time) error {
 	return nil
 }
 
-// checkStartLine compares --bootstrap-expect with the addresses of a node that founds a
+// checkInitialPeers compares --bootstrap-expect with the addresses of a node that founds a
 // cluster.
-func (c Config) checkStartLine(ctx context.Context) error {
+func (c Config) checkInitialPeers(ctx context.Context) error {
 	bound, err := net.ResolveTCPAddr("tcp", c.PeerAddr)
 	if c.BootstrapExpect <= 0 || err != nil || bound.Port == 0 || c.AdvertiseHost == "" && listener.IsUnspecified(c.PeerAddr) {
 		return nil //nolint:nilerr // told elsewhere, or known only when the node runs
@@ -138,7 +138,7 @@ func (c Config) checkStartLine(ctx context.Context) error {
 }
 
 // checkPorts returns the errors that listen would return, without listening.
-func (c Config) checkPorts(ctx context.Context) (faults []error) {
+func (c Config) checkPorts(ctx context.Context) (errs []error) {
 	type port struct{ what, flag, addr string }
 	ports := []port{
 		{"client", "--client-addr", c.ClientAddr},
@@ -149,7 +149,7 @@ func (c Config) checkPorts(ctx context.Context) (faults []error) {
 	ports = slices.DeleteFunc(ports, func(p port) bool { return checkAddr(p.addr, true) != nil }) // Validate told
 	for i, p := range ports {
 		if j := slices.IndexFunc(ports[:i], func(q port) bool { return overlap(p.addr, q.addr) }); j >= 0 {
-			faults = append(faults, fmt.Errorf("%s address %s: its port is that of the %s address; choose another with %s", p.what, p.addr, ports[j].what, p.flag))
+			errs = append(errs, fmt.Errorf("%s address %s: its port is that of the %s address; choose another with %s", p.what, p.addr, ports[j].what, p.flag))
 			continue
 		}
 		err := listener.TryBind(ctx, p.addr)
@@ -157,10 +157,10 @@ func (c Config) checkPorts(ctx context.Context) (faults []error) {
 			continue
 		}
 		if err != nil {
-			faults = append(faults, listener.BindError(p.what, p.flag, err))
+			errs = append(errs, listener.BindError(p.what, p.flag, err))
 		}
 	}
-	return faults
+	return errs
 }
 
 // overlap reports whether two sockets cannot listen at a and b.

@@ -28,13 +28,13 @@ func TestCheck_OfANodeThatWorks(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	cfg := c.Config(0)
 	cfg.MinFreeDisk = -1 // the disk of whoever runs this may be full
-	if faults := cfg.Check(t.Context()); faults != nil {
-		t.Errorf("while it runs: %v", faults)
+	if errs := cfg.Check(t.Context()); errs != nil {
+		t.Errorf("while it runs: %v", errs)
 	}
 	c.Stop(0)
 	before := tree(t, cfg.DataDir)
-	if faults := cfg.Check(t.Context()); faults != nil {
-		t.Errorf("when it has stopped: %v", faults)
+	if errs := cfg.Check(t.Context()); errs != nil {
+		t.Errorf("when it has stopped: %v", errs)
 	}
 	if after := tree(t, cfg.DataDir); !maps.Equal(before, after) {
 		t.Errorf("the check has changed %v to %v", before, after)
@@ -83,8 +83,8 @@ func TestCheck_FindsEachMistake(t *testing.T) {
 		DataDir: filepath.Join(dir, "new", "data"), Name: "n1", BootstrapExpect: 1, MinFreeDisk: -1, TLSCert: cert, TLSKey: key,
 		ClientAddr: at(0), PeerAddr: at(1), GossipAddr: at(2), HTTPAddr: at(3),
 	}
-	if faults := right.Check(t.Context()); faults != nil {
-		t.Fatal(faults)
+	if errs := right.Check(t.Context()); errs != nil {
+		t.Fatal(errs)
 	}
 	for _, test := range []struct {
 		says    string
@@ -107,8 +107,8 @@ func TestCheck_FindsEachMistake(t *testing.T) {
 	} {
 		c := right
 		test.mistake(&c)
-		if faults := c.Check(t.Context()); len(faults) != 1 || !strings.Contains(faults[0].Error(), test.says) {
-			t.Errorf("want %q, got %d faults: %v", test.says, len(faults), faults)
+		if errs := c.Check(t.Context()); len(errs) != 1 || !strings.Contains(errs[0].Error(), test.says) {
+			t.Errorf("want %q, got %d faults: %v", test.says, len(errs), errs)
 		}
 	}
 	if _, err := os.Stat(filepath.Join(dir, "new")); !errors.Is(err, fs.ErrNotExist) {

@@ -16,7 +16,7 @@ import (
 // lost its disk before it founded it. With the coordinator's new self they
 // replace the promise, under raft that is really stopped and started again,
 // and found exactly one cluster.
-func TestCluster_FoundsOverAnOldPromise(t *testing.T) {
+func TestCluster_BootstrapsOverAnOldPromise(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.PrepareCluster(t, 3)

@@ -19,19 +19,19 @@ import (
 // what membership and propose need.
 type replica struct {
 	open func() (*consensus.Replica, error)
-	// failed is told when raft cannot be started again.
-	failed halt.Func
+	// halt is told when raft cannot be started again.
+	halt halt.Func
 	// proposer is paused while the leadership is handed over.
 	proposer *propose.Proposer
 
-	// starting is held while raft is started, before mu.
-	starting sync.Mutex
-	mu       sync.RWMutex
+	// startMu is held while raft is started, before mu.
+	startMu sync.Mutex
+	mu      sync.RWMutex
 	// raft is nil while it is quiesced; had is then what HasState said last.
-	raft *consensus.Replica
-	had  bool
-	// ended: raft is not started again.
-	ended bool
+	raft     *consensus.Replica
+	hadState bool
+	// shutDown: raft is not started again.
+	shutDown bool
 }
 
 var (
@@ -42,37 +42,37 @@ var (
 
 var errQuiesced = &hawser.Error{Code: hawser.CodeUnavailable, Msg: "raft is stopped while this node changes the cluster that it promised to found"}
 
-// now returns raft, nil while there is none.
-func (r *replica) now() *consensus.Replica {
+// current returns raft, nil while there is none.
+func (r *replica) current() *consensus.Replica {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.raft
 }
 
-// get returns what f makes of raft, or the zero value while there is none.
-func get[T any](r *replica, f func(*consensus.Replica) T) (v T) {
-	if raft := r.now(); raft != nil {
+// fromRaft returns what f makes of raft, or the zero value while there is none.
+func fromRaft[T any](r *replica, f func(*consensus.Replica) T) (v T) {
+	if raft := r.current(); raft != nil {
 		v = f(raft)
 	}
 	return v
 }
 
-func (r *replica) IsLeader() bool      { return get(r, (*consensus.Replica).IsLeader) }
-func (r *replica) Leader() string      { return get(r, (*consensus.Replica).Leader) }
-func (r *replica) Term() uint64        { return get(r, (*consensus.Replica).Term) }
-func (r *replica) CommitIndex() uint64 { return get(r, (*consensus.Replica).CommitIndex) }
-func (r *replica) LastIndex() uint64   { return get(r, (*consensus.Replica).LastIndex) }
+func (r *replica) IsLeader() bool      { return fromRaft(r, (*consensus.Replica).IsLeader) }
+func (r *replica) Leader() string      { return fromRaft(r, (*consensus.Replica).Leader) }
+func (r *replica) Term() uint64        { return fromRaft(r, (*consensus.Replica).Term) }
+func (r *replica) CommitIndex() uint64 { return fromRaft(r, (*consensus.Replica).CommitIndex) }
+func (r *replica) LastIndex() uint64   { return fromRaft(r, (*consensus.Replica).LastIndex) }
 
-// hold keeps the log from index on for a member that fetches the state.
-func (r *replica) hold(member string, index uint64) {
-	if raft := r.now(); raft != nil {
+// retainLog keeps the log from index on for a member that fetches the state.
+func (r *replica) retainLog(member string, index uint64) {
+	if raft := r.current(); raft != nil {
 		raft.Hold(member, index)
 	}
 }
 
 // lastEntry returns what an election compares, zeros while there is no raft.
 func (r *replica) lastEntry() (term, index uint64) {
-	if raft := r.now(); raft != nil {
+	if raft := r.current(); raft != nil {
 		return raft.LastEntry()
 	}
 	return 0, 0
@@ -80,16 +80,16 @@ func (r *replica) lastEntry() (term, index uint64) {
 
 // campaign has raft stand for election.
 func (r *replica) campaign(ctx context.Context, term uint64) error {
-	raft := r.now()
+	raft := r.current()
 	if raft == nil {
 		return errQuiesced
 	}
 	return raft.Campaign(ctx, term)
 }
 
-// reach returns the ends of the log, 0 while there is none.
-func (r *replica) reach() (first, last uint64) {
-	if raft := r.now(); raft != nil {
+// logRange returns the ends of the log, 0 while there is none.
+func (r *replica) logRange() (first, last uint64) {
+	if raft := r.current(); raft != nil {
 		return raft.Reach()
 	}
 	return 0, 0
@@ -97,7 +97,7 @@ func (r *replica) reach() (first, last uint64) {
 
 // Configuration returns the latest configuration.
 func (r *replica) Configuration() membership.Configuration {
-	c := get(r, (*consensus.Replica).Configuration)
+	c := fromRaft(r, (*consensus.Replica).Configuration)
 	out := membership.Configuration{Index: c.Index, Servers: make([]membership.Server, len(c.Servers))}
 	for i, s := range c.Servers {
 		out.Servers[i] = membership.Server(s)
@@ -106,15 +106,15 @@ func (r *replica) Configuration() membership.Configuration {
 }
 
 // voters returns the ids of the voters of the latest configuration.
-func (r *replica) voters() []string { return get(r, (*consensus.Replica).Voters) }
+func (r *replica) voters() []string { return fromRaft(r, (*consensus.Replica).Voters) }
 
 // Propose hands one entry to raft.
 func (r *replica) Propose(data []byte) error {
-	return r.change(func(raft *consensus.Replica) error { return raft.Propose(data) })
+	return r.withRaft(func(raft *consensus.Replica) error { return raft.Propose(data) })
 }
 
-func (r *replica) change(f func(*consensus.Replica) error) error {
-	raft := r.now()
+func (r *replica) withRaft(f func(*consensus.Replica) error) error {
+	raft := r.current()
 	if raft == nil {
 		return errQuiesced
 	}
@@ -123,29 +123,29 @@ func (r *replica) change(f func(*consensus.Replica) error) error {
 
 // AddStandby implements membership.Raft.
 func (r *replica) AddStandby(ctx context.Context, id string) error {
-	return r.change(func(raft *consensus.Replica) error { return raft.AddStandby(ctx, id) })
+	return r.withRaft(func(raft *consensus.Replica) error { return raft.AddStandby(ctx, id) })
 }
 
 // Promote implements membership.Raft.
 func (r *replica) Promote(ctx context.Context, id string, prevIndex uint64) error {
-	return r.change(func(raft *consensus.Replica) error { return raft.Promote(ctx, id, prevIndex) })
+	return r.withRaft(func(raft *consensus.Replica) error { return raft.Promote(ctx, id, prevIndex) })
 }
 
 // Remove implements membership.Raft.
 func (r *replica) Remove(ctx context.Context, id string, prevIndex uint64) error {
-	return r.change(func(raft *consensus.Replica) error { return raft.Remove(ctx, id, prevIndex) })
+	return r.withRaft(func(raft *consensus.Replica) error { return raft.Remove(ctx, id, prevIndex) })
 }
 
 // Demote implements membership.Raft.
 func (r *replica) Demote(ctx context.Context, id string, prevIndex uint64) error {
-	return r.change(func(raft *consensus.Replica) error { return raft.Demote(ctx, id, prevIndex) })
+	return r.withRaft(func(raft *consensus.Replica) error { return raft.Demote(ctx, id, prevIndex) })
 }
 
 // Transfer implements membership.Raft. Once there is a voter that can take over,
 // new commands are sent elsewhere, and those under way end first, so that the
 // hand-over leaves no outcome unknown.
 func (r *replica) Transfer(ctx context.Context, id string) error {
-	return r.change(func(raft *consensus.Replica) error {
+	return r.withRaft(func(raft *consensus.Replica) error {
 		to, err := raft.Successor(ctx, id)
 		if err != nil {
 			return err
@@ -163,22 +163,22 @@ func (r *replica) HasState() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if r.raft == nil {
-		return r.had
+		return r.hadState
 	}
 	return r.raft.HasState()
 }
 
 // Bootstrap implements membership.Replica.
 func (r *replica) Bootstrap(voters []string) error {
-	return r.change(func(raft *consensus.Replica) error { return raft.Bootstrap(voters) })
+	return r.withRaft(func(raft *consensus.Replica) error { return raft.Bootstrap(voters) })
 }
 
 // start opens raft, unless the node has ended it.
 func (r *replica) start() error {
-	r.starting.Lock()
-	defer r.starting.Unlock()
+	r.startMu.Lock()
+	defer r.startMu.Unlock()
 	r.mu.RLock()
-	ended := r.ended
+	ended := r.shutDown
 	r.mu.RUnlock()
 	if ended {
 		return nil
@@ -193,14 +193,14 @@ func (r *replica) start() error {
 	return nil
 }
 
-// end stops raft for good, also if somebody who quiesced it is about to start
+// shutdown stops raft for good, also if somebody who quiesced it is about to start
 // it again.
-func (r *replica) end(ctx context.Context) error {
-	r.starting.Lock()
+func (r *replica) shutdown(ctx context.Context) error {
+	r.startMu.Lock()
 	r.mu.Lock()
-	r.ended = true
+	r.shutDown = true
 	r.mu.Unlock()
-	r.starting.Unlock()
+	r.startMu.Unlock()
 	return r.close(ctx)
 }
 
@@ -216,7 +216,7 @@ func (r *replica) close(ctx context.Context) error {
 	err := raft.Close(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.had = raft.HasState()
+	r.hadState = raft.HasState()
 	return err
 }
 
@@ -227,27 +227,27 @@ func (r *replica) Quiesce(ctx context.Context) (resume func(), err error) {
 	}
 	return func() {
 		if err := r.start(); err != nil {
-			r.failed(err)
+			r.halt(err)
 		}
 	}, nil
 }
 
 func (n *Node) openRaft() (*consensus.Replica, error) {
 	cfg := n.raftConfig()
-	cfg.Streams = consensus.StreamsOf(recalling{n.port.Raft(), n.roster})
+	cfg.Streams = consensus.StreamsOf(checkedDialer{n.port.Raft(), n.discovery})
 	return consensus.Open(cfg)
 }
 
 func (n *Node) raftConfig() consensus.Config {
 	return consensus.Config{
 		ID: n.id, Dir: n.dir.Path(), FS: n.dir.FS(), LogStore: n.cfg.LogStore, Machine: timedMachine{n.machine, n.writes}, Keys: n.keys,
-		Logger: n.part("raft"), Halt: n.halt, Timeouts: n.cfg.Tuning.Raft, Retention: n.retention(),
-		OnApplied:       n.applied,
+		Logger: n.componentLog("raft"), Halt: n.halt, Timeouts: n.cfg.Tuning.Raft, Retention: n.retention(),
+		OnApplied:       n.onApplied,
 		OnAppend:        n.writes.appended,
-		OnSwapped:       n.swapped,
+		OnSwapped:       n.onStateReplaced,
 		OnLeadership:    func(l consensus.Leadership) { n.proposer.OnLeadership(propose.Leadership(l)) },
-		OnConfiguration: n.configured,
+		OnConfiguration: n.onConfiguration,
 		OnOffer:         n.catchUp.OnOffer,
-		Sound:           n.sound,
+		Sound:           n.checkStateHealthy,
 	}
 }

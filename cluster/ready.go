@@ -15,31 +15,31 @@ import (
 )
 
 const (
-	// watchEvery is how often the node looks after itself, hurryEvery the
+	// selfCheckInterval is how often the node looks after itself, unreadyCheckInterval the
 	// same until it is ready.
-	watchEvery = time.Second
-	hurryEvery = 50 * time.Millisecond
-	// ballastEvery is how often it looks at the ballast file.
-	ballastEvery = 30 * time.Second
-	// ballastFloor is the free space below which it is looked at each time.
-	ballastFloor = 64 << 20
+	selfCheckInterval    = time.Second
+	unreadyCheckInterval = 50 * time.Millisecond
+	// ballastCheckInterval is how often it looks at the ballast file.
+	ballastCheckInterval = 30 * time.Second
+	// ballastMinFreeBytes is the free space below which it is looked at each time.
+	ballastMinFreeBytes = 64 << 20
 )
 
-// watch keeps the node's readiness, free space and metadata up to date.
-func (n *Node) watch(ctx context.Context) {
-	var told gossip.Meta
+// runSelfChecks keeps the node's readiness, free space and metadata up to date.
+func (n *Node) runSelfChecks(ctx context.Context) {
+	var published gossip.Meta
 	ballast := time.Now()
 	for {
-		n.look(ctx, &told)
-		if time.Since(ballast) > ballastEvery || n.shortOfSpace() {
+		n.selfCheck(ctx, &published)
+		if time.Since(ballast) > ballastCheckInterval || n.lowOnSpace() {
 			ballast = time.Now()
 			if _, err := n.dir.EnsureBallast(); err != nil {
 				n.log.Warn("ballast file", "error", err)
 			}
 		}
-		every := watchEvery
+		every := selfCheckInterval
 		if !n.isReady.Load() {
-			every = hurryEvery
+			every = unreadyCheckInterval
 		}
 		timer := time.NewTimer(every)
 		select {
@@ -55,10 +55,10 @@ func (n *Node) watch(ctx context.Context) {
 	}
 }
 
-func (n *Node) look(ctx context.Context, told *gossip.Meta) {
+func (n *Node) selfCheck(ctx context.Context, published *gossip.Meta) {
 	if s, err := n.space(); err == nil {
 		n.lastSpace.Store(s)
-		n.lookAtDisks(s)
+		n.checkDisks(s)
 	}
 	if !n.hasJoined() {
 		n.setReady(false)
@@ -68,37 +68,37 @@ func (n *Node) look(ctx context.Context, told *gossip.Meta) {
 		n.halt(err)
 		return
 	}
-	if m := n.meta(); worthTelling(m, *told) {
+	if m := n.gossipMeta(); metaChanged(m, *published) {
 		n.pool.Load().Update(m)
-		*told = m
+		*published = m
 	}
-	n.lookForConditions()
+	n.checkConditions()
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	begun := time.Now()
+	start := time.Now()
 	ready := n.Ready(ctx) == nil
 	n.setReady(ready)
 	if !ready {
-		begun = time.Time{}
+		start = time.Time{}
 	}
-	n.guard.CaughtUp(begun)
+	n.guard.CaughtUp(start)
 }
 
-// shortOfSpace reports whether so little is free that the ballast has to be
+// lowOnSpace reports whether so little is free that the ballast has to be
 // given up at once, so that the log can still be cut.
-func (n *Node) shortOfSpace() bool {
+func (n *Node) lowOnSpace() bool {
 	s, known := n.lastSpace.Load().(space)
-	return known && s.free < ballastFloor
+	return known && s.free < ballastMinFreeBytes
 }
 
-// worthTelling reports whether next differs from what the others were told by
+// metaChanged reports whether next differs from what the others were told by
 // more than noise.
-func worthTelling(next, told gossip.Meta) bool {
+func metaChanged(next, published gossip.Meta) bool {
 	const step = 64 << 20
-	if next.FreeBytes/step == told.FreeBytes/step {
-		next.FreeBytes = told.FreeBytes
+	if next.FreeBytes/step == published.FreeBytes/step {
+		next.FreeBytes = published.FreeBytes
 	}
-	return next != told
+	return next != published
 }
 
 func (n *Node) setReady(ready bool) {
@@ -134,8 +134,8 @@ func (n *Node) Ready(ctx context.Context) error {
 	return n.guard.CheckOn()
 }
 
-// newest returns when the machine has all that the cluster had when it was called.
-func (n *Node) newest(ctx context.Context) error {
+// waitLinearizable returns when the machine has all that the cluster had when it was called.
+func (n *Node) waitLinearizable(ctx context.Context) error {
 	if err := n.checkJoined(); err != nil {
 		return err
 	}

@@ -18,45 +18,45 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// renewEvery is how often the files are looked at that may change while a node runs.
-const renewEvery = 10 * time.Second
+// reloadInterval is how often the files are looked at that may change while a node runs.
+const reloadInterval = 10 * time.Second
 
-// renewable is something that a node reads from such files.
-type renewable interface {
-	// renew takes up files that have changed. After an error nothing is changed.
-	renew(ctx context.Context) (changed bool, err error)
-	// tell logs what renew has returned.
-	tell(changed bool, err error)
+// reloader is something that a node reads from such files.
+type reloader interface {
+	// reload takes up files that have changed. After an error nothing is changed.
+	reload(ctx context.Context) (changed bool, err error)
+	// logReload logs what renew has returned.
+	logReload(changed bool, err error)
 }
 
-// follow renews r until ctx ends, and at once when it is told to. It logs an error once.
-func follow(ctx context.Context, r renewable, told <-chan struct{}) {
-	ticker := time.NewTicker(renewEvery)
+// runReloader renews r until ctx ends, and at once when it is told to. It logs an error once.
+func runReloader(ctx context.Context, r reloader, trigger <-chan struct{}) {
+	ticker := time.NewTicker(reloadInterval)
 	defer ticker.Stop()
-	said := ""
+	lastErr := ""
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-		case <-told:
-			said = ""
+		case <-trigger:
+			lastErr = ""
 		}
-		changed, err := r.renew(ctx)
+		changed, err := r.reload(ctx)
 		if err == nil {
-			said = ""
-		} else if said != err.Error() {
-			said = err.Error()
+			lastErr = ""
+		} else if lastErr != err.Error() {
+			lastErr = err.Error()
 		} else {
 			continue
 		}
-		r.tell(changed, err)
+		r.logReload(changed, err)
 	}
 }
 
-// isPiped reports whether one of the paths is a pipe, as <(command) of a shell is: it has its
+// isPipe reports whether one of the paths is a pipe, as <(command) of a shell is: it has its
 // content once, and to read it again could take for ever.
-func isPiped(paths ...string) bool {
+func isPipe(paths ...string) bool {
 	return slices.ContainsFunc(paths, func(path string) bool {
 		info, err := disk.OS.Stat(path)
 		return err == nil && info.Mode()&os.ModeNamedPipe != 0
@@ -68,13 +68,13 @@ func isPiped(paths ...string) bool {
 func (n *Node) Reload() {
 	n.log.Info("told to reload: the certificate for clients, the cluster secret and the encryption key are read again; other flags need a restart")
 	if n.certificate != nil {
-		n.certificate.tell(n.certificate.readAgain())
+		n.certificate.logReload(n.certificate.reloadFiles())
 	}
 	if n.encryption != nil {
-		n.encryption.reload()
+		n.encryption.requestReload()
 	}
 	select {
-	case n.secret.told <- struct{}{}:
+	case n.secret.reloadNow <- struct{}{}:
 	default: // it is about to be read
 	}
 }
@@ -96,25 +96,25 @@ func (n *Node) clientTLS() ([]grpc.ServerOption, error) {
 	if err != nil {
 		return nil, fmt.Errorf("client TLS: %w", err)
 	}
-	n.certificate = &certificate{Certificate: loaded, certFile: n.cfg.TLSCert, keyFile: n.cfg.TLSKey, caFile: n.cfg.TLSClientCA, log: n.part("clients")}
+	n.certificate = &certificate{Certificate: loaded, certFile: n.cfg.TLSCert, keyFile: n.cfg.TLSKey, caFile: n.cfg.TLSClientCA, log: n.componentLog("clients")}
 	return []grpc.ServerOption{grpc.Creds(loaded.GRPCCredentials(n.cfg.TLSClientRequired))}, nil
 }
 
-// renew implements renewable.
-func (c *certificate) renew(context.Context) (changed bool, err error) { return c.readAgain() }
+// reload implements renewable.
+func (c *certificate) reload(context.Context) (changed bool, err error) { return c.reloadFiles() }
 
-// readAgain reloads the files, unless one of them is a pipe. It then closes the connections whose
+// reloadFiles reloads the files, unless one of them is a pipe. It then closes the connections whose
 // client certificates are no longer valid.
-func (c *certificate) readAgain() (changed bool, err error) {
-	if !isPiped(c.certFile, c.keyFile) && (c.caFile == "" || !isPiped(c.caFile)) {
+func (c *certificate) reloadFiles() (changed bool, err error) {
+	if !isPipe(c.certFile, c.keyFile) && (c.caFile == "" || !isPipe(c.caFile)) {
 		changed, err = c.Reload()
 	}
 	c.CloseInvalid()
 	return changed, err
 }
 
-// tell implements renewable.
-func (c *certificate) tell(changed bool, err error) {
+// logReload implements renewable.
+func (c *certificate) logReload(changed bool, err error) {
 	switch {
 	case err != nil:
 		c.log.Warn("the certificate for clients cannot be read again, and stays as it was",

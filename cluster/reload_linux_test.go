@@ -14,7 +14,7 @@ import (
 
 // Claim: what came by a pipe, as <(command) of a shell gives it, is not read again: the node
 // would wait for ever for somebody who writes, also when it is told to stop.
-func TestRenewable_LeavesPipes(t *testing.T) {
+func TestReloader_SkipsPipes(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
@@ -22,8 +22,8 @@ func TestRenewable_LeavesPipes(t *testing.T) {
 	n := &Node{}
 	s := &secret{node: n, path: pipe}
 	s.current.Store(&peer.Secret{Value: []byte("x")})
-	for _, r := range []renewable{s, &certificate{Certificate: &listener.Certificate{}, certFile: pipe, keyFile: pipe}} {
-		if changed, err := r.renew(t.Context()); changed || err != nil {
+	for _, r := range []reloader{s, &certificate{Certificate: &listener.Certificate{}, certFile: pipe, keyFile: pipe}} {
+		if changed, err := r.reload(t.Context()); changed || err != nil {
 			t.Errorf("%T: changed %v, %v", r, changed, err)
 		}
 	}

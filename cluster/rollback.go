@@ -33,16 +33,16 @@ import (
 // last copy in its directory.
 
 const (
-	// marksEvery is how often the node notes how far the others are.
-	marksEvery = time.Second
-	// recallPatience is for how long a member is refused that can reach this node and
+	// progressInterval is how often the node notes how far the others are.
+	progressInterval = time.Second
+	// rollbackCheckTimeout is for how long a member is refused that can reach this node and
 	// cannot be asked.
-	recallPatience = 5 * time.Second
+	rollbackCheckTimeout = 5 * time.Second
 )
 
-// updateMarks notes how far the others are, and asks those that have not told yet.
-func (r *roster) updateMarks(ctx context.Context) {
-	n, gossiped := r.node, r.node.members()
+// updateProgress notes how far the others are, and asks those that have not told yet.
+func (r *discovery) updateProgress(ctx context.Context) {
+	n, gossiped := r.node, r.node.gossipMembers()
 	var ids []string
 	for _, s := range r.node.replica.Configuration().Servers {
 		ids = append(ids, s.ID)
@@ -50,71 +50,71 @@ func (r *roster) updateMarks(ctx context.Context) {
 	others := async.Except(ids, n.id)
 	for _, id := range others {
 		if m := gossiped[id]; m.Liveness == gossip.Alive && m.MetaKnown {
-			r.marks.Learn(id, membership.Mark{Index: m.Meta.AppliedIndex, Term: m.Meta.Term})
+			r.progress.Learn(id, membership.Mark{Index: m.Meta.AppliedIndex, Term: m.Meta.Term})
 		}
-		if f, told := r.node.tracker.Follower(id); told {
-			r.marks.Learn(id, membership.Mark{Index: f.AppliedIndex})
+		if f, known := r.node.tracker.Follower(id); known {
+			r.progress.Learn(id, membership.Mark{Index: f.AppliedIndex})
 		}
 	}
 	// Errors do not matter: raft asks again when it needs the member.
-	async.PollAll(ctx, askTime, others, func(ctx context.Context, id string) (struct{}, error) { return struct{}{}, r.recall(ctx, id) })
+	async.PollAll(ctx, peerCallTimeout, others, func(ctx context.Context, id string) (struct{}, error) { return struct{}{}, r.checkRollback(ctx, id) })
 	if len(ids) > 0 {
-		r.marks.Retain(ids)
+		r.progress.Retain(ids)
 	}
-	err := r.marks.Save()
-	if err != nil && !r.unsaved {
-		n.part("membership").Warn("what other members have acknowledged is not kept", "error", err)
+	err := r.progress.Save()
+	if err != nil && !r.saveFailed {
+		n.componentLog("membership").Warn("what other members have acknowledged is not kept", "error", err)
 	}
-	r.unsaved = err != nil
+	r.saveFailed = err != nil
 }
 
-// hasRecalled reports whether member has told what it remembers, or cannot be asked for too long.
-func (r *roster) hasRecalled(member string) bool {
-	if r.recall(r.loops.Context(), member) == nil {
+// passesRollbackCheck reports whether member has told what it remembers, or cannot be asked for too long.
+func (r *discovery) passesRollbackCheck(member string) bool {
+	if r.checkRollback(r.loops.Context(), member) == nil {
 		return true
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	since, known := r.refused[member]
+	since, known := r.refusedSince[member]
 	if !known {
-		r.refused[member] = time.Now()
+		r.refusedSince[member] = time.Now()
 	}
-	return known && time.Since(since) > recallPatience && r.node.Err() == nil
+	return known && time.Since(since) > rollbackCheckTimeout && r.node.Err() == nil
 }
 
-// recall returns nil once member has told what it remembers of this node, and that is
+// checkRollback returns nil once member has told what it remembers of this node, and that is
 // not more than the node has.
-func (r *roster) recall(ctx context.Context, member string) error {
+func (r *discovery) checkRollback(ctx context.Context, member string) error {
 	r.mu.Lock()
-	recalled := r.recalled[member]
+	recalled := r.checked[member]
 	r.mu.Unlock()
 	if recalled {
 		return nil
 	}
-	raft := r.node.replica.now()
+	raft := r.node.replica.current()
 	if raft == nil {
 		return errQuiesced
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, peerCallTimeout)
 	defer cancel()
 	index, term := raft.Committed()
 	answer, err := peer.Call(ctx, r.node.port, member, peerpb.PeerClient.Recall, &peerpb.RecallRequest{CommittedIndex: index, CommittedTerm: term}, grpc.WaitForReady(true))
 	if err != nil && hawser.CodeOf(err) != hawser.CodeUnimplemented { // a node of 4d792ae remembers nothing
 		return err
 	}
-	if err := r.checkRecalled(member, raft, answer); err != nil {
+	if err := r.compareProgress(member, raft, answer); err != nil {
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.recalled[member] = true
-	delete(r.refused, member)
+	r.checked[member] = true
+	delete(r.refusedSince, member)
 	return nil
 }
 
-// checkRecalled compares what member said with what this node has, and stops the node if it
+// compareProgress compares what member said with what this node has, and stops the node if it
 // must not go on.
-func (r *roster) checkRecalled(member string, raft *consensus.Replica, answer *peerpb.RecallResponse) error {
+func (r *discovery) compareProgress(member string, raft *consensus.Replica, answer *peerpb.RecallResponse) error {
 	known := membership.Mark{Index: answer.GetIndex(), Term: answer.GetTerm()}
 	applied, _ := r.node.machine.Applied()
 	own := membership.Mark{Index: max(raft.LastIndex(), applied), Term: raft.Term()}
@@ -126,7 +126,7 @@ func (r *roster) checkRecalled(member string, raft *consensus.Replica, answer *p
 		err = consensus.Contradicted(dir, fmt.Sprintf("entry %d of term %d is committed here, and at %s entry %d of term %d is",
 			index, term, member, answer.GetOtherIndex(), answer.GetOtherTerm()))
 	case own.Behind(known):
-		err = rolledBack(dir, member, own, known)
+		err = rolledBackError(dir, member, own, known)
 	default:
 		return nil
 	}
@@ -134,7 +134,7 @@ func (r *roster) checkRecalled(member string, raft *consensus.Replica, answer *p
 	return err
 }
 
-func rolledBack(dir, member string, own, known membership.Mark) error {
+func rolledBackError(dir, member string, own, known membership.Mark) error {
 	return &halt.Error{
 		Reason: halt.RolledBack, Where: dir,
 		Err: fmt.Errorf("%s knows that this node had log entry %d and was in term %d, and it has entry %d and is in term %d: the directory, or the whole machine, was put back from a copy",
@@ -146,28 +146,28 @@ func rolledBack(dir, member string, own, known membership.Mark) error {
 
 // Recall implements peerpb.PeerServer.
 func (p *peerServer) Recall(ctx context.Context, req *peerpb.RecallRequest) (*peerpb.RecallResponse, error) {
-	raft := p.node.replica.now()
+	raft := p.node.replica.current()
 	if raft == nil {
 		return nil, errQuiesced
 	}
 	caller := peer.CallerID(ctx)
-	known := p.node.roster.marks.Of(caller)
+	known := p.node.discovery.progress.Of(caller)
 	resp := &peerpb.RecallResponse{Index: known.Index, Term: known.Term}
 	resp.OtherIndex, resp.OtherTerm = raft.Contradicts(req.GetCommittedIndex(), req.GetCommittedTerm())
 	return resp, nil
 }
 
-// recalling opens raft streams only to members that have told what they remember.
-type recalling struct {
+// checkedDialer opens raft streams only to members that have told what they remember.
+type checkedDialer struct {
 	*peer.RaftStreams
-	roster *roster
+	discovery *discovery
 }
 
-var _ consensus.Dialer = recalling{}
+var _ consensus.Dialer = checkedDialer{}
 
 // Dial implements consensus.Dialer.
-func (s recalling) Dial(member string, timeout time.Duration) (net.Conn, error) {
-	if err := s.roster.recall(s.roster.loops.Context(), member); err != nil {
+func (s checkedDialer) Dial(member string, timeout time.Duration) (net.Conn, error) {
+	if err := s.discovery.checkRollback(s.discovery.loops.Context(), member); err != nil {
 		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "ask what the member remembers of this node", Key: member, Err: err}
 	}
 	return s.RaftStreams.Dial(member, timeout)

@@ -24,18 +24,18 @@ type secret struct {
 	node  *Node
 	files disk.FS
 	path  string
-	// told has capacity 1 and asks for the file to be read.
-	told    chan struct{}
-	current atomic.Pointer[peer.Secret]
-	// isShared says that gossip has the keys of current. Only renew uses it.
-	isShared bool
+	// reloadNow has capacity 1 and asks for the file to be read.
+	reloadNow chan struct{}
+	current   atomic.Pointer[peer.Secret]
+	// gossipUpdated says that gossip has the keys of current. Only renew uses it.
+	gossipUpdated bool
 	// ignored is the string for whyIgnored.
 	ignored atomic.Value
 }
 
 // openSecret reads the secret. A node that starts alone makes one.
 func (n *Node) openSecret() (*secret, error) {
-	s := &secret{node: n, files: disk.OS, path: n.cfg.SecretFile, told: make(chan struct{}, 1)}
+	s := &secret{node: n, files: disk.OS, path: n.cfg.SecretFile, reloadNow: make(chan struct{}, 1)}
 	if s.path == "" {
 		s.files, s.path = n.dir.FS(), filepath.Join(n.dir.Path(), "secret")
 		if _, err := s.files.Stat(s.path); errors.Is(err, os.ErrNotExist) {
@@ -66,31 +66,31 @@ func (s *secret) warn() {
 	}
 }
 
-var errStranger = errors.New("it has none of the secrets that this node uses, and no other member accepts it, so it would cut the node off; " +
+var errUnknownSecret = errors.New("it has none of the secrets that this node uses, and no other member accepts it, so it would cut the node off; " +
 	"to change the secret, first add the next one to the file of every node, as a second line")
 
-// renew implements renewable.
-func (s *secret) renew(ctx context.Context) (changed bool, err error) {
-	changed, err = s.take(ctx)
+// reload implements renewable.
+func (s *secret) reload(ctx context.Context) (changed bool, err error) {
+	changed, err = s.load(ctx)
 	why := ""
 	if err != nil {
 		why = err.Error()
 	}
 	s.ignored.Store(why)
-	return changed, errors.Join(err, s.share())
+	return changed, errors.Join(err, s.updateGossipKeys())
 }
 
-// whyIgnored says why the node did not take up its file the last time, "" if it did.
-func (s *secret) whyIgnored() string {
+// ignoredReason says why the node did not take up its file the last time, "" if it did.
+func (s *secret) ignoredReason() string {
 	why, _ := s.ignored.Load().(string)
 	return why
 }
 
-// take takes up the file. The others are met before connections close and gossip
+// load takes up the file. The others are met before connections close and gossip
 // forgets a key, so that they know which secrets this node takes.
-func (s *secret) take(ctx context.Context) (changed bool, err error) {
+func (s *secret) load(ctx context.Context) (changed bool, err error) {
 	now := s.current.Load()
-	if isPiped(s.path) {
+	if isPipe(s.path) {
 		return false, nil
 	}
 	read, err := peer.ReadSecretOn(s.files, s.path)
@@ -99,24 +99,24 @@ func (s *secret) take(ctx context.Context) (changed bool, err error) {
 		return false, err
 	case read.Equal(*now):
 		return false, nil
-	case !read.Meets(*now) && !s.node.isWelcome(ctx, read):
-		return false, errStranger
+	case !read.Meets(*now) && !s.node.maySwitchSecret(ctx, read):
+		return false, errUnknownSecret
 	}
 	s.current.Store(&read)
-	s.isShared = false
+	s.gossipUpdated = false
 	s.node.port.SetSecret(read.Value, read.Other())
-	s.node.meet(ctx)
+	s.node.announceSecret(ctx)
 	s.node.port.DropOutdated()
 	return true, nil
 }
 
-// share gives gossip the keys that are made of the secret, once it runs.
-func (s *secret) share() error {
+// updateGossipKeys gives gossip the keys that are made of the secret, once it runs.
+func (s *secret) updateGossipKeys() error {
 	pool := s.node.pool.Load()
-	if s.isShared || pool == nil {
+	if s.gossipUpdated || pool == nil {
 		return nil
 	}
-	s.isShared = true
+	s.gossipUpdated = true
 	return pool.SetKeys(s.gossipKeys())
 }
 
@@ -129,8 +129,8 @@ func (s *secret) gossipKeys() (key, other []byte) {
 	return peer.GossipKey(now.Value), other
 }
 
-// tell implements renewable.
-func (s *secret) tell(changed bool, err error) {
+// logReload implements renewable.
+func (s *secret) logReload(changed bool, err error) {
 	log := s.node.log
 	switch {
 	case err != nil:
@@ -145,13 +145,13 @@ func (s *secret) tell(changed bool, err error) {
 	}
 }
 
-// meetTime bounds the handshakes with all members after a change of the secret.
-const meetTime = 30 * time.Second
+// announceTimeout bounds the handshakes with all members after a change of the secret.
+const announceTimeout = 30 * time.Second
 
-// meet has every other member learn which secrets this node has.
-func (n *Node) meet(ctx context.Context) {
+// announceSecret has every other member learn which secrets this node has.
+func (n *Node) announceSecret(ctx context.Context) {
 	// A member that is away learns them when it is back.
-	async.PollAll(ctx, meetTime, n.otherMembers(), func(ctx context.Context, id string) (struct{}, error) {
+	async.PollAll(ctx, announceTimeout, n.otherMemberIDs(), func(ctx context.Context, id string) (struct{}, error) {
 		line, err := n.port.DialLine(ctx, id)
 		if err == nil {
 			line.Close()
@@ -160,19 +160,19 @@ func (n *Node) meet(ctx context.Context) {
 	})
 }
 
-// isWelcome reports whether the node may change to secrets that are all new to it: another member
+// maySwitchSecret reports whether the node may change to secrets that are all new to it: another member
 // has one of them, so the file is no mistake, or there is no other member to lose.
-func (n *Node) isWelcome(ctx context.Context, read peer.Secret) bool {
-	others, port := n.otherMembers(), n.port
-	accepts := async.PollAll(ctx, meetTime, others, func(ctx context.Context, id string) (bool, error) {
+func (n *Node) maySwitchSecret(ctx context.Context, read peer.Secret) bool {
+	others, port := n.otherMemberIDs(), n.port
+	accepts := async.PollAll(ctx, announceTimeout, others, func(ctx context.Context, id string) (bool, error) {
 		return port.TrySecret(ctx, id, read.Value) || read.Other() != nil && port.TrySecret(ctx, id, read.Other()), nil
 	})
 	return len(others) == 0 || slices.ContainsFunc(others, func(id string) bool { return accepts[id] })
 }
 
-// otherMembers returns the ids in the configuration, except this node. Unlike roster.others it leaves
+// otherMemberIDs returns the ids in the configuration, except this node. Unlike roster.others it leaves
 // out members that only other nodes have named.
-func (n *Node) otherMembers() (ids []string) {
+func (n *Node) otherMemberIDs() (ids []string) {
 	for _, member := range n.replica.Configuration().Servers {
 		if member.ID != n.id {
 			ids = append(ids, member.ID)
@@ -181,7 +181,7 @@ func (n *Node) otherMembers() (ids []string) {
 	return ids
 }
 
-// strangers returns the members that refuse the secret of this node.
-func (n *Node) strangers() []string {
-	return slices.DeleteFunc(n.otherMembers(), func(id string) bool { return !n.port.RefusesSecret(id) })
+// secretRefusedBy returns the members that refuse the secret of this node.
+func (n *Node) secretRefusedBy() []string {
+	return slices.DeleteFunc(n.otherMemberIDs(), func(id string) bool { return !n.port.RefusesSecret(id) })
 }

@@ -108,7 +108,7 @@ func TestNode_TakesASecretThatAMemberHas(t *testing.T) {
 		refusedBy := func(i, members int) {
 			t.Helper()
 			c.Eventually(fmt.Sprintf("%d members refuse node %d", members, i), func() error {
-				if got := cluster.Strangers(c.Node(i)); len(got) != members {
+				if got := cluster.SecretRefusedBy(c.Node(i)); len(got) != members {
 					return fmt.Errorf("%v do", got)
 				}
 				return nil

@@ -20,37 +20,37 @@ import (
 )
 
 const (
-	// maxMessage is the largest message of a client, and streamWindow what a
+	// maxRequestBytes is the largest message of a client, and streamWindow what a
 	// stream may send ahead of it. A save with all that goes inline takes three
 	// fifths of a message; what is longer is streamed.
-	maxMessage   = 512 << 10
-	streamWindow = 512 << 10
+	maxRequestBytes = 512 << 10
+	streamWindow    = 512 << 10
 	// connWindow bounds the bytes that the streams of one connection send ahead together,
 	// before the node has taken it off the line; it does not wait for any of
 	// them to be read, so that none of them can hold up the others.
 	connWindow = 4 << 20
-	// maxAnswer is above the largest page of a list.
-	maxAnswer = 4 << 20
+	// maxResponseBytes is above the largest page of a list.
+	maxResponseBytes = 4 << 20
 	// streamWorkers are goroutines that stay, with their stacks grown, from
 	// call to call; calls beyond them get goroutines of their own.
 	streamWorkers = 256
 )
 
-// clientServer returns the server of the client port. It has goroutines from
+// newClientServer returns the server of the client port. It has goroutines from
 // the start, which end only when it served and was stopped.
-func (n *Node) clientServer(calls *callMetrics, secure ...grpc.ServerOption) *grpc.Server {
+func (n *Node) newClientServer(calls *callMetrics, secure ...grpc.ServerOption) *grpc.Server {
 	admitted := listener.NewAdmission()
 	path := &service.Path{
 		Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer,
-		Limits: n.limits, Trail: n.trail, AwaitArchive: n.cfg.AwaitArchive,
+		Limits: n.limits, Trail: n.auditLog, AwaitArchive: n.cfg.AwaitArchive,
 		Observe: func(method string, code hawser.Code, took time.Duration) {
 			calls.observe(method, code, took)
 			n.trend.Observe(method, code, took)
 		},
 	}
 	server := grpc.NewServer(append([]grpc.ServerOption{
-		grpc.MaxRecvMsgSize(maxMessage),
-		grpc.MaxSendMsgSize(maxAnswer),
+		grpc.MaxRecvMsgSize(maxRequestBytes),
+		grpc.MaxSendMsgSize(maxResponseBytes),
 		grpc.StaticStreamWindowSize(streamWindow),
 		grpc.StaticConnWindowSize(connWindow),
 		grpc.MaxConcurrentStreams(listener.MaxStreamsPerConn),
@@ -63,11 +63,11 @@ func (n *Node) clientServer(calls *callMetrics, secure ...grpc.ServerOption) *gr
 		grpc.ChainUnaryInterceptor(admitted.Unary, path.Unary),
 		grpc.ChainStreamInterceptor(admitted.Stream, path.Stream, admitted.FairShare()),
 	}, secure...)...)
-	n.exchanges = mux.NewServer(admitted, path.Unary)
+	n.muxServer = mux.NewServer(admitted, path.Unary)
 	n.service.Register(server)
-	n.service.Register(n.exchanges)
+	n.service.Register(n.muxServer)
 	hawserv1.RegisterWatchServer(server, n.service)
-	hawserv1.RegisterCallsServer(server, n.exchanges)
+	hawserv1.RegisterCallsServer(server, n.muxServer)
 	grpc_health_v1.RegisterHealthServer(server, n.grpcHealth)
 	return server
 }
@@ -75,7 +75,7 @@ func (n *Node) clientServer(calls *callMetrics, secure ...grpc.ServerOption) *gr
 // DialClient connects to the port for clients from within the process. The connection is in
 // plain text also where that port has TLS. The HTTP API reaches its node this way.
 func (n *Node) DialClient(ctx context.Context) (net.Conn, error) {
-	conn, err := n.inside.DialContext(ctx)
+	conn, err := n.inProcess.DialContext(ctx)
 	if err != nil {
 		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "connect", Key: n.id, Msg: "this node has stopped", Err: err}
 	}

@@ -24,14 +24,14 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// chat is the receiver of a webhook. It answers no request while hangs is set.
-type chat struct {
+// webhookReceiver is the receiver of a webhook. It answers no request while hangs is set.
+type webhookReceiver struct {
 	hangs atomic.Bool
 	mu    sync.Mutex
 	lines []string
 }
 
-func (c *chat) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+func (c *webhookReceiver) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	var m struct{ Text string }
 	if err := json.NewDecoder(r.Body).Decode(&m); err != nil || c.hangs.Load() {
 		<-r.Context().Done()
@@ -42,7 +42,7 @@ func (c *chat) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	c.lines = append(c.lines, m.Text)
 }
 
-func (c *chat) has(want ...string) func() error {
+func (c *webhookReceiver) has(want ...string) func() error {
 	return func() error {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -57,7 +57,7 @@ func (c *chat) has(want ...string) func() error {
 // condition, and the next leader posts only what the receiver has not taken.
 func TestSignals_SurviveTheLeader(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
-		file, receiver := filepath.Join(t.TempDir(), "webhook"), &chat{}
+		file, receiver := filepath.Join(t.TempDir(), "webhook"), &webhookReceiver{}
 		c := simtest.PrepareCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.WebhookFile = file }))
 		listener, err := c.Config(0).Tuning.Ports.Listen(t.Context(), "tcp", "127.0.0.1:0")
 		if err != nil {

@@ -233,7 +233,7 @@ func (l *latencies) quantiles() (n int, p50, p99 time.Duration) {
 // one takes that only ever held those, within two minutes, and saves beside
 // that stay quick. A few small agents here; HAWSER_SPACE=1000x1000 measures
 // agents and versions, on three nodes, and says what it found.
-func TestCluster_RetentionGivesSpaceBack(t *testing.T) {
+func TestCluster_RetentionFreesSpace(t *testing.T) {
 	testutil.Long(t)
 	nodes, agents, versions, size, limit := 1, 40, 150, 40<<10, 2.0
 	options := []hawsertest.Option{hawsertest.WithConfig(func(cfg *cluster.Config) {

@@ -141,7 +141,7 @@ func damageLargestTable(t *testing.T, dir string) {
 
 // A node that stopped itself says so to whoever calls it, and not that it
 // waits for a cluster.
-func TestNode_HaltedNodeSaysSo(t *testing.T) {
+func TestNode_HaltedNodeReportsIt(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	cluster.Halt(c.Node(0), errors.New("the disk is gone"))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)

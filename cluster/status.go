@@ -17,20 +17,20 @@ import (
 	"github.com/hawserdb/hawser/gossip"
 )
 
-// describe is the node's own view of itself and of the cluster.
-func (n *Node) describe() *hawserv1.StatusResponse {
-	n.lookForConditions()
+// status is the node's own view of itself and of the cluster.
+func (n *Node) status() *hawserv1.StatusResponse {
+	n.checkConditions()
 	leader := n.replica.Leader()
-	gossiped := n.members()
+	gossiped := n.gossipMembers()
 	applied, _ := n.machine.Applied()
 	info := n.machine.Info()
 	resp := &hawserv1.StatusResponse{
 		Ready: n.isReady.Load(), CommitIndex: n.replica.CommitIndex(), AppliedIndex: applied, FeatureLevel: info.Level,
-		StartedAt: timestamppb.New(n.started), Agents: info.Agents, Notes: n.notes(),
+		StartedAt: timestamppb.New(n.started), Agents: info.Agents, Notes: n.statusNotes(),
 		Conditions: monitor.StatusConditions(n.board),
 	}
 	resp.LastTerm, resp.LastIndex = n.replica.lastEntry()
-	if leaderless := n.roster.leaderless(); leaderless > 0 {
+	if leaderless := n.discovery.leaderless(); leaderless > 0 {
 		resp.Leaderless = durationpb.New(leaderless)
 	}
 	if backup := n.cfg.Backup; backup.To != nil {
@@ -49,7 +49,7 @@ func (n *Node) describe() *hawserv1.StatusResponse {
 		}
 	}
 	for _, s := range n.replica.Configuration().Servers {
-		m := n.member(s, gossiped[s.ID])
+		m := n.memberStatus(s, gossiped[s.ID])
 		m.Leader = s.ID == leader
 		if s.ID == n.id {
 			resp.Self = m
@@ -57,18 +57,18 @@ func (n *Node) describe() *hawserv1.StatusResponse {
 		resp.Members = append(resp.Members, m)
 	}
 	if resp.GetSelf() == nil {
-		resp.Self = n.member(membership.Server{ID: n.id}, gossiped[n.id])
+		resp.Self = n.memberStatus(membership.Server{ID: n.id}, gossiped[n.id])
 		resp.Self.Role = hawserv1.Role_ROLE_UNSPECIFIED
 	}
 	return resp
 }
 
-func (n *Node) notes() []string {
+func (n *Node) statusNotes() []string {
 	notes := append(n.controller.Notes(), n.checkpoints.Notes()...)
 	return append(notes, n.detector.Notes()...)
 }
 
-func (n *Node) member(s membership.Server, g gossip.Member) *hawserv1.Member {
+func (n *Node) memberStatus(s membership.Server, g gossip.Member) *hawserv1.Member {
 	m := &hawserv1.Member{
 		Id: s.ID, Name: membership.NodeName(s.ID), Role: hawserv1.Role_ROLE_STANDBY, GossipAddress: g.GossipAddress,
 		PeerAddress: g.Meta.PeerAddress, ClientAddress: g.Meta.ClientAddress, HttpAddress: g.Meta.HTTPAddress,
@@ -86,12 +86,12 @@ func (n *Node) member(s membership.Server, g gossip.Member) *hawserv1.Member {
 		m.Liveness = hawserv1.Liveness_LIVENESS_LEFT
 	}
 	if m.GetPeerAddress() == "" {
-		m.PeerAddress, _ = n.book.Resolve(s.ID)
+		m.PeerAddress, _ = n.addressBook.Resolve(s.ID)
 	}
 	if s.ID == n.id {
 		m.AppliedIndex, _ = n.machine.Applied()
 	}
-	if f, told := n.tracker.Follower(s.ID); told {
+	if f, known := n.tracker.Follower(s.ID); known {
 		m.AppliedIndex = max(m.GetAppliedIndex(), f.AppliedIndex)
 	}
 	return m
@@ -104,6 +104,6 @@ func (n *Node) compact(ctx context.Context) (service.Disk, error) {
 		return service.Disk{}, err
 	}
 	m, err := n.machine.Metrics()
-	stats := get(n.replica, (*consensus.Replica).Stats)
+	stats := fromRaft(n.replica, (*consensus.Replica).Stats)
 	return service.Disk{Engine: int64(m.DiskBytes), Log: stats.LogBytes, LogAppended: stats.AppendedBytes}, err
 }

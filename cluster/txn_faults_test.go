@@ -74,7 +74,7 @@ func TestTransact_CoordinatorDies(t *testing.T) {
 					t.Fatal(err)
 				}
 				t.Cleanup(func() { _ = c.Close() })
-				id, calls := fmt.Sprint("t", after), &diary{}
+				id, calls := fmt.Sprint("t", after), &callLog{}
 				names := []string{id + "-a", id + "-b", id + "-c"}
 				for i, name := range names {
 					if _, err := c.Agent(name).Save(t.Context(), []byte("before")); err != nil {

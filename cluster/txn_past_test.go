@@ -18,7 +18,7 @@ import (
 // Claim: a participant with something to do elsewhere is told what was decided after the
 // transaction is over, too: its database may have failed over to an older copy. Its id is free
 // for another transaction all the same.
-func TestTxnOf_RemembersWhatIsOver(t *testing.T) {
+func TestTxnOf_RemembersFinishedTransactions(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1).Client()

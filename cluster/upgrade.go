@@ -13,9 +13,9 @@ import (
 // HoldUntilFinished is the [Config.HoldUpgrade] that only "hawser cluster finish-upgrade" ends.
 const HoldUntilFinished = monitor.HoldUntilFinished
 
-// holdLeft returns for how much longer this node wants the feature level to stay as it is. Each node
+// remainingHold returns for how much longer this node wants the feature level to stay as it is. Each node
 // counts from its own start, so that neither a wrong clock nor a new leader ends a hold early.
-func (n *Node) holdLeft() time.Duration {
+func (n *Node) remainingHold() time.Duration {
 	if n.cfg.HoldUpgrade == HoldUntilFinished {
 		return HoldUntilFinished
 	}
@@ -28,8 +28,8 @@ func (n *Node) upgrade() *monitor.Upgrade {
 	if u.Level == fsm.MaxLevel {
 		return u
 	}
-	u.Add(n.id, fsm.MaxLevel, n.holdLeft())
-	for _, m := range n.others() {
+	u.Add(n.id, fsm.MaxLevel, n.remainingHold())
+	for _, m := range n.followers() {
 		if m.Responsive {
 			u.Add(m.ID, m.Last.FeatureLevel, m.Last.Hold)
 		} else {

@@ -12,7 +12,7 @@ import (
 func TestNode_HoldLeft(t *testing.T) {
 	for hold, want := range map[time.Duration]time.Duration{0: 0, 4 * time.Hour: 0, 8 * time.Hour: 3 * time.Hour, HoldUntilFinished: HoldUntilFinished} {
 		n := &Node{cfg: Config{HoldUpgrade: hold}, started: time.Now().Add(-5 * time.Hour)}
-		if got := n.holdLeft(); got.Round(time.Hour) != want.Round(time.Hour) {
+		if got := n.remainingHold(); got.Round(time.Hour) != want.Round(time.Hour) {
 			t.Errorf("a hold of %v has %v left after 5h", hold, got)
 		}
 	}

@@ -41,10 +41,10 @@ const (
 	restoreWeight = 4
 )
 
-// maxArrival is within what the first message of a call has to arrive whole.
+// firstMessageTimeout is within what the first message of a call has to arrive whole.
 // Otherwise calls that sent only their headers would hold all places, for
 // nothing.
-const maxArrival = 20 * time.Second
+const firstMessageTimeout = 20 * time.Second
 
 // Streams that stay are counted apart once their handler runs, or the watchers
 // would leave no room for calls. A watch or observation has brought its only
@@ -53,8 +53,8 @@ const maxArrival = 20 * time.Second
 const (
 	maxWatches    = 20_000
 	maxKeepAlives = 4_096
-	// maxExchanges are one for each connection, and some that are about to end.
-	maxExchanges = 2 * maxClients
+	// maxMuxStreams are one for each connection, and some that are about to end.
+	maxMuxStreams = 2 * maxClients
 )
 
 // MaxStreamsPerConn is the limit on the gRPC streams of one connection. A program has one connection,
@@ -66,20 +66,20 @@ const MaxStreamsPerConn = maxWatches + maxCalls
 // before a byte of its message is read, until its stream ends.
 type Admission struct {
 	limit, shortLimit   int64
-	arrival             time.Duration
+	firstMessageTimeout time.Duration
 	calls, shortCalls   atomic.Int64
 	watches, keepAlives atomic.Int64
-	exchanges           atomic.Int64
+	muxStreams          atomic.Int64
 }
 
 // NewAdmission returns an Admission with the default limits.
 func NewAdmission() *Admission {
-	return &Admission{limit: maxCalls, shortLimit: maxShortCalls, arrival: maxArrival}
+	return &Admission{limit: maxCalls, shortLimit: maxShortCalls, firstMessageTimeout: firstMessageTimeout}
 }
 
-// standing returns the counter of a method whose streams stay, with its limit;
+// longLived returns the counter of a method whose streams stay, with its limit;
 // nil for others.
-func (a *Admission) standing(method string) (counter *atomic.Int64, limit int64) {
+func (a *Admission) longLived(method string) (counter *atomic.Int64, limit int64) {
 	switch method {
 	case hawserv1.Watch_Watch_FullMethodName, hawserv1.Coordination_Observe_FullMethodName,
 		hawserv1.Transactions_Transact_FullMethodName, hawserv1.Transactions_Participate_FullMethodName,
@@ -88,33 +88,33 @@ func (a *Admission) standing(method string) (counter *atomic.Int64, limit int64)
 	case hawserv1.Coordination_KeepAlive_FullMethodName:
 		return &a.keepAlives, maxKeepAlives
 	case hawserv1.Calls_Exchange_FullMethodName:
-		return &a.exchanges, maxExchanges
+		return &a.muxStreams, maxMuxStreams
 	}
 	return nil, 0
 }
 
-var errAdmission error = &hawser.Error{
+var errTooManyCalls error = &hawser.Error{
 	Code: hawser.CodeOverloaded, Op: "call", Msg: "this node works on as many calls as it can; repeat it after a while, or at another node",
 }
 
-// placeKey is the context key of the place of a call.
-type placeKey struct{}
+// slotKey is the context key of the place of a call.
+type slotKey struct{}
 
-// place is held by one call.
-type place struct {
+// slot is held by one call.
+type slot struct {
 	arrived func() bool // its first message is there
 	release func()      // it is counted no more
 	ended   func()      // its connection has one call less
 }
 
-func placeOf(ctx context.Context) place {
-	if p, ok := ctx.Value(placeKey{}).(place); ok {
+func slotOf(ctx context.Context) slot {
+	if p, ok := ctx.Value(slotKey{}).(slot); ok {
 		return p
 	}
-	return place{arrived: func() bool { return false }, release: func() {}, ended: func() {}} // a health watch is not counted
+	return slot{arrived: func() bool { return false }, release: func() {}, ended: func() {}} // a health watch is not counted
 }
 
-func (p place) end() {
+func (p slot) end() {
 	p.release()
 	p.ended()
 }
@@ -135,13 +135,13 @@ func (a *Admission) Tap(ctx context.Context, call *tap.Info) (context.Context, e
 	if a.calls.Add(1) > a.limit {
 		a.calls.Add(-1)
 		conn.end()
-		return nil, wire.ToStatus(errAdmission, wire.Leader{})
+		return nil, wire.ToStatus(errTooManyCalls, wire.Leader{})
 	}
 	gone := sync.OnceFunc(conn.end)
 	ctx, end := context.WithCancel(ctx) // ends with the stream at the latest
-	late := time.AfterFunc(a.arrival, end)
+	timeout := time.AfterFunc(a.firstMessageTimeout, end)
 	ended := context.AfterFunc(ctx, func() {
-		late.Stop()
+		timeout.Stop()
 		a.calls.Add(-1)
 		gone()
 	})
@@ -150,13 +150,13 @@ func (a *Admission) Tap(ctx context.Context, call *tap.Info) (context.Context, e
 			a.calls.Add(-1)
 		}
 	}
-	return service.Tap(context.WithValue(ctx, placeKey{}, place{arrived: late.Stop, release: release, ended: gone}), call)
+	return service.Tap(context.WithValue(ctx, slotKey{}, slot{arrived: timeout.Stop, release: release, ended: gone}), call)
 }
 
 // unary ends the count of a call that was answered, without the goroutine
 // that the end of its context would take.
 func (a *Admission) Unary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	p := placeOf(ctx)
+	p := slotOf(ctx)
 	p.arrived()
 	defer p.end()
 	return handler(ctx, req)
@@ -164,14 +164,14 @@ func (a *Admission) Unary(ctx context.Context, req any, _ *grpc.UnaryServerInfo,
 
 // stream is unary for streaming calls.
 func (a *Admission) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	p := placeOf(stream.Context())
-	if counter, limit := a.standing(info.FullMethod); counter != nil {
+	p := slotOf(stream.Context())
+	if counter, limit := a.longLived(info.FullMethod); counter != nil {
 		defer counter.Add(-1)
 		if counter.Add(1) > limit {
-			return wire.ToStatus(errAdmission, wire.Leader{})
+			return wire.ToStatus(errTooManyCalls, wire.Leader{})
 		}
 		defer p.ended()
-		return handler(srv, &arriving{ServerStream: stream, once: sync.OnceFunc(func() {
+		return handler(srv, &firstMessageStream{ServerStream: stream, once: sync.OnceFunc(func() {
 			p.arrived()
 			p.release() // a stream that stays no longer counts as a call
 			if info.FullMethod == hawserv1.Calls_Exchange_FullMethodName {
@@ -180,19 +180,19 @@ func (a *Admission) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 		})})
 	}
 	defer p.end()
-	return handler(srv, &arriving{ServerStream: stream, once: sync.OnceFunc(func() { p.arrived() })})
+	return handler(srv, &firstMessageStream{ServerStream: stream, once: sync.OnceFunc(func() { p.arrived() })})
 }
 
 // shares returns the interceptor that keeps one identity from taking all streams that stay. It comes
 // after the caller is known.
 func (a *Admission) FairShare() grpc.StreamServerInterceptor {
 	const weight = 9 // an identity alone gets nine tenths
-	places := map[*atomic.Int64]*flowcontrol.Places{&a.watches: flowcontrol.NewPlaces(maxWatches, weight), &a.keepAlives: flowcontrol.NewPlaces(maxKeepAlives, weight)}
+	semaphores := map[*atomic.Int64]*flowcontrol.Places{&a.watches: flowcontrol.NewPlaces(maxWatches, weight), &a.keepAlives: flowcontrol.NewPlaces(maxKeepAlives, weight)}
 	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-		counter, _ := a.standing(info.FullMethod)
-		if p, identity := places[counter], auth.From(stream.Context()).Identity; p != nil && identity != "" {
+		counter, _ := a.longLived(info.FullMethod)
+		if p, identity := semaphores[counter], auth.From(stream.Context()).Identity; p != nil && identity != "" {
 			if !p.Take(identity, 1) {
-				return errShare
+				return errTooManyStreams
 			}
 			defer p.Release(identity, 1)
 		}
@@ -200,7 +200,7 @@ func (a *Admission) FairShare() grpc.StreamServerInterceptor {
 	}
 }
 
-var errShare error = &hawser.Error{
+var errTooManyStreams error = &hawser.Error{
 	Code: hawser.CodeOverloaded, Op: "call", Msg: "this node keeps as many of your streams open as it may; end some, or use another node",
 }
 
@@ -210,23 +210,23 @@ func (a *Admission) Begin(ctx context.Context, method string) error {
 	if err := conn.begin(method); err != nil {
 		return wire.ToStatus(err, wire.Leader{})
 	}
-	if counter, weight, limit := a.counted(method); counter.Add(weight) > limit {
+	if counter, weight, limit := a.counterFor(method); counter.Add(weight) > limit {
 		a.End(ctx, method)
-		return wire.ToStatus(errAdmission, wire.Leader{})
+		return wire.ToStatus(errTooManyCalls, wire.Leader{})
 	}
 	return nil
 }
 
 // End implements mux.Admission.
 func (a *Admission) End(ctx context.Context, method string) {
-	counter, weight, _ := a.counted(method)
+	counter, weight, _ := a.counterFor(method)
 	counter.Add(-weight)
 	connOf(ctx).end()
 }
 
-// counted returns the counter of a call that came with others, what it counts there, and the limit.
-func (a *Admission) counted(method string) (counter *atomic.Int64, weight, limit int64) {
-	counter, limit = a.standing(method)
+// counterFor returns the counter of a call that came with others, what it counts there, and the limit.
+func (a *Admission) counterFor(method string) (counter *atomic.Int64, weight, limit int64) {
+	counter, limit = a.longLived(method)
 	switch {
 	case counter != nil:
 		return counter, 1, limit
@@ -236,15 +236,15 @@ func (a *Admission) counted(method string) (counter *atomic.Int64, weight, limit
 	return &a.shortCalls, 1, a.shortLimit
 }
 
-// arriving is a stream that tells once when its first message was received.
-type arriving struct {
+// firstMessageStream is a stream that tells once when its first message was received.
+type firstMessageStream struct {
 	grpc.ServerStream
 
 	once func()
 }
 
 // RecvMsg implements grpc.ServerStream.
-func (s *arriving) RecvMsg(m any) error {
+func (s *firstMessageStream) RecvMsg(m any) error {
 	err := s.ServerStream.RecvMsg(m)
 	s.once()
 	return err

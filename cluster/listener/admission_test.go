@@ -65,7 +65,7 @@ func waitForCalls(t *testing.T, a *Admission, calls int64) {
 // back off on; a call counts until it is answered, given up or cut off, and
 // half-sent calls, which no handler ever sees, count too.
 func TestAdmission_BoundsCallsUnderWay(t *testing.T) {
-	a := &Admission{limit: 2, arrival: time.Minute}
+	a := &Admission{limit: 2, firstMessageTimeout: time.Minute}
 	b := &blocking{entered: make(chan struct{}, 8), leave: make(chan struct{})}
 	server := grpc.NewServer(grpc.InTapHandle(a.Tap), grpc.ChainUnaryInterceptor(a.Unary))
 	grpc_health_v1.RegisterHealthServer(server, b)
@@ -122,7 +122,7 @@ func (s *stalled) Restore(_ *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 
 // Streams count like other calls, until they end in one way or the other.
 func TestAdmission_CountsStreams(t *testing.T) {
-	a := &Admission{limit: 2, arrival: time.Minute}
+	a := &Admission{limit: 2, firstMessageTimeout: time.Minute}
 	s := &stalled{entered: make(chan struct{}, 8), leave: make(chan struct{})}
 	server := grpc.NewServer(grpc.InTapHandle(a.Tap), grpc.ChainStreamInterceptor(a.Stream))
 	hawserv1.RegisterStateServer(server, s)
@@ -167,8 +167,8 @@ func (w *watching) Watch(_ *hawserv1.WatchRequest, stream grpc.ServerStreamingSe
 
 // Streams that stay are no calls once they have begun: any number of watchers,
 // up to a limit of their own, leaves the places for calls free.
-func TestAdmission_WatchersAreNoCalls(t *testing.T) {
-	a := &Admission{limit: 2, arrival: time.Minute}
+func TestAdmission_WatchesDoNotCountAsCalls(t *testing.T) {
+	a := &Admission{limit: 2, firstMessageTimeout: time.Minute}
 	w := &watching{entered: make(chan struct{}, 8)}
 	server := grpc.NewServer(grpc.InTapHandle(a.Tap), grpc.ChainStreamInterceptor(a.Stream))
 	hawserv1.RegisterWatchServer(server, w)
@@ -208,7 +208,7 @@ func TestAdmission_WatchersAreNoCalls(t *testing.T) {
 // Calls of which no message ever comes do not keep their places, unary ones and
 // streams; one whose message came keeps its place for as long as it takes.
 func TestAdmission_HeadersAlone(t *testing.T) {
-	a := &Admission{limit: 3, arrival: 100 * time.Millisecond}
+	a := &Admission{limit: 3, firstMessageTimeout: 100 * time.Millisecond}
 	b := &blocking{entered: make(chan struct{}, 8), leave: make(chan struct{})}
 	server := grpc.NewServer(grpc.InTapHandle(a.Tap), grpc.ChainUnaryInterceptor(a.Unary), grpc.ChainStreamInterceptor(a.Stream))
 	grpc_health_v1.RegisterHealthServer(server, b)
@@ -276,7 +276,7 @@ func TestAdmission_SharesStreams(t *testing.T) {
 	opened := 0
 	var more func() error
 	more = func() error {
-		if opened++; errors.Is(open("greedy", more), errShare) {
+		if opened++; errors.Is(open("greedy", more), errTooManyStreams) {
 			if err := open("other", func() error { return nil }); err != nil {
 				t.Errorf("another identity: %v", err)
 			}

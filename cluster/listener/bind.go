@@ -56,7 +56,7 @@ func bind(ip netip.Addr, port int) error {
 		return fmt.Errorf("socket for %s: %w", ip, err)
 	}
 	defer closeSocket(socket)
-	if err := shareSocket(socket); err != nil {
+	if err := reuseAddr(socket); err != nil {
 		return err
 	}
 	if err := syscall.Bind(socket, address); err != nil {

@@ -9,8 +9,8 @@ import "syscall"
 
 func closeSocket(socket int) { _ = syscall.Close(socket) }
 
-// shareSocket lets a socket have an address whose last connections are being forgotten, as
+// reuseAddr lets a socket have an address whose last connections are being forgotten, as
 // the listeners of Go do.
-func shareSocket(socket int) error {
+func reuseAddr(socket int) error {
 	return syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1)
 }

@@ -7,5 +7,5 @@ import "syscall"
 
 func closeSocket(socket syscall.Handle) { _ = syscall.Closesocket(socket) }
 
-// shareSocket does nothing: here the option would let two listen at one address.
-func shareSocket(syscall.Handle) error { return nil }
+// reuseAddr does nothing: here the option would let two listen at one address.
+func reuseAddr(syscall.Handle) error { return nil }

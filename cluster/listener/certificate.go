@@ -25,10 +25,10 @@ type Certificate struct {
 	// caFile has the authorities; empty: clients are asked for no certificate.
 	caFile  string
 	current atomic.Pointer[tls.Certificate]
-	// authorities is nil without a caFile.
-	authorities atomic.Pointer[x509.CertPool]
-	// shown are the connections of clients that have shown a certificate.
-	shown certified
+	// clientCAs is nil without a caFile.
+	clientCAs atomic.Pointer[x509.CertPool]
+	// conns are the connections of clients that have shown a certificate.
+	conns certConns
 
 	mu sync.Mutex // held while the files are read, by nobody whom a client waits for
 }
@@ -43,7 +43,7 @@ func LoadCertificate(certFile, keyFile, caFile string) (*Certificate, error) {
 
 // config returns how a server speaks TLS with clients, in one of the protocols. If
 // isRequired, it refuses clients without a certificate; it always refuses those with a wrong one.
-func (c *Certificate) config(isRequired bool, protocols ...string) *tls.Config {
+func (c *Certificate) config(requireClientCert bool, protocols ...string) *tls.Config {
 	cfg := &tls.Config{
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.current.Load(), nil },
 		MinVersion:     tls.VersionTLS12, NextProtos: protocols,
@@ -53,13 +53,13 @@ func (c *Certificate) config(isRequired bool, protocols ...string) *tls.Config {
 	}
 	cfg.SessionTicketsDisabled = true // else a client comes back without its certificate being verified
 	cfg.ClientAuth = tls.VerifyClientCertIfGiven
-	if isRequired {
+	if requireClientCert {
 		cfg.ClientAuth = tls.RequireAndVerifyClientCert
 	}
 	now := cfg.Clone()
 	cfg.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		now := now.Clone()
-		now.ClientCAs = c.authorities.Load()
+		now.ClientCAs = c.clientCAs.Load()
 		return now, nil
 	}
 	return cfg
@@ -75,12 +75,12 @@ func (c *Certificate) Reload() (changed bool, err error) {
 		return false, err
 	}
 	if c.caFile != "" {
-		authorities, err := tlsutil.Pool(c.caFile)
+		pool, err := tlsutil.Pool(c.caFile)
 		if err != nil {
 			return false, err
 		}
-		if now := c.authorities.Load(); now == nil || !now.Equal(authorities) {
-			c.authorities.Store(authorities)
+		if now := c.clientCAs.Load(); now == nil || !now.Equal(pool) {
+			c.clientCAs.Store(pool)
 			changed = true
 		}
 	}
@@ -91,14 +91,14 @@ func (c *Certificate) Reload() (changed bool, err error) {
 	return changed, nil
 }
 
-// isGood reports whether a client could show its certificates now.
-func (c *Certificate) isGood(shown []*x509.Certificate) bool {
+// isValidChain reports whether a client could show its certificates now.
+func (c *Certificate) isValidChain(chain []*x509.Certificate) bool {
 	others := x509.NewCertPool()
-	for _, other := range shown[1:] {
+	for _, other := range chain[1:] {
 		others.AddCert(other)
 	}
-	_, err := shown[0].Verify(x509.VerifyOptions{
-		Roots: c.authorities.Load(), Intermediates: others, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	_, err := chain[0].Verify(x509.VerifyOptions{
+		Roots: c.clientCAs.Load(), Intermediates: others, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	return err == nil
 }
@@ -107,79 +107,79 @@ func (c *Certificate) isGood(shown []*x509.Certificate) bool {
 func (c *Certificate) Leaf() *x509.Certificate { return c.current.Load().Leaf }
 
 // CloseInvalid closes the connections whose client certificates have expired or have lost their CA.
-func (c *Certificate) CloseInvalid() { c.shown.closeUnless(c.isGood) }
+func (c *Certificate) CloseInvalid() { c.conns.closeUnless(c.isValidChain) }
 
 // GRPCCredentials returns the transport credentials of the client port. If requireClientCert is true,
 // they reject clients without a certificate. Connections from [InProcess] stay in plain text.
 func (c *Certificate) GRPCCredentials(requireClientCert bool) credentials.TransportCredentials {
-	return outsideTLS{credentials.NewTLS(c.config(requireClientCert, "h2")), c}
+	return externalTLS{credentials.NewTLS(c.config(requireClientCert, "h2")), c}
 }
 
-// outsideTLS are credentials for connections from outside; within the process it is plain.
-type outsideTLS struct {
+// externalTLS are credentials for connections from outside; within the process it is plain.
+type externalTLS struct {
 	credentials.TransportCredentials
 	certificate *Certificate
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (c outsideTLS) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (c externalTLS) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if _, ok := conn.(inProcessConn); ok {
 		return insecure.NewCredentials().ServerHandshake(conn) //nolint:wrapcheck // gRPC reads it
 	}
 	conn, info, err := c.TransportCredentials.ServerHandshake(conn)
 	if secure, ok := info.(credentials.TLSInfo); ok && err == nil {
-		conn = c.certificate.shown.add(conn, secure.State.PeerCertificates)
+		conn = c.certificate.conns.add(conn, secure.State.PeerCertificates)
 	}
 	return conn, info, err //nolint:wrapcheck // gRPC reads it
 }
 
 // Clone implements credentials.TransportCredentials.
-func (c outsideTLS) Clone() credentials.TransportCredentials {
-	return outsideTLS{c.TransportCredentials.Clone(), c.certificate}
+func (c externalTLS) Clone() credentials.TransportCredentials {
+	return externalTLS{c.TransportCredentials.Clone(), c.certificate}
 }
 
-// certified are connections whose clients have shown certificates, which may end or lose
+// certConns are connections whose clients have shown certificates, which may end or lose
 // their authority while the connection goes on.
-type certified struct {
+type certConns struct {
 	mu   sync.Mutex // guards open
-	open map[*certifiedConn][]*x509.Certificate
+	open map[*certConn][]*x509.Certificate
 }
 
-type certifiedConn struct {
+type certConn struct {
 	net.Conn
-	among *certified
+	set *certConns
 }
 
 // add returns conn as one of a client that has shown certificates, its own first.
-func (c *certified) add(conn net.Conn, shown []*x509.Certificate) net.Conn {
-	if len(shown) == 0 {
+func (c *certConns) add(conn net.Conn, chain []*x509.Certificate) net.Conn {
+	if len(chain) == 0 {
 		return conn
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open == nil {
-		c.open = map[*certifiedConn][]*x509.Certificate{}
+		c.open = map[*certConn][]*x509.Certificate{}
 	}
-	added := &certifiedConn{conn, c}
-	c.open[added] = shown
+	added := &certConn{conn, c}
+	c.open[added] = chain
 	return added
 }
 
 // Close implements net.Conn.
-func (c *certifiedConn) Close() error {
-	c.among.mu.Lock()
-	delete(c.among.open, c)
-	c.among.mu.Unlock()
+func (c *certConn) Close() error {
+	c.set.mu.Lock()
+	delete(c.set.open, c)
+	c.set.mu.Unlock()
 	return c.Conn.Close()
 }
 
 // closeUnless closes the connections whose certificates are not good. Their clients connect
 // again, with the certificates that they have by then, and repeat what was under way.
-func (c *certified) closeUnless(isGood func([]*x509.Certificate) bool) {
+func (c *certConns) closeUnless(isValid func([]*x509.Certificate) bool) {
 	c.mu.Lock()
-	var outdated []*certifiedConn
-	for conn, shown := range c.open {
-		if !isGood(shown) {
+	var outdated []*certConn
+	for conn, chain := range c.open {
+		if !isValid(chain) {
 			outdated = append(outdated, conn)
 		}
 	}

@@ -24,14 +24,14 @@ const (
 	// maxClients bounds the connections of clients where the limit of open files
 	// leaves room for more.
 	maxClients = 4096
-	// spareClients get in beyond the most, for calls of operators.
-	spareClients = 32
-	// idleClient is how long a connection has been without a call before it is
+	// spareSlots get in beyond the most, for calls of operators.
+	spareSlots = 32
+	// minIdleToEvict is how long a connection has been without a call before it is
 	// closed to make room. A program that calls again connects again.
-	idleClient = 10 * time.Second
+	minIdleToEvict = 10 * time.Second
 )
 
-var errClients error = &hawser.Error{
+var errTooManyClients error = &hawser.Error{
 	Code: hawser.CodeUnavailable, Op: "call",
 	Msg: "this node has as many clients as it may; try another node, and close clients that are not needed",
 }
@@ -43,37 +43,37 @@ var errClients error = &hawser.Error{
 // calls of operators and is refused others.
 type ConnLimiter struct {
 	net.Listener
-	most int
+	limit int
 
 	mu   sync.Mutex // guards all below
 	open map[*clientConn]struct{}
-	// placed counts the open ones that have no spare place.
-	placed int
-	// closed counts the connections that were closed to make room, refused the
+	// regular counts the open ones that have no spare place.
+	regular int
+	// evicted counts the connections that were closed to make room, refused the
 	// calls that were refused.
-	closed, refused uint64
+	evicted, refused uint64
 }
 
 // limitClients returns l with as many places as the limit of open files allows.
 func LimitConns(l net.Listener, log *slog.Logger) *ConnLimiter {
 	files := fdlimit.Limit()
-	most := min(fdlimit.Clients(files)-spareClients, maxClients)
-	if most < maxClients {
-		log.Warn("this process may open few files; raise the limit for more clients (LimitNOFILE, ulimit -n)", "files", files, "most_clients", most)
+	limit := min(fdlimit.Clients(files)-spareSlots, maxClients)
+	if limit < maxClients {
+		log.Warn("this process may open few files; raise the limit for more clients (LimitNOFILE, ulimit -n)", "files", files, "most_clients", limit)
 	}
-	return &ConnLimiter{Listener: l, most: most, open: map[*clientConn]struct{}{}}
+	return &ConnLimiter{Listener: l, limit: limit, open: map[*clientConn]struct{}{}}
 }
 
 // clientConn is the connection of a client. Its remote address leads a call
 // back to it.
 type clientConn struct {
 	net.Conn
-	clients *ConnLimiter
+	limiter *ConnLimiter
 	// host is the address of the client, without its port.
 	host string
 	// calls counts those under way, idle is when the last one ended or, before
 	// the first, when the connection was accepted; unix nanoseconds.
-	calls, idle atomic.Int64
+	calls, idleSince atomic.Int64
 	// spare says that the connection has a spare place. It is written under
 	// clients.mu.
 	spare atomic.Bool
@@ -92,9 +92,9 @@ func (c *clientConn) RemoteAddr() net.Addr { return clientAddr{c.Conn.RemoteAddr
 
 // Close implements net.Conn.
 func (c *clientConn) Close() error {
-	c.clients.mu.Lock()
-	c.clients.removeLocked(c)
-	c.clients.mu.Unlock()
+	c.limiter.mu.Lock()
+	c.limiter.removeLocked(c)
+	c.limiter.mu.Unlock()
 	return c.Conn.Close()
 }
 
@@ -105,9 +105,9 @@ func (l *ConnLimiter) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		c := &clientConn{Conn: raw, clients: l}
+		c := &clientConn{Conn: raw, limiter: l}
 		c.host, _, _ = net.SplitHostPort(raw.RemoteAddr().String())
-		c.idle.Store(time.Now().UnixNano())
+		c.idleSince.Store(time.Now().UnixNano())
 		if l.add(c) {
 			return c, nil
 		}
@@ -120,58 +120,58 @@ func (l *ConnLimiter) Accept() (net.Conn, error) {
 func (l *ConnLimiter) add(c *clientConn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.makeRoomLocked() {
-		if !l.makeSpareLocked() {
+	if !l.freeSlotLocked() {
+		if !l.freeSpareSlotLocked() {
 			return false
 		}
 		c.spare.Store(true)
 	}
 	l.open[c] = struct{}{}
 	if !c.spare.Load() {
-		l.placed++
+		l.regular++
 	}
 	return true
 }
 
-// makeRoomLocked reports whether a place is free. If need be it closes the
+// freeSlotLocked reports whether a place is free. If need be it closes the
 // connection that was idle for the longest time.
-func (l *ConnLimiter) makeRoomLocked() bool {
-	if l.placed < l.most {
+func (l *ConnLimiter) freeSlotLocked() bool {
+	if l.regular < l.limit {
 		return true
 	}
 	idlest := l.idlestLocked(false)
-	if idlest == nil || time.Since(time.Unix(0, idlest.idle.Load())) < idleClient {
+	if idlest == nil || time.Since(time.Unix(0, idlest.idleSince.Load())) < minIdleToEvict {
 		return false
 	}
-	l.cutLocked(idlest)
-	l.closed++
+	l.evictLocked(idlest)
+	l.evicted++
 	return true
 }
 
-// makeSpareLocked is makeRoomLocked for the spare places. They are for single
+// freeSpareSlotLocked is makeRoomLocked for the spare places. They are for single
 // calls, so it does not matter how long one was idle.
-func (l *ConnLimiter) makeSpareLocked() bool {
-	if len(l.open)-l.placed < spareClients {
+func (l *ConnLimiter) freeSpareSlotLocked() bool {
+	if len(l.open)-l.regular < spareSlots {
 		return true
 	}
 	idlest := l.idlestLocked(true)
 	if idlest != nil {
-		l.cutLocked(idlest)
+		l.evictLocked(idlest)
 	}
 	return idlest != nil
 }
 
 func (l *ConnLimiter) idlestLocked(spare bool) (idlest *clientConn) {
 	for c := range l.open {
-		if c.spare.Load() == spare && c.calls.Load() == 0 && (idlest == nil || c.idle.Load() < idlest.idle.Load()) {
+		if c.spare.Load() == spare && c.calls.Load() == 0 && (idlest == nil || c.idleSince.Load() < idlest.idleSince.Load()) {
 			idlest = c
 		}
 	}
 	return idlest
 }
 
-// cutLocked closes a connection. gRPC learns of that by its end.
-func (l *ConnLimiter) cutLocked(c *clientConn) {
+// evictLocked closes a connection. gRPC learns of that by its end.
+func (l *ConnLimiter) evictLocked(c *clientConn) {
 	l.removeLocked(c)
 	_ = c.Conn.Close() // does not wait
 }
@@ -182,7 +182,7 @@ func (l *ConnLimiter) removeLocked(c *clientConn) {
 	}
 	delete(l.open, c)
 	if !c.spare.Load() {
-		l.placed--
+		l.regular--
 	}
 }
 
@@ -201,7 +201,7 @@ type ConnStats struct {
 func (l *ConnLimiter) Stats() ConnStats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return ConnStats{Open: len(l.open), Max: l.most, Full: l.placed >= l.most, Evicted: l.closed, Refused: l.refused}
+	return ConnStats{Open: len(l.open), Max: l.limit, Full: l.regular >= l.limit, Evicted: l.evicted, Refused: l.refused}
 }
 
 // connOf returns the connection on which a call came, nil if it came elsewhere.
@@ -222,9 +222,9 @@ func (c *clientConn) begin(method string) error {
 		return nil
 	}
 	c.calls.Add(1)
-	if c.spare.Load() && !forOperators(method) && !c.clients.place(c) {
+	if c.spare.Load() && !isOperatorMethod(method) && !c.limiter.promote(c) {
 		c.end()
-		return errClients
+		return errTooManyClients
 	}
 	return nil
 }
@@ -232,27 +232,27 @@ func (c *clientConn) begin(method string) error {
 // end takes note of the end of a call.
 func (c *clientConn) end() {
 	if c != nil {
-		c.idle.Store(time.Now().UnixNano())
+		c.idleSince.Store(time.Now().UnixNano())
 		c.calls.Add(-1)
 	}
 }
 
-// place gives c, which has a spare place, another one if it can.
-func (l *ConnLimiter) place(c *clientConn) bool {
+// promote gives c, which has a spare place, another one if it can.
+func (l *ConnLimiter) promote(c *clientConn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, open := l.open[c]; !open || !l.makeRoomLocked() {
+	if _, open := l.open[c]; !open || !l.freeSlotLocked() {
 		l.refused++
 		return false
 	}
 	c.spare.Store(false)
-	l.placed++
+	l.regular++
 	return true
 }
 
-// forOperators reports whether a method shows or changes the cluster, or checks
+// isOperatorMethod reports whether a method shows or changes the cluster, or checks
 // that the node works.
-func forOperators(method string) bool {
+func isOperatorMethod(method string) bool {
 	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
 	return service == hawserv1.Cluster_ServiceDesc.ServiceName || service == grpc_health_v1.Health_ServiceDesc.ServiceName
 }

@@ -32,15 +32,15 @@ func (describing) Status(context.Context, *hawserv1.StatusRequest) (*hawserv1.St
 
 // serveClients serves at most so many clients until the test ends. What it
 // returns connects one more.
-func serveClients(t *testing.T, most int) (*ConnLimiter, *stalled, func() *grpc.ClientConn) {
+func serveClients(t *testing.T, limit int) (*ConnLimiter, *stalled, func() *grpc.ClientConn) {
 	t.Helper()
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	l := LimitConns(tcp, slog.New(slog.DiscardHandler))
-	l.most = most
-	a := &Admission{limit: 100, arrival: time.Minute}
+	l.limit = limit
+	a := &Admission{limit: 100, firstMessageTimeout: time.Minute}
 	server := grpc.NewServer(grpc.InTapHandle(a.Tap), grpc.ChainUnaryInterceptor(a.Unary), grpc.ChainStreamInterceptor(a.Stream))
 	s := &stalled{entered: make(chan struct{}, 100), leave: make(chan struct{})}
 	hawserv1.RegisterStateServer(server, s)
@@ -82,13 +82,13 @@ func askStatus(t *testing.T, conn *grpc.ClientConn) {
 // While all clients work, one more is told at once why it cannot, with a code
 // that sends it to another node; an operator gets in, however many such clients
 // there are. Once a client is idle the next call is taken.
-func TestClients_OneTooMany(t *testing.T) {
+func TestConnLimiter_OneTooMany(t *testing.T) {
 	l, s, connect := serveClients(t, 2)
 	working := []grpc.ServerStreamingClient[hawserv1.RestoreResponse]{work(t, connect()), work(t, connect())}
 	<-s.entered
 	<-s.entered
 	late := connect()
-	for range spareClients + 5 {
+	for range spareSlots + 5 {
 		late = connect()
 		_, err := work(t, late).Recv()
 		if got := wire.FromStatus(err); !errors.Is(got, hawser.ErrUnavailable) || !wire.Detailed(err) {
@@ -97,8 +97,8 @@ func TestClients_OneTooMany(t *testing.T) {
 	}
 	askStatus(t, connect())
 	l.mu.Lock()
-	if l.refused != spareClients+5 || l.placed != 2 || len(l.open) > 2+spareClients {
-		t.Errorf("%d calls were refused, %d clients have places, %d are connected", l.refused, l.placed, len(l.open))
+	if l.refused != spareSlots+5 || l.regular != 2 || len(l.open) > 2+spareSlots {
+		t.Errorf("%d calls were refused, %d clients have places, %d are connected", l.refused, l.regular, len(l.open))
 	}
 	l.mu.Unlock()
 
@@ -123,13 +123,13 @@ func age(l *ConnLimiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c := range l.open {
-		c.idle.Add(-int64(idleClient))
+		c.idleSince.Add(-int64(minIdleToEvict))
 	}
 }
 
 // A new client takes the place of the one that has been idle for the longest
 // time, which gets in again by itself with its next call.
-func TestClients_IdleOnesMakeRoom(t *testing.T) {
+func TestConnLimiter_EvictsIdleConnections(t *testing.T) {
 	l, _, connect := serveClients(t, 3)
 	conns := make([]*grpc.ClientConn, 10)
 	for i := range conns {
@@ -146,7 +146,7 @@ func TestClients_IdleOnesMakeRoom(t *testing.T) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.placed != 3 || len(l.open) != 3 || l.closed != 27 {
-		t.Errorf("%d clients have places, %d are connected, %d were closed", l.placed, len(l.open), l.closed)
+	if l.regular != 3 || len(l.open) != 3 || l.evicted != 27 {
+		t.Errorf("%d clients have places, %d are connected, %d were closed", l.regular, len(l.open), l.evicted)
 	}
 }

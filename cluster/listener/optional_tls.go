@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 )
 
-// eitherTLS accepts connections in TLS and in plain text at one address, so that probes and
+// optionalTLSListener accepts connections in TLS and in plain text at one address, so that probes and
 // programs on this machine go on when the node gets a certificate. The first byte of a
 // connection tells which it is.
-type eitherTLS struct {
+type optionalTLSListener struct {
 	net.Listener
 	certificate *Certificate
 	config      *tls.Config
@@ -24,31 +24,31 @@ type eitherTLS struct {
 // requireClientCert is true, it rejects TLS clients without a certificate. The server must set
 // [WithConn] as its ConnContext, so that [TLSState] works.
 func OptionalTLS(l net.Listener, cert *Certificate, requireClientCert bool) net.Listener {
-	return eitherTLS{l, cert, cert.config(requireClientCert, "http/1.1")}
+	return optionalTLSListener{l, cert, cert.config(requireClientCert, "http/1.1")}
 }
 
 // Accept implements net.Listener.
-func (l eitherTLS) Accept() (net.Conn, error) {
+func (l optionalTLSListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &eitherConn{Conn: conn, listener: l}, nil
+	return &optionalTLSConn{Conn: conn, listener: l}, nil
 }
 
-// eitherConn is a connection of which the first read finds out what it is. Its owner reads
+// optionalTLSConn is a connection of which the first read finds out what it is. Its owner reads
 // before it writes, as a server for HTTP does.
-type eitherConn struct {
+type optionalTLSConn struct {
 	net.Conn
-	listener eitherTLS
+	listener optionalTLSListener
 	// secure is the same connection, in TLS; nil until that is known, and for plain text.
-	secure atomic.Pointer[secureConn]
-	// isKnown and first, which is still to be read, belong to the reader.
-	isKnown bool
+	secure atomic.Pointer[tlsConn]
+	// sniffed and first, which is still to be read, belong to the reader.
+	sniffed bool
 	first   []byte
 }
 
-type secureConn struct {
+type tlsConn struct {
 	net.Conn
 	state tls.ConnectionState
 }
@@ -57,9 +57,9 @@ type secureConn struct {
 const handshakeRecord = 0x16
 
 // Read implements net.Conn.
-func (c *eitherConn) Read(b []byte) (int, error) {
-	if !c.isKnown {
-		if err := c.begin(); err != nil {
+func (c *optionalTLSConn) Read(b []byte) (int, error) {
+	if !c.sniffed {
+		if err := c.sniff(); err != nil {
 			return 0, &net.OpError{Op: "read", Net: "tcp", Err: err} // to which HTTP answers nothing
 		}
 	}
@@ -69,7 +69,7 @@ func (c *eitherConn) Read(b []byte) (int, error) {
 	return c.readPlain(b)
 }
 
-func (c *eitherConn) readPlain(b []byte) (int, error) {
+func (c *optionalTLSConn) readPlain(b []byte) (int, error) {
 	if len(c.first) > 0 {
 		n := copy(b, c.first)
 		c.first = c.first[n:]
@@ -78,36 +78,36 @@ func (c *eitherConn) readPlain(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// begin reads the first byte, and does the handshake of TLS. The deadline of the read bounds it.
-func (c *eitherConn) begin() error {
+// sniff reads the first byte, and does the handshake of TLS. The deadline of the read bounds it.
+func (c *optionalTLSConn) sniff() error {
 	first := make([]byte, 1)
 	if _, err := c.Conn.Read(first); err != nil {
 		return err
 	}
-	c.first, c.isKnown = first, true
+	c.first, c.sniffed = first, true
 	if first[0] != handshakeRecord {
 		return nil
 	}
-	secure := tls.Server(begunConn{c.Conn, c}, c.listener.config)
+	secure := tls.Server(replayConn{c.Conn, c}, c.listener.config)
 	if err := secure.Handshake(); err != nil { //nolint:noctx // the deadline bounds it
 		return err
 	}
 	state := secure.ConnectionState()
-	c.secure.Store(&secureConn{c.listener.certificate.shown.add(secure, state.PeerCertificates), state})
+	c.secure.Store(&tlsConn{c.listener.certificate.conns.add(secure, state.PeerCertificates), state})
 	return nil
 }
 
-// begunConn is the raw connection, from its first byte on.
-type begunConn struct {
+// replayConn is the raw connection, from its first byte on.
+type replayConn struct {
 	net.Conn
-	from *eitherConn
+	from *optionalTLSConn
 }
 
 // Read implements net.Conn.
-func (c begunConn) Read(b []byte) (int, error) { return c.from.readPlain(b) }
+func (c replayConn) Read(b []byte) (int, error) { return c.from.readPlain(b) }
 
 // Write implements net.Conn.
-func (c *eitherConn) Write(b []byte) (int, error) {
+func (c *optionalTLSConn) Write(b []byte) (int, error) {
 	if secure := c.secure.Load(); secure != nil {
 		return secure.Write(b)
 	}
@@ -115,23 +115,23 @@ func (c *eitherConn) Write(b []byte) (int, error) {
 }
 
 // Close implements net.Conn.
-func (c *eitherConn) Close() error {
+func (c *optionalTLSConn) Close() error {
 	if secure := c.secure.Load(); secure != nil {
 		return secure.Close()
 	}
 	return c.Conn.Close()
 }
 
-type eitherKey struct{}
+type connKey struct{}
 
 // withConn is a ConnContext of http.Server, from which tlsOf finds the connection again.
 func WithConn(ctx context.Context, conn net.Conn) context.Context {
-	return context.WithValue(ctx, eitherKey{}, conn)
+	return context.WithValue(ctx, connKey{}, conn)
 }
 
 // tlsOf returns how a request came in TLS, nil for one in plain text.
 func TLSState(r *http.Request) *tls.ConnectionState {
-	if conn, ok := r.Context().Value(eitherKey{}).(*eitherConn); ok {
+	if conn, ok := r.Context().Value(connKey{}).(*optionalTLSConn); ok {
 		if secure := conn.secure.Load(); secure != nil {
 			return &secure.state
 		}

@@ -13,19 +13,19 @@ import (
 	"github.com/hawserdb/hawser/cluster/condition"
 )
 
-// watched is a condition with the function that looks for it. Conditions of members
+// rule is a condition with the function that looks for it. Conditions of members
 // are looked for by the leader only, the others by each node about itself.
-type watched struct {
+type rule struct {
 	condition.Kind
-	members bool
-	look    func(*Snapshot) []condition.Finding
+	leaderOnly bool
+	check      func(*Snapshot) []condition.Finding
 }
 
 // silentMember is the condition that the history of the cluster tells in its own words.
 const MemberSilent = "member-silent"
 
 // conditions is the table of all that hurts without stopping a node.
-var conditions = []watched{
+var conditions = []rule{
 	{condition.Kind{
 		Name: "storage-full", Critical: true,
 		Help:    "No majority of the voters has free disk space above the mark: saves are refused.",
@@ -223,11 +223,11 @@ func Conditions() []condition.Kind {
 // postConditions tells a board what holds of what a node sees.
 func Evaluate(board *condition.Board, s *Snapshot) {
 	for _, w := range conditions {
-		if w.members && !s.Leads {
+		if w.leaderOnly && !s.Leads {
 			board.Forget(w.Kind)
 			continue
 		}
-		board.Tell(w.Kind, w.look(s)...)
+		board.Tell(w.Kind, w.check(s)...)
 	}
 }
 

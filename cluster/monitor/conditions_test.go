@@ -32,8 +32,8 @@ func lastDay() condition.Lifetime {
 	return condition.Lifetime{Begins: time.Now().Add(-89 * 24 * time.Hour), Ends: time.Now().Add(24 * time.Hour)}
 }
 
-// hurting brings each condition about: about is the member concerned, "" for the cluster.
-var hurting = map[string]struct {
+// triggers brings each condition about: about is the member concerned, "" for the cluster.
+var triggers = map[string]struct {
 	hurt        func(*monitor.Snapshot)
 	about, text string
 }{
@@ -72,20 +72,20 @@ var hurting = map[string]struct {
 	"secret-file-ignored": {func(s *monitor.Snapshot) { s.SecretIgnored = "it is empty" }, "n1", "it is empty"},
 }
 
-// told is all that a node says of what hurts: lines of its log, notes of its status, and
+// reports is all that a node says of what hurts: lines of its log, notes of its status, and
 // the conditions whose metric is not 0.
-type told struct {
+type reports struct {
 	log            bytes.Buffer
 	notes, metrics []string
 }
 
 // follow has a board judge for so long, once a second, what a node sees, and reads what is
 // told of it then.
-func (told *told) follow(t *testing.T, board *condition.Board, status *service.Service, lasting time.Duration, hurt func(*monitor.Snapshot)) {
+func (told *reports) follow(t *testing.T, board *condition.Board, status *service.Service, lasting time.Duration, mutate func(*monitor.Snapshot)) {
 	t.Helper()
 	for ; lasting > 0; lasting -= time.Second {
 		s := monitor.HealthySnapshot()
-		hurt(s)
+		mutate(s)
 		monitor.Evaluate(board, s)
 		time.Sleep(time.Second)
 	}
@@ -117,14 +117,14 @@ func TestConditions_EachComesAndGoes(t *testing.T) {
 	}
 	defer func() { _ = machine.Close() }()
 	for _, w := range monitor.Conditions() {
-		test, known := hurting[w.Name]
+		test, known := triggers[w.Name]
 		if !known {
 			t.Errorf("nothing here brings %s about", w.Name)
 			continue
 		}
 		t.Run(w.Name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var all told
+				var all reports
 				isNote := func(note string) bool {
 					return strings.HasPrefix(note, test.about) && strings.Contains(note, test.text)
 				}

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// busiestShown is how many agents the metrics name.
-	busiestShown = 10
-	// busiestKept is the most agents that forgetLeast leaves. Twice as many are counted at most.
-	busiestKept = 1000
-	// busiestFor is how long an agent is counted in one window.
-	busiestFor = time.Minute
+	// hotAgentsShown is how many agents the metrics name.
+	hotAgentsShown = 10
+	// hotAgentsKept is the most agents that evictLeastActive leaves. Twice as many are counted at most.
+	hotAgentsKept = 1000
+	// hotAgentsWindow is how long an agent is counted in one window.
+	hotAgentsWindow = time.Minute
 	// agentLabel has the name of an agent.
 	AgentLabel = "agent"
 )
@@ -37,23 +37,23 @@ type activity struct {
 // write least when there are too many agents. It answers for the present window and the
 // one before.
 type HotAgents struct {
-	mu      sync.Mutex
-	windows [2]map[hawser.AgentID]activity
-	began   time.Time // when the older window did
-	turned  time.Time // when the present one did
+	mu        sync.Mutex
+	windows   [2]map[hawser.AgentID]activity
+	prevStart time.Time // when the older window did
+	start     time.Time // when the present one did
 }
 
 // NewHotAgents returns an empty tracker whose first window starts now.
 func NewHotAgents() *HotAgents {
 	now := time.Now()
-	return &HotAgents{began: now, turned: now, windows: [2]map[hawser.AgentID]activity{{}, {}}}
+	return &HotAgents{prevStart: now, start: now, windows: [2]map[hawser.AgentID]activity{{}, {}}}
 }
 
 // onApplied counts what was saved.
 func (b *HotAgents) OnApplied(applied []fsm.Applied) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.turnLocked(time.Now())
+	b.rotateLocked(time.Now())
 	for i := range applied {
 		for k := range applied[i].Results {
 			res := &applied[i].Results[k]
@@ -81,21 +81,21 @@ func (b *HotAgents) addLocked(id hawser.AgentID, more activity) {
 	counted := b.windows[0]
 	sum := counted[id]
 	counted[id] = activity{sum.saves + more.saves, sum.bytes + more.bytes}
-	if len(counted) > 2*busiestKept {
-		forgetLeast(counted)
+	if len(counted) > 2*hotAgentsKept {
+		evictLeastActive(counted)
 	}
 }
 
-// forgetLeast leaves the agents that wrote most, by either measure, and some that tie with the last of them.
+// evictLeastActive leaves the agents that wrote most, by either measure, and some that tie with the last of them.
 // With many agents it runs several times a second while saves wait, so it sorts only numbers.
-func forgetLeast(counted map[hawser.AgentID]activity) {
+func evictLeastActive(counted map[hawser.AgentID]activity) {
 	saves, bytes := make([]float64, 0, len(counted)), make([]float64, 0, len(counted))
 	for _, a := range counted {
 		saves, bytes = append(saves, a.saves), append(bytes, a.bytes)
 	}
 	slices.Sort(saves)
 	slices.Sort(bytes)
-	last, ties := len(counted)-busiestKept/3, busiestKept/3
+	last, ties := len(counted)-hotAgentsKept/3, hotAgentsKept/3
 	maps.DeleteFunc(counted, func(_ hawser.AgentID, a activity) bool {
 		if a.saves > saves[last] || a.bytes > bytes[last] {
 			return false
@@ -108,29 +108,29 @@ func forgetLeast(counted map[hawser.AgentID]activity) {
 	})
 }
 
-// turnLocked begins a new window when the present one is over.
-func (b *HotAgents) turnLocked(now time.Time) {
-	switch since := now.Sub(b.turned); {
-	case since < busiestFor:
-	case since < 2*busiestFor:
+// rotateLocked begins a new window when the present one is over.
+func (b *HotAgents) rotateLocked(now time.Time) {
+	switch since := now.Sub(b.start); {
+	case since < hotAgentsWindow:
+	case since < 2*hotAgentsWindow:
 		b.windows = [2]map[hawser.AgentID]activity{{}, b.windows[0]}
-		b.began, b.turned = b.turned, now
+		b.prevStart, b.start = b.start, now
 	default:
 		b.windows = [2]map[hawser.AgentID]activity{{}, {}}
-		b.began, b.turned = now, now
+		b.prevStart, b.start = now, now
 	}
 }
 
-// most returns the n agents that did most.
-func most(counted map[hawser.AgentID]activity, n int, of func(activity) float64) []hawser.AgentID {
+// topAgents returns the n agents that did most.
+func topAgents(counted map[hawser.AgentID]activity, n int, of func(activity) float64) []hawser.AgentID {
 	ids := slices.SortedFunc(maps.Keys(counted), func(a, b hawser.AgentID) int {
 		return cmp.Or(cmp.Compare(of(counted[b]), of(counted[a])), cmp.Compare(a.String(), b.String()))
 	})
 	return ids[:min(n, len(ids))]
 }
 
-// busiestMeasures are the metrics, each of the agents that have most of it.
-var busiestMeasures = []struct {
+// hotAgentMetrics are the metrics, each of the agents that have most of it.
+var hotAgentMetrics = []struct {
 	name, help string
 	of         func(activity) float64
 }{
@@ -138,37 +138,37 @@ var busiestMeasures = []struct {
 	{"hawser_agent_stored_bytes_rate", "Bytes a second that versions add to the store, of the ten agents that add most; the leader has it.", func(w activity) float64 { return w.bytes }},
 }
 
-func busiestDesc(name, help string) *prometheus.Desc {
+func hotAgentDesc(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, []string{AgentLabel}, nil)
 }
 
 // Describe implements prometheus.Collector.
 func (*HotAgents) Describe(descs chan<- *prometheus.Desc) {
-	for _, m := range busiestMeasures {
-		descs <- busiestDesc(m.name, m.help)
+	for _, m := range hotAgentMetrics {
+		descs <- hotAgentDesc(m.name, m.help)
 	}
 }
 
 // Collect implements prometheus.Collector.
 func (b *HotAgents) Collect(metrics chan<- prometheus.Metric) {
-	counted, seconds := b.counted()
-	for _, m := range busiestMeasures {
-		for _, id := range most(counted, busiestShown, m.of) {
-			metrics <- prometheus.MustNewConstMetric(busiestDesc(m.name, m.help), prometheus.GaugeValue, m.of(counted[id])/seconds, id.String())
+	counted, seconds := b.totals()
+	for _, m := range hotAgentMetrics {
+		for _, id := range topAgents(counted, hotAgentsShown, m.of) {
+			metrics <- prometheus.MustNewConstMetric(hotAgentDesc(m.name, m.help), prometheus.GaugeValue, m.of(counted[id])/seconds, id.String())
 		}
 	}
 }
 
-// counted returns what agents did in both windows, and how long these have lasted.
-func (b *HotAgents) counted() (all map[hawser.AgentID]activity, seconds float64) {
+// totals returns what agents did in both windows, and how long these have lasted.
+func (b *HotAgents) totals() (all map[hawser.AgentID]activity, seconds float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
-	b.turnLocked(now)
+	b.rotateLocked(now)
 	all = maps.Clone(b.windows[0])
 	for id, w := range b.windows[1] {
 		sum := all[id]
 		all[id] = activity{sum.saves + w.saves, sum.bytes + w.bytes}
 	}
-	return all, max(now.Sub(b.began), time.Second).Seconds()
+	return all, max(now.Sub(b.prevStart), time.Second).Seconds()
 }

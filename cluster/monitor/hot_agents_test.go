@@ -48,7 +48,7 @@ func rates(t *testing.T, b *HotAgents, name string) map[string]float64 {
 
 // Among 20,000 agents that save once, those ten are named that save often, and the one that
 // saves much, at their rates; and nobody is two minutes after the last save.
-func TestBusiest_NamesTheFew(t *testing.T) {
+func TestHotAgents_NamesTheBusiest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewHotAgents()
 		for i := range 20_000 {
@@ -59,7 +59,7 @@ func TestBusiest_NamesTheFew(t *testing.T) {
 			if i%1000 == 0 {
 				b.OnApplied([]fsm.Applied{savedBy("much", 1<<20)})
 			}
-			if len(b.windows[0]) > 2*busiestKept+1 {
+			if len(b.windows[0]) > 2*hotAgentsKept+1 {
 				t.Fatalf("%d agents are counted", len(b.windows[0]))
 			}
 		}
@@ -71,7 +71,7 @@ func TestBusiest_NamesTheFew(t *testing.T) {
 			}
 		}
 		bytes := rates(t, b, "hawser_agent_stored_bytes_rate")
-		if rate := bytes["default/much"]; len(bytes) != busiestShown || rate != 20*(1<<20)/50.0 {
+		if rate := bytes["default/much"]; len(bytes) != hotAgentsShown || rate != 20*(1<<20)/50.0 {
 			t.Errorf("much: %v bytes a second of %v", rate, bytes)
 		}
 
@@ -79,7 +79,7 @@ func TestBusiest_NamesTheFew(t *testing.T) {
 		if rate := rates(t, b, "hawser_agent_save_rate")["default/often-1"]; rate != 2 {
 			t.Errorf("after 100 s: %v saves a second, want 2", rate)
 		}
-		time.Sleep(2 * busiestFor)
+		time.Sleep(2 * hotAgentsWindow)
 		if saves := rates(t, b, "hawser_agent_save_rate"); len(saves) != 0 {
 			t.Errorf("after all is quiet: %v", saves)
 		}
@@ -87,12 +87,12 @@ func TestBusiest_NamesTheFew(t *testing.T) {
 }
 
 // Claim: where all agents do the same, some of them are still named.
-func TestBusiest_AllAlike(t *testing.T) {
+func TestHotAgents_AllEqual(t *testing.T) {
 	b := NewHotAgents()
-	for i := range 2*busiestKept + 1 {
+	for i := range 2*hotAgentsKept + 1 {
 		b.addLocked(hawser.AgentID{Namespace: "default", Name: fmt.Sprint(i)}, activity{1, 1})
 	}
-	if n := len(b.windows[0]); n < busiestShown || n > busiestKept {
+	if n := len(b.windows[0]); n < hotAgentsShown || n > hotAgentsKept {
 		t.Errorf("%d agents are left", n)
 	}
 }
@@ -103,7 +103,7 @@ func TestHotAgents_MetricsAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range busiestMeasures {
+	for _, m := range hotAgentMetrics {
 		if row := "| `" + m.name + "{agent}` | " + m.help + " |"; !strings.Contains(string(guide), row) {
 			t.Errorf("docs/alerts.md lacks the row %s", row)
 		}

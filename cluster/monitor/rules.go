@@ -19,16 +19,16 @@ const (
 	// ten times what a spinning one needs. slowestAppend is the same for the
 	// slowest entry of some seconds.
 	slowAppend, slowestAppend = 100 * time.Millisecond, 500 * time.Millisecond
-	// maxApart is by how much clocks may differ.
-	maxApart = time.Second
-	// farBehind is by how many entries a member may be behind.
-	farBehind = 10_000
+	// maxClockSkew is by how much clocks may differ.
+	maxClockSkew = time.Second
+	// maxLagEntries is by how many entries a member may be behind.
+	maxLagEntries = 10_000
 	// alarmLogBytes is the log size above which an operator should act. It is twice the size that
 	// is always retained.
 	alarmLogBytes = 2 << 30
 )
 
-func (s *Snapshot) own(format string, args ...any) []condition.Finding {
+func (s *Snapshot) finding(format string, args ...any) []condition.Finding {
 	return []condition.Finding{{Node: s.Node, Text: fmt.Sprintf(format, args...)}}
 }
 
@@ -39,7 +39,7 @@ func diskSlow(s *Snapshot) []condition.Finding {
 	case s.Disk.Append < slowAppend && s.Disk.Slowest < slowestAppend:
 		return nil
 	}
-	return s.own("its disk is slow: the log takes up to %v for an entry, and while this node leads every write waits for that. "+
+	return s.finding("its disk is slow: the log takes up to %v for an entry, and while this node leads every write waits for that. "+
 		"Look at the disk and at what else uses it; \"hawser cluster transfer\" moves the leadership", s.Disk.Slowest.Round(time.Millisecond))
 }
 
@@ -47,7 +47,7 @@ func diskLow(s *Snapshot) []condition.Finding {
 	if s.FreeBytes >= s.MinFreeBytes {
 		return nil
 	}
-	return s.own("its disk has %d MiB free, less than the mark of %d MiB: free some, or add space. "+
+	return s.finding("its disk has %d MiB free, less than the mark of %d MiB: free some, or add space. "+
 		"While no majority of the voters is above the mark, saves are refused", s.FreeBytes>>20, s.MinFreeBytes>>20)
 }
 
@@ -62,7 +62,7 @@ func replicasDiffer(s *Snapshot) []condition.Finding {
 	if s.Diverged == nil {
 		return nil
 	}
-	return s.own("%v", s.Diverged)
+	return s.finding("%v", s.Diverged)
 }
 
 // LeaderMissing is the rule for the condition leader-missing. It explains why a node knows no leader.
@@ -71,9 +71,9 @@ func LeaderMissing(s *Snapshot) []condition.Finding {
 		return nil
 	}
 	if len(s.SecretRefusedBy) > 0 { // they run, so neither a start nor a recovery helps
-		return s.own("it knows no leader: it takes no writes, and only stale reads. Its cluster secret is refused by %s", strings.Join(s.SecretRefusedBy, ", "))
+		return s.finding("it knows no leader: it takes no writes, and only stale reads. Its cluster secret is refused by %s", strings.Join(s.SecretRefusedBy, ", "))
 	}
-	return s.own("%s", withoutLeader(s.Voters, s.Missed, s.Join))
+	return s.finding("%s", withoutLeader(s.Voters, s.Missed, s.Join))
 }
 
 // withoutLeader says why a node that misses some voters may know no leader, and what to
@@ -100,9 +100,9 @@ func certificateEnds(s *Snapshot) []condition.Finding {
 	case !s.Certificate.IsEnding(now):
 		return nil
 	case now.After(ends):
-		return s.own("its certificate for clients has ended on %s, and clients refuse it: renew the files of --tls-cert and --tls-key", ends.UTC().Format(time.DateTime))
+		return s.finding("its certificate for clients has ended on %s, and clients refuse it: renew the files of --tls-cert and --tls-key", ends.UTC().Format(time.DateTime))
 	default:
-		return s.own("its certificate for clients ends on %s: renew the files of --tls-cert and --tls-key before that", ends.UTC().Format(time.DateTime))
+		return s.finding("its certificate for clients ends on %s: renew the files of --tls-cert and --tls-key before that", ends.UTC().Format(time.DateTime))
 	}
 }
 
@@ -125,14 +125,14 @@ func webhookFails(s *Snapshot) []condition.Finding {
 	if s.WebhookFailure == "" {
 		return nil
 	}
-	return s.own("it cannot post signals to the webhook: %s", s.WebhookFailure)
+	return s.finding("it cannot post signals to the webhook: %s", s.WebhookFailure)
 }
 
 func clientsFull(s *Snapshot) []condition.Finding {
 	if !s.ClientsFull {
 		return nil
 	}
-	return s.own("it has %d clients, as many as it may: idle ones are closed for new ones, and calls are refused when none is idle. "+
+	return s.finding("it has %d clients, as many as it may: idle ones are closed for new ones, and calls are refused when none is idle. "+
 		"Close clients that are not needed, or raise the limit of open files (LimitNOFILE)", s.MaxClients)
 }
 
@@ -140,46 +140,46 @@ func dataDamaged(s *Snapshot) []condition.Finding {
 	if s.Scrub.Suspects == 0 && s.Scrub.Repaired == 0 {
 		return nil
 	}
-	return s.own("%d stored versions do not verify, and %d contents were repaired since its start: look at its disk and its memory, and replace the node if it happens again", s.Scrub.Suspects, s.Scrub.Repaired)
+	return s.finding("%d stored versions do not verify, and %d contents were repaired since its start: look at its disk and its memory, and replace the node if it happens again", s.Scrub.Suspects, s.Scrub.Repaired)
 }
 
 func logLong(s *Snapshot) []condition.Finding {
 	if s.LogBytes <= alarmLogBytes {
 		return nil
 	}
-	return s.own("its log has %d MiB, kept for a member that is behind: bring that member back, or remove it", s.LogBytes>>20)
+	return s.finding("its log has %d MiB, kept for a member that is behind: bring that member back, or remove it", s.LogBytes>>20)
 }
 
 func backupOld(s *Snapshot) []condition.Finding {
 	if s.BackupOverdue == "" {
 		return nil
 	}
-	return s.own("%s", s.BackupOverdue)
+	return s.finding("%s", s.BackupOverdue)
 }
 
 func backupAhead(s *Snapshot) []condition.Finding {
 	if s.BackupAhead == "" {
 		return nil
 	}
-	return s.own("%s", s.BackupAhead)
+	return s.finding("%s", s.BackupAhead)
 }
 
 func purgeBehind(s *Snapshot) []condition.Finding {
 	if s.Unpurged == "" {
 		return nil
 	}
-	return s.own("%s", s.Unpurged)
+	return s.finding("%s", s.Unpurged)
 }
 
 func encryptionBehind(s *Snapshot) []condition.Finding {
 	if s.UnencryptedBytes == 0 {
 		return nil
 	}
-	return s.own("%d of %d MiB are not under its newest encryption key yet: it works on that. Keep the old key until then, if it leaked", (s.UnencryptedBytes+1<<20-1)>>20, (s.EncryptableBytes+1<<20-1)>>20)
+	return s.finding("%d of %d MiB are not under its newest encryption key yet: it works on that. Keep the old key until then, if it leaked", (s.UnencryptedBytes+1<<20-1)>>20, (s.EncryptableBytes+1<<20-1)>>20)
 }
 
-// each returns what f says of each other member, "" for nothing.
-func (s *Snapshot) each(f func(Member) string) (found []condition.Finding) {
+// eachMember returns what f says of each other member, "" for nothing.
+func (s *Snapshot) eachMember(f func(Member) string) (found []condition.Finding) {
 	for _, m := range s.Members {
 		if text := f(m); text != "" {
 			found = append(found, condition.Finding{Node: m.ID, Text: text})
@@ -189,7 +189,7 @@ func (s *Snapshot) each(f func(Member) string) (found []condition.Finding) {
 }
 
 func memberSilent(s *Snapshot) []condition.Finding {
-	return s.each(func(m Member) string {
+	return s.eachMember(func(m Member) string {
 		if m.Responsive {
 			return ""
 		}
@@ -198,8 +198,8 @@ func memberSilent(s *Snapshot) []condition.Finding {
 }
 
 func memberBehind(s *Snapshot) []condition.Finding {
-	return s.each(func(m Member) string {
-		if !m.Responsive || m.Last.Lag <= farBehind {
+	return s.eachMember(func(m Member) string {
+		if !m.Responsive || m.Last.Lag <= maxLagEntries {
 			return ""
 		}
 		return fmt.Sprintf("is %d log entries behind the leader: look at its disk, its processor and the network to it", m.Last.Lag)
@@ -207,7 +207,7 @@ func memberBehind(s *Snapshot) []condition.Finding {
 }
 
 func gossipBlocked(s *Snapshot) []condition.Finding {
-	return s.each(func(m Member) string {
+	return s.eachMember(func(m Member) string {
 		if !m.Responsive || m.Liveness == policy.Alive || m.Liveness == policy.Suspect {
 			return ""
 		}
@@ -232,7 +232,7 @@ func standbyStuck(s *Snapshot) []condition.Finding {
 	if s.Voters >= s.Wanted {
 		return nil
 	}
-	return s.each(func(m Member) string {
+	return s.eachMember(func(m Member) string {
 		if m.Voter || !m.Responsive {
 			return ""
 		}
@@ -242,7 +242,7 @@ func standbyStuck(s *Snapshot) []condition.Finding {
 }
 
 func versionsDiffer(s *Snapshot) []condition.Finding {
-	return s.each(func(m Member) string {
+	return s.eachMember(func(m Member) string {
 		if !m.Responsive || !m.VersionKnown || m.Version == s.Version {
 			return ""
 		}
@@ -255,7 +255,7 @@ func secretsDiffer(s *Snapshot) (found []condition.Finding) {
 	const text = "its cluster secret differs from that of %s, so they refuse each other: give every node the same --cluster-secret-file. " +
 		"Nodes read it within 10 s, without a restart"
 	if s.Leader == "" && len(s.SecretRefusedBy) > 0 {
-		return s.own(text, strings.Join(s.SecretRefusedBy, ", "))
+		return s.finding(text, strings.Join(s.SecretRefusedBy, ", "))
 	}
 	for _, id := range s.SecretRefusedBy {
 		found = append(found, condition.Finding{Node: id, Text: fmt.Sprintf(text, s.Node)})
@@ -267,7 +267,7 @@ func secretFileIgnored(s *Snapshot) []condition.Finding {
 	if s.SecretIgnored == "" {
 		return nil
 	}
-	return s.own("it does not use its cluster secret file, and would at its next start: %s", s.SecretIgnored)
+	return s.finding("it does not use its cluster secret file, and would at its next start: %s", s.SecretIgnored)
 }
 
 // clocksApart names the members whose clocks differ from those of the majority, the leader too.
@@ -280,7 +280,7 @@ func clocksApart(s *Snapshot) (found []condition.Finding) {
 	}
 	ids := slices.Sorted(maps.Keys(ahead))
 	agreeing := func(with string) []string {
-		return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return (ahead[id] - ahead[with]).Abs() > maxApart })
+		return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return (ahead[id] - ahead[with]).Abs() > maxClockSkew })
 	}
 	right := s.Node
 	for _, id := range ids {

@@ -38,7 +38,7 @@ func TestConditions_AtTheirBounds(t *testing.T) {
 		"a disk of which nothing is known":   {diskLow, func(s *Snapshot) { s.FreeBytes, s.MinFreeBytes = 0, 0 }, ""},
 		"a disk that wrote nothing of late":  {diskSlow, func(s *Snapshot) { s.Disk = consensus.Disk{} }, ""},
 		"a disk that is always a bit slow":   {diskSlow, func(s *Snapshot) { s.Disk.Append = slowAppend }, "its disk is slow"},
-		"a member that is a second ahead":    {clocksApart, func(s *Snapshot) { s.Members[0].Last.Wall += int64(maxApart) }, ""},
+		"a member that is a second ahead":    {clocksApart, func(s *Snapshot) { s.Members[0].Last.Wall += int64(maxClockSkew) }, ""},
 		"a member that gossip suspects":      {gossipBlocked, func(s *Snapshot) { s.Members[0].Liveness = policy.Suspect }, ""},
 		"a member that has told no version":  {versionsDiffer, func(s *Snapshot) { s.Members[0].Version, s.Members[0].VersionKnown = "", false }, ""},
 		"a cluster of one":                   {noVoterToSpare, func(s *Snapshot) { s.Voters, s.Members = 1, nil }, ""},
@@ -115,7 +115,7 @@ func TestWithoutLeader(t *testing.T) {
 
 // One clock that is behind, the leader's too, does not make the cluster's time look ahead. The clock of
 // a single voter does.
-func TestTimeAhead_GoesByMostVoters(t *testing.T) {
+func TestTimeAhead_FollowsTheMajority(t *testing.T) {
 	for name, test := range map[string]struct {
 		hurt func(*Snapshot)
 		want int

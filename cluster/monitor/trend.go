@@ -23,8 +23,8 @@ import (
 
 const (
 	// Step is the time that one point covers. Steps begin at its multiples, so that the points of all nodes match.
-	Step = 5 * time.Minute
-	span = 24 * time.Hour
+	Step           = 5 * time.Minute
+	trendRetention = 24 * time.Hour
 )
 
 // Config says where a [Recorder] keeps its points. All fields are required.
@@ -40,10 +40,10 @@ type Config struct {
 type Recorder struct {
 	cfg Config
 
-	mu     sync.Mutex             // guards what follows
-	closed []*hawserv1.TrendPoint // replaced, never changed
-	began  time.Time              // of the open step
-	saves  *histogram.Histogram   // of the open step
+	mu        sync.Mutex             // guards what follows
+	closed    []*hawserv1.TrendPoint // replaced, never changed
+	stepStart time.Time              // of the open step
+	saves     *histogram.Histogram   // of the open step
 }
 
 // Open returns a Recorder with the points that its file has.
@@ -57,7 +57,7 @@ func Open(cfg Config) *Recorder {
 		cfg.Logger.Warn("the charts of the last day begin anew, because their file cannot be read", "file", cfg.Path, "error", err)
 		kept.Reset()
 	}
-	return &Recorder{cfg: cfg, closed: Merge(kept.GetPoints()), began: time.Now(), saves: &histogram.Histogram{}}
+	return &Recorder{cfg: cfg, closed: Merge(kept.GetPoints()), stepStart: time.Now(), saves: &histogram.Histogram{}}
 }
 
 // Observe counts a finished call if it is an acknowledged save.
@@ -76,16 +76,16 @@ func (r *Recorder) Observe(method string, code hawser.Code, took time.Duration) 
 func (r *Recorder) Points() []*hawserv1.TrendPoint { return r.points(false) }
 
 // points returns the last day. With closes it begins a new step.
-func (r *Recorder) points(closes bool) []*hawserv1.TrendPoint {
+func (r *Recorder) points(closeStep bool) []*hawserv1.TrendPoint {
 	used, free := r.cfg.Disk()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := Merge(r.closed, []*hawserv1.TrendPoint{{
-		UnixSeconds: r.began.Truncate(Step).Unix(), Saves: r.saves.Count(), SaveP99Micros: uint64(r.saves.Quantile(0.99).Microseconds()),
+		UnixSeconds: r.stepStart.Truncate(Step).Unix(), Saves: r.saves.Count(), SaveP99Micros: uint64(r.saves.Quantile(0.99).Microseconds()),
 		UsedBytes: used, FreeBytes: free,
 	}})
-	if closes {
-		r.closed, r.began, r.saves = all, time.Now(), &histogram.Histogram{}
+	if closeStep {
+		r.closed, r.stepStart, r.saves = all, time.Now(), &histogram.Histogram{}
 	}
 	return all
 }
@@ -120,7 +120,7 @@ func Merge(lists ...[]*hawserv1.TrendPoint) []*hawserv1.TrendPoint {
 	steps := map[int64]*hawserv1.TrendPoint{}
 	for _, p := range slices.Concat(lists...) {
 		at := time.Unix(p.GetUnixSeconds(), 0).Truncate(Step)
-		if at.After(now) || now.Sub(at) >= span {
+		if at.After(now) || now.Sub(at) >= trendRetention {
 			continue
 		}
 		sum := steps[at.Unix()]
