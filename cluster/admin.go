@@ -22,23 +22,28 @@ import (
 )
 
 const (
-	// adminTokenFile is in the data directory of the node that made the first administrator's token.
+	// adminTokenFile is the file, in the data directory, to which a node writes the first
+	// administrator's token if it generates that token.
 	adminTokenFile = "admin-token"
-	// firstAdmin is the identity of that token.
+	// firstAdmin is the identity of the first administrator.
 	firstAdmin = "admin"
-	// bootstrapAccessInterval is how often a node of a new cluster looks whether access control is on.
+	// bootstrapAccessInterval is how often a node of a new cluster checks whether access control is
+	// on.
 	bootstrapAccessInterval = 200 * time.Millisecond
-	// bootstrapAccessWarnAfter is how long that may take before the log says why: nodes first learn of each other.
+	// bootstrapAccessWarnAfter is how long enabling access control may fail before the node logs
+	// the error. Failures are normal at first, while the nodes discover each other.
 	bootstrapAccessWarnAfter = 10 * time.Second
 )
 
-// requireAccess closes the node of a new cluster until access control is on, if it needs that.
+// requireAccess makes the node of a new cluster refuse clients until access control is on, if the
+// configuration calls for access control.
 func (n *Node) requireAccess() {
 	n.guard.Require(n.cfg.wantsAccess() && n.dir.Node().State().ClusterID.HasSafeDefaults())
 }
 
-// bootstrapAccess switches access control on in a new cluster that needs it: the leader does, once it has the
-// token of the first administrator on its disk. Where access control stays off, it says what follows.
+// bootstrapAccess enables access control in a new cluster that needs it. The leader enables it once
+// the first administrator's token is on the leader's disk. If access control stays off,
+// bootstrapAccess logs the consequences.
 func (n *Node) bootstrapAccess(ctx context.Context) {
 	select {
 	case <-n.joined:
@@ -55,7 +60,7 @@ func (n *Node) bootstrapAccess(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case err != nil: // it has not found the others yet
+		case err != nil: // the node has not reached the other members yet
 		case record.Enforced:
 			n.guard.Require(n.cfg.isExposed())
 			n.logAdminToken(record, waited)
@@ -84,7 +89,8 @@ func (n *Node) bootstrapAccess(ctx context.Context) {
 	}
 }
 
-// currentAccess returns the newest rules, and whether somebody has saved anything in the cluster.
+// currentAccess returns the latest tokens and rules, and reports whether anything has been saved in
+// the cluster.
 func (n *Node) currentAccess(ctx context.Context) (record *access.Record, isUsed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
@@ -95,13 +101,13 @@ func (n *Node) currentAccess(ctx context.Context) (record *access.Record, isUsed
 	if err != nil {
 		return nil, false, err
 	}
-	defer func() { _ = view.Close() }() // reads only
+	defer func() { _ = view.Close() }() // the view was only read
 	record, err = view.Access()
 	return record, view.Info().Revision > 0, err
 }
 
-// enforceAccess makes the first administrator, unless there is one, and switches access control on. Whoever
-// leads next goes on where it ended.
+// enforceAccess creates the first administrator, unless a token exists, and enables access control.
+// If it is interrupted between the two steps, the next leader completes the second.
 func (n *Node) enforceAccess(ctx context.Context, record *access.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
@@ -126,7 +132,8 @@ func (n *Node) enforceAccess(ctx context.Context, record *access.Record) error {
 	return nil
 }
 
-// adminToken returns the operator's token, or one of its own that is on the disk already.
+// adminToken returns the token from Config.AdminTokenFile. Without that file, it returns a
+// generated token, which it first writes to the data directory.
 func (n *Node) adminToken() (string, error) {
 	if n.cfg.AdminTokenFile != "" {
 		return readAdminToken(disk.OS, n.cfg.AdminTokenFile)
@@ -140,7 +147,7 @@ func (n *Node) adminToken() (string, error) {
 	return token, err
 }
 
-// readAdminToken returns the token in a file. Errors have nothing of its content.
+// readAdminToken returns the token in the file at path. Errors never contain the file's content.
 func readAdminToken(files disk.FS, path string) (string, error) {
 	if err := config.CheckPath(path); err != nil {
 		return "", fmt.Errorf("token of the first administrator: %w", err)
@@ -156,8 +163,9 @@ func readAdminToken(files disk.FS, path string) (string, error) {
 	return token, nil
 }
 
-// logAdminToken says where the first administrator's token is. isNew says that access control came on
-// while the node ran.
+// logAdminToken logs where the first administrator's token is, and removes a generated token that
+// the cluster does not accept. isNew is true if access control was enabled while this node was
+// running.
 func (n *Node) logAdminToken(record *access.Record, isNew bool) {
 	path := filepath.Join(n.dir.Path(), adminTokenFile)
 	own, err := readAdminToken(n.dir.FS(), path)
@@ -165,14 +173,14 @@ func (n *Node) logAdminToken(record *access.Record, isNew bool) {
 	case err == nil && isValidToken(record, own):
 		n.log.Warn("access control is on; this file has the token of the first administrator: keep it in a safe place, and delete the file",
 			"file", path, "next", string(hawser.Suggest("hawser token create NAME", nil, "--token-file", path)))
-	case err == nil: // another node led when the cluster took one, or it was replaced
+	case err == nil: // the cluster adopted another leader's token, or this token was replaced
 		if err := n.dir.FS().Remove(path); err != nil {
 			n.log.Warn("this token is not good, and its file can go", "file", path, "error", err)
 		}
 	case n.cfg.AdminTokenFile != "":
 		token, err := readAdminToken(disk.OS, n.cfg.AdminTokenFile)
 		switch {
-		case err != nil: // nobody needs the file any more
+		case err != nil: // the file is no longer needed
 		case !isValidToken(record, token):
 			n.log.Warn("the token of --admin-token-file is not good here: it counts only when a cluster is founded", "file", n.cfg.AdminTokenFile)
 		case isNew:

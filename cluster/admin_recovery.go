@@ -24,24 +24,25 @@ import (
 )
 
 const (
-	// recoveryFile asks a node to make somebody an administrator.
+	// recoveryFile is the file, in the data directory, that requests a new administrator.
 	recoveryFile = "administrator"
-	// recoveryTokenTTL is how long the token is good.
+	// recoveryTokenTTL is the lifetime of a recovery token.
 	recoveryTokenTTL = 24 * time.Hour
-	// recoveryRetryInterval is how often the node asks the leader.
+	// recoveryRetryInterval is the delay between attempts to submit the token to the leader.
 	recoveryRetryInterval = 200 * time.Millisecond
 )
 
-// recoveryRequest is what is in the file: no secret.
+// recoveryRequest is the content of recoveryFile. It holds the token's hash, never the token.
 type recoveryRequest struct {
 	ID       []byte `json:"id"`
 	SHA256   []byte `json:"sha256"`
 	Identity string `json:"identity"`
 }
 
-// RecoverToken makes the token of a new administrator in the data directory of a node. At its next
-// start the node brings it into the cluster, where it is good for a day: whoever can write there has
-// the cluster's data and secret too. Errors match hawser.ErrInvalid, or are of the file system.
+// RecoverToken creates a token for a new administrator and records its hash in the data directory
+// dir. At its next start the node adds the token to the cluster, where it is valid for one day.
+// This grants no new power: a user who can write to dir already has the cluster's data and secret.
+// Errors match hawser.ErrInvalid or come from the file system.
 func RecoverToken(dir, identity string) (token string, err error) {
 	if err := auth.CheckIdentity(identity); err != nil {
 		return "", err
@@ -60,13 +61,15 @@ func RecoverToken(dir, identity string) (token string, err error) {
 	return token, err
 }
 
-// hasRecoveryToken reports whether there is such a token, for which the node's readiness waits.
+// hasRecoveryToken reports whether a recovery token is waiting to be submitted. The node is not
+// ready until then.
 func (n *Node) hasRecoveryToken() bool {
 	_, err := n.dir.FS().Stat(filepath.Join(n.dir.Path(), recoveryFile))
 	return err == nil
 }
 
-// recoverAccess brings a token that [RecoverToken] has made into the cluster.
+// recoverAccess adds a token created by [RecoverToken] to the cluster, and then removes the request
+// file.
 func (n *Node) recoverAccess(ctx context.Context) {
 	defer n.recovering.Store(false)
 	path := filepath.Join(n.dir.Path(), recoveryFile)
@@ -98,7 +101,8 @@ func (n *Node) recoverAccess(ctx context.Context) {
 	}
 }
 
-// submitRecoveryToken asks the leader, as a node: no client can.
+// submitRecoveryToken asks the leader to create the token. It calls with the authority of a node,
+// which no client has.
 func (n *Node) submitRecoveryToken(ctx context.Context, r recoveryRequest) error {
 	if err := n.checkJoined(); err != nil {
 		return err
@@ -108,7 +112,7 @@ func (n *Node) submitRecoveryToken(ctx context.Context, r recoveryRequest) error
 	defer cancel()
 	leader := n.replica.Leader()
 	if leader != "" {
-		defer n.recovering.Store(false) // the node must not stay away because of a leader that refuses
+		defer n.recovering.Store(false) // a leader that refuses must not keep the node unready
 	}
 	if leader == n.id {
 		_, err := n.service.CreateToken(ctx, req)

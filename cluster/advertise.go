@@ -16,11 +16,11 @@ import (
 	"github.com/hawserdb/hawser/cluster/membership"
 )
 
-// resolveRetryInterval is how often a name is looked up that the DNS does not know yet.
+// resolveRetryInterval is the delay between lookups of a name that does not resolve yet.
 const resolveRetryInterval = time.Second
 
-// retryUntilResolved calls open until the DNS knows the names of this node's own addresses: many a
-// platform adds them only when the node runs.
+// retryUntilResolved calls open until it returns something other than a *net.DNSError, or until ctx
+// ends. Many platforms add a node's name to the DNS only after the node has started.
 func retryUntilResolved[T any](ctx context.Context, log *slog.Logger, open func() (T, error)) (T, error) {
 	for logged := false; ; logged = true {
 		opened, err := open()
@@ -39,10 +39,10 @@ func retryUntilResolved[T any](ctx context.Context, log *slog.Logger, open func(
 	}
 }
 
-// advertisedPeer returns the address under which other nodes reach the peer port. The
-// founders of a cluster know each other by how their addresses are written in --join, so the
-// node writes its own as it stands there. A member may have moved since: its start line does
-// not count any longer.
+// advertisedPeer returns the address at which other nodes reach the peer port. Nodes that bootstrap
+// a cluster identify each other by the spelling of their addresses in --join, so the node uses that
+// spelling for its own address. An existing member may have moved, so it does not look for an alias
+// in --join.
 func (c Config) advertisedPeer(ctx context.Context, bound net.Addr, isMember bool) (string, error) {
 	own := c.advertised(bound)
 	if given, err := membership.CanonicalAddress(c.PeerAddr); c.AdvertiseHost == "" && err == nil {
@@ -59,25 +59,25 @@ func (c Config) advertisedPeer(ctx context.Context, bound net.Addr, isMember boo
 		_, err := membership.NewStartLine(c.BootstrapExpect, self, c.Join)
 		return err == nil
 	}
-	if !canBootstrap(own) && canBootstrap(c.Join[0]) { // one of them must be this node's
+	if !canBootstrap(own) && canBootstrap(c.Join[0]) { // one of the --join addresses must be this node's
 		return findAlias(ctx, own, c.Join)
 	}
 	return own, nil
 }
 
-// withoutDot returns host:port without the dot at the end of a name, which only keeps the
-// resolver from trying search domains.
+// withoutDot removes the trailing dot from the host name in addr. The dot only stops the resolver
+// from trying search domains.
 func withoutDot(addr string) string { return strings.Replace(addr, ".:", ":", 1) }
 
-// findAlias returns the one of the addresses that has the port and an IP address of own, under
-// another name, or own if none has. While there are names without an address it may be one
-// of those: that is a *net.DNSError.
+// findAlias returns the element of addresses that has the same port as own and shares an IP address
+// with it. If none does, findAlias returns own. It then also returns a *net.DNSError if some name
+// did not resolve, because that name may be the alias.
 func findAlias(ctx context.Context, own string, addresses []string) (string, error) {
 	ips, port, unknown := resolve(ctx, own)
 	for _, addr := range addresses {
 		canonical, err := membership.CanonicalAddress(addr)
 		if err != nil {
-			return own, nil //nolint:nilerr // the start line tells what is wrong with it
+			return own, nil //nolint:nilerr // the check of the initial peers reports the bad address
 		}
 		others, otherPort, err := resolve(ctx, canonical)
 		if err != nil {

@@ -21,22 +21,23 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// minReportedGap is how long a cluster must have been without a leader for people to hear of it.
+// minReportedGap is the shortest time without a leader that the reason for an election mentions.
 const minReportedGap = 100 * time.Millisecond
 
 var errNoHistory = errors.New("the cluster has no history yet, as far as this node knows")
 
-// startAudit starts what notes refused calls and reads of this node, and what it has seen happen.
+// startAudit starts collecting this node's refused calls, reads and observed events for the audit
+// log.
 func (n *Node) startAudit() *clusteraudit.Gatherer {
 	g := clusteraudit.Start(clusteraudit.Config{
 		Node: n.id, Logger: n.componentLog("audit"),
 		Send: func(ctx context.Context, r *audit.Record) error {
 			switch {
 			case n.machine.Info().Level >= table.Level2:
-			case len(r.Facts) > 0: // they wait: a node starts before it knows its cluster's level
+			case len(r.Facts) > 0: // retry events later: a node starts before it knows its cluster's feature level
 				return errNoHistory
 			default:
-				return nil // there is no trail yet
+				return nil // this feature level has no audit log
 			}
 			if err := n.checkJoined(); err != nil {
 				return err
@@ -50,7 +51,7 @@ func (n *Node) startAudit() *clusteraudit.Gatherer {
 	return g
 }
 
-// conditionFact is a condition that began or ended, as the history of the cluster has it.
+// conditionFact converts the start or end of a condition to an event of the cluster's history.
 func conditionFact(c condition.Condition, ended bool) audit.Fact {
 	f := audit.Fact{Kind: hawser.MomentConditionBegan, Node: c.Node, Name: c.Name, Reason: c.Text, Since: c.Since.UnixNano()}
 	if ended {
@@ -66,7 +67,7 @@ func conditionFact(c condition.Condition, ended bool) audit.Fact {
 	return f
 }
 
-// configuredMembers are the nodes of the newest configuration.
+// configuredMembers returns the nodes of the latest Raft configuration.
 func (n *Node) configuredMembers() (members []audit.Member) {
 	for _, s := range n.replica.Configuration().Servers {
 		members = append(members, audit.Member{Node: s.ID, Voter: s.Voter})
@@ -74,8 +75,8 @@ func (n *Node) configuredMembers() (members []audit.Member) {
 	return members
 }
 
-// electionReason says why this node has stood for election, unless raft has decided that alone, and for
-// how long nobody led, as far as this node knows.
+// electionReason describes why this node started an election, unless Raft started it alone. It adds
+// how long the cluster had no leader, as far as this node knows.
 func (n *Node) electionReason() string {
 	var known []string
 	if n.hasJoined() { // before that there is no detector
@@ -83,7 +84,7 @@ func (n *Node) electionReason() string {
 			known = append(known, stood)
 		}
 	}
-	heard := fromRaft(n.replica, (*consensus.Replica).Standing).Contact // or when this node itself ceased to lead
+	heard := fromRaft(n.replica, (*consensus.Replica).Standing).Contact // or the time when this node stepped down
 	if gap := time.Since(heard); !heard.IsZero() && gap >= minReportedGap {
 		known = append(known, fmt.Sprintf("nobody led for %v", gap.Round(minReportedGap)))
 	}
@@ -102,7 +103,7 @@ func (n *Node) auditSettings() (audit.Settings, error) {
 	return log.Settings(), nil
 }
 
-// sendAuditRecord takes notes to the leader.
+// sendAuditRecord proposes r if this node leads, and otherwise sends r to the leader.
 func (n *Node) sendAuditRecord(ctx context.Context, r *audit.Record) error {
 	leader := n.replica.Leader()
 	switch leader {

@@ -23,21 +23,22 @@ import (
 )
 
 const (
-	// archiveRate bounds how fast the state is read for an archive, archiveChunkBytes what is read
-	// at a time.
+	// archiveRate limits the bytes per second that are read from the state for an archive.
+	// archiveChunkBytes is the amount that is read between two waits for that limit.
 	archiveRate       = 64 << 20
 	archiveChunkBytes = 128 << 10
-	// leaderTimeout bounds the question for the cluster's time.
+	// leaderTimeout limits the request for the cluster's time.
 	leaderTimeout = 10 * time.Second
 )
 
-// Backup says where a cluster keeps archives of itself. All of its nodes should have the same.
+// Backup configures the scheduled backups of a cluster. All nodes should use the same values.
 type Backup struct {
-	// To is the place, nil for none.
+	// To is the destination of the archives. Nil disables backups.
 	To backupstore.Place
-	// Every is the time from one archive to the next, at least a second.
+	// Every is the interval between archives. It must be at least one second.
 	Every time.Duration
-	// Keep is how long archives are kept; 0 keeps all. The three newest good ones always stay.
+	// Keep is how long archives are kept; 0 keeps all. The three newest intact archives are always
+	// kept.
 	Keep time.Duration
 }
 
@@ -53,7 +54,7 @@ func (b Backup) validate() error {
 	return nil
 }
 
-// check looks whether there is a place for archives.
+// check verifies that the destination, if there is one, can be listed.
 func (b Backup) check(ctx context.Context) error {
 	if b.To == nil {
 		return nil
@@ -64,7 +65,7 @@ func (b Backup) check(ctx context.Context) error {
 	return nil
 }
 
-// startBackup starts the schedule of archives, if there is one.
+// startBackup starts the backup schedule if a destination is configured.
 func (n *Node) startBackup() {
 	cfg := n.cfg.Backup
 	if cfg.To == nil {
@@ -77,12 +78,12 @@ func (n *Node) startBackup() {
 	})
 }
 
-// leaderTime returns the cluster's time. A follower asks the leader: its own machine knows only the
-// time of the last entry.
+// leaderTime returns the cluster's time. A follower asks the leader, because its own state machine
+// knows only the time of the last entry.
 func (n *Node) leaderTime(ctx context.Context) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	if err := n.reads.Wait(ctx); err != nil { // the leader's clock runs once it serves
+	if err := n.reads.Wait(ctx); err != nil { // the leader's clock starts when the leader is ready to serve
 		return time.Time{}, err
 	}
 	leader := n.replica.Leader()
@@ -103,7 +104,7 @@ func (n *Node) leaderTime(ctx context.Context) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("%s leads no more", leader)
 }
 
-// linearizableView returns a view with all that was acknowledged before.
+// linearizableView returns a view that contains every write acknowledged before the call.
 func (n *Node) linearizableView(ctx context.Context) (*fsm.View, error) {
 	if err := n.reads.Wait(ctx); err != nil {
 		return nil, err
@@ -113,7 +114,7 @@ func (n *Node) linearizableView(ctx context.Context) (*fsm.View, error) {
 
 func (n *Node) purges(ctx context.Context) (backup.Purges, error) { return n.linearizableView(ctx) }
 
-// archiveHead returns the header of an archive of a view, and the tokens and rules that it holds.
+// archiveHead returns the header, tokens and rules for an archive of view.
 func archiveHead(view *fsm.View, at time.Time) (snapshot.Header, snapshot.Access, error) {
 	info := view.Info()
 	access, err := view.ExportAccess()
@@ -123,7 +124,8 @@ func archiveHead(view *fsm.View, at time.Time) (snapshot.Header, snapshot.Access
 	}, access, err
 }
 
-// unchangedSince reports whether the cluster has what an archive holds. Tokens and rules make no revision.
+// unchangedSince reports whether the cluster's data still equals the archive a. It compares tokens
+// and rules separately, because changing them does not advance the revision.
 func (n *Node) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool, err error) {
 	view, err := n.linearizableView(ctx)
 	if err != nil {
@@ -138,8 +140,8 @@ func (n *Node) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool,
 	return damage == nil && archived.Equal(access), nil
 }
 
-// backupRank returns how many members come before this node when an archive is due: the
-// leader, which has most to do, is the last.
+// backupRank returns how many members are ahead of this node when an archive is due, and whether
+// this node can write one. The leader is last, because it has the most work.
 func (n *Node) backupRank() (before int, eligible bool) {
 	info := n.machine.Info()
 	servers, leader := n.replica.Configuration().Servers, n.replica.Leader()
@@ -150,7 +152,7 @@ func (n *Node) backupRank() (before int, eligible bool) {
 	return before, before >= 0 && leader != "" && info.Generation != 0 && !info.Importing
 }
 
-// writeArchive writes an archive of all that was acknowledged before.
+// writeArchive writes an archive that contains every write acknowledged before the call.
 func (n *Node) writeArchive(ctx context.Context, f io.Writer, at time.Time) (err error) {
 	view, err := n.linearizableView(ctx)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// openCatchUp makes both sides of catching up: the node's own fetches, and the
-// checkpoints that others fetch from it.
+// openCatchUp creates both sides of catch-up: the fetcher for this node, and the source of
+// checkpoints for other nodes.
 func (n *Node) openCatchUp() error {
 	source, err := catchup.NewSource(catchup.SourceConfig{
 		Dir: filepath.Join(n.dir.Path(), "send", "catchup"), FS: n.dir.FS(), Checkpoint: n.machine.Checkpoint, Keys: n.keys,
@@ -40,7 +40,7 @@ func (n *Node) lastAndApplied() (last, applied uint64) {
 	return max(n.replica.LastIndex(), applied), applied
 }
 
-// installCheckpoint takes over a checkpoint that was fetched, while raft is stopped.
+// installCheckpoint verifies a fetched checkpoint, and installs it while Raft is stopped.
 func (n *Node) installCheckpoint(ctx context.Context, dir string, meta fsm.Meta) error {
 	if err := n.verifyCheckpoint(ctx, dir); err != nil {
 		return err
@@ -61,7 +61,7 @@ func (n *Node) localLog() catchup.Log {
 	return log
 }
 
-// checkStateHealthy returns why this node's state is not to be given to another one.
+// checkStateHealthy returns an error if this node's state must not be sent to another node.
 func (n *Node) checkStateHealthy() error {
 	if err := n.Err(); err != nil {
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "give the state", Msg: "this node stops itself", Err: err}
@@ -69,8 +69,8 @@ func (n *Node) checkStateHealthy() error {
 	return n.digests.Doubt()
 }
 
-// verifyCheckpoint asks the other members whether they have had the state in dir too, which
-// was fetched from one of them.
+// verifyCheckpoint compares the digest of the fetched checkpoint in dir with the digests of the
+// other members.
 func (n *Node) verifyCheckpoint(ctx context.Context, dir string) error {
 	marks, err := fsm.ReadMarks(dir, fsm.Options{FS: n.dir.FS(), Keys: n.keys})
 	if err != nil || marks.Checked.Index == 0 {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// clusterTime is the cluster's clock as far as this node knows it. An idle cluster tells its other
-// nodes no time, so that there it goes on by this machine's clock.
+// clusterTime returns this node's estimate of the cluster's time. Followers learn the time only
+// from log entries, so in an idle cluster a follower advances it with its local clock.
 func (n *Node) clusterTime() time.Time {
 	if !n.built.Load() {
 		return n.machine.Info().Time
@@ -20,10 +20,10 @@ func (n *Node) clusterTime() time.Time {
 	return n.idle.now(n.machine.Info().Time)
 }
 
-// idleClock goes on from the newest time that the log has told.
+// idleClock extrapolates from the latest time in the log.
 type idleClock struct {
-	mu sync.Mutex // guards what follows
-	// logTime is the newest time, at is when this node saw it first.
+	mu sync.Mutex // guards the fields below
+	// logTime is the latest time in the log, and seenAt is when this node first saw it.
 	logTime, seenAt time.Time
 }
 
@@ -36,8 +36,8 @@ func (i *idleClock) now(logTime time.Time) time.Time {
 	return logTime.Add(time.Since(i.seenAt))
 }
 
-// now is the cluster's clock as this node knows it: it runs here while the node
-// leads.
+// now returns the running cluster clock on the leader, and the time of the last applied entry on
+// other nodes.
 func (n *Node) now() time.Time {
 	if n.Leads() {
 		return time.Unix(0, n.clock.Stamp())

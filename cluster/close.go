@@ -10,24 +10,22 @@ import (
 )
 
 const (
-	// transferTimeout bounds the transfer of the leadership, drainTimeout what is
-	// left for calls under way after it.
+	// transferTimeout limits the leadership transfer during Close. drainTimeout limits the wait for
+	// calls in flight after that.
 	transferTimeout = 3 * time.Second
 	drainTimeout    = 3 * time.Second
 )
 
-// Close stops the node: it says that it is not ready, hands over the
-// leadership, lets calls under way end, and makes everything durable. It is
-// bounded by ctx and by limits of its own, and returns when nothing of the
-// node runs. It may be called more than once.
+// Close stops the node gracefully. It marks the node as not ready, transfers the leadership, lets
+// calls in flight finish, and makes all data durable. Both ctx and internal timeouts limit its
+// waits. It returns when all goroutines of the node have ended, and may be called more than once.
 func (n *Node) Close(ctx context.Context) error {
 	n.closeOnce.Do(func() { n.closeErr = n.close(ctx) })
 	return n.closeErr
 }
 
-// Crash stops the node as a crash would, as far as that can be done within a
-// process: without handing over, draining or making anything durable. It is
-// for tests.
+// Crash simulates a crash, as far as that is possible within a process. It stops the node without
+// transferring the leadership, draining calls or flushing data. It is for tests.
 func (n *Node) Crash() {
 	n.halt(errCrash)
 	_ = n.Close(context.Background())
@@ -64,7 +62,7 @@ func (n *Node) close(ctx context.Context) error {
 	switch {
 	case n.machine == nil:
 	case stopped:
-		_ = n.machine.Discard() // one that failed says so again
+		_ = n.machine.Discard() // a failed state machine would only repeat its error
 	default:
 		errs = append(errs, n.machine.Close())
 	}
@@ -76,8 +74,8 @@ func (n *Node) close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// transferLeadership gives the leadership to another voter, so that the cluster does
-// not have to miss this node first.
+// transferLeadership passes the leadership to another voter, so that the cluster need not detect
+// this node's absence first.
 func (n *Node) transferLeadership(ctx context.Context) {
 	if !n.replica.IsLeader() || len(n.replica.voters()) < 2 {
 		return
@@ -106,8 +104,8 @@ func (n *Node) closeServers(ctx context.Context) (errs []error) {
 	return errs
 }
 
-// closeComponents stops everything, outermost first. The servers are closed already. A
-// node that stops on purpose says good-bye to the others.
+// closeComponents stops the components, outermost first. The client and HTTP servers must be closed
+// already. If leave is true, the node announces its departure through gossip.
 func (n *Node) closeComponents(ctx context.Context, leave bool) error {
 	n.backups.Close()
 	if n.detector != nil {

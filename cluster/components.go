@@ -113,9 +113,10 @@ func (n *Node) startMemberComponents() {
 	n.catchUp.Start()
 }
 
-// onApplied tells what the machine has applied.
+// onApplied passes newly applied entries to the components that observe them.
 func (n *Node) onApplied(applied []fsm.Applied) {
-	// What a caller may rely on in its next call comes before its answer, and all else afterwards.
+	// The proposer answers the callers. Update everything that a caller may rely on in its next
+	// call before the proposer, and everything else after it.
 	n.guard.OnApplied(applied)
 	n.leases.OnApplied(applied)
 	n.health.OnApplied(applied)
@@ -129,7 +130,7 @@ func (n *Node) onApplied(applied []fsm.Applied) {
 	}
 }
 
-// onStateReplaced tells that the machine's state was replaced.
+// onStateReplaced notifies the components that a checkpoint has replaced the state.
 func (n *Node) onStateReplaced() {
 	if err := n.guard.Reload(); err != nil {
 		n.log.Error("the rules of access cannot be read, and stay as they were", "error", err)
@@ -143,7 +144,7 @@ func (n *Node) onStateReplaced() {
 	}
 }
 
-// leader returns the leader and its client address as far as known.
+// leader returns the leader's ID and client address. Either is empty if unknown.
 func (n *Node) leader() wire.Leader {
 	id := n.replica.Leader()
 	if id == n.id {
@@ -152,15 +153,15 @@ func (n *Node) leader() wire.Leader {
 	return wire.Leader{ID: id, Address: n.clientAddress(id)}
 }
 
-// newDigestChecker makes the node's checker of digests, which compares what is applied from now
-// on and asks others once it is started.
+// newDigestChecker creates the checker of replica digests. It compares applied entries at once, but
+// calls other nodes only after it is started.
 func (n *Node) newDigestChecker() (*digest.Checker, error) {
 	return digest.New(digest.Config{
 		Self: n.id, Marks: n.machine.Marks, Peers: digest.RPCClient{Port: n.port, VoterIDs: n.replica.voters}, Halt: n.halt, Logger: n.componentLog("digest"),
 	})
 }
 
-// newLeases makes the table of the deadlines of leases.
+// newLeases creates the manager of lease deadlines.
 func (n *Node) newLeases() *lease.Manager {
 	return lease.New(lease.Config{
 		Self: n.id, ReadyTerm: n.proposer.ReadyTerm, Health: n.health.State,
@@ -172,7 +173,7 @@ func (n *Node) newLeases() *lease.Manager {
 	})
 }
 
-// claims is a view of the machine that shows who holds what.
+// claims is a view of the leases, claims and locks in the state machine.
 type claims struct {
 	claim.Claims
 	io.Closer
@@ -186,7 +187,7 @@ func (n *Node) claims() (claims, error) {
 	return claims{view.Claims(), view}, nil
 }
 
-// newDetector starts to watch the leader.
+// newDetector starts the detector of leader failures.
 func (n *Node) newDetector() *failover.Detector {
 	client := failover.RPCClient{Port: n.port}
 	return failover.New(failover.Config{
@@ -199,8 +200,8 @@ func (n *Node) newDetector() *failover.Detector {
 	})
 }
 
-// newScrubber makes the node's scrubber, which notes what is applied from now
-// on and works once it is started.
+// newScrubber creates the scrubber. It records applied entries at once, but verifies versions only
+// after it is started.
 func (n *Node) newScrubber() *scrub.Scrubber {
 	return scrub.New(scrub.Config{
 		Self: n.id, View: func() (scrub.View, error) { return n.machine.View() }, Gate: n.gate,

@@ -31,73 +31,78 @@ const (
 	DefaultPeerAddr   = "127.0.0.1:7421"
 	DefaultGossipAddr = "127.0.0.1:7422"
 	DefaultHTTPAddr   = "127.0.0.1:7480"
-	// DefaultVoters is how many voters a cluster aims at.
+	// DefaultVoters is the default target number of voters.
 	DefaultVoters = 3
 )
 
-// Config configures a [Node]. Zero values mean the defaults named here.
+// Config configures a [Node]. A zero field selects the default that its comment names.
 type Config struct {
-	// DataDir holds everything that the node keeps. Required. It is made with
-	// mode 0700 if it is not there, and belongs to one node for ever.
+	// DataDir is the directory for all of the node's data. Required. It is created with mode 0700
+	// if it does not exist, and belongs to one node permanently.
 	DataDir string
-	// Name is the operator's name for the node, 1 to 48 of a-z, 0-9 and '-'.
-	// Required.
+	// Name is the operator's name for the node: 1 to 48 characters from a-z, 0-9 and '-'. Required.
 	Name string
-	// ClientAddr, PeerAddr, GossipAddr and HTTPAddr are where the node
-	// listens, host:port. Port 0 picks a free one.
+	// ClientAddr, PeerAddr, GossipAddr and HTTPAddr are the listen addresses, as host:port. Port 0
+	// picks a free port.
 	ClientAddr, PeerAddr, GossipAddr, HTTPAddr string
-	// AdvertiseHost is the host under which others reach the node. Required
-	// when the peer address is unspecified (0.0.0.0 or ::).
+	// AdvertiseHost is the host at which other machines reach the node. Required if the peer
+	// address is unspecified (0.0.0.0 or ::).
 	AdvertiseHost string
-	// SecretFile holds the cluster secret. Required unless the node starts a
-	// cluster of one on loopback; then one is made in DataDir.
+	// SecretFile is the file that holds the cluster secret. Required, except for a single-node
+	// cluster on loopback, which generates a secret in DataDir.
 	SecretFile string
-	// BootstrapExpect is how many nodes found the cluster together: the ones
-	// of Join and this one. 0: do not found one, join one.
+	// BootstrapExpect is the number of nodes that bootstrap the cluster together: this node and the
+	// nodes in Join. If it is 0, the node joins an existing cluster.
 	BootstrapExpect int
-	// AwaitArchive keeps a new cluster for the archive that is to be restored into it: clients
-	// are refused until then. It says nothing to a cluster that has been used.
+	// AwaitArchive makes a new cluster refuse clients until an archive has been restored into it.
+	// It has no effect on a cluster that has been used.
 	AwaitArchive bool
-	// Join lists peer addresses of other nodes, host:port.
+	// Join lists the peer addresses of other nodes, as host:port.
 	Join []string
-	// Voters is how many voters the cluster aims at; the leader promotes
-	// standbys up to it. Default: the larger of 3 and BootstrapExpect.
+	// Voters is the target number of voters. The leader promotes standbys until it is reached.
+	// Default: the larger of 3 and BootstrapExpect.
 	Voters int
 	// LogStore is "wal" (default) or "boltdb".
 	LogStore string
-	// MinFreeDisk is the mark in bytes below which a node counts as full.
-	// Default: the larger of 5 % of the file system and 2 GiB. Negative: none.
+	// MinFreeDisk is the free space, in bytes, below which the node counts as full. Default: the
+	// larger of 5% of the file system and 2 GiB. A negative value disables the check.
 	MinFreeDisk int64
-	// HoldUpgrade keeps the feature level of an upgraded cluster down until this node has run for so
-	// long, or [HoldUntilFinished]. Meanwhile nodes can go back to the earlier version. Default: no hold.
+	// HoldUpgrade keeps an upgraded cluster at its old feature level until this node has run for
+	// the given duration, which may be [HoldUntilFinished]. During the hold, nodes can roll back to
+	// the earlier version. Default: no hold.
 	HoldUpgrade time.Duration
-	// TLSCert and TLSKey are PEM files for the client port. Without them a
-	// client address that is not loopback needs Insecure.
+	// TLSCert and TLSKey are PEM files for the client port. Without them, a client address other
+	// than loopback requires Insecure.
 	TLSCert, TLSKey string
-	// TLSClientCA is a PEM file with the authorities of clients' certificates, by which clients
-	// may prove who they are. TLSClientRequired refuses clients without one.
+	// TLSClientCA is a PEM file with the CAs of the certificates that clients may use to
+	// authenticate. TLSClientRequired rejects clients without a certificate.
 	TLSClientCA       string
 	TLSClientRequired bool
-	// Insecure serves other machines without TLS and without access control.
+	// Insecure allows the node to serve other machines without TLS and without access control.
 	Insecure bool
-	// AdminTokenFile holds the token of the first administrator: a cluster that is founded with it
-	// has access control from then on. Without it, nodes that other machines reach make one.
+	// AdminTokenFile is the file that holds the first administrator's token. A cluster that is
+	// bootstrapped with it has access control from the start. Without it, nodes that other machines
+	// can reach generate a token.
 	AdminTokenFile string
-	// OpenProbes answers probes and metrics to everybody, without reasons and names of agents.
+	// OpenProbes serves probes and metrics without authentication. These responses omit failure
+	// reasons and agent names.
 	OpenProbes bool
-	// HTTPHosts are names of the node beside its IP addresses, localhost and AdvertiseHost. A probe or scrape
-	// that calls the node by another name gets no reasons and no names of agents, unless it shows a token.
+	// HTTPHosts lists host names of the node in addition to its IP addresses, localhost and
+	// AdvertiseHost. A probe or scrape that uses another name gets no failure reasons and no agent
+	// names, unless it presents a token.
 	HTTPHosts []string
-	// EncryptionKeyFile holds the key that encrypts the node's states and log, or
-	// EncryptionKeyCommand prints it. Without one they are plain.
+	// EncryptionKeyFile is the file that holds the key for encrypting the node's state and log.
+	// Alternatively, EncryptionKeyCommand is a command that prints the key. If neither is set, the
+	// files are not encrypted.
 	EncryptionKeyFile, EncryptionKeyCommand string
-	// Backup has the cluster write archives of itself.
+	// Backup configures scheduled backups.
 	Backup Backup
-	// WebhookFile holds the URL to which the node posts signals while it leads. Default: no webhook.
+	// WebhookFile is the file that holds the URL to which the node posts signals while it leads.
+	// Default: no webhook.
 	WebhookFile string
-	// Traces takes what the node did for calls that are traced; default: nobody.
+	// Traces receives the node's spans for traced calls. Default: no tracing.
 	Traces trace.TracerProvider
-	// Logger takes the node's log; default: none.
+	// Logger receives the node's log. Default: the log is discarded.
 	Logger *slog.Logger
 	// Version is the program's version, shown to operators.
 	Version string
@@ -105,7 +110,7 @@ type Config struct {
 	Tuning Tuning
 }
 
-// withDefaults returns c with every zero value replaced.
+// withDefaults returns c with the defaults filled in.
 func (c Config) withDefaults() Config {
 	set := func(s *string, value string) {
 		if *s == "" {
@@ -132,7 +137,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate returns every fault of c, joined.
+// Validate returns all errors in c, joined, or nil.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
@@ -209,7 +214,8 @@ func (c Config) checkSecurity() (errs []error) {
 	return errs
 }
 
-// isStandalone reports whether the node needs nobody else's secret.
+// isStandalone reports whether the node is a single-node cluster on loopback, which needs no shared
+// secret.
 func (c Config) isStandalone() bool {
 	return c.BootstrapExpect <= 1 && len(c.Join) == 0 && listener.IsLoopback(c.PeerAddr) && listener.IsLoopback(c.GossipAddr)
 }
@@ -239,7 +245,7 @@ func checkAddr(addr string, zeroPort bool) error {
 	return nil
 }
 
-// advertised returns the address under which others reach a listener.
+// advertised returns the address at which other machines reach the listener that is bound to bound.
 func (c Config) advertised(bound net.Addr) string {
 	host, port, err := net.SplitHostPort(bound.String())
 	if err != nil {
@@ -251,8 +257,8 @@ func (c Config) advertised(bound net.Addr) string {
 	return net.JoinHostPort(host, port)
 }
 
-// gossipAdvertise returns the gossip address that others are told, "" for the
-// bound one. Port 0 means the bound port.
+// gossipAdvertise returns the gossip address to announce, or "" to announce the bound address. Port
+// 0 means the bound port.
 func (c Config) gossipAdvertise() string {
 	if c.AdvertiseHost == "" {
 		return ""
@@ -264,32 +270,34 @@ func (c Config) gossipAdvertise() string {
 	return net.JoinHostPort(c.AdvertiseHost, port)
 }
 
-// Tuning holds what tests and measurements change. Zero values mean the
-// defaults of the packages concerned.
+// Tuning holds settings for tests and benchmarks. A zero field selects the default of the component
+// that uses it.
 type Tuning struct {
 	Raft      consensus.Timeouts
 	Retention consensus.Retention
-	// Stabilise is how long a member must be in a state before the
-	// controller acts on it.
+	// Stabilise is how long a member must stay in one state before the membership controller acts
+	// on that state.
 	Stabilise time.Duration
-	// BallastBytes is the size of the ballast file; negative: none.
+	// BallastBytes is the size of the ballast file. A negative value disables the file.
 	BallastBytes int64
-	// CacheBytes and MemTableBytes size the engine.
+	// CacheBytes and MemTableBytes are the sizes of the storage engine's cache and memtable.
 	CacheBytes, MemTableBytes int64
-	// FetchBytesPerSecond bounds what others that are far behind may fetch of
-	// this node's state together.
+	// FetchBytesPerSecond limits the total rate at which lagging members fetch this node's state.
 	FetchBytesPerSecond int64
 	// ScrubDelay is the time from a save to its verification.
 	ScrubDelay time.Duration
-	// HTTPConnections bounds the connections of the HTTP port; 0 goes by the limit of open files.
+	// HTTPConnections limits the connections of the HTTP port. If it is 0, the limit is derived
+	// from the limit on open files.
 	HTTPConnections int
-	// Network takes the place of the machine's; nil is that.
+	// Network, if not nil, replaces the real network.
 	Network Network
-	// Ports opens the node's sockets; nil opens those of the machine.
+	// Ports opens the node's sockets. If it is nil, the node opens real sockets.
 	Ports gossip.Ports
-	// Wall is the wall clock from which the voters make the cluster's clock; nil is the machine's.
+	// Wall is the wall clock from which the voters derive the cluster's time. If it is nil, the
+	// node uses the system clock.
 	Wall interface{ Now() time.Time }
-	// FS has the data directory in place of the machine's file system; nil is that.
+	// FS is the file system of the data directory. If it is nil, the node uses the real file
+	// system.
 	FS disk.FS
 }
 
@@ -299,14 +307,13 @@ type systemClock struct{}
 // Now returns time.Now.
 func (systemClock) Now() time.Time { return time.Now() }
 
-// Network is how a node reaches others and is reached. Its methods are called from any
-// goroutine.
+// Network replaces a node's network in tests. Its methods must be safe for concurrent use.
 type Network interface {
 	// DialContext opens a connection to another node, as net.Dialer does.
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
-	// Delivers reports whether packets get from this node to an address. If not, they
-	// are lost.
+	// Delivers reports whether packets from this node reach address. If it returns false, the
+	// packets are dropped.
 	Delivers(address string) bool
-	// Listener returns what accepts the connections of clients and probes that reach l.
+	// Listener wraps l, the listener of the client port or the HTTP port.
 	Listener(l net.Listener) net.Listener
 }

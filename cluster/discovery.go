@@ -21,51 +21,53 @@ import (
 )
 
 const (
-	// peerCallTimeout bounds a question of the roster to other nodes.
+	// peerCallTimeout limits one discovery call to another node.
 	peerCallTimeout = time.Second
-	// pollMembersInterval is how often a node without a leader asks who the members are.
+	// pollMembersInterval is how often a node without a leader asks other nodes for the membership.
 	pollMembersInterval = 2 * time.Second
-	// contactTTL is how long an answer to that question shows that a node is there.
+	// contactTTL is how long an answer to that poll counts as proof that a node is up.
 	contactTTL = 10 * time.Second
 )
 
-// discovery is what this node knows of the other nodes beyond raft's configuration. It asks them
-// three questions, each in a loop:
+// discovery holds this node's knowledge of other nodes beyond the Raft configuration. It runs three
+// loops:
 //
-//   - Who are the members now? Asked while no leader is known; this file.
-//   - Who is at this address? Asked while gossip misses a member; roster_addresses.go.
-//   - What do you remember of me? Asked once after each start; roster_marks.go.
+//   - pollMembers asks for the current membership while no leader is known.
+//   - findMembers asks which node is at an address while gossip misses a member.
+//   - updateProgress asks each member, once after each start, for this node's last known progress
+//     (see rollback.go).
 //
-// A complete cluster with a leader therefore sends no questions.
+// A complete cluster with a leader therefore sends no discovery calls.
 type discovery struct {
 	node  *Node
 	loops async.Group
-	// join has the peer addresses of the start line.
+	// join holds the canonical form of the addresses in Config.Join.
 	join []string
-	// progress has how far the other members have come.
+	// progress records the last known log index and term of each other member.
 	progress *membership.Marks
 
-	// Each of these belongs to one loop. leftOut counts the rounds in a row in which every answer
-	// left this node out. foreign has the addresses that belonged to another cluster when they
-	// were last asked. unsaved says that the marks could not be written.
+	// Each of these fields belongs to one loop. absentRounds counts the consecutive polls in which
+	// every node with a leader omitted this node. foreign holds the addresses that belonged to
+	// another cluster at the last call. saveFailed is true if the last write of progress failed.
 	absentRounds int
 	foreign      map[string]bool
 	saveFailed   bool
 
-	mu sync.Mutex // guards all below
-	// configured has the ids of the node's latest configuration.
+	mu sync.Mutex // guards the fields below
+	// configured holds the IDs in this node's latest Raft configuration.
 	configured []string
-	// reported is the newest configuration that another member has reported. It is a rumour, which
-	// may come to nothing, if that member had no leader.
+	// reported is the newest configuration that another member has reported. unconfirmed is true if
+	// that member had no leader, so that the configuration may never be committed.
 	reported      []string
 	reportedIndex uint64
 	unconfirmed   bool
-	// leaderSeen is when the node last knew a leader, zero if it has not since its start.
+	// leaderSeen is when the node last knew a leader. It is zero if the node has known none since
+	// it started.
 	leaderSeen time.Time
-	// lastContact has when each node last told who the members are.
+	// lastContact records when each node last answered pollMembers.
 	lastContact map[string]time.Time
-	// checked has the members that have told what they remember. refused has since when a member
-	// that cannot be asked has been refused.
+	// checked holds the members that have passed the rollback check. refusedSince records when this
+	// node first refused a member that it could not call for that check.
 	checked      map[string]bool
 	refusedSince map[string]time.Time
 }
@@ -87,7 +89,7 @@ func openDiscovery(n *Node) (*discovery, error) {
 	return r, nil
 }
 
-// start begins to ask.
+// start starts the three loops.
 func (r *discovery) start() {
 	r.loops.Go(func(ctx context.Context) { async.Every(ctx, pollMembersInterval, func() { r.pollMembers(ctx) }) })
 	r.loops.Every(findInterval, r.findMembers)
@@ -99,25 +101,25 @@ func (r *discovery) close() error {
 	return r.progress.Close()
 }
 
-// allowsRaft reports whether node may speak raft with this node.
+// allowsRaft reports whether node may open a Raft connection to this node.
 func (r *discovery) allowsRaft(node string) bool {
 	return r.isMember(node) && r.passesRollbackCheck(node)
 }
 
 // isMember reports whether node belongs to the cluster, as far as this node knows.
 //
-// The node's own configuration is the rule. But a node that was down while the others replaced
-// each other has an old configuration. Today's leader, or a candidate that needs this node's vote,
-// may not be in it, and could never bring the news. So the node also believes a newer configuration
-// that another node reports. Both sides have proved that they know the cluster secret, and raft
-// still checks terms and logs.
+// Normally this node's own configuration decides. But that configuration is stale if other members
+// were replaced while this node was down. It may lack the current leader, or a candidate that needs
+// this node's vote, and those nodes could then never deliver the new configuration. So the node
+// also trusts a newer configuration that another node reports. This is safe because both nodes have
+// proved that they know the cluster secret, and Raft still checks terms and logs.
 func (r *discovery) isMember(node string) bool {
 	unconfigured := len(r.node.replica.Configuration().Servers) == 0
 	return unconfigured && r.node.dir.Node().State().Founder(node) || slices.Contains(r.members(), node)
 }
 
-// members returns the ids of the node's own configuration, and of a newer one that was reported. A
-// node that was taken in a moment ago has no configuration yet, and goes by its address book.
+// members returns the IDs in this node's configuration and in any newer reported configuration. A
+// node that has just joined has no configuration yet, and uses its address book.
 func (r *discovery) members() (ids []string) {
 	configuration := r.node.replica.Configuration()
 	if len(configuration.Servers) == 0 {
@@ -140,8 +142,8 @@ func (r *discovery) members() (ids []string) {
 // others returns the members except this node.
 func (r *discovery) others() []string { return async.Except(r.members(), r.node.id) }
 
-// leaderless returns for how long the node has known no leader, 0 while it knows one. After
-// a start without one it is the age of the newest entry that the node's state reflects.
+// leaderless returns how long the node has known no leader, or 0 if it knows one. If the node has
+// known no leader since it started, the result is the age of the last applied entry.
 func (r *discovery) leaderless() time.Duration {
 	leader := r.node.replica.Leader()
 	r.mu.Lock()
@@ -157,7 +159,7 @@ func (r *discovery) leaderless() time.Duration {
 	return max(time.Since(since), 1)
 }
 
-// inContact reports whether node has answered of late. Members are asked only while the node
+// inContact reports whether node has answered recently. Members are polled only while this node
 // knows no leader.
 func (r *discovery) inContact(node string) bool {
 	r.mu.Lock()
@@ -165,7 +167,8 @@ func (r *discovery) inContact(node string) bool {
 	return time.Since(r.lastContact[node]) < contactTTL
 }
 
-// setConfiguration takes the node's new configuration, and returns the members that have left.
+// setConfiguration records the IDs of a new configuration and returns the members that were
+// removed.
 func (r *discovery) setConfiguration(ids []string) (removed []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -176,11 +179,11 @@ func (r *discovery) setConfiguration(ids []string) (removed []string) {
 	return removed
 }
 
-// pollMembers asks every known node who the members are, unless this node knows a leader.
+// pollMembers asks every known node for the membership, unless this node knows a leader.
 //
-// This node was removed if every node that has a leader leaves it out, in two rounds in a row.
-// Those nodes are at least as far as this one, and a node that is being taken in is in the
-// configuration before it is told so.
+// This node halts as removed if, in two consecutive rounds, every node that has a leader omits it.
+// The conclusion is safe because those nodes' configurations are at least as new as this node's,
+// and a joining node enters the configuration before it is notified.
 func (r *discovery) pollMembers(ctx context.Context) {
 	if r.leaderless() == 0 {
 		return
@@ -214,7 +217,7 @@ func (r *discovery) pollMembers(ctx context.Context) {
 	}
 }
 
-// learnMembers takes up a reported configuration with its addresses, and returns its ids.
+// learnMembers records a reported configuration and its addresses, and returns its IDs.
 func (r *discovery) learnMembers(book *peerpb.BookResponse) (ids []string) {
 	var known []membership.Address
 	for _, m := range book.GetMembers() {
@@ -231,9 +234,10 @@ func (r *discovery) learnMembers(book *peerpb.BookResponse) (ids []string) {
 	return ids
 }
 
-// Book implements peerpb.PeerServer. A node that was started again learns what is
-// committed from a leader. Without one it tells what it has, for others to let it
-// and its candidates in.
+// Book implements peerpb.PeerServer. It returns this node's configuration with addresses. A node
+// with a leader answers only if the configuration is committed. A node without a leader may not
+// know what is committed after a restart. It answers anyway, so that other nodes accept it and its
+// candidates.
 func (p *peerServer) Book(context.Context, *peerpb.BookRequest) (*peerpb.BookResponse, error) {
 	configuration, leader := p.node.replica.Configuration(), p.node.replica.Leader()
 	if leader != "" && p.node.replica.CommitIndex() < configuration.Index {
@@ -247,16 +251,16 @@ func (p *peerServer) Book(context.Context, *peerpb.BookRequest) (*peerpb.BookRes
 	return resp, nil
 }
 
-// findInterval is how often members that gossip misses are looked for, findTimeout the
-// bound of one round. A complete cluster pays nothing.
+// findInterval is how often the node searches for members that gossip misses, and findTimeout
+// limits one search. A complete cluster sends no calls.
 const (
 	findInterval = 2 * time.Second
 	findTimeout  = 2 * time.Second
 )
 
-// findMembers looks for the members that gossip misses. It asks by address, not by id: nodes may
-// have moved, also to each other's addresses, or all at once. The handshake of the peer port
-// refuses a node of another cluster.
+// findMembers searches for the members that gossip misses. It calls addresses rather than IDs,
+// because nodes may have moved, even all at once or to each other's addresses. The peer handshake
+// rejects nodes of other clusters.
 func (r *discovery) findMembers(ctx context.Context) {
 	n := r.node
 	for a := range async.PollEach(ctx, findTimeout, r.candidates(r.node.gossipMembers()), r.identify) {
@@ -270,7 +274,7 @@ func (r *discovery) findMembers(ctx context.Context) {
 		} else {
 			delete(r.foreign, addr)
 		}
-		// The member names its own address, because addr may be a name for several nodes.
+		// Prefer the address that the member reports, because addr may be a name for several nodes.
 		at := membership.Address{ID: a.Value.GetNode(), Peer: cmp.Or(a.Value.GetPeerAddress(), addr)}
 		_, member := r.node.replica.Configuration().Find(at.ID)
 		if known, _ := n.addressBook.Resolve(at.ID); a.Err == nil && member && at.ID != n.id && known != at.Peer {
@@ -280,9 +284,9 @@ func (r *discovery) findMembers(ctx context.Context) {
 	}
 }
 
-// candidates returns the addresses at which a missing member may be: all that were
-// known, and those of the start line, except where an alive member is. There are none
-// while gossip lists every member as alive.
+// candidates returns the addresses at which a missing member may be: those in the address book and
+// in --join, except the addresses of live members. It returns nil while gossip lists every member
+// as alive.
 func (r *discovery) candidates(gossiped map[string]gossip.Member) []string {
 	alive := func(id string) bool {
 		m, listed := gossiped[id]
@@ -306,7 +310,7 @@ func (r *discovery) candidates(gossiped map[string]gossip.Member) []string {
 	return async.Except(slices.Compact(addrs), taken...)
 }
 
-// identify asks the node at addr who it is.
+// identify asks the node at addr for its ID and peer address.
 func (r *discovery) identify(ctx context.Context, addr string) (*peerpb.TermResponse, error) {
 	conn, err := r.node.port.DialAddress(ctx, addr, false)
 	if err != nil {
@@ -316,8 +320,8 @@ func (r *discovery) identify(ctx context.Context, addr string) (*peerpb.TermResp
 	return peerpb.NewPeerClient(conn).Term(ctx, &peerpb.TermRequest{})
 }
 
-// learnFromGossip takes up the addresses of all nodes that gossip sees. A new member that looks
-// for a majority is known only from gossip.
+// learnFromGossip records the addresses of all nodes that gossip lists as alive. Gossip is the only
+// way to learn of a new member that is trying to form a majority.
 func (r *discovery) learnFromGossip() {
 	var seen []membership.Address
 	for id, m := range r.node.gossipMembers() {
@@ -328,7 +332,7 @@ func (r *discovery) learnFromGossip() {
 	r.learn(seen...)
 }
 
-// learn writes addresses to the book. If that fails, the node stops.
+// learn writes addresses to the address book. If the write fails, the node halts.
 func (r *discovery) learn(known ...membership.Address) {
 	if err := r.node.addressBook.Learn(known...); err != nil {
 		r.node.halt(err)

@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	minFreeDivisor = 20      // 1/20 = 5 %
+	minFreeDivisor = 20      // 1/20 = 5% of the disk
 	minFreeBytes   = 2 << 30 // and at least 2 GiB
 )
 
-// space is the free and total bytes of a file system.
+// space holds the free and total bytes of a file system.
 type space struct {
 	free, total uint64
-	// minFree is how much another node wants to stay free there. It is nil for this node, and for
-	// nodes of versions that do not tell it: then the mark of this node counts.
+	// minFree is the free space that another node requires on its disk. It is nil for this node and
+	// for nodes whose version does not report it; this node's threshold then applies.
 	minFree *uint64
 }
 
-// diskMonitor knows how much disk the voters have and says when the cluster
-// must not grow: while no majority of them is above its own mark, so that an
-// entry that is taken can also be written.
+// diskMonitor tracks the voters' free disk space and reports when the cluster must stop growing.
+// That is the case while no majority of the voters is above its own threshold. The rule ensures
+// that an accepted entry can also be written.
 type diskMonitor struct {
-	// minFree returns the bytes that this node wants to stay free of a file system's total.
+	// minFree returns the free space that this node requires on a file system of total bytes.
 	minFree func(total uint64) uint64
 
 	mu    sync.Mutex
@@ -48,7 +48,7 @@ func newDiskMonitor(minFree int64) *diskMonitor {
 	return w
 }
 
-// observe notes what a node said of its disk. Zero totals say nothing.
+// observe records a node's report of its disk. It ignores a report with a total of zero.
 func (w *diskMonitor) observe(node string, s space) {
 	if s.total == 0 {
 		return
@@ -58,9 +58,9 @@ func (w *diskMonitor) observe(node string, s space) {
 	w.known[node] = s
 }
 
-// full reports whether fewer than a majority of voters is above the mark. A
-// voter that said nothing yet counts as having room: a node that is down has
-// to be outvoted by the disks that are known, not by silence.
+// full reports whether fewer than a majority of the voters have enough free space. A voter that has
+// not reported counts as having enough, so that a node that is down does not make the cluster look
+// full.
 func (w *diskMonitor) full(voters []string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -80,8 +80,8 @@ func (w *diskMonitor) hasSpace(s space) bool {
 	return s.free >= w.minFree(s.total)
 }
 
-// checkDisks judges the disks of the voters: its own, and the others by their last answers to this
-// node as their leader.
+// checkDisks updates storageFull from this node's disk and, on the leader, from the other voters'
+// latest reports.
 func (n *Node) checkDisks(own space) {
 	n.disks.observe(n.id, own)
 	voters := n.replica.voters()
@@ -93,7 +93,7 @@ func (n *Node) checkDisks(own space) {
 	n.storageFull.Store(n.disks.full(voters))
 }
 
-// retain drops what is known of nodes that are no longer members.
+// retain drops the reports of nodes that are not in members.
 func (w *diskMonitor) retain(members []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -101,14 +101,14 @@ func (w *diskMonitor) retain(members []string) {
 }
 
 const (
-	// maxBehindBytes is the most log kept for a member that is behind, and
-	// behindDivisor the share of the disk that it may take: 1/5 = 20 %.
+	// maxBehindBytes limits the log that is retained for a lagging member. behindDivisor limits it
+	// further to 1/5 of the disk.
 	maxBehindBytes = 8 << 30
 	behindDivisor  = 5
 )
 
-// keepBehind returns how much log is kept for a member that is behind, on a
-// disk of total bytes.
+// keepBehind returns how many bytes of log are retained for a lagging member on a disk of total
+// bytes.
 func keepBehind(total uint64) int64 {
 	if total == 0 {
 		return maxBehindBytes
@@ -116,7 +116,7 @@ func keepBehind(total uint64) int64 {
 	return int64(min(maxBehindBytes, total/behindDivisor))
 }
 
-// retention returns how much log the node keeps.
+// retention returns the node's log retention settings.
 func (n *Node) retention() consensus.Retention {
 	r := n.cfg.Tuning.Retention
 	if s, err := n.space(); err == nil && r.KeepBehindBytes == 0 {
@@ -125,7 +125,8 @@ func (n *Node) retention() consensus.Retention {
 	return r
 }
 
-// space returns the space of the file system with the node's data, without what is set aside.
+// space returns the free and total bytes of the data directory's file system, excluding reserved
+// space.
 func (n *Node) space() (space, error) {
 	free, total, err := n.dir.Space()
 	return space{free: free, total: total}, err

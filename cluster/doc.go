@@ -1,57 +1,77 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cluster composes a node of Hawser from its parts: the data
-// directory, the state machine, the peer port, raft, gossip, and the servers
-// for clients, peers and probes. The work is in the sub-packages; this one
-// opens them in order, connects them, and closes them in the opposite order.
+// Package cluster assembles a Hawser node from its components: the data directory, the state
+// machine, the peer port, Raft, gossip, and the servers for clients, peers and probes. The
+// sub-packages do the work. This package opens them in order, connects them, and closes them in
+// reverse order.
 //
 // # Life of a node
 //
-// [Open] locks the data directory, opens the state machine and the ports and starts raft, which
-// talks to no peer until the node has promised itself to a cluster. Then, in the background, the
-// node founds a cluster with the other nodes of its start line, or joins a cluster (package
-// membership). Once the node belongs to a cluster, it gossips and answers clients. Until then it
-// answers hawser.ErrUnavailable and says what it is waiting for.
+// [Open] locks the data directory, opens the state machine and the ports, and starts Raft. Raft
+// talks to no peer until the node has committed itself to a cluster. In the background, the node
+// then bootstraps a cluster with the other nodes in Config.Join, or joins an existing cluster
+// (package membership). Once the node is a member, it starts gossip and serves clients. Until then
+// it returns hawser.ErrUnavailable with the reason for the wait.
 //
-// A node stops itself when continuing could do harm: a store that fails or hangs, damaged files, a
-// command it does not know (package internal/halt). [Node.Done] signals the stop, and [Node.Err]
-// says why. [Node.Close] stops the node on purpose: a leader first transfers its leadership,
-// running calls end, and everything is made durable.
+// A node halts when continuing could do harm: after a store fails or hangs, on damaged files, or on
+// an unknown command (package internal/halt). [Node.Done] signals the halt, and [Node.Err] returns
+// the cause. [Node.Close] stops the node gracefully: a leader transfers its leadership, calls in
+// flight finish, and all data is made durable.
 //
 // # Files
 //
-// A file that adapts a sub-package is named after that package: lead.go lists the jobs of the
-// leader, scrub.go lets the scrubber ask other nodes and answers their questions, and so on.
+// node.go declares [Node]. open.go and close.go hold the order of start and shutdown, components.go
+// connects the components, and leader_jobs.go lists the jobs of the leader. Every other file is
+// named after its topic.
 //
-// # Asking other nodes
+// # Calling other nodes
 //
-// A question is a call in cluster/peer/peerpb/peer.proto, and a method of peerServer answers it. The
-// function ask (peer.go) makes one call to one node. Package internal/async asks several nodes at
-// once, usually those of roster.others. The roster (roster.go) uses both to learn who the members
-// are, where they are, and what they remember of this node.
+// The calls between nodes are declared in cluster/peer/peerpb/peer.proto. The package that owns a
+// protocol has an RPCClient and an RPCServer for it: catchup, digest, failover, membership,
+// readindex and scrub. peerServer (peer.go) embeds these servers. Its interceptor, authorizePeer,
+// admits only members unless it lists the method. To add a call, add a method to the owner's
+// RPCServer and make the call with peer.Call.
 //
-// Only package readindex and membership.Tracker ask by themselves, because they keep at most one
-// question open for each node and do not wait for a slow node.
+// Package internal/async calls several nodes at once, usually those of discovery.others. Only
+// package readindex and membership.Tracker schedule their own calls, because they keep at most one
+// call in flight per node and do not wait for a slow node.
 //
 // # Goroutines
 //
-// Node owns one goroutine that founds or joins (run), and one that checks readiness, disk and
-// metadata each second (watch). One goroutine enables access control in a new cluster, one sends a
-// recovered administrator's token to the leader, and one watches the secret's file. With TLS, one
-// watches the certificate's files. With an encryption key, two work on encryption. grpcServer and
-// httpServer own one goroutine each, and the roster three. The sub-packages document their own
-// goroutines. One more goroutine records the trend. Close joins them all.
+// Close joins all goroutines of a Node. In addition to those that the sub-packages document, there
+// are:
 //
-// # Locks
+//   - run, which bootstraps or joins the cluster and then ends;
+//   - runSelfChecks, which checks readiness, disk space and gossip metadata every second;
+//   - bootstrapAccess, which enables access control in a new cluster;
+//   - recoverAccess, which submits a recovered administrator's token;
+//   - recordTrend, which records the figures for the console's charts;
+//   - one runReloader each for the cluster secret and, if configured, the TLS certificate and the
+//     encryption key;
+//   - encrypter.run, which encrypts old files if there is a key;
+//   - the three loops of discovery;
+//   - one goroutine per listener of the gRPC and HTTP servers;
+//   - one goroutine that writes the quarantine file after a halt.
 //
-// No lock of this package is held while another is taken, or while another package is called. The
-// only exception is replica.startMu, which is held while raft is opened. It is taken before
-// replica.mu, and never by code that raft calls.
+// # Locks and initialization
+//
+// Node has no mutex of its own. Its fields are set in three stages, and are not reassigned
+// afterwards:
+//
+//  1. Open sets the fields that run from the start. The peer port and Raft are already active
+//     during this stage, so a callback that can run early checks Node.built first.
+//  2. Open starts the gRPC and HTTP servers. Their handlers may use every field of the first stage.
+//  3. run sets the components of a member and then closes Node.joined. Other goroutines call
+//     hasJoined or checkJoined before they use these components.
+//
+// The locks of this package guard a few fields each, and are not nested. The only exception is
+// replica.startMu, which is held while Raft is opened. It is taken before replica.mu, and never by
+// code that Raft calls.
 //
 // # Stability
 //
-// The package and those below it are internals of the server, although Go can import them: their
+// This package and its sub-packages are internals of the server, although Go can import them. Their
 // names may change with any version. Only the names that package hawsertest exposes are stable:
 // Config, Tuning and Node.
 package cluster

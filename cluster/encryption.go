@@ -19,20 +19,22 @@ import (
 )
 
 const (
-	// encryptionRate bounds how fast files are encrypted that are there already.
+	// encryptionRate limits the bytes per second at which existing files are encrypted.
 	encryptionRate = 64 << 20
-	// encryptRetryInterval is how long files wait that were in use, or could not be encrypted.
+	// encryptRetryInterval is the delay before retrying files that were in use or failed to
+	// encrypt.
 	encryptRetryInterval = 10 * time.Second
 )
 
-// encrypter follows the operator's key, and encrypts what is not under the newest one.
+// encrypter reloads the operator's key, and encrypts the files that do not use the newest key.
 type encrypter struct {
 	node   *Node
 	source encryption.Source
-	// reloadNow has capacity 1 and asks for the key to be read, isAsked for a command too.
+	// reloadNow has capacity 1 and triggers a reload of the key. A key command runs only if
+	// runCommand is also set.
 	reloadNow  chan struct{}
 	runCommand atomic.Bool
-	// wake has capacity 1: there may be files to encrypt.
+	// wake has capacity 1 and signals that there may be files to encrypt.
 	wake     chan struct{}
 	progress atomic.Pointer[encryption.Share]
 }
@@ -41,7 +43,8 @@ func (c Config) encryptionKey() encryption.Source {
 	return encryption.Source{File: c.EncryptionKeyFile, Command: c.EncryptionKeyCommand}
 }
 
-// openEncryption reads the keys of the data directory, or makes them.
+// openEncryption loads the keys of the data directory. It creates them if a key is configured for
+// the first time.
 func (n *Node) openEncryption(ctx context.Context) error {
 	source := n.cfg.encryptionKey()
 	secrets, err := source.Read(ctx)
@@ -65,7 +68,7 @@ func (n *Node) openEncryption(ctx context.Context) error {
 	} else if changed {
 		log.Info("the encryption key has changed", "key", keys.SecretID())
 	}
-	// Earlier builds would take encrypted files for damaged ones.
+	// Mark the directory as encrypted, or earlier versions would treat its files as damaged.
 	if err := n.dir.Node().Update(func(s *membership.State) error { s.Encrypt(); return nil }); err != nil {
 		return err
 	}
@@ -74,7 +77,7 @@ func (n *Node) openEncryption(ctx context.Context) error {
 	return nil
 }
 
-// loadKeys returns the keys of a data directory, nil if it has never been encrypted.
+// loadKeys returns the keys of a data directory, or nil if the directory has never been encrypted.
 func loadKeys(files disk.FS, dir string, state membership.State, secrets encryption.Secrets) (*encryption.Keys, error) {
 	keys, err := encryption.Load(files, dir, secrets)
 	if err == nil && keys == nil && state.Encrypted() {
@@ -90,7 +93,7 @@ func loadKeys(files disk.FS, dir string, state membership.State, secrets encrypt
 	return nil, stopped
 }
 
-// checkEncryption returns what would keep a node from reading its files.
+// checkEncryption returns an error if the node could not decrypt its files with the configured key.
 func (c Config) checkEncryption(ctx context.Context, state membership.State) error {
 	secrets, err := c.encryptionKey().Read(ctx)
 	if err == nil {
@@ -99,7 +102,7 @@ func (c Config) checkEncryption(ctx context.Context, state membership.State) err
 	return err
 }
 
-// reload implements renewable.
+// reload implements reloader.
 func (e *encrypter) reload(ctx context.Context) (changed bool, err error) {
 	runCommand := e.runCommand.Swap(false)
 	if e.source.Command != "" && !runCommand || isPipe(e.source.File) {
@@ -115,7 +118,7 @@ func (e *encrypter) reload(ctx context.Context) (changed bool, err error) {
 	return changed, err
 }
 
-// logReload implements renewable.
+// logReload implements reloader.
 func (e *encrypter) logReload(changed bool, err error) {
 	log := e.node.componentLog("encryption")
 	switch {
@@ -126,23 +129,23 @@ func (e *encrypter) logReload(changed bool, err error) {
 	}
 }
 
-// requestReload has the key read again.
+// requestReload triggers a reload of the key, even if it comes from a command.
 func (e *encrypter) requestReload() {
 	e.runCommand.Store(true)
 	select {
 	case e.reloadNow <- struct{}{}:
-	default: // it is about to be read
+	default: // a reload is already pending
 	}
 }
 
-// rescan has files looked for that are to be encrypted. e may be nil.
+// rescan triggers a search for files to encrypt. e may be nil.
 func (e *encrypter) rescan() {
 	if e == nil {
 		return
 	}
 	select {
 	case e.wake <- struct{}{}:
-	default: // that is about to happen
+	default: // a search is already pending
 	}
 }
 
@@ -177,7 +180,7 @@ func (e *encrypter) run(ctx context.Context) {
 	}
 }
 
-// pending returns how many bytes are not under the newest key, and how many there are. e may be nil.
+// pending returns the bytes that do not use the newest key yet, and the total bytes. e may be nil.
 func (e *encrypter) pending() (rest, all int64) {
 	if e == nil || e.progress.Load() == nil {
 		return 0, 0

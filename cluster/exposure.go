@@ -12,16 +12,16 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// isExposed reports whether other machines reach the node's API, which nobody has called safe
-// without access control (Insecure).
+// isExposed reports whether other machines can reach the node's API and the operator has not set
+// Insecure.
 func (c Config) isExposed() bool {
 	return !c.Insecure && (!listener.IsLoopback(c.ClientAddr) || !listener.IsLoopback(c.HTTPAddr) && c.TLSCert != "")
 }
 
-// wantsAccess reports whether a new cluster has access control from its founding.
+// wantsAccess reports whether a new cluster should enable access control at bootstrap.
 func (c Config) wantsAccess() bool { return c.isExposed() || c.AdminTokenFile != "" }
 
-// warnInsecure says what follows from Insecure. Without other machines nothing does.
+// warnInsecure logs the risks of Insecure. It logs nothing if the node listens only on loopback.
 func (c Config) warnInsecure(log *slog.Logger) {
 	switch {
 	case !c.Insecure || listener.IsLoopback(c.ClientAddr) && listener.IsLoopback(c.HTTPAddr):
@@ -34,20 +34,20 @@ func (c Config) warnInsecure(log *slog.Logger) {
 	}
 }
 
-// probeView is what a caller sees of probes and metrics.
+// probeView is the level of detail that a caller gets from probes and metrics.
 type probeView int
 
 const (
-	// probeRefused is nothing but how to see more.
+	// probeRefused returns only a hint on how to get access.
 	probeRefused probeView = iota
-	// probeBrief is whether the node works and is ready, without a reason, and metrics without names of agents.
+	// probeBrief returns health and readiness without reasons, and metrics without agent names.
 	probeBrief
-	// probeFull is everything that the caller may read.
+	// probeFull returns everything that the caller may read.
 	probeFull
 )
 
-// probeView returns what a node of a cluster, zero for none yet, shows of probes and metrics.
-// mayRead says that the caller has proved to have the right to read everything.
+// probeView returns the level of detail for a caller. cluster is zero if the node has not joined a
+// cluster yet. mayRead is true if the caller has proved the right to read everything.
 func (c Config) probeView(cluster membership.ClusterID, mayRead bool) probeView {
 	switch {
 	case c.Insecure || listener.IsLoopback(c.HTTPAddr) || !cluster.IsZero() && !cluster.HasSafeDefaults() || mayRead:
@@ -58,12 +58,12 @@ func (c Config) probeView(cluster membership.ClusterID, mayRead bool) probeView 
 	return probeRefused
 }
 
-// probeView returns what the sender of a request sees of probes and metrics.
+// probeView returns the level of detail for the sender of r.
 func (n *Node) probeView(r *http.Request) probeView {
 	authorized := n.guard.Enforced() && n.mayReadAll(r)
 	view := n.cfg.probeView(n.dir.Node().State().ClusterID, r.TLS != nil && authorized)
 	if _, isKnown := auth.KnownHost(r.Host, append([]string{n.cfg.AdvertiseHost}, n.cfg.HTTPHosts...)); !isKnown && !authorized {
-		return min(view, probeBrief) // a web page may have sent it
+		return min(view, probeBrief) // the request may come from a web page, through DNS rebinding
 	}
 	return view
 }

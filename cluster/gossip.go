@@ -39,11 +39,11 @@ func (n *Node) openGossip(ctx context.Context) error {
 	return nil
 }
 
-// rejoinInterval is how often members that gossip misses are looked for. Only
-// those are asked, so a complete cluster pays nothing.
+// rejoinInterval is how often the node tries to reach members that gossip misses. Only those
+// members are called, so a complete cluster sends no calls.
 const rejoinInterval = 2 * time.Second
 
-// gossipMeta describes this node to the others.
+// gossipMeta returns the metadata that this node publishes through gossip.
 func (n *Node) gossipMeta() gossip.Meta {
 	id, _ := n.dir.Node().State().Identity()
 	applied, _ := n.machine.Applied()
@@ -72,7 +72,8 @@ func (n *Node) gossipAddress() string {
 	return ""
 }
 
-// gossipMembers returns what gossip lists, by id.
+// gossipMembers returns the nodes that gossip lists, by ID. It returns nil before gossip has
+// started.
 func (n *Node) gossipMembers() map[string]gossip.Member {
 	pool := n.pool.Load()
 	if pool == nil {
@@ -85,7 +86,7 @@ func (n *Node) gossipMembers() map[string]gossip.Member {
 	return members
 }
 
-// liveness is membership.Gossip.
+// liveness returns gossip's view of the node id. It serves as a membership.Gossip.
 func (n *Node) liveness(id string) policy.Liveness {
 	m, listed := n.gossipMembers()[id]
 	if !listed {
@@ -102,10 +103,10 @@ func (n *Node) liveness(id string) policy.Liveness {
 	return policy.Unknown
 }
 
-// probeSuccessRate returns the part of gossip's probes of late that a node has answered.
+// probeSuccessRate returns the fraction of recent gossip probes that the node id has answered.
 func (n *Node) probeSuccessRate(id string) float64 { return n.gossipMembers()[id].Answered }
 
-// clientAddress returns where the node id serves clients, as far as known.
+// clientAddress returns the client address of the node id, or "" if it is unknown.
 func (n *Node) clientAddress(id string) string {
 	if addrs, known := n.clientAddrs.Load(id); known {
 		return addrs.(string)
@@ -113,8 +114,8 @@ func (n *Node) clientAddress(id string) string {
 	return ""
 }
 
-// gossipSeeds asks the members that gossip does not list as alive where they
-// gossip.
+// gossipSeeds returns the gossip addresses of the members that gossip does not list as alive. It
+// asks those members over the peer port.
 func (n *Node) gossipSeeds(ctx context.Context) (seeds []string) {
 	missed := slices.DeleteFunc(n.addressBook.IDs(), func(id string) bool { return id == n.id || n.liveness(id) == policy.Alive })
 	for a := range async.PollEach(ctx, peerCallTimeout, missed, func(ctx context.Context, id string) (*peerpb.TermResponse, error) {
@@ -128,7 +129,7 @@ func (n *Node) gossipSeeds(ctx context.Context) (seeds []string) {
 	return seeds
 }
 
-// learnAddresses takes up what gossip says of the members' addresses.
+// learnAddresses records the client and peer addresses that live members publish through gossip.
 func (n *Node) learnAddresses() error {
 	var known []membership.Address
 	configuration := n.replica.Configuration()

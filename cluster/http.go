@@ -20,32 +20,33 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol/connlimit"
 )
 
-// readyTimeout bounds one readiness check.
+// readyTimeout limits one readiness check.
 const readyTimeout = time.Second
 
-// maxHeaderBytes has room for the labels of a version, each byte of them escaped.
+// maxHeaderBytes is large enough for the labels of a version, even if every byte is escaped.
 const maxHeaderBytes = 80 << 10
 
 // httpServer serves probes and metrics:
 //
-//	/healthz  200 while the process works, 503 once it is stopping itself
-//	/readyz   200 while the node can take calls: it knows a leader and has caught up
-//	/metrics  Prometheus text format; with ?names=old the names of earlier versions. With access
-//	          control it names agents only to those who may read all. Without access control it
-//	          names them only if the request calls the node by a name of its own
+//	/healthz  200 while the node runs, 503 after it has halted
+//	/readyz   200 while the node can serve calls: it knows a leader and has caught up
+//	/metrics  Prometheus text format; ?names=old selects the names of earlier versions
 //
-// and all else from the handler that [Node.HandleHTTP] was given. Where other machines reach the
-// probes and metrics, [Config.probeView] says who sees what of them. If the node has a certificate
-// it takes HTTPS at the same address; http.Request.TLS tells which requests came that way.
+// With access control, the metrics name agents only for callers that may read everything. Without
+// it, they name agents only if the request uses a known host name of the node. [Config.probeView]
+// decides how much callers on other machines see.
+//
+// All other paths go to the handler passed to [Node.HandleHTTP]. A node with a certificate also
+// accepts HTTPS on the same address, and sets http.Request.TLS for those requests.
 type httpServer struct {
 	server   *http.Server
 	done     chan error
 	fallback atomic.Pointer[http.Handler]
 }
 
-// HandleHTTP has h answer at the node's address for HTTP, but for the paths of probes and
-// metrics. The server's limits are those for probes: a handler of long requests sets
-// deadlines of its own (http.ResponseController). Close waits a moment for it.
+// HandleHTTP serves h on the node's HTTP address for all paths except those of probes and metrics.
+// The server's timeouts suit probes, so a handler of long requests must set its own deadlines with
+// http.ResponseController. Close waits briefly for requests in flight.
 func (n *Node) HandleHTTP(h http.Handler) { n.http.fallback.Store(&h) }
 
 func serveHTTP(l net.Listener, metrics gatherers, n *Node) *httpServer {
@@ -78,7 +79,8 @@ func serveHTTP(l net.Listener, metrics gatherers, n *Node) *httpServer {
 	return h
 }
 
-// metricsPage answers with the metrics, or with their old names for who asks for them.
+// metricsPage returns the handler of /metrics. It serves the old metric names if the query has
+// names=old.
 func metricsPage(m gatherers, readsAll func(*http.Request) bool) probeHandler {
 	page := func(g prometheus.Gatherer) http.Handler {
 		return promhttp.HandlerFor(g, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second})
@@ -103,18 +105,19 @@ func metricsPage(m gatherers, readsAll func(*http.Request) bool) probeHandler {
 	}
 }
 
-// mayReadAll reports whether a request comes from somebody who may read the whole cluster.
+// mayReadAll reports whether the sender of r may read the whole cluster.
 func (n *Node) mayReadAll(r *http.Request) bool {
 	return n.guard.MayReadAll(r.Context(), r.Header.Values("Authorization"), certificateOf(r))
 }
 
-// callerOf returns who sends a request.
+// callerOf authenticates the sender of r.
 func (n *Node) callerOf(r *http.Request) (c connlimit.Caller) {
 	c.Identity, c.IsAdmin, c.Refusal = n.guard.Who(r.Context(), r.Header.Values("Authorization"), certificateOf(r))
 	return c
 }
 
-// certificateOf returns the identity of a request's verified certificate, empty for none.
+// certificateOf returns the identity in the verified client certificate of r, or "" if there is
+// none.
 func certificateOf(r *http.Request) string {
 	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 {
 		return ""
@@ -124,10 +127,11 @@ func certificateOf(r *http.Request) string {
 
 func isProbe(path string) bool { return path == "/healthz" || path == "/readyz" || path == "/metrics" }
 
-// probeHandler answers a probe, or with metrics. A brief answer has no reasons and no names of agents.
+// probeHandler serves a probe or the metrics. If isBrief is true, it omits failure reasons and
+// agent names.
 type probeHandler func(w http.ResponseWriter, r *http.Request, isBrief bool)
 
-// restrictProbe returns h for those who may see it.
+// restrictProbe wraps h so that each caller gets only the detail that it may see.
 func (n *Node) restrictProbe(h probeHandler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		view := n.probeView(r)
@@ -156,7 +160,8 @@ func probe(check func(context.Context) error) probeHandler {
 	}
 }
 
-// close ends the server within ctx and joins it.
+// close shuts the server down gracefully until ctx ends, and then forcibly. It waits for the
+// serving goroutine.
 func (h *httpServer) close(ctx context.Context) error {
 	err := h.server.Shutdown(ctx)
 	if err != nil {

@@ -13,12 +13,12 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// copiesDir is the directory for copies of the state that are being read.
+// copiesDir returns the directory for temporary copies of the state.
 func (n *Node) copiesDir() string { return filepath.Join(n.dir.Path(), "send", "copies") }
 
-// lastCopy returns all that this node has, as of now: its state, and what its log has beyond
-// that. Only a leader tells which of the newest entries are committed, so a node that has
-// lost the others may hold acknowledged saves that its own state does not show.
+// lastCopy returns a view of all data on this node: its state plus the log entries that are not
+// applied yet. A node learns only from a leader which recent entries are committed. A node that has
+// lost the other members may therefore hold acknowledged saves that its state does not show.
 func (n *Node) lastCopy(ctx context.Context) (service.LastCopy, error) {
 	raft := n.replica.current()
 	if raft == nil {
@@ -54,7 +54,7 @@ func (n *Node) lastCopy(ctx context.Context) (service.LastCopy, error) {
 	return service.LastCopy{View: view, Committed: committed, Last: last, Close: remove}, nil
 }
 
-// copyMachine returns a machine in dir that has what the node's has.
+// copyMachine returns a copy of the node's state machine, stored in dir.
 func (n *Node) copyMachine(dir string) (*fsm.Machine, error) {
 	checkpoint := filepath.Join(dir, "checkpoint")
 	meta, err := n.machine.Checkpoint(checkpoint)

@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// startJobs starts the jobs that this node does while it leads.
+// startJobs starts the runner of the jobs that this node performs while it leads.
 func (n *Node) startJobs() {
 	n.janitor = &gc.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return n.upgrade().Due() }, Full: n.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
 	n.alerts.Tokens, n.alerts.Pacer, n.webhook.File = n.guard.Ending, &n.machine.Disk().Pacer, n.cfg.WebhookFile
@@ -41,13 +41,14 @@ func (n *Node) startJobs() {
 	})
 }
 
-// leaderCheckInterval is the time between two looks of a leader at how it does.
+// leaderCheckInterval is how often a leader checks its own performance.
 const leaderCheckInterval = 500 * time.Millisecond
 
-// campaignTimeout bounds the question to a voter to stand.
+// campaignTimeout limits the call that asks a voter to start an election.
 const campaignTimeout = 5 * time.Second
 
-// transferWhenSlow is the [leader.Job] that hands the leadership on when this node leads badly.
+// transferWhenSlow is the [leader.Job] that passes the leadership to another voter if this leader
+// is slow.
 func (n *Node) transferWhenSlow(ctx context.Context, t leader.Term) {
 	since := time.Now()
 	async.Every(ctx, leaderCheckInterval, func() {
@@ -56,7 +57,7 @@ func (n *Node) transferWhenSlow(ctx context.Context, t leader.Term) {
 			return
 		}
 		t.Logger.Warn("this node leads badly and hands the leadership on", "to", to, "reason", reason)
-		// Raft's own transfer would wait until the other has this node's log.
+		// Raft's own leadership transfer would wait until the target has this node's whole log.
 		if err := n.requestCampaign(ctx, to, t.Number); err != nil && ctx.Err() == nil {
 			t.Logger.Warn("the leadership could not be handed on", "to", to, "error", err)
 		}
@@ -64,7 +65,7 @@ func (n *Node) transferWhenSlow(ctx context.Context, t leader.Term) {
 	})
 }
 
-// requestCampaign has a voter stand for election against this leader.
+// requestCampaign asks voter to start an election against this node, the leader of term.
 func (n *Node) requestCampaign(ctx context.Context, voter string, term uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, campaignTimeout)
 	defer cancel()
@@ -72,7 +73,7 @@ func (n *Node) requestCampaign(ctx context.Context, voter string, term uint64) e
 	return err
 }
 
-// Stand implements peerpb.PeerServer.
+// Stand implements peerpb.PeerServer. It starts an election at the request of the current leader.
 func (p *peerServer) Stand(ctx context.Context, r *peerpb.StandRequest) (*peerpb.StandResponse, error) {
 	caller := peer.CallerID(ctx)
 	if p.node.replica.Leader() != caller {
@@ -81,7 +82,8 @@ func (p *peerServer) Stand(ctx context.Context, r *peerpb.StandRequest) (*peerpb
 	return &peerpb.StandResponse{}, p.node.replica.campaign(ctx, r.GetTerm())
 }
 
-// leaderStats is how this leader and the other voters do.
+// leaderStats returns the performance figures of this leader and the other voters. leading is the
+// time since this node became leader or last tried a transfer.
 func (n *Node) leaderStats(leading time.Duration) policy.Tenure {
 	voters := n.replica.voters()
 	t := policy.Tenure{

@@ -18,7 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// prepareMembership makes the founder or the joiner that run will use.
+// prepareMembership creates the bootstrapper and, if the node is to join an existing cluster, the
+// joiner.
 func (n *Node) prepareMembership() error {
 	self := membership.Address{ID: n.id, Peer: n.peerAddr}
 	canonical, err := membership.CanonicalAddress(n.peerAddr)
@@ -30,7 +31,8 @@ func (n *Node) prepareMembership() error {
 	bootstrapCfg := membership.FounderConfig{
 		Self: self, Store: n.dir.Node(), Dialer: dialer, Replica: n.replica, FeatureLevel: fsm.MaxLevel, Logger: n.componentLog("membership"),
 	}
-	// A member has no use for its start line, which may be one of before it moved.
+	// An existing member ignores errors in its initial peer list, which is stale if the member has
+	// moved.
 	member := !n.dir.Node().State().ClusterID.IsZero()
 	if n.cfg.BootstrapExpect > 0 {
 		bootstrapCfg.StartLine, err = membership.NewStartLine(n.cfg.BootstrapExpect, self.Peer, n.cfg.Join)
@@ -60,13 +62,13 @@ func (n *Node) becomeMember(ctx context.Context) error {
 	return n.bootstrapper.Run(ctx)
 }
 
-// callTerm is membership's question to one member.
+// callTerm calls Term on the member id.
 func (n *Node) callTerm(ctx context.Context, id string, r *peerpb.TermRequest) (*peerpb.TermResponse, error) {
 	return peer.Call(ctx, n.port, id, peerpb.PeerClient.Term, r)
 }
 
-// onConfiguration follows changes of the configuration: who is no longer a member
-// is cut off and forgotten.
+// onConfiguration handles a change of the Raft configuration. It disconnects and forgets the nodes
+// that are no longer members.
 func (n *Node) onConfiguration(configuration consensus.Configuration) {
 	ids := make([]string, len(configuration.Servers))
 	for i, s := range configuration.Servers {
@@ -90,7 +92,7 @@ func (n *Node) onConfiguration(configuration consensus.Configuration) {
 	}
 }
 
-// haltRemoved stops a node that the cluster has removed.
+// haltRemoved halts the node because the cluster has removed it.
 func (n *Node) haltRemoved() {
 	n.halt(&halt.Error{
 		Reason: halt.Removed, Where: n.id,
@@ -99,9 +101,9 @@ func (n *Node) haltRemoved() {
 	})
 }
 
-// markStarted makes durable that raft has state here, once it has: from then on
-// the node does not start without that state, which may hold a vote. A node that
-// was taken in gets it only after it belongs to the cluster.
+// markStarted durably records that Raft has state on this node, as soon as it has. From then on the
+// node refuses to start without that state, which may hold a vote. A joining node receives Raft
+// state only after it has become a member.
 func (n *Node) markStarted() error {
 	store := n.dir.Node()
 	if store.State().Started || !n.replica.HasState() {
@@ -110,9 +112,10 @@ func (n *Node) markStarted() error {
 	return membership.MarkStarted(store)
 }
 
-// onSuperseded is told of a node whose cluster has taken the place of this one's. If this node comes
-// back after a recovery it stops, before it and others that come back find a majority of the old
-// cluster again. While it knows a leader a majority works, and people have to decide.
+// onSuperseded is called when the node by reports that its cluster has replaced this node's cluster
+// through a recovery. This node then halts, before it can form a majority of the old cluster with
+// other returning nodes. If this node knows a leader, the old cluster still has a working majority,
+// so the node keeps running and leaves the decision to an operator.
 func (n *Node) onSuperseded(by peer.Identity) {
 	if n.built.Load() && n.replica.Leader() != "" {
 		return

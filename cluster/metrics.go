@@ -25,8 +25,8 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// libraryMetrics holds what the libraries below report. hashicorp's libraries
-// report to one process-wide sink, so the nodes of one process share it.
+// libraryMetrics returns the metrics of the Go runtime and the HashiCorp libraries. Those libraries
+// report to one process-wide sink, so all nodes in a process share it.
 var libraryMetrics = sync.OnceValues(func() (prometheus.Gatherer, error) {
 	registry := prometheus.NewRegistry()
 	sink, err := gometricsprom.NewPrometheusSinkFrom(gometricsprom.PrometheusOpts{Registerer: registry, Name: "hawser_libraries"})
@@ -42,13 +42,13 @@ var libraryMetrics = sync.OnceValues(func() (prometheus.Gatherer, error) {
 	return registry, nil
 })
 
-// nodeMetric is one of the node's own numbers, read when somebody asks.
+// nodeMetric is a metric of the node that is read at each scrape.
 type nodeMetric struct {
 	name, help string
 	read       func(*Node) float64
 }
 
-// gauges go up and down.
+// gauges lists the node's gauge metrics.
 var gauges = []nodeMetric{
 	{"hawser_ready", "1 while the node knows a leader and has caught up.", func(n *Node) float64 { return boolToFloat(n.isReady.Load()) }},
 	{"hawser_leader", "1 while the node leads and serves.", func(n *Node) float64 { return boolToFloat(n.Leads()) }},
@@ -112,7 +112,7 @@ var gauges = []nodeMetric{
 	}},
 }
 
-// counters count from the start of the process.
+// counters lists the node's counter metrics. They start at zero with each process.
 var counters = []nodeMetric{
 	{"hawser_snapshots_taken_total", "Times since the start that the state was made durable so that the log can be cut.", fromStats(func(s consensus.Stats) float64 { return float64(s.Snapshots) })},
 	{"hawser_installs_total", "Always 0: a node fetches checkpoints itself, and hawser_fetches_total counts them.", func(*Node) float64 { return 0 }},
@@ -154,7 +154,8 @@ func instancesOf(state hawser.HealthState) func(*Node) float64 {
 	return func(n *Node) float64 { return float64(n.health.Counts()[state]) }
 }
 
-// fromMember reads what runs once the node belongs to a cluster.
+// fromMember wraps a reader of components that exist only on a member. The result returns 0 until
+// the node has joined a cluster.
 func fromMember(read func(*Node) float64) func(*Node) float64 {
 	return func(n *Node) float64 {
 		if !n.hasJoined() {
@@ -209,16 +210,16 @@ func (m *callMetrics) observe(method string, code hawser.Code, took time.Duratio
 	m.seconds.WithLabelValues(name).Observe(took.Seconds())
 }
 
-// gatherers is what a node exports.
+// gatherers holds the two sets of metrics that a node exports.
 type gatherers struct {
-	// metrics follow the conventions of Prometheus.
+	// metrics uses names that follow the Prometheus conventions.
 	metrics prometheus.Gatherer
-	// old has the same, with those names beside or instead of them that were
-	// not conventional.
+	// old has the same values, but also or instead uses the unconventional names of earlier
+	// versions.
 	old prometheus.Gatherer
 }
 
-// withoutAgents gathers all metrics but those that name agents.
+// withoutAgents is a Gatherer that omits the metrics that name agents.
 type withoutAgents struct{ prometheus.Gatherer }
 
 // Gather implements prometheus.Gatherer.
@@ -231,7 +232,7 @@ func (g withoutAgents) Gather() ([]*dto.MetricFamily, error) {
 	}), err
 }
 
-// metrics returns the node's call metrics and everything that it exports.
+// metrics registers the node's metrics. It returns the call metrics and the gatherers for /metrics.
 func (n *Node) metrics() (*callMetrics, gatherers, error) {
 	library, err := libraryMetrics()
 	if err != nil {
@@ -266,9 +267,8 @@ func (n *Node) metrics() (*callMetrics, gatherers, error) {
 	}, nil
 }
 
-// withConventionalNames gathers what g does, under names that follow the conventions of
-// Prometheus: snake_case, and _total for counters. The libraries of raft and
-// gossip choose other ones.
+// withConventionalNames renames the metrics of g to follow the Prometheus conventions: snake_case,
+// and _total for counters. The Raft and gossip libraries do not follow them.
 func withConventionalNames(g prometheus.Gatherer) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		families, err := g.Gather()
@@ -286,7 +286,8 @@ func withConventionalNames(g prometheus.Gatherer) prometheus.Gatherer {
 	})
 }
 
-// snakeCaseLabels returns copies of labels: a metric may share its own with others.
+// snakeCaseLabels returns copies of labels with snake_case names. It copies because metrics may
+// share labels.
 func snakeCaseLabels(labels []*dto.LabelPair) []*dto.LabelPair {
 	copies := make([]*dto.LabelPair, len(labels))
 	for i, l := range labels {

@@ -17,7 +17,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// memberMetrics are what the leader knows of each other member. Other nodes have none.
+// memberMetrics collects the leader's view of each other member. It collects nothing on other
+// nodes.
 type memberMetrics struct{ node *Node }
 
 const (
@@ -25,7 +26,7 @@ const (
 	silentHelp    = "Time since the member last answered the leader; +Inf if it has not answered this leader."
 )
 
-// memberValues has each of them.
+// memberValues lists the metrics that are exported per member.
 var memberValues = []struct {
 	name, help string
 	read       func(monitor.Member) float64
@@ -66,7 +67,8 @@ func (c memberMetrics) Collect(metrics chan<- prometheus.Metric) {
 	}
 }
 
-// alertMetrics count the signals. Every node has them, so an election does not interrupt an alert.
+// alertMetrics collects the counts of signals. Every node exports them, so an election does not
+// interrupt a Prometheus alert.
 type alertMetrics struct{ machine *fsm.Machine }
 
 var alertValues = []struct {
@@ -93,7 +95,7 @@ func (alertMetrics) Describe(descs chan<- *prometheus.Desc) {
 func (m alertMetrics) Collect(metrics chan<- prometheus.Metric) {
 	view, err := m.machine.View()
 	if err != nil {
-		return // the engine stops the node by itself
+		return // a failing engine halts the node itself
 	}
 	level := max(view.State.Level, table.Level3)
 	counts, err := alert.Count(view.Tx())
@@ -103,7 +105,7 @@ func (m alertMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for _, v := range alertValues {
 		byName := map[string]uint64{}
 		for kind, n := range v.read(counts) {
-			if kind != 0 && alert.Kind(kind).Level() <= level { // a kind that is not checked yet must not read as 0
+			if kind != 0 && alert.Kind(kind).Level() <= level { // a kind that this feature level does not check must not read as 0
 				byName[alert.Kind(kind).String()] += n
 			}
 		}
@@ -113,11 +115,11 @@ func (m alertMetrics) Collect(metrics chan<- prometheus.Metric) {
 	}
 }
 
-// writeTimes say where the time of writes goes.
+// writeTimes measures how long writes spend in each stage.
 type writeTimes struct {
 	*prometheus.HistogramVec
 	queue, log, commit, apply prometheus.Observer
-	// lastApply is how long the machine took for what it has applied last.
+	// lastApply is the duration of the state machine's latest Apply call, in nanoseconds.
 	lastApply atomic.Int64
 }
 
@@ -137,17 +139,17 @@ func newWriteTimes() *writeTimes {
 	}
 }
 
-// appended takes how long the log took to write entries and sync them.
+// appended records how long the log took to write and sync entries.
 func (w *writeTimes) appended(took time.Duration) { w.log.Observe(took.Seconds()) }
 
-// proposed takes how long an entry of this leader waited to be handed to raft, and how long it
-// took from there until it was applied here, just now.
+// proposed records the times of an entry that this leader proposed and has just applied. queued is
+// the wait before the entry was passed to Raft, and took is the time since then.
 func (w *writeTimes) proposed(queued, took time.Duration) {
 	w.queue.Observe(queued.Seconds())
 	w.commit.Observe(max(0, took-time.Duration(w.lastApply.Load())).Seconds())
 }
 
-// timedMachine is a machine that is timed.
+// timedMachine is a state machine that records the duration of Apply.
 type timedMachine struct {
 	*fsm.Machine
 	times *writeTimes

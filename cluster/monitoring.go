@@ -18,10 +18,10 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
 
-// maxResponseAge is how old an answer may be of a member that is there.
+// maxResponseAge is how recently a member must have answered to count as responsive.
 const maxResponseAge = 5 * time.Second
 
-// snapshot returns what the node knows now.
+// snapshot collects the input of the rules for conditions.
 func (n *Node) snapshot() *monitor.Snapshot {
 	conns := n.connections.Stats()
 	s := &monitor.Snapshot{
@@ -51,8 +51,8 @@ func (n *Node) snapshot() *monitor.Snapshot {
 	return s
 }
 
-// missingVoters returns the voters that a node without a leader does not find, with the
-// addresses where they were last, and the addresses of its start line at which none was.
+// missingVoters returns the voters that a node without a leader cannot find, each with its last
+// known address. It also returns the --join addresses that belong to no known voter.
 func (n *Node) missingVoters() (missed, join []string) {
 	join = slices.Clone(n.discovery.join)
 	for _, id := range n.replica.voters() {
@@ -69,7 +69,7 @@ func (n *Node) missingVoters() (missed, join []string) {
 	return missed, join
 }
 
-// followers returns the other members as this node, which leads, knows them.
+// followers returns this node's view of the other members. The node must be the leader.
 func (n *Node) followers() []monitor.Member {
 	var others []monitor.Member
 	gossiped := n.gossipMembers()
@@ -93,12 +93,13 @@ func (n *Node) checkConditions() { monitor.Evaluate(n.board, n.snapshot()) }
 // Conditions returns the conditions that a node checks for, with advice on each.
 func Conditions() []condition.Kind { return monitor.Conditions() }
 
-// openTrend returns the recorder of the node's last day.
+// openTrend opens the recorder of the last day's figures.
 func (n *Node) openTrend() *monitor.Recorder {
 	return monitor.Open(monitor.Config{FS: n.dir.FS(), Path: filepath.Join(n.dir.Path(), "trend"), Disk: n.diskUse, Logger: n.componentLog("trend")})
 }
 
-// recordTrend runs the recorder until ctx ends. A node that has stopped itself leaves its disk alone.
+// recordTrend runs the trend recorder until ctx ends, and then flushes it. A halted node skips the
+// flush, so that it does not touch its disk.
 func (n *Node) recordTrend(ctx context.Context) {
 	n.trend.Run(ctx)
 	if n.Err() == nil {
@@ -106,7 +107,7 @@ func (n *Node) recordTrend(ctx context.Context) {
 	}
 }
 
-// diskUse returns the bytes that the state and the log take, and the free bytes. 0 means unknown.
+// diskUse returns the bytes that the state and the log occupy, and the free bytes. 0 means unknown.
 func (n *Node) diskUse() (used, free uint64) {
 	if m, err := n.machine.Metrics(); err == nil {
 		used = m.DiskBytes
@@ -116,9 +117,9 @@ func (n *Node) diskUse() (used, free uint64) {
 	return used, s.free
 }
 
-// traceCommand adds to the trace of a call, if there is one, where the time of its command went.
+// traceCommand adds the stages of a command to the trace of its call, if the call is traced.
 func (n *Node) traceCommand(ctx context.Context, times propose.Times) {
-	if n.tracer == nil { // every command comes here
+	if n.tracer == nil { // fast path: this runs for every command
 		return
 	}
 	now := time.Now()

@@ -121,11 +121,11 @@ type Node struct {
 	digests  *digest.Checker
 	// gate limits how many versions this node rebuilds concurrently.
 	gate *scrub.Gate
-	// While the node leads, signals raises alerts and webhook posts them.
+	// While the node leads, alerts raises signals and webhook posts them.
 	alerts  alert.Finder
 	webhook alert.Sender
 
-	// Components of a member. They are set before settled is closed. Except for pool, other
+	// Components of a member. They are set before joined is closed. Except for pool, other
 	// goroutines must not read them until then.
 
 	// pool is nil until the node has joined a cluster.
@@ -171,8 +171,8 @@ type Node struct {
 
 func (n *Node) componentLog(name string) *slog.Logger { return n.log.With("component", name) }
 
-// unavailableReason says what the node waits for until it serves, or why it serves no
-// more.
+// unavailableReason explains why the node does not serve: it has halted, or it is waiting to become
+// a member.
 func (n *Node) unavailableReason() string {
 	if err := n.Err(); err != nil {
 		return "this node stops itself: " + err.Error()
@@ -205,22 +205,23 @@ func (n *Node) checkJoined() error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: n.unavailableReason()}
 }
 
-// halt is the halt.Func of everything in the node: it stops the node from
-// taking further part. It does not wait.
+// halt stops the node from taking further part in the cluster. It does not block. Every component
+// uses it as its halt.Func.
 func (n *Node) halt(err error) {
 	n.haltOnce.Do(func() {
 		n.haltErr = err
 		n.log.Error("node stops itself", "error", err)
 		n.service.Stop()
-		// Beside it, since the damaged disk may hang, and the process must end.
+		// Write the file in the background: the damaged disk may hang, and the process must still
+		// end.
 		n.quarantining.Go(func() { n.quarantine(err) })
 		close(n.done)
 	})
 }
 
-// quarantine closes the data directory if err says that what it holds is
-// damaged, or not what the other replicas hold. Damage in one file of the engine is met only where that file is
-// read, so that without it the next start would vote, lead and serve again.
+// quarantine marks the data directory as unusable if err reports damaged or diverged data. Damage
+// in an engine file is detected only when that file is read. Without the mark, the node would vote,
+// lead and serve again after its next start.
 func (n *Node) quarantine(err error) {
 	stopped, ok := errors.AsType[*halt.Error](err)
 	if !ok || stopped.Reason != halt.Damaged && stopped.Reason != halt.Diverged || n.dir == nil {
@@ -234,23 +235,24 @@ func (n *Node) quarantine(err error) {
 // ID returns the node's ServerID.
 func (n *Node) ID() string { return n.id }
 
-// ClientAddr returns the address under which clients reach the node.
+// ClientAddr returns the address at which clients reach the node.
 func (n *Node) ClientAddr() string { return n.clientAddr }
 
-// PeerAddr returns the address under which other nodes reach the node.
+// PeerAddr returns the address at which other nodes reach the node.
 func (n *Node) PeerAddr() string { return n.peerAddr }
 
-// HTTPAddr returns the address of probes, metrics and what [Node.HandleHTTP] was given.
+// HTTPAddr returns the address of the probes, the metrics and the handler passed to
+// [Node.HandleHTTP].
 func (n *Node) HTTPAddr() string { return n.httpAddr }
 
-// Leads reports whether the node leads the cluster and serves.
+// Leads reports whether the node is the leader and is ready to serve.
 func (n *Node) Leads() bool { return n.proposer.ReadyTerm() != 0 }
 
-// Done is closed when the node has stopped itself or was closed.
+// Done returns a channel that is closed when the node has halted or was closed.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
-// Err returns why the node stopped itself, nil while it has not. Call it
-// after Done is closed.
+// Err returns the reason why the node halted, or nil if it has not halted. Call it after Done is
+// closed.
 func (n *Node) Err() error {
 	select {
 	case <-n.done:

@@ -27,10 +27,9 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
 
-// Open starts a node. It returns once the node listens; the node then founds
-// or joins its cluster in the background. An error names what is wrong and
-// where; a *halt.Error in it carries the exit code. Nothing is left running
-// after an error.
+// Open starts a node. It returns once the node is listening; the node then bootstraps or joins its
+// cluster in the background. If the error wraps a *halt.Error, that error carries the exit code.
+// After an error, nothing is left running.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -48,8 +47,8 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// open opens the parts in order. Close closes the parts that
-// were open before an error: ctx bounds the opening alone.
+// open opens the components in order. After an error, the caller must call Close to close those
+// that were opened. ctx limits only the opening.
 func (n *Node) open(ctx context.Context) error {
 	if err := n.openDirectory(); err != nil {
 		return err
@@ -81,10 +80,10 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openMachine(); err != nil {
 		return errors.Join(err, ports.Close())
 	}
-	if err := n.openPort(ports); err != nil { //nolint:contextcheck // what it starts lives until Close
+	if err := n.openPort(ports); err != nil { //nolint:contextcheck // its goroutines run until Close
 		return errors.Join(err, ports.Close())
 	}
-	if err := n.serve(ports); err != nil { //nolint:contextcheck // as above
+	if err := n.serve(ports); err != nil { //nolint:contextcheck // its goroutines run until Close
 		return errors.Join(err, ports.Close())
 	}
 	n.recovering.Store(n.hasRecoveryToken())
@@ -120,7 +119,7 @@ func (n *Node) openDirectory() error {
 			"directory", dir.Path(), "mode", mode)
 	}
 	n.board, n.hotAgents, n.writes = condition.NewBoard(n.componentLog("conditions")), monitor.NewHotAgents(), newWriteTimes()
-	// Before the engine: a damaged one can take long to open.
+	// Check before opening the engine, because a damaged engine can take long to open.
 	if err := consensus.CheckQuarantine(dir.FS(), dir.Path()); err != nil {
 		return err
 	}
@@ -169,7 +168,7 @@ func (n *Node) openPort(ports listener.Set) error {
 	return err
 }
 
-// serve builds the components and the servers and starts them.
+// serve creates and starts the components and then the servers.
 func (n *Node) serve(ports listener.Set) error {
 	calls, metrics, err := n.metrics()
 	if err != nil {
@@ -199,7 +198,7 @@ func (n *Node) serve(ports listener.Set) error {
 	return nil
 }
 
-// run makes the node a member of a cluster, then opens it for clients.
+// run bootstraps or joins a cluster, and then starts serving clients.
 func (n *Node) run(ctx context.Context) {
 	if err := n.becomeMember(ctx); err != nil {
 		if ctx.Err() == nil {
@@ -214,13 +213,13 @@ func (n *Node) run(ctx context.Context) {
 	n.log.Info("node belongs to the cluster")
 }
 
-// startServing starts what only a member runs, and opens the node for clients.
+// startServing starts the components that only a member runs, and admits clients.
 func (n *Node) startServing(ctx context.Context) error {
 	if err := n.openGossip(ctx); err != nil {
 		return err
 	}
 	n.requireAccess()
-	n.startMemberComponents() //nolint:contextcheck // what it starts lives until close
+	n.startMemberComponents() //nolint:contextcheck // its goroutines run until Close
 	close(n.joined)
 	return nil
 }

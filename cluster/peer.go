@@ -52,8 +52,8 @@ type (
 // that the real handlers take precedence.
 type unimplementedPeerServer struct{ peerpb.UnimplementedPeerServer }
 
-// newPeerServer returns the server of the peer port. Calls of clients that other
-// nodes forward arrive there too.
+// newPeerServer returns the gRPC server of the peer port. It also serves the client calls that
+// other nodes forward.
 func (n *Node) newPeerServer() *grpc.Server {
 	path := &service.Path{Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer, Forwarded: true, Limits: n.limits.Forwarded()}
 	server := grpc.NewServer(append(n.port.ServerOptions(),
@@ -119,8 +119,8 @@ func (n *Node) authorizePeerStream(srv any, stream grpc.ServerStream, info *grpc
 	return handler(srv, stream)
 }
 
-// Term implements peerpb.PeerServer. The answer must be the node's present
-// term, read after the question arrived.
+// Term implements peerpb.PeerServer. It returns the node's term and status. Linearizable reads
+// require that the term is read after the request has arrived.
 func (p *peerServer) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermResponse, error) {
 	applied, _ := p.node.machine.Applied()
 	resp := &peerpb.TermResponse{

@@ -24,10 +24,10 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Check returns everything that would keep a node from starting with c or from serving, as
-// far as that shows without a start: faults of c, its files, addresses, data directory and
-// disk. It changes nothing and listens nowhere, so the node may run meanwhile. Ports that are
-// in use are then taken for the node's own.
+// Check returns every problem that would stop a node from starting or serving with c, as far as it
+// can be found without starting: in c itself, and in its files, addresses, data directory and disk.
+// Check changes nothing and does not listen, so the node may be running. In that case Check assumes
+// that ports in use are the node's own.
 func (c Config) Check(ctx context.Context) []error {
 	var errs []error
 	if joined, ok := c.Validate().(interface{ Unwrap() []error }); ok {
@@ -52,7 +52,7 @@ func (c Config) Check(ctx context.Context) []error {
 			add(c.checkEncryption(ctx, state))
 		}
 	}
-	if c.SecretFile != "" || canOpen && c.isStandalone() { // else it has been told what is missing
+	if c.SecretFile != "" || canOpen && c.isStandalone() { // otherwise the missing secret or the bad directory is already reported
 		add(c.checkSecret())
 	}
 	if c.TLSCert != "" && c.TLSKey != "" {
@@ -71,7 +71,7 @@ func (c Config) Check(ctx context.Context) []error {
 	return errs
 }
 
-// checkSpace looks at the disk that has the directory there.
+// checkSpace checks the free space on the disk that holds existingDir.
 func (c Config) checkSpace(existingDir string) error {
 	free, total, err := disk.Space(disk.OS, existingDir)
 	if err != nil {
@@ -83,7 +83,7 @@ func (c Config) checkSpace(existingDir string) error {
 	return nil
 }
 
-// requiredFiles are those that a node with a past must have.
+// requiredFiles returns the files that must exist once a node has stored Raft state.
 func (c Config) requiredFiles() []string {
 	logFiles := "wal"
 	if c.LogStore == "boltdb" {
@@ -92,7 +92,7 @@ func (c Config) requiredFiles() []string {
 	return []string{"state", "stable.db", logFiles}
 }
 
-// checkAdminToken reads the token that a cluster is to be founded with.
+// checkAdminToken verifies that the administrator's token for a new cluster can be read.
 func (c Config) checkAdminToken() error {
 	if c.AdminTokenFile == "" || c.BootstrapExpect == 0 {
 		return nil
@@ -104,7 +104,7 @@ func (c Config) checkAdminToken() error {
 func (c Config) checkSecret() error {
 	_, err := peer.ReadSecret(cmp.Or(c.SecretFile, filepath.Join(c.DataDir, "secret")))
 	if c.SecretFile == "" && errors.Is(err, fs.ErrNotExist) {
-		return nil // the start makes it
+		return nil // the node generates the secret when it starts
 	}
 	return err
 }
@@ -122,12 +122,11 @@ func (c Config) checkCertificate(now time.Time) error {
 	return nil
 }
 
-// checkInitialPeers compares --bootstrap-expect with the addresses of a node that founds a
-// cluster.
+// checkInitialPeers checks --bootstrap-expect against the addresses in --join.
 func (c Config) checkInitialPeers(ctx context.Context) error {
 	bound, err := net.ResolveTCPAddr("tcp", c.PeerAddr)
 	if c.BootstrapExpect <= 0 || err != nil || bound.Port == 0 || c.AdvertiseHost == "" && listener.IsUnspecified(c.PeerAddr) {
-		return nil //nolint:nilerr // told elsewhere, or known only when the node runs
+		return nil //nolint:nilerr // reported elsewhere, or known only when the node runs
 	}
 	own, err := c.advertisedPeer(ctx, bound, false)
 	if err != nil {
@@ -137,7 +136,7 @@ func (c Config) checkInitialPeers(ctx context.Context) error {
 	return err
 }
 
-// checkPorts returns the errors that listen would return, without listening.
+// checkPorts returns the errors that [listener.Open] would return, without listening.
 func (c Config) checkPorts(ctx context.Context) (errs []error) {
 	type port struct{ what, flag, addr string }
 	ports := []port{
@@ -146,7 +145,7 @@ func (c Config) checkPorts(ctx context.Context) (errs []error) {
 		{"gossip", "--gossip-addr", c.GossipAddr},
 		{"http", "--http-addr", c.HTTPAddr},
 	}
-	ports = slices.DeleteFunc(ports, func(p port) bool { return checkAddr(p.addr, true) != nil }) // Validate told
+	ports = slices.DeleteFunc(ports, func(p port) bool { return checkAddr(p.addr, true) != nil }) // Validate reports these
 	for i, p := range ports {
 		if j := slices.IndexFunc(ports[:i], func(q port) bool { return overlap(p.addr, q.addr) }); j >= 0 {
 			errs = append(errs, fmt.Errorf("%s address %s: its port is that of the %s address; choose another with %s", p.what, p.addr, ports[j].what, p.flag))
@@ -163,7 +162,7 @@ func (c Config) checkPorts(ctx context.Context) (errs []error) {
 	return errs
 }
 
-// overlap reports whether two sockets cannot listen at a and b.
+// overlap reports whether the listen addresses a and b conflict.
 func overlap(a, b string) bool {
 	hostA, portA, _ := net.SplitHostPort(a)
 	hostB, portB, _ := net.SplitHostPort(b)

@@ -14,23 +14,23 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// replica is the node's raft, which founding may have to stop and start again
-// while it changes the promise under which raft speaks. It adapts consensus to
-// what membership and propose need.
+// replica wraps the node's Raft instance, which may be stopped and restarted: during bootstrap,
+// when the node changes its promise, and while a checkpoint is installed. It adapts package
+// consensus to the interfaces of packages membership and propose.
 type replica struct {
 	open func() (*consensus.Replica, error)
-	// halt is told when raft cannot be started again.
+	// halt is called if Raft cannot be restarted.
 	halt halt.Func
-	// proposer is paused while the leadership is handed over.
+	// proposer is paused during a leadership transfer.
 	proposer *propose.Proposer
 
-	// startMu is held while raft is started, before mu.
+	// startMu is held while Raft is being started. It is taken before mu.
 	startMu sync.Mutex
 	mu      sync.RWMutex
-	// raft is nil while it is quiesced; had is then what HasState said last.
+	// raft is nil while Raft is stopped. hadState then holds the last result of HasState.
 	raft     *consensus.Replica
 	hadState bool
-	// shutDown: raft is not started again.
+	// shutDown is true once Raft must not be restarted.
 	shutDown bool
 }
 
@@ -42,14 +42,14 @@ var (
 
 var errQuiesced = &hawser.Error{Code: hawser.CodeUnavailable, Msg: "raft is stopped while this node changes the cluster that it promised to found"}
 
-// current returns raft, nil while there is none.
+// current returns the Raft instance, or nil while Raft is stopped.
 func (r *replica) current() *consensus.Replica {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.raft
 }
 
-// fromRaft returns what f makes of raft, or the zero value while there is none.
+// fromRaft calls f on the Raft instance. It returns the zero value while Raft is stopped.
 func fromRaft[T any](r *replica, f func(*consensus.Replica) T) (v T) {
 	if raft := r.current(); raft != nil {
 		v = f(raft)
@@ -63,14 +63,15 @@ func (r *replica) Term() uint64        { return fromRaft(r, (*consensus.Replica)
 func (r *replica) CommitIndex() uint64 { return fromRaft(r, (*consensus.Replica).CommitIndex) }
 func (r *replica) LastIndex() uint64   { return fromRaft(r, (*consensus.Replica).LastIndex) }
 
-// retainLog keeps the log from index on for a member that fetches the state.
+// retainLog keeps the log entries starting at index for a member that is fetching a checkpoint.
 func (r *replica) retainLog(member string, index uint64) {
 	if raft := r.current(); raft != nil {
 		raft.Hold(member, index)
 	}
 }
 
-// lastEntry returns what an election compares, zeros while there is no raft.
+// lastEntry returns the term and index of the last log entry, which elections compare. It returns
+// zeros while Raft is stopped.
 func (r *replica) lastEntry() (term, index uint64) {
 	if raft := r.current(); raft != nil {
 		return raft.LastEntry()
@@ -78,7 +79,7 @@ func (r *replica) lastEntry() (term, index uint64) {
 	return 0, 0
 }
 
-// campaign has raft stand for election.
+// campaign makes this node start an election against the leader of term.
 func (r *replica) campaign(ctx context.Context, term uint64) error {
 	raft := r.current()
 	if raft == nil {
@@ -87,7 +88,7 @@ func (r *replica) campaign(ctx context.Context, term uint64) error {
 	return raft.Campaign(ctx, term)
 }
 
-// logRange returns the ends of the log, 0 while there is none.
+// logRange returns the first and last index of the log, or zeros while Raft is stopped.
 func (r *replica) logRange() (first, last uint64) {
 	if raft := r.current(); raft != nil {
 		return raft.Reach()
@@ -105,10 +106,10 @@ func (r *replica) Configuration() membership.Configuration {
 	return out
 }
 
-// voters returns the ids of the voters of the latest configuration.
+// voters returns the IDs of the voters in the latest configuration.
 func (r *replica) voters() []string { return fromRaft(r, (*consensus.Replica).Voters) }
 
-// Propose hands one entry to raft.
+// Propose submits one entry to Raft.
 func (r *replica) Propose(data []byte) error {
 	return r.withRaft(func(raft *consensus.Replica) error { return raft.Propose(data) })
 }
@@ -141,9 +142,9 @@ func (r *replica) Demote(ctx context.Context, id string, prevIndex uint64) error
 	return r.withRaft(func(raft *consensus.Replica) error { return raft.Demote(ctx, id, prevIndex) })
 }
 
-// Transfer implements membership.Raft. Once there is a voter that can take over,
-// new commands are sent elsewhere, and those under way end first, so that the
-// hand-over leaves no outcome unknown.
+// Transfer implements membership.Raft. Once a voter can take over, Transfer pauses the proposer:
+// new commands are redirected, and commands in flight finish first. The transfer therefore leaves
+// no command with an unknown outcome.
 func (r *replica) Transfer(ctx context.Context, id string) error {
 	return r.withRaft(func(raft *consensus.Replica) error {
 		to, err := raft.Successor(ctx, id)
@@ -173,7 +174,7 @@ func (r *replica) Bootstrap(voters []string) error {
 	return r.withRaft(func(raft *consensus.Replica) error { return raft.Bootstrap(voters) })
 }
 
-// start opens raft, unless the node has ended it.
+// start opens Raft, unless shutdown was called.
 func (r *replica) start() error {
 	r.startMu.Lock()
 	defer r.startMu.Unlock()
@@ -193,8 +194,7 @@ func (r *replica) start() error {
 	return nil
 }
 
-// shutdown stops raft for good, also if somebody who quiesced it is about to start
-// it again.
+// shutdown stops Raft permanently, even if a caller of Quiesce is about to resume it.
 func (r *replica) shutdown(ctx context.Context) error {
 	r.startMu.Lock()
 	r.mu.Lock()
@@ -204,7 +204,7 @@ func (r *replica) shutdown(ctx context.Context) error {
 	return r.close(ctx)
 }
 
-// close stops raft and keeps what HasState is to say from now on.
+// close stops Raft and saves the result that HasState returns while Raft is stopped.
 func (r *replica) close(ctx context.Context) error {
 	r.mu.Lock()
 	raft := r.raft

@@ -15,17 +15,19 @@ import (
 )
 
 const (
-	// selfCheckInterval is how often the node looks after itself, unreadyCheckInterval the
-	// same until it is ready.
+	// selfCheckInterval is the interval between self-checks of a ready node. unreadyCheckInterval
+	// applies while the node is not ready.
 	selfCheckInterval    = time.Second
 	unreadyCheckInterval = 50 * time.Millisecond
-	// ballastCheckInterval is how often it looks at the ballast file.
+	// ballastCheckInterval is how often the node checks the ballast file.
 	ballastCheckInterval = 30 * time.Second
-	// ballastMinFreeBytes is the free space below which it is looked at each time.
+	// ballastMinFreeBytes is the free space below which every self-check also checks the ballast
+	// file.
 	ballastMinFreeBytes = 64 << 20
 )
 
-// runSelfChecks keeps the node's readiness, free space and metadata up to date.
+// runSelfChecks keeps the node's readiness, free space and gossip metadata up to date until ctx
+// ends.
 func (n *Node) runSelfChecks(ctx context.Context) {
 	var published gossip.Meta
 	ballast := time.Now()
@@ -84,15 +86,15 @@ func (n *Node) selfCheck(ctx context.Context, published *gossip.Meta) {
 	n.guard.CaughtUp(start)
 }
 
-// lowOnSpace reports whether so little is free that the ballast has to be
-// given up at once, so that the log can still be cut.
+// lowOnSpace reports whether free space is so low that the ballast must be released at once, so
+// that the log can still be truncated.
 func (n *Node) lowOnSpace() bool {
 	s, known := n.lastSpace.Load().(space)
 	return known && s.free < ballastMinFreeBytes
 }
 
-// metaChanged reports whether next differs from what the others were told by
-// more than noise.
+// metaChanged reports whether next differs from the published metadata. It ignores small changes of
+// the free space.
 func metaChanged(next, published gossip.Meta) bool {
 	const step = 64 << 20
 	if next.FreeBytes/step == published.FreeBytes/step {
@@ -112,9 +114,9 @@ func (n *Node) setReady(ready bool) {
 	n.grpcHealth.SetServingStatus("", status)
 }
 
-// Ready returns nil once the node can take calls: it belongs to a cluster,
-// knows its leader and has caught up with it. Otherwise the error says what is
-// missing. It does one linearizable wait.
+// Ready returns nil if the node can serve calls: it belongs to a cluster, knows the leader and has
+// caught up with it. Otherwise the error describes what is missing. Each call performs one
+// linearizable wait.
 func (n *Node) Ready(ctx context.Context) error {
 	if err := n.healthy(ctx); err != nil {
 		return err
@@ -134,7 +136,8 @@ func (n *Node) Ready(ctx context.Context) error {
 	return n.guard.CheckOn()
 }
 
-// waitLinearizable returns when the machine has all that the cluster had when it was called.
+// waitLinearizable waits until the state machine has applied every entry that was committed before
+// the call.
 func (n *Node) waitLinearizable(ctx context.Context) error {
 	if err := n.checkJoined(); err != nil {
 		return err
@@ -147,7 +150,7 @@ func (n *Node) hasLeader() bool {
 	return n.hasJoined() && n.replica.Leader() != ""
 }
 
-// healthy returns nil while the process works as it should.
+// healthy returns nil unless the node has halted or was closed.
 func (n *Node) healthy(context.Context) error {
 	select {
 	case <-n.done:

@@ -18,18 +18,19 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// reloadInterval is how often the files are looked at that may change while a node runs.
+// reloadInterval is how often the node rereads the files that may change while it runs.
 const reloadInterval = 10 * time.Second
 
-// reloader is something that a node reads from such files.
+// reloader is a setting that the node rereads from files while it runs.
 type reloader interface {
-	// reload takes up files that have changed. After an error nothing is changed.
+	// reload applies the current content of the files. After an error, the setting is unchanged.
 	reload(ctx context.Context) (changed bool, err error)
-	// logReload logs what renew has returned.
+	// logReload logs the result of reload.
 	logReload(changed bool, err error)
 }
 
-// runReloader renews r until ctx ends, and at once when it is told to. It logs an error once.
+// runReloader reloads r periodically, and at once on a signal from trigger, until ctx ends. It logs
+// a repeated error only once, unless the reload was triggered.
 func runReloader(ctx context.Context, r reloader, trigger <-chan struct{}) {
 	ticker := time.NewTicker(reloadInterval)
 	defer ticker.Stop()
@@ -54,8 +55,8 @@ func runReloader(ctx context.Context, r reloader, trigger <-chan struct{}) {
 	}
 }
 
-// isPipe reports whether one of the paths is a pipe, as <(command) of a shell is: it has its
-// content once, and to read it again could take for ever.
+// isPipe reports whether any of the paths is a named pipe, such as a shell's <(command). A pipe
+// delivers its content once, and a second read could block forever.
 func isPipe(paths ...string) bool {
 	return slices.ContainsFunc(paths, func(path string) bool {
 		info, err := disk.OS.Stat(path)
@@ -63,8 +64,8 @@ func isPipe(paths ...string) bool {
 	})
 }
 
-// Reload reads again what may change while the node runs, the certificate for clients, the
-// cluster secret and the encryption key, and logs what it has found.
+// Reload rereads the TLS certificate for clients, the cluster secret and the encryption key, and
+// logs the results.
 func (n *Node) Reload() {
 	n.log.Info("told to reload: the certificate for clients, the cluster secret and the encryption key are read again; other flags need a restart")
 	if n.certificate != nil {
@@ -75,7 +76,7 @@ func (n *Node) Reload() {
 	}
 	select {
 	case n.secret.reloadNow <- struct{}{}:
-	default: // it is about to be read
+	default: // a reload is already pending
 	}
 }
 
@@ -86,8 +87,8 @@ type certificate struct {
 	log                       *slog.Logger
 }
 
-// clientTLS returns the options that make the client port speak TLS, none
-// where it is plain.
+// clientTLS loads the certificate and returns the server options that enable TLS on the client
+// port. It returns nil if no certificate is configured.
 func (n *Node) clientTLS() ([]grpc.ServerOption, error) {
 	if n.cfg.TLSCert == "" {
 		return nil, nil
@@ -100,7 +101,7 @@ func (n *Node) clientTLS() ([]grpc.ServerOption, error) {
 	return []grpc.ServerOption{grpc.Creds(loaded.GRPCCredentials(n.cfg.TLSClientRequired))}, nil
 }
 
-// reload implements renewable.
+// reload implements reloader.
 func (c *certificate) reload(context.Context) (changed bool, err error) { return c.reloadFiles() }
 
 // reloadFiles reloads the files, unless one of them is a pipe. It then closes the connections whose
@@ -113,7 +114,7 @@ func (c *certificate) reloadFiles() (changed bool, err error) {
 	return changed, err
 }
 
-// logReload implements renewable.
+// logReload implements reloader.
 func (c *certificate) logReload(changed bool, err error) {
 	switch {
 	case err != nil:

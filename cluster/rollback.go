@@ -22,25 +22,27 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// This file keeps a node that forgot what it had acknowledged from counting in a majority. That
-// happens when its data directory, or its whole machine, was put back from an old copy. Members
-// remember how far each other has come. After its start a node speaks raft with a member only once
-// that member has told what it remembers. If that is more than the node has, the node stops for
-// good, as after the loss of its disk.
+// This file keeps a node that has lost acknowledged entries from counting in a majority. A node
+// loses entries when its data directory, or its whole machine, is restored from an old copy. To
+// detect this, members record each other's progress. After a start, a node exchanges Raft messages
+// with a member only once that member has reported the progress that it recorded for the node. If
+// the record is ahead of the node's log, the node halts permanently, as it would after losing its
+// disk.
 //
-// When no member is left that remembers, the cluster goes on without what was forgotten. A member
-// that has those entries and comes back learns so by the same question. It stops too, with the
-// last copy in its directory.
+// If no remaining member has such a record, the cluster continues without the lost entries. A
+// returning member that has those entries detects the conflict through the same call. It also
+// halts, and its directory keeps the last copy of the entries.
 
 const (
-	// progressInterval is how often the node notes how far the others are.
+	// progressInterval is how often the node records the progress of the other members.
 	progressInterval = time.Second
-	// rollbackCheckTimeout is for how long a member is refused that can reach this node and
-	// cannot be asked.
+	// rollbackCheckTimeout is how long the node refuses a member that can reach it but cannot be
+	// called back for the rollback check.
 	rollbackCheckTimeout = 5 * time.Second
 )
 
-// updateProgress notes how far the others are, and asks those that have not told yet.
+// updateProgress records the progress of the other members, and runs the rollback check with those
+// that have not passed it yet.
 func (r *discovery) updateProgress(ctx context.Context) {
 	n, gossiped := r.node, r.node.gossipMembers()
 	var ids []string
@@ -56,7 +58,7 @@ func (r *discovery) updateProgress(ctx context.Context) {
 			r.progress.Learn(id, membership.Mark{Index: f.AppliedIndex})
 		}
 	}
-	// Errors do not matter: raft asks again when it needs the member.
+	// Errors are ignored, because the check runs again when Raft needs the member.
 	async.PollAll(ctx, peerCallTimeout, others, func(ctx context.Context, id string) (struct{}, error) { return struct{}{}, r.checkRollback(ctx, id) })
 	if len(ids) > 0 {
 		r.progress.Retain(ids)
@@ -68,7 +70,8 @@ func (r *discovery) updateProgress(ctx context.Context) {
 	r.saveFailed = err != nil
 }
 
-// passesRollbackCheck reports whether member has told what it remembers, or cannot be asked for too long.
+// passesRollbackCheck reports whether the rollback check with member has passed, or has been
+// impossible for longer than rollbackCheckTimeout.
 func (r *discovery) passesRollbackCheck(member string) bool {
 	if r.checkRollback(r.loops.Context(), member) == nil {
 		return true
@@ -82,8 +85,8 @@ func (r *discovery) passesRollbackCheck(member string) bool {
 	return known && time.Since(since) > rollbackCheckTimeout && r.node.Err() == nil
 }
 
-// checkRollback returns nil once member has told what it remembers of this node, and that is
-// not more than the node has.
+// checkRollback asks member for its record of this node's progress. It returns nil if the record is
+// not ahead of this node, and remembers that success.
 func (r *discovery) checkRollback(ctx context.Context, member string) error {
 	r.mu.Lock()
 	recalled := r.checked[member]
@@ -99,7 +102,7 @@ func (r *discovery) checkRollback(ctx context.Context, member string) error {
 	defer cancel()
 	index, term := raft.Committed()
 	answer, err := peer.Call(ctx, r.node.port, member, peerpb.PeerClient.Recall, &peerpb.RecallRequest{CommittedIndex: index, CommittedTerm: term}, grpc.WaitForReady(true))
-	if err != nil && hawser.CodeOf(err) != hawser.CodeUnimplemented { // a node of 4d792ae remembers nothing
+	if err != nil && hawser.CodeOf(err) != hawser.CodeUnimplemented { // a node of release 0.0.1 keeps no records
 		return err
 	}
 	if err := r.compareProgress(member, raft, answer); err != nil {
@@ -112,8 +115,8 @@ func (r *discovery) checkRollback(ctx context.Context, member string) error {
 	return nil
 }
 
-// compareProgress compares what member said with what this node has, and stops the node if it
-// must not go on.
+// compareProgress compares the answer of member with this node's log. It quarantines and halts the
+// node if the node was rolled back, or if the two have committed conflicting entries.
 func (r *discovery) compareProgress(member string, raft *consensus.Replica, answer *peerpb.RecallResponse) error {
 	known := membership.Mark{Index: answer.GetIndex(), Term: answer.GetTerm()}
 	applied, _ := r.node.machine.Applied()
@@ -144,7 +147,8 @@ func rolledBackError(dir, member string, own, known membership.Mark) error {
 	}
 }
 
-// Recall implements peerpb.PeerServer.
+// Recall implements peerpb.PeerServer. It returns the caller's recorded progress, and any committed
+// entry that conflicts with the caller's.
 func (p *peerServer) Recall(ctx context.Context, req *peerpb.RecallRequest) (*peerpb.RecallResponse, error) {
 	raft := p.node.replica.current()
 	if raft == nil {
@@ -157,7 +161,7 @@ func (p *peerServer) Recall(ctx context.Context, req *peerpb.RecallRequest) (*pe
 	return resp, nil
 }
 
-// checkedDialer opens raft streams only to members that have told what they remember.
+// checkedDialer opens Raft streams only to members with which the rollback check has passed.
 type checkedDialer struct {
 	*peer.RaftStreams
 	discovery *discovery

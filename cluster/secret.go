@@ -18,22 +18,23 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// secret is the cluster secret. It follows its file: while the secret is changed, that has
-// the next one, too, so that nodes whose files have changed and others know each other.
+// secret is the cluster secret, which is reloaded from its file. During a rotation the file also
+// holds the next secret, so that nodes with updated files and nodes with old files still accept
+// each other.
 type secret struct {
 	node  *Node
 	files disk.FS
 	path  string
-	// reloadNow has capacity 1 and asks for the file to be read.
+	// reloadNow has capacity 1 and triggers a reload of the file.
 	reloadNow chan struct{}
 	current   atomic.Pointer[peer.Secret]
-	// gossipUpdated says that gossip has the keys of current. Only renew uses it.
+	// gossipUpdated is true if gossip has the keys derived from current. Only reload uses it.
 	gossipUpdated bool
-	// ignored is the string for whyIgnored.
+	// ignored holds the string that ignoredReason returns.
 	ignored atomic.Value
 }
 
-// openSecret reads the secret. A node that starts alone makes one.
+// openSecret reads the cluster secret. A standalone node without a secret file generates a secret.
 func (n *Node) openSecret() (*secret, error) {
 	s := &secret{node: n, files: disk.OS, path: n.cfg.SecretFile, reloadNow: make(chan struct{}, 1)}
 	if s.path == "" {
@@ -53,7 +54,7 @@ func (n *Node) openSecret() (*secret, error) {
 	return s, nil
 }
 
-// warn logs what is odd about the file.
+// warn logs problems with the format and the permissions of the secret file.
 func (s *secret) warn() {
 	now, log := s.current.Load(), s.node.log
 	if now.Raw != nil {
@@ -69,7 +70,7 @@ func (s *secret) warn() {
 var errUnknownSecret = errors.New("it has none of the secrets that this node uses, and no other member accepts it, so it would cut the node off; " +
 	"to change the secret, first add the next one to the file of every node, as a second line")
 
-// reload implements renewable.
+// reload implements reloader.
 func (s *secret) reload(ctx context.Context) (changed bool, err error) {
 	changed, err = s.load(ctx)
 	why := ""
@@ -80,14 +81,15 @@ func (s *secret) reload(ctx context.Context) (changed bool, err error) {
 	return changed, errors.Join(err, s.updateGossipKeys())
 }
 
-// ignoredReason says why the node did not take up its file the last time, "" if it did.
+// ignoredReason returns why the last reload did not apply the file, or "" if it did.
 func (s *secret) ignoredReason() string {
 	why, _ := s.ignored.Load().(string)
 	return why
 }
 
-// load takes up the file. The others are met before connections close and gossip
-// forgets a key, so that they know which secrets this node takes.
+// load applies the secret file if it has changed. It announces the new secrets to the other members
+// before connections close and gossip drops a key, so that the members know which secrets this node
+// accepts.
 func (s *secret) load(ctx context.Context) (changed bool, err error) {
 	now := s.current.Load()
 	if isPipe(s.path) {
@@ -110,7 +112,8 @@ func (s *secret) load(ctx context.Context) (changed bool, err error) {
 	return true, nil
 }
 
-// updateGossipKeys gives gossip the keys that are made of the secret, once it runs.
+// updateGossipKeys passes the keys derived from the current secrets to gossip, if gossip has
+// started.
 func (s *secret) updateGossipKeys() error {
 	pool := s.node.pool.Load()
 	if s.gossipUpdated || pool == nil {
@@ -120,7 +123,8 @@ func (s *secret) updateGossipKeys() error {
 	return pool.SetKeys(s.gossipKeys())
 }
 
-// gossipKeys returns the key that is made of the secret, and nil or that of the other one.
+// gossipKeys returns the gossip key derived from the secret, and the key derived from the second
+// secret or nil.
 func (s *secret) gossipKeys() (key, other []byte) {
 	now := s.current.Load()
 	if now.Other() != nil {
@@ -129,7 +133,7 @@ func (s *secret) gossipKeys() (key, other []byte) {
 	return peer.GossipKey(now.Value), other
 }
 
-// logReload implements renewable.
+// logReload implements reloader.
 func (s *secret) logReload(changed bool, err error) {
 	log := s.node.log
 	switch {
@@ -145,12 +149,13 @@ func (s *secret) logReload(changed bool, err error) {
 	}
 }
 
-// announceTimeout bounds the handshakes with all members after a change of the secret.
+// announceTimeout limits the handshakes with all members after the secret has changed.
 const announceTimeout = 30 * time.Second
 
-// announceSecret has every other member learn which secrets this node has.
+// announceSecret performs a handshake with every other member, from which the member learns which
+// secrets this node has.
 func (n *Node) announceSecret(ctx context.Context) {
-	// A member that is away learns them when it is back.
+	// A member that is down learns them when it returns.
 	async.PollAll(ctx, announceTimeout, n.otherMemberIDs(), func(ctx context.Context, id string) (struct{}, error) {
 		line, err := n.port.DialLine(ctx, id)
 		if err == nil {
@@ -160,8 +165,9 @@ func (n *Node) announceSecret(ctx context.Context) {
 	})
 }
 
-// maySwitchSecret reports whether the node may change to secrets that are all new to it: another member
-// has one of them, so the file is no mistake, or there is no other member to lose.
+// maySwitchSecret reports whether the node may switch to secrets that share nothing with its
+// current ones. It may if another member accepts one of them, which shows that the file is no
+// mistake, or if there is no other member.
 func (n *Node) maySwitchSecret(ctx context.Context, read peer.Secret) bool {
 	others, port := n.otherMemberIDs(), n.port
 	accepts := async.PollAll(ctx, announceTimeout, others, func(ctx context.Context, id string) (bool, error) {
@@ -170,8 +176,8 @@ func (n *Node) maySwitchSecret(ctx context.Context, read peer.Secret) bool {
 	return len(others) == 0 || slices.ContainsFunc(others, func(id string) bool { return accepts[id] })
 }
 
-// otherMemberIDs returns the ids in the configuration, except this node. Unlike roster.others it leaves
-// out members that only other nodes have named.
+// otherMemberIDs returns the IDs in the Raft configuration, except this node's. Unlike
+// discovery.others, it omits members that only other nodes have reported.
 func (n *Node) otherMemberIDs() (ids []string) {
 	for _, member := range n.replica.Configuration().Servers {
 		if member.ID != n.id {
@@ -181,7 +187,7 @@ func (n *Node) otherMemberIDs() (ids []string) {
 	return ids
 }
 
-// secretRefusedBy returns the members that refuse the secret of this node.
+// secretRefusedBy returns the members that reject this node's secret.
 func (n *Node) secretRefusedBy() []string {
 	return slices.DeleteFunc(n.otherMemberIDs(), func(id string) bool { return !n.port.RefusesSecret(id) })
 }

@@ -20,24 +20,24 @@ import (
 )
 
 const (
-	// maxRequestBytes is the largest message of a client, and streamWindow what a
-	// stream may send ahead of it. A save with all that goes inline takes three
-	// fifths of a message; what is longer is streamed.
+	// maxRequestBytes limits one message from a client, and streamWindow is the flow control window
+	// of one stream. A save with the maximum of inline data fills three fifths of a message. Larger
+	// states are streamed.
 	maxRequestBytes = 512 << 10
 	streamWindow    = 512 << 10
-	// connWindow bounds the bytes that the streams of one connection send ahead together,
-	// before the node has taken it off the line; it does not wait for any of
-	// them to be read, so that none of them can hold up the others.
+	// connWindow is the flow control window of one connection. It limits the bytes that all its
+	// streams have in transit. The window is replenished when the node receives the bytes, not when
+	// a handler reads them, so one stream cannot block the others.
 	connWindow = 4 << 20
-	// maxResponseBytes is above the largest page of a list.
+	// maxResponseBytes exceeds the largest page of a list.
 	maxResponseBytes = 4 << 20
-	// streamWorkers are goroutines that stay, with their stacks grown, from
-	// call to call; calls beyond them get goroutines of their own.
+	// streamWorkers is the number of goroutines that are reused between calls, keeping their grown
+	// stacks. Further calls get new goroutines.
 	streamWorkers = 256
 )
 
-// newClientServer returns the server of the client port. It has goroutines from
-// the start, which end only when it served and was stopped.
+// newClientServer returns the gRPC server of the client port. Its worker goroutines start at once,
+// and end only if the server is served and then stopped.
 func (n *Node) newClientServer(calls *callMetrics, secure ...grpc.ServerOption) *grpc.Server {
 	admitted := listener.NewAdmission()
 	path := &service.Path{
@@ -72,8 +72,8 @@ func (n *Node) newClientServer(calls *callMetrics, secure ...grpc.ServerOption) 
 	return server
 }
 
-// DialClient connects to the port for clients from within the process. The connection is in
-// plain text also where that port has TLS. The HTTP API reaches its node this way.
+// DialClient opens an in-process connection to the client port. The connection is plain text even
+// if the port uses TLS. The HTTP API uses it to reach its node.
 func (n *Node) DialClient(ctx context.Context) (net.Conn, error) {
 	conn, err := n.inProcess.DialContext(ctx)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/gossip"
 )
 
-// status is the node's own view of itself and of the cluster.
+// status returns this node's view of itself and of the cluster.
 func (n *Node) status() *hawserv1.StatusResponse {
 	n.checkConditions()
 	leader := n.replica.Leader()
@@ -97,8 +97,7 @@ func (n *Node) memberStatus(s membership.Server, g gossip.Member) *hawserv1.Memb
 	return m
 }
 
-// compact frees the space of what was removed from the store, and says what
-// is on disk.
+// compact reclaims the space of deleted data in the store, and returns the sizes on disk.
 func (n *Node) compact(ctx context.Context) (service.Disk, error) {
 	if err := n.machine.Compact(ctx); err != nil {
 		return service.Disk{}, err

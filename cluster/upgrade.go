@@ -10,11 +10,12 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// HoldUntilFinished is the [Config.HoldUpgrade] that only "hawser cluster finish-upgrade" ends.
+// HoldUntilFinished is a value of [Config.HoldUpgrade] that holds the upgrade until "hawser cluster
+// finish-upgrade" is run.
 const HoldUntilFinished = monitor.HoldUntilFinished
 
-// remainingHold returns for how much longer this node wants the feature level to stay as it is. Each node
-// counts from its own start, so that neither a wrong clock nor a new leader ends a hold early.
+// remainingHold returns how much longer this node holds the current feature level. Each node counts
+// from its own start, so that neither a wrong clock nor a new leader ends a hold early.
 func (n *Node) remainingHold() time.Duration {
 	if n.cfg.HoldUpgrade == HoldUntilFinished {
 		return HoldUntilFinished
@@ -22,7 +23,7 @@ func (n *Node) remainingHold() time.Duration {
 	return max(n.cfg.HoldUpgrade-time.Since(n.started), 0)
 }
 
-// upgrade looks at the members. The node must lead.
+// upgrade collects the feature levels and holds of all members. The node must be the leader.
 func (n *Node) upgrade() *monitor.Upgrade {
 	u := &monitor.Upgrade{Level: n.machine.Info().Level, Supported: fsm.MaxLevel}
 	if u.Level == fsm.MaxLevel {

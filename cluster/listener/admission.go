@@ -21,39 +21,40 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// maxCalls bounds the calls of all clients that a node works on at a time,
-// over all connections, but for those of maxShortCalls. A call may bring a message of 512 KiB (maxMessage),
-// which is in memory whole before anything of ours sees it, and a stream as
-// much again (streamWindow); so this bounds the memory of what clients send,
-// hostile ones too, to 512 MiB. Answers come on top: a restore holds one message
-// of at most 256 KiB, as packed for the wire too, and one content of 128 KiB,
-// however slowly it is taken. Those that share a stream with other calls hold
-// some 64 MiB together while they wait for slow clients (package mux).
-// Calls that need more than that have fewer places of their own in the service.
+// maxCalls limits the client calls that a node handles concurrently over all connections, except
+// for multiplexed calls (see maxShortCalls).
+//
+// The limit bounds memory. gRPC buffers a whole message of up to 512 KiB before the node sees it,
+// and a stream may send another 512 KiB ahead. Requests, including hostile ones, therefore hold at
+// most 512 MiB.
+//
+// Responses add to that. A restore holds one message of at most 256 KiB, its wire encoding, and one
+// content of 128 KiB, however slowly the client reads. Responses on multiplexed streams hold about
+// 64 MiB in total while they wait for slow clients (package mux). The service has lower limits of
+// its own for calls that need more memory.
 const maxCalls = 512
 
-// maxShortCalls bounds, in the same way, those that came together with others: a request has at
-// most 32 KiB there, so they hold 128 MiB. A restore counts as [restoreWeight] of them, because
-// the node may read 384 KiB before it finds the answer too long to go with others; that makes
-// 384 MiB. A thousand agents of one program that save at the same time must find places.
+// maxShortCalls limits the concurrent multiplexed calls. Such a request has at most 32 KiB, so they
+// hold 128 MiB in total. A restore counts as [restoreWeight] calls, because the node may read 384
+// KiB before it finds the response too large to multiplex. That bounds restores to 384 MiB. The
+// limit must allow a thousand agents of one program to save at the same time.
 const (
 	maxShortCalls = 4096
 	restoreWeight = 4
 )
 
-// firstMessageTimeout is within what the first message of a call has to arrive whole.
-// Otherwise calls that sent only their headers would hold all places, for
-// nothing.
+// firstMessageTimeout is the time within which the first message of a call must arrive completely.
+// Without it, calls that send only headers could hold all slots.
 const firstMessageTimeout = 20 * time.Second
 
-// Streams that stay are counted apart once their handler runs, or the watchers
-// would leave no room for calls. A watch or observation has brought its only
-// message by then; a KeepAlive may bring one at any time, of a client with all
-// its leases.
+// Long-lived streams have limits of their own once their handlers run. Otherwise watches would use
+// up the slots for calls. By then a watch or an observation has received its only message. A
+// KeepAlive stream may receive a message at any time, which covers all leases of one client.
 const (
 	maxWatches    = 20_000
 	maxKeepAlives = 4_096
-	// maxMuxStreams are one for each connection, and some that are about to end.
+	// maxMuxStreams allows one multiplexing stream per connection, plus streams that are about to
+	// end.
 	maxMuxStreams = 2 * maxClients
 )
 
@@ -62,8 +63,9 @@ const (
 // program's saves and lease renewals would have to wait for them.
 const MaxStreamsPerConn = maxWatches + maxCalls
 
-// admission counts the calls under way. A call is counted from its headers,
-// before a byte of its message is read, until its stream ends.
+// Admission limits the calls in flight on the client port. A call counts from the arrival of its
+// headers, before any of its message is read, until its stream ends. A server must install Tap,
+// Unary and Stream together. Admission is safe for concurrent use.
 type Admission struct {
 	limit, shortLimit   int64
 	firstMessageTimeout time.Duration
@@ -77,8 +79,8 @@ func NewAdmission() *Admission {
 	return &Admission{limit: maxCalls, shortLimit: maxShortCalls, firstMessageTimeout: firstMessageTimeout}
 }
 
-// longLived returns the counter of a method whose streams stay, with its limit;
-// nil for others.
+// longLived returns the counter and the limit for a method with long-lived streams. The counter is
+// nil for other methods.
 func (a *Admission) longLived(method string) (counter *atomic.Int64, limit int64) {
 	switch method {
 	case hawserv1.Watch_Watch_FullMethodName, hawserv1.Coordination_Observe_FullMethodName,
@@ -97,14 +99,14 @@ var errTooManyCalls error = &hawser.Error{
 	Code: hawser.CodeOverloaded, Op: "call", Msg: "this node works on as many calls as it can; repeat it after a while, or at another node",
 }
 
-// slotKey is the context key of the place of a call.
+// slotKey is the context key of a call's slot.
 type slotKey struct{}
 
-// slot is held by one call.
+// slot is the admission of one call.
 type slot struct {
-	arrived func() bool // its first message is there
-	release func()      // it is counted no more
-	ended   func()      // its connection has one call less
+	arrived func() bool // called when the first message has arrived
+	release func()      // stops counting the call against the limit
+	ended   func()      // stops counting the call on its connection
 }
 
 func slotOf(ctx context.Context) slot {
@@ -119,18 +121,17 @@ func (p slot) end() {
 	p.ended()
 }
 
-// tap is a tap.ServerInHandle. It refuses a call above the limit with
-// hawser.ErrOverloaded. The stream's context ends with the stream, whatever
-// becomes of it, so nothing is counted for ever: a call whose first message does
-// not arrive in time ends.
+// Tap is a tap.ServerInHandle that rejects calls above the limit with hawser.ErrOverloaded. No slot
+// can leak: the stream's context always ends with the stream, and Tap cancels a call whose first
+// message does not arrive in time.
 func (a *Admission) Tap(ctx context.Context, call *tap.Info) (context.Context, error) {
 	conn := connOf(ctx)
 	if err := conn.begin(call.FullMethodName); err != nil {
 		return nil, wire.ToStatus(err, wire.Leader{})
 	}
 	if call.FullMethodName == grpc_health_v1.Health_Watch_FullMethodName {
-		conn.end()      // anybody may open one, so it must not keep its connection from making room
-		return ctx, nil // it stays as long as the watcher, and needs no memory
+		conn.end()      // any caller may open a health watch, so it must not prevent the eviction of its connection
+		return ctx, nil // a health watch lasts as long as its client, and needs no memory
 	}
 	if a.calls.Add(1) > a.limit {
 		a.calls.Add(-1)
@@ -138,7 +139,7 @@ func (a *Admission) Tap(ctx context.Context, call *tap.Info) (context.Context, e
 		return nil, wire.ToStatus(errTooManyCalls, wire.Leader{})
 	}
 	gone := sync.OnceFunc(conn.end)
-	ctx, end := context.WithCancel(ctx) // ends with the stream at the latest
+	ctx, end := context.WithCancel(ctx) // canceled at the latest when the stream ends
 	timeout := time.AfterFunc(a.firstMessageTimeout, end)
 	ended := context.AfterFunc(ctx, func() {
 		timeout.Stop()
@@ -153,8 +154,8 @@ func (a *Admission) Tap(ctx context.Context, call *tap.Info) (context.Context, e
 	return service.Tap(context.WithValue(ctx, slotKey{}, slot{arrived: timeout.Stop, release: release, ended: gone}), call)
 }
 
-// unary ends the count of a call that was answered, without the goroutine
-// that the end of its context would take.
+// Unary is a grpc.UnaryServerInterceptor that releases a call's slot when the handler returns. That
+// avoids the goroutine that a release through the context would start.
 func (a *Admission) Unary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	p := slotOf(ctx)
 	p.arrived()
@@ -162,7 +163,8 @@ func (a *Admission) Unary(ctx context.Context, req any, _ *grpc.UnaryServerInfo,
 	return handler(ctx, req)
 }
 
-// stream is unary for streaming calls.
+// Stream is the streaming counterpart of [Admission.Unary]. It also enforces the limits on
+// long-lived streams.
 func (a *Admission) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	p := slotOf(stream.Context())
 	if counter, limit := a.longLived(info.FullMethod); counter != nil {
@@ -173,9 +175,9 @@ func (a *Admission) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 		defer p.ended()
 		return handler(srv, &firstMessageStream{ServerStream: stream, once: sync.OnceFunc(func() {
 			p.arrived()
-			p.release() // a stream that stays no longer counts as a call
+			p.release() // a long-lived stream no longer counts as a call
 			if info.FullMethod == hawserv1.Calls_Exchange_FullMethodName {
-				p.ended() // its connection is in use while its calls are under way
+				p.ended() // the connection is busy only while multiplexed calls are in flight
 			}
 		})})
 	}
@@ -183,10 +185,10 @@ func (a *Admission) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 	return handler(srv, &firstMessageStream{ServerStream: stream, once: sync.OnceFunc(func() { p.arrived() })})
 }
 
-// shares returns the interceptor that keeps one identity from taking all streams that stay. It comes
-// after the caller is known.
+// FairShare returns an interceptor that keeps one identity from taking all long-lived streams. It
+// must run after the caller has been authenticated.
 func (a *Admission) FairShare() grpc.StreamServerInterceptor {
-	const weight = 9 // an identity alone gets nine tenths
+	const weight = 9 // a single identity gets up to nine tenths
 	semaphores := map[*atomic.Int64]*flowcontrol.Places{&a.watches: flowcontrol.NewPlaces(maxWatches, weight), &a.keepAlives: flowcontrol.NewPlaces(maxKeepAlives, weight)}
 	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 		counter, _ := a.longLived(info.FullMethod)
@@ -224,7 +226,7 @@ func (a *Admission) End(ctx context.Context, method string) {
 	connOf(ctx).end()
 }
 
-// counterFor returns the counter of a call that came with others, what it counts there, and the limit.
+// counterFor returns the counter, the weight and the limit for a multiplexed call.
 func (a *Admission) counterFor(method string) (counter *atomic.Int64, weight, limit int64) {
 	counter, limit = a.longLived(method)
 	switch {
@@ -236,7 +238,7 @@ func (a *Admission) counterFor(method string) (counter *atomic.Int64, weight, li
 	return &a.shortCalls, 1, a.shortLimit
 }
 
-// firstMessageStream is a stream that tells once when its first message was received.
+// firstMessageStream is a stream that calls once after its first receive.
 type firstMessageStream struct {
 	grpc.ServerStream
 

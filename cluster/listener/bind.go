@@ -13,7 +13,8 @@ import (
 	"syscall"
 )
 
-// tryBind binds a TCP socket as listenAt does, and closes it. Nobody can connect to it.
+// TryBind checks that [Open] could bind addr. It binds a TCP socket and closes it without
+// listening, so no client can connect.
 func TryBind(ctx context.Context, addr string) error {
 	host, text, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -47,7 +48,7 @@ func bind(ip netip.Addr, port int) error {
 	if ip.Is6() {
 		six := &syscall.SockaddrInet6{Port: port, Addr: ip.As16()}
 		if zone, err := net.InterfaceByName(ip.Zone()); err == nil {
-			six.ZoneId = uint32(zone.Index) //nolint:gosec // systems count them in 32 bits
+			six.ZoneId = uint32(zone.Index) //nolint:gosec // interface indexes have 32 bits
 		}
 		family, address = syscall.AF_INET6, six
 	}
@@ -60,7 +61,7 @@ func bind(ip netip.Addr, port int) error {
 		return err
 	}
 	if err := syscall.Bind(socket, address); err != nil {
-		return fmt.Errorf("bind %s: %w", netip.AddrPortFrom(ip, uint16(port)), err) //nolint:gosec // checkAddr has seen it
+		return fmt.Errorf("bind %s: %w", netip.AddrPortFrom(ip, uint16(port)), err) //nolint:gosec // the caller has validated the port
 	}
 	return nil
 }

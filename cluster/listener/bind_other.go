@@ -9,8 +9,8 @@ import "syscall"
 
 func closeSocket(socket int) { _ = syscall.Close(socket) }
 
-// reuseAddr lets a socket have an address whose last connections are being forgotten, as
-// the listeners of Go do.
+// reuseAddr sets SO_REUSEADDR, as Go's listeners do, so that connections in TIME_WAIT do not block
+// the bind.
 func reuseAddr(socket int) error {
 	return syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1)
 }

@@ -7,5 +7,6 @@ import "syscall"
 
 func closeSocket(socket syscall.Handle) { _ = syscall.Closesocket(socket) }
 
-// reuseAddr does nothing: here the option would let two listen at one address.
+// reuseAddr does nothing, because on Windows SO_REUSEADDR would let two sockets listen on one
+// address.
 func reuseAddr(syscall.Handle) error { return nil }

@@ -18,19 +18,21 @@ import (
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
-// certificate is the one for clients, with the authorities whose certificates clients may
-// show. It follows its files, which whoever renews them replaces while the node runs.
+// Certificate holds the server certificate for clients, and the CAs of client certificates. Its
+// files may be replaced while the node runs; [Certificate.Reload] applies them. It is safe for
+// concurrent use.
 type Certificate struct {
 	certFile, keyFile string
-	// caFile has the authorities; empty: clients are asked for no certificate.
+	// caFile holds the CAs of client certificates. If it is empty, clients are not asked for a
+	// certificate.
 	caFile  string
 	current atomic.Pointer[tls.Certificate]
 	// clientCAs is nil without a caFile.
 	clientCAs atomic.Pointer[x509.CertPool]
-	// conns are the connections of clients that have shown a certificate.
+	// conns tracks the connections that presented a client certificate.
 	conns certConns
 
-	mu sync.Mutex // held while the files are read, by nobody whom a client waits for
+	mu sync.Mutex // held while the files are read; handshakes never take it
 }
 
 // LoadCertificate reads a PEM certificate and its key. caFile holds the CAs of client certificates.
@@ -41,8 +43,8 @@ func LoadCertificate(certFile, keyFile, caFile string) (*Certificate, error) {
 	return c, err
 }
 
-// config returns how a server speaks TLS with clients, in one of the protocols. If
-// isRequired, it refuses clients without a certificate; it always refuses those with a wrong one.
+// config returns the server's TLS configuration for the given ALPN protocols. It always rejects
+// invalid client certificates. If requireClientCert is true, it also rejects clients without one.
 func (c *Certificate) config(requireClientCert bool, protocols ...string) *tls.Config {
 	cfg := &tls.Config{
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.current.Load(), nil },
@@ -51,7 +53,7 @@ func (c *Certificate) config(requireClientCert bool, protocols ...string) *tls.C
 	if c.caFile == "" {
 		return cfg
 	}
-	cfg.SessionTicketsDisabled = true // else a client comes back without its certificate being verified
+	cfg.SessionTicketsDisabled = true // a resumed session would skip the verification of the client certificate
 	cfg.ClientAuth = tls.VerifyClientCertIfGiven
 	if requireClientCert {
 		cfg.ClientAuth = tls.RequireAndVerifyClientCert
@@ -65,8 +67,8 @@ func (c *Certificate) config(requireClientCert bool, protocols ...string) *tls.C
 	return cfg
 }
 
-// read takes up files that have changed. Until certificate and key belong together, all stays
-// as it was.
+// Reload rereads the files and reports whether they have changed. After an error, such as a
+// certificate that does not match its key, the previous values stay in use.
 func (c *Certificate) Reload() (changed bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,7 +93,7 @@ func (c *Certificate) Reload() (changed bool, err error) {
 	return changed, nil
 }
 
-// isValidChain reports whether a client could show its certificates now.
+// isValidChain reports whether a client's certificate chain would be accepted now.
 func (c *Certificate) isValidChain(chain []*x509.Certificate) bool {
 	others := x509.NewCertPool()
 	for _, other := range chain[1:] {
@@ -115,7 +117,7 @@ func (c *Certificate) GRPCCredentials(requireClientCert bool) credentials.Transp
 	return externalTLS{credentials.NewTLS(c.config(requireClientCert, "h2")), c}
 }
 
-// externalTLS are credentials for connections from outside; within the process it is plain.
+// externalTLS are gRPC credentials that use TLS except on in-process connections.
 type externalTLS struct {
 	credentials.TransportCredentials
 	certificate *Certificate
@@ -124,13 +126,13 @@ type externalTLS struct {
 // ServerHandshake implements credentials.TransportCredentials.
 func (c externalTLS) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if _, ok := conn.(inProcessConn); ok {
-		return insecure.NewCredentials().ServerHandshake(conn) //nolint:wrapcheck // gRPC reads it
+		return insecure.NewCredentials().ServerHandshake(conn) //nolint:wrapcheck // gRPC inspects the error
 	}
 	conn, info, err := c.TransportCredentials.ServerHandshake(conn)
 	if secure, ok := info.(credentials.TLSInfo); ok && err == nil {
 		conn = c.certificate.conns.add(conn, secure.State.PeerCertificates)
 	}
-	return conn, info, err //nolint:wrapcheck // gRPC reads it
+	return conn, info, err //nolint:wrapcheck // gRPC inspects the error
 }
 
 // Clone implements credentials.TransportCredentials.
@@ -138,8 +140,8 @@ func (c externalTLS) Clone() credentials.TransportCredentials {
 	return externalTLS{c.TransportCredentials.Clone(), c.certificate}
 }
 
-// certConns are connections whose clients have shown certificates, which may end or lose
-// their authority while the connection goes on.
+// certConns tracks the connections that presented client certificates. A certificate may expire or
+// lose its CA while its connection is open.
 type certConns struct {
 	mu   sync.Mutex // guards open
 	open map[*certConn][]*x509.Certificate
@@ -150,7 +152,8 @@ type certConn struct {
 	set *certConns
 }
 
-// add returns conn as one of a client that has shown certificates, its own first.
+// add tracks conn with its certificate chain, leaf first, and returns a wrapper whose Close stops
+// the tracking. If chain is empty, add returns conn unchanged.
 func (c *certConns) add(conn net.Conn, chain []*x509.Certificate) net.Conn {
 	if len(chain) == 0 {
 		return conn
@@ -173,8 +176,8 @@ func (c *certConn) Close() error {
 	return c.Conn.Close()
 }
 
-// closeUnless closes the connections whose certificates are not good. Their clients connect
-// again, with the certificates that they have by then, and repeat what was under way.
+// closeUnless closes the connections whose chains isValid rejects. Their clients reconnect with
+// their current certificates and retry the calls that were in flight.
 func (c *certConns) closeUnless(isValid func([]*x509.Certificate) bool) {
 	c.mu.Lock()
 	var outdated []*certConn

@@ -21,13 +21,13 @@ import (
 )
 
 const (
-	// maxClients bounds the connections of clients where the limit of open files
-	// leaves room for more.
+	// maxClients limits the client connections, even if the limit on open files would allow more.
 	maxClients = 4096
-	// spareSlots get in beyond the most, for calls of operators.
+	// spareSlots is the number of connections that are accepted beyond the limit, for operators'
+	// calls.
 	spareSlots = 32
-	// minIdleToEvict is how long a connection has been without a call before it is
-	// closed to make room. A program that calls again connects again.
+	// minIdleToEvict is how long a connection must have had no call before it may be evicted. An
+	// evicted client reconnects with its next call.
 	minIdleToEvict = 10 * time.Second
 )
 
@@ -36,25 +36,24 @@ var errTooManyClients error = &hawser.Error{
 	Msg: "this node has as many clients as it may; try another node, and close clients that are not needed",
 }
 
-// clients is the listener of the client port. It bounds the connections to
-// what leaves the node the files that it needs itself. When there are most,
-// the one that was without a call for the longest time is closed for a new one.
-// If all are in use, the new one gets a spare place, in which it can make the
-// calls of operators and is refused others.
+// ConnLimiter is the listener of the client port. It limits the connections so that the node keeps
+// the file descriptors that it needs itself. At the limit, a new connection evicts the connection
+// that has been idle the longest. If all connections are busy, the new connection gets a spare
+// slot, in which only operators' calls are allowed.
 type ConnLimiter struct {
 	net.Listener
 	limit int
 
-	mu   sync.Mutex // guards all below
+	mu   sync.Mutex // guards the fields below
 	open map[*clientConn]struct{}
-	// regular counts the open ones that have no spare place.
+	// regular counts the open connections that are not in spare slots.
 	regular int
-	// evicted counts the connections that were closed to make room, refused the
-	// calls that were refused.
+	// evicted counts the connections that were closed to free a slot, and refused counts the
+	// refused calls.
 	evicted, refused uint64
 }
 
-// limitClients returns l with as many places as the limit of open files allows.
+// LimitConns wraps l with a connection limit that is derived from the limit on open files.
 func LimitConns(l net.Listener, log *slog.Logger) *ConnLimiter {
 	files := fdlimit.Limit()
 	limit := min(fdlimit.Clients(files)-spareSlots, maxClients)
@@ -64,18 +63,17 @@ func LimitConns(l net.Listener, log *slog.Logger) *ConnLimiter {
 	return &ConnLimiter{Listener: l, limit: limit, open: map[*clientConn]struct{}{}}
 }
 
-// clientConn is the connection of a client. Its remote address leads a call
-// back to it.
+// clientConn is a client's connection. Its remote address points back to it, so that a call can
+// find its connection.
 type clientConn struct {
 	net.Conn
 	limiter *ConnLimiter
 	// host is the address of the client, without its port.
 	host string
-	// calls counts those under way, idle is when the last one ended or, before
-	// the first, when the connection was accepted; unix nanoseconds.
+	// calls counts the calls in flight. idleSince is when the last call ended or, before the first
+	// call, when the connection was accepted, in Unix nanoseconds.
 	calls, idleSince atomic.Int64
-	// spare says that the connection has a spare place. It is written under
-	// clients.mu.
+	// spare is true if the connection is in a spare slot. It is written under limiter.mu.
 	spare atomic.Bool
 }
 
@@ -115,8 +113,7 @@ func (l *ConnLimiter) Accept() (net.Conn, error) {
 	}
 }
 
-// add gives c a place, a spare one if there is no other, and reports whether
-// there was one.
+// add gives c a regular slot or, failing that, a spare slot. It reports whether it found a slot.
 func (l *ConnLimiter) add(c *clientConn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -133,8 +130,8 @@ func (l *ConnLimiter) add(c *clientConn) bool {
 	return true
 }
 
-// freeSlotLocked reports whether a place is free. If need be it closes the
-// connection that was idle for the longest time.
+// freeSlotLocked reports whether a regular slot is free. If necessary, it evicts the connection
+// that has been idle the longest.
 func (l *ConnLimiter) freeSlotLocked() bool {
 	if l.regular < l.limit {
 		return true
@@ -148,8 +145,8 @@ func (l *ConnLimiter) freeSlotLocked() bool {
 	return true
 }
 
-// freeSpareSlotLocked is makeRoomLocked for the spare places. They are for single
-// calls, so it does not matter how long one was idle.
+// freeSpareSlotLocked is like freeSlotLocked for the spare slots. These serve single calls, so it
+// evicts an idle connection without a minimum idle time.
 func (l *ConnLimiter) freeSpareSlotLocked() bool {
 	if len(l.open)-l.regular < spareSlots {
 		return true
@@ -170,10 +167,10 @@ func (l *ConnLimiter) idlestLocked(spare bool) (idlest *clientConn) {
 	return idlest
 }
 
-// evictLocked closes a connection. gRPC learns of that by its end.
+// evictLocked closes c. gRPC notices that when its next read fails.
 func (l *ConnLimiter) evictLocked(c *clientConn) {
 	l.removeLocked(c)
-	_ = c.Conn.Close() // does not wait
+	_ = c.Conn.Close() // does not block
 }
 
 func (l *ConnLimiter) removeLocked(c *clientConn) {
@@ -204,7 +201,8 @@ func (l *ConnLimiter) Stats() ConnStats {
 	return ConnStats{Open: len(l.open), Max: l.limit, Full: l.regular >= l.limit, Evicted: l.evicted, Refused: l.refused}
 }
 
-// connOf returns the connection on which a call came, nil if it came elsewhere.
+// connOf returns the connection of the call in ctx, or nil if the call did not come through a
+// ConnLimiter.
 func connOf(ctx context.Context) *clientConn {
 	if from, ok := peer.FromContext(ctx); ok {
 		if addr, ok := from.Addr.(clientAddr); ok {
@@ -214,9 +212,9 @@ func connOf(ctx context.Context) *clientConn {
 	return nil
 }
 
-// begin counts a call until end. It refuses the call, which then does not count,
-// if c has only a spare place and the call is none of an operator. On nil it does
-// nothing, as end.
+// begin counts a call until end is called. If c is in a spare slot and cannot be promoted, begin
+// refuses all but operators' calls, and does not count them. Both begin and end do nothing if c is
+// nil.
 func (c *clientConn) begin(method string) error {
 	if c == nil {
 		return nil
@@ -229,7 +227,7 @@ func (c *clientConn) begin(method string) error {
 	return nil
 }
 
-// end takes note of the end of a call.
+// end records the end of a call.
 func (c *clientConn) end() {
 	if c != nil {
 		c.idleSince.Store(time.Now().UnixNano())
@@ -237,7 +235,7 @@ func (c *clientConn) end() {
 	}
 }
 
-// promote gives c, which has a spare place, another one if it can.
+// promote moves c from a spare slot to a regular slot, and reports whether one was free.
 func (l *ConnLimiter) promote(c *clientConn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -250,8 +248,8 @@ func (l *ConnLimiter) promote(c *clientConn) bool {
 	return true
 }
 
-// isOperatorMethod reports whether a method shows or changes the cluster, or checks
-// that the node works.
+// isOperatorMethod reports whether method belongs to the Cluster service or the gRPC health
+// service.
 func isOperatorMethod(method string) bool {
 	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
 	return service == hawserv1.Cluster_ServiceDesc.ServiceName || service == grpc_health_v1.Health_ServiceDesc.ServiceName

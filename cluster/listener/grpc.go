@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// grpcServer is a gRPC server with a goroutine for each of its listeners.
+// GRPCServer runs a gRPC server with one goroutine per listener.
 type GRPCServer struct {
 	server *grpc.Server
 	done   []chan error
@@ -28,7 +28,8 @@ func ServeGRPC(server *grpc.Server, listeners ...net.Listener) *GRPCServer {
 	return g
 }
 
-// close lets running calls end within ctx, then cuts them off, and joins.
+// Close lets calls in flight finish until ctx ends, and then cancels them. It waits for the serving
+// goroutines.
 func (g *GRPCServer) Close(ctx context.Context) error {
 	drained := make(chan struct{})
 	go func() {
@@ -43,7 +44,7 @@ func (g *GRPCServer) Close(ctx context.Context) error {
 	}
 	var errs []error
 	for _, done := range g.done {
-		if err := <-done; !errors.Is(err, grpc.ErrServerStopped) { // closed before it served
+		if err := <-done; !errors.Is(err, grpc.ErrServerStopped) { // ErrServerStopped means that Close ran before Serve
 			errs = append(errs, err)
 		}
 	}

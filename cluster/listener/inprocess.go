@@ -9,10 +9,11 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// insideBuffer is how many unread bytes a connection within the process holds in each direction.
+// inProcessBufferSize is the number of unread bytes that an in-process connection buffers in each
+// direction.
 const inProcessBufferSize = 256 << 10
 
-// inside accepts connections to the client port that begin in this process.
+// InProcess is a listener for connections to the client port from within this process.
 type InProcess struct{ *bufconn.Listener }
 
 type inProcessConn struct{ net.Conn }

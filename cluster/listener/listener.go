@@ -74,9 +74,9 @@ func BindError(name, flag string, err error) error {
 	return fmt.Errorf("%s address: %w; stop the process that has the port, or choose another with %s", name, err, flag)
 }
 
-// listenAt listens at addr and returns how it is written with an IP address. For a name it
-// takes the first address that this machine has, IPv4 before IPv6. A name without one is a
-// *net.DNSError: the DNS may still have the address that the machine had before.
+// listenAt listens on addr, and also returns addr with a host name replaced by the IP address used.
+// For a name it takes the first address that belongs to this machine, IPv4 before IPv6. If none
+// does, it returns a *net.DNSError, because the DNS may still have the machine's previous address.
 func listenAt(ctx context.Context, ports gossip.Ports, addr string) (net.Listener, string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if _, notIP := netip.ParseAddr(host); err != nil || host == "" || notIP == nil {
@@ -97,8 +97,9 @@ func listenAt(ctx context.Context, ports gossip.Ports, addr string) (net.Listene
 	return nil, "", &net.DNSError{Err: fmt.Sprintf("this machine has none of its addresses %v", ips), Name: host}
 }
 
-// probeGossip returns where to gossip. It reports a port that is taken at the start, and not
-// only when the node belongs to a cluster and begins to gossip.
+// probeGossip checks that the TCP and UDP gossip ports are free, and returns the resolved address.
+// A port in use is thus reported at startup, and not only when the node has joined a cluster and
+// starts gossip.
 func probeGossip(ctx context.Context, ports gossip.Ports, addr string) (string, error) {
 	tcp, at, err := listenAt(ctx, ports, addr)
 	if err == nil {

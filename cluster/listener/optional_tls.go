@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 )
 
-// optionalTLSListener accepts connections in TLS and in plain text at one address, so that probes and
-// programs on this machine go on when the node gets a certificate. The first byte of a
-// connection tells which it is.
+// optionalTLSListener accepts both TLS and plain text on one address, so that probes and local
+// programs keep working when the node gets a certificate. The first byte of a connection decides
+// which it is.
 type optionalTLSListener struct {
 	net.Listener
 	certificate *Certificate
@@ -36,14 +36,15 @@ func (l optionalTLSListener) Accept() (net.Conn, error) {
 	return &optionalTLSConn{Conn: conn, listener: l}, nil
 }
 
-// optionalTLSConn is a connection of which the first read finds out what it is. Its owner reads
-// before it writes, as a server for HTTP does.
+// optionalTLSConn is a connection whose first Read detects TLS. The user must read before it
+// writes, as an HTTP server does.
 type optionalTLSConn struct {
 	net.Conn
 	listener optionalTLSListener
-	// secure is the same connection, in TLS; nil until that is known, and for plain text.
+	// secure is the TLS layer of the connection. It is nil before the handshake and for plain text.
 	secure atomic.Pointer[tlsConn]
-	// sniffed and first, which is still to be read, belong to the reader.
+	// Only the reading goroutine uses sniffed and first. first holds the sniffed byte until it is
+	// read.
 	sniffed bool
 	first   []byte
 }
@@ -53,14 +54,14 @@ type tlsConn struct {
 	state tls.ConnectionState
 }
 
-// handshakeRecord is the first byte of TLS. No request of HTTP begins with it.
+// handshakeRecord is the first byte of a TLS connection. No HTTP request starts with it.
 const handshakeRecord = 0x16
 
 // Read implements net.Conn.
 func (c *optionalTLSConn) Read(b []byte) (int, error) {
 	if !c.sniffed {
 		if err := c.sniff(); err != nil {
-			return 0, &net.OpError{Op: "read", Net: "tcp", Err: err} // to which HTTP answers nothing
+			return 0, &net.OpError{Op: "read", Net: "tcp", Err: err} // net/http sends no response to this error
 		}
 	}
 	if secure := c.secure.Load(); secure != nil {
@@ -78,7 +79,7 @@ func (c *optionalTLSConn) readPlain(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// sniff reads the first byte, and does the handshake of TLS. The deadline of the read bounds it.
+// sniff reads the first byte and, for TLS, performs the handshake. The read deadline limits both.
 func (c *optionalTLSConn) sniff() error {
 	first := make([]byte, 1)
 	if _, err := c.Conn.Read(first); err != nil {
@@ -89,7 +90,7 @@ func (c *optionalTLSConn) sniff() error {
 		return nil
 	}
 	secure := tls.Server(replayConn{c.Conn, c}, c.listener.config)
-	if err := secure.Handshake(); err != nil { //nolint:noctx // the deadline bounds it
+	if err := secure.Handshake(); err != nil { //nolint:noctx // the read deadline limits it
 		return err
 	}
 	state := secure.ConnectionState()
@@ -97,7 +98,7 @@ func (c *optionalTLSConn) sniff() error {
 	return nil
 }
 
-// replayConn is the raw connection, from its first byte on.
+// replayConn is the raw connection, including the byte that sniff has already read.
 type replayConn struct {
 	net.Conn
 	from *optionalTLSConn
@@ -124,12 +125,12 @@ func (c *optionalTLSConn) Close() error {
 
 type connKey struct{}
 
-// withConn is a ConnContext of http.Server, from which tlsOf finds the connection again.
+// WithConn is a ConnContext function for http.Server. It stores the connection for [TLSState].
 func WithConn(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, conn)
 }
 
-// tlsOf returns how a request came in TLS, nil for one in plain text.
+// TLSState returns the TLS state of the connection of r, or nil if r arrived in plain text.
 func TLSState(r *http.Request) *tls.ConnectionState {
 	if conn, ok := r.Context().Value(connKey{}).(*optionalTLSConn); ok {
 		if secure := conn.secure.Load(); secure != nil {

@@ -13,18 +13,19 @@ import (
 	"github.com/hawserdb/hawser/cluster/condition"
 )
 
-// rule is a condition with the function that looks for it. Conditions of members
-// are looked for by the leader only, the others by each node about itself.
+// rule pairs a condition with the function that checks for it. Only the leader checks conditions
+// about members and the cluster. Every node checks the other conditions for itself.
 type rule struct {
 	condition.Kind
 	leaderOnly bool
 	check      func(*Snapshot) []condition.Finding
 }
 
-// silentMember is the condition that the history of the cluster tells in its own words.
+// MemberSilent is the name of the condition for a member that does not answer. The cluster's
+// history records it with event kinds of its own.
 const MemberSilent = "member-silent"
 
-// conditions is the table of all that hurts without stopping a node.
+// conditions lists all problems that a node reports without stopping.
 var conditions = []rule{
 	{condition.Kind{
 		Name: "storage-full", Critical: true,
@@ -211,7 +212,7 @@ var conditions = []rule{
 	}, false, secretFileIgnored},
 }
 
-// Conditions returns what a node looks for, with what to do about each.
+// Conditions returns the conditions that a node checks for, with advice on each.
 func Conditions() []condition.Kind {
 	kinds := make([]condition.Kind, len(conditions))
 	for i, w := range conditions {
@@ -220,7 +221,8 @@ func Conditions() []condition.Kind {
 	return kinds
 }
 
-// postConditions tells a board what holds of what a node sees.
+// Evaluate applies every rule to s and updates board. On a node that does not lead, it clears the
+// conditions that only the leader checks.
 func Evaluate(board *condition.Board, s *Snapshot) {
 	for _, w := range conditions {
 		if w.leaderOnly && !s.Leads {
@@ -231,7 +233,7 @@ func Evaluate(board *condition.Board, s *Snapshot) {
 	}
 }
 
-// tellConditions returns what a board holds, for the status.
+// StatusConditions converts the current conditions on board for a status response.
 func StatusConditions(board *condition.Board) []*hawserv1.Condition {
 	var all []*hawserv1.Condition
 	for _, held := range board.Holds() {
@@ -242,7 +244,7 @@ func StatusConditions(board *condition.Board) []*hawserv1.Condition {
 	return all
 }
 
-// conditionMetrics has a gauge for each condition.
+// ConditionMetrics returns one gauge per condition.
 func ConditionMetrics(board *condition.Board) []prometheus.Collector {
 	gauges := make([]prometheus.Collector, len(conditions))
 	for i, w := range conditions {

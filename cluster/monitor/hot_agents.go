@@ -17,30 +17,31 @@ import (
 )
 
 const (
-	// hotAgentsShown is how many agents the metrics name.
+	// hotAgentsShown is the number of agents that each metric names.
 	hotAgentsShown = 10
-	// hotAgentsKept is the most agents that evictLeastActive leaves. Twice as many are counted at most.
+	// hotAgentsKept is the maximum number of agents that evictLeastActive keeps. A window holds at
+	// most twice as many.
 	hotAgentsKept = 1000
-	// hotAgentsWindow is how long an agent is counted in one window.
+	// hotAgentsWindow is the length of one counting window.
 	hotAgentsWindow = time.Minute
-	// agentLabel has the name of an agent.
+	// AgentLabel is the metric label that holds an agent's name.
 	AgentLabel = "agent"
 )
 
-// activity is what an agent did.
+// activity counts the writes of one agent.
 type activity struct {
 	saves float64
-	bytes float64 // that its versions take in the store
+	bytes float64 // the stored size of its versions
 }
 
-// busiest counts the versions of agents in windows of a minute, and forgets those that
-// write least when there are too many agents. It answers for the present window and the
-// one before.
+// HotAgents counts each agent's saves and stored bytes in windows of one minute. If there are too
+// many agents, it drops those that write the least. Its metrics cover the current and the previous
+// window. It is safe for concurrent use.
 type HotAgents struct {
 	mu        sync.Mutex
 	windows   [2]map[hawser.AgentID]activity
-	prevStart time.Time // when the older window did
-	start     time.Time // when the present one did
+	prevStart time.Time // start of the previous window
+	start     time.Time // start of the current window
 }
 
 // NewHotAgents returns an empty tracker whose first window starts now.
@@ -49,7 +50,7 @@ func NewHotAgents() *HotAgents {
 	return &HotAgents{prevStart: now, start: now, windows: [2]map[hawser.AgentID]activity{{}, {}}}
 }
 
-// onApplied counts what was saved.
+// OnApplied counts the saves in the applied entries.
 func (b *HotAgents) OnApplied(applied []fsm.Applied) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -65,7 +66,7 @@ func (b *HotAgents) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// countLocked counts each version by its event, and its bytes by the result of its save.
+// countLocked counts versions from the events in res, and bytes from the result of the save.
 func (b *HotAgents) countLocked(res *fsm.Result) {
 	for i := range res.Events {
 		if e := &res.Events[i]; e.Kind == hawser.EventVersionSaved {
@@ -86,8 +87,9 @@ func (b *HotAgents) addLocked(id hawser.AgentID, more activity) {
 	}
 }
 
-// evictLeastActive leaves the agents that wrote most, by either measure, and some that tie with the last of them.
-// With many agents it runs several times a second while saves wait, so it sorts only numbers.
+// evictLeastActive keeps the agents with the most saves or the most bytes, and some that tie with
+// the last of them. With many agents it runs several times per second while saves wait, so it sorts
+// only numbers.
 func evictLeastActive(counted map[hawser.AgentID]activity) {
 	saves, bytes := make([]float64, 0, len(counted)), make([]float64, 0, len(counted))
 	for _, a := range counted {
@@ -108,7 +110,7 @@ func evictLeastActive(counted map[hawser.AgentID]activity) {
 	})
 }
 
-// rotateLocked begins a new window when the present one is over.
+// rotateLocked starts a new window if the current window has ended.
 func (b *HotAgents) rotateLocked(now time.Time) {
 	switch since := now.Sub(b.start); {
 	case since < hotAgentsWindow:
@@ -121,7 +123,7 @@ func (b *HotAgents) rotateLocked(now time.Time) {
 	}
 }
 
-// topAgents returns the n agents that did most.
+// topAgents returns the n agents with the highest values of the measure of.
 func topAgents(counted map[hawser.AgentID]activity, n int, of func(activity) float64) []hawser.AgentID {
 	ids := slices.SortedFunc(maps.Keys(counted), func(a, b hawser.AgentID) int {
 		return cmp.Or(cmp.Compare(of(counted[b]), of(counted[a])), cmp.Compare(a.String(), b.String()))
@@ -129,7 +131,7 @@ func topAgents(counted map[hawser.AgentID]activity, n int, of func(activity) flo
 	return ids[:min(n, len(ids))]
 }
 
-// hotAgentMetrics are the metrics, each of the agents that have most of it.
+// hotAgentMetrics lists the metrics. Each one names the agents with its highest values.
 var hotAgentMetrics = []struct {
 	name, help string
 	of         func(activity) float64
@@ -159,7 +161,7 @@ func (b *HotAgents) Collect(metrics chan<- prometheus.Metric) {
 	}
 }
 
-// totals returns what agents did in both windows, and how long these have lasted.
+// totals returns each agent's activity over both windows, and the seconds that the windows cover.
 func (b *HotAgents) totals() (all map[hawser.AgentID]activity, seconds float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

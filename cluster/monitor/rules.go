@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// slowAppend is how long a log takes for an entry whose disk counts as slow:
-	// ten times what a spinning one needs. slowestAppend is the same for the
-	// slowest entry of some seconds.
+	// slowAppend is the time per log entry at which a disk counts as slow: ten times what a
+	// spinning disk needs. slowestAppend is the corresponding limit for the slowest entry of the
+	// last few seconds.
 	slowAppend, slowestAppend = 100 * time.Millisecond, 500 * time.Millisecond
-	// maxClockSkew is by how much clocks may differ.
+	// maxClockSkew is the largest tolerated difference between clocks.
 	maxClockSkew = time.Second
-	// maxLagEntries is by how many entries a member may be behind.
+	// maxLagEntries is the largest tolerated lag of a member, in log entries.
 	maxLagEntries = 10_000
 	// alarmLogBytes is the log size above which an operator should act. It is twice the size that
 	// is always retained.
@@ -34,7 +34,7 @@ func (s *Snapshot) finding(format string, args ...any) []condition.Finding {
 
 func diskSlow(s *Snapshot) []condition.Finding {
 	switch {
-	case s.Disk.Slowest == 0: // nothing was written of late
+	case s.Disk.Slowest == 0: // nothing was written recently
 		return []condition.Finding{{Node: s.Node, Stale: true}}
 	case s.Disk.Append < slowAppend && s.Disk.Slowest < slowestAppend:
 		return nil
@@ -70,14 +70,14 @@ func LeaderMissing(s *Snapshot) []condition.Finding {
 	if s.Leader != "" {
 		return nil
 	}
-	if len(s.SecretRefusedBy) > 0 { // they run, so neither a start nor a recovery helps
+	if len(s.SecretRefusedBy) > 0 { // those members are running, so neither starting them nor a recovery helps
 		return s.finding("it knows no leader: it takes no writes, and only stale reads. Its cluster secret is refused by %s", strings.Join(s.SecretRefusedBy, ", "))
 	}
 	return s.finding("%s", withoutLeader(s.Voters, s.Missed, s.Join))
 }
 
-// withoutLeader says why a node that misses some voters may know no leader, and what to
-// do. join are peer addresses of its start line at which no voter was before.
+// withoutLeader explains why a node knows no leader, and what to do. missed lists the voters that
+// the node cannot find. join lists the --join addresses that belong to no known voter.
 func withoutLeader(voters int, missed, join []string) string {
 	const knows = "it knows no leader: it takes no writes, and only stale reads"
 	if len(missed) == 0 {
@@ -106,7 +106,8 @@ func certificateEnds(s *Snapshot) []condition.Finding {
 	}
 }
 
-// tokenEnds names no identity, because more callers may read conditions than may list tokens.
+// tokenEnds reports expiring tokens. It names no identity, because more callers may read conditions
+// than may list tokens.
 func tokenEnds(s *Snapshot) []condition.Finding {
 	var due []time.Time
 	for _, t := range s.Tokens {
@@ -178,7 +179,7 @@ func encryptionBehind(s *Snapshot) []condition.Finding {
 	return s.finding("%d of %d MiB are not under its newest encryption key yet: it works on that. Keep the old key until then, if it leaked", (s.UnencryptedBytes+1<<20-1)>>20, (s.EncryptableBytes+1<<20-1)>>20)
 }
 
-// eachMember returns what f says of each other member, "" for nothing.
+// eachMember returns a finding for each other member for which f returns a non-empty text.
 func (s *Snapshot) eachMember(f func(Member) string) (found []condition.Finding) {
 	for _, m := range s.Members {
 		if text := f(m); text != "" {
@@ -250,7 +251,8 @@ func versionsDiffer(s *Snapshot) []condition.Finding {
 	})
 }
 
-// secretsDiffer names the nodes that are cut off. A node that has a leader belongs to the majority.
+// secretsDiffer reports the nodes that are cut off by a different cluster secret. If this node has
+// a leader, it belongs to the majority, so the other nodes are reported.
 func secretsDiffer(s *Snapshot) (found []condition.Finding) {
 	const text = "its cluster secret differs from that of %s, so they refuse each other: give every node the same --cluster-secret-file. " +
 		"Nodes read it within 10 s, without a restart"
@@ -270,9 +272,9 @@ func secretFileIgnored(s *Snapshot) []condition.Finding {
 	return s.finding("it does not use its cluster secret file, and would at its next start: %s", s.SecretIgnored)
 }
 
-// clocksApart names the members whose clocks differ from those of the majority, the leader too.
+// clocksApart reports the members, including the leader, whose clocks differ from the majority's.
 func clocksApart(s *Snapshot) (found []condition.Finding) {
-	ahead := map[string]time.Duration{s.Node: 0} // of the leader's clock
+	ahead := map[string]time.Duration{s.Node: 0} // relative to the leader's clock
 	for _, m := range s.Members {
 		if m.Responsive {
 			ahead[m.ID] = time.Unix(0, m.Last.Wall).Sub(m.Last.Contact)
@@ -295,7 +297,7 @@ func clocksApart(s *Snapshot) (found []condition.Finding) {
 		case slices.Contains(most, id):
 		case len(most) > len(ids)/2:
 			found = append(found, condition.Finding{Node: id, Text: condition.WrongClock(apart, most)})
-		default: // nobody knows which clock is right
+		default: // no majority agrees, so the right time is unknown
 			found = append(found, condition.Finding{
 				Node: id, Text: fmt.Sprintf("has a clock that differs from the leader's by %v: look at the time synchronisation of both", apart),
 			})
@@ -304,11 +306,12 @@ func clocksApart(s *Snapshot) (found []condition.Finding) {
 	return found
 }
 
-// maxTimeAhead is how far the cluster's time may be ahead of the clocks without a condition.
+// maxTimeAhead is how far the cluster's time may be ahead of the voters' clocks before that is
+// reported.
 const maxTimeAhead = 10 * time.Minute
 
-// timeAhead tells that the cluster's time is ahead of the clocks of most voters. A majority of wrong
-// clocks has moved it there, and it cannot go back.
+// timeAhead reports that the cluster's time is ahead of the clocks of most voters. This happens
+// when a majority of wrong clocks has advanced the cluster's time, which never moves backwards.
 func timeAhead(s *Snapshot) []condition.Finding {
 	leads := []time.Duration{s.TimeAhead}
 	for _, m := range s.Members {

@@ -22,31 +22,33 @@ import (
 )
 
 const (
-	// Step is the time that one point covers. Steps begin at its multiples, so that the points of all nodes match.
+	// Step is the time that one point covers. Steps start at multiples of Step, so that the points
+	// of all nodes line up.
 	Step           = 5 * time.Minute
 	trendRetention = 24 * time.Hour
 )
 
-// Config says where a [Recorder] keeps its points. All fields are required.
+// Config configures a [Recorder]. All fields are required.
 type Config struct {
 	FS   disk.FS
 	Path string
-	// Disk returns the bytes that the node's state and log take, and the free bytes. 0 means unknown.
+	// Disk returns the bytes that the node's state and log occupy, and the free bytes. 0 means
+	// unknown.
 	Disk   func() (used, free uint64)
 	Logger *slog.Logger
 }
 
-// Recorder keeps the points of one node. Its methods may be called from any goroutine.
+// Recorder records the trend points of one node. It is safe for concurrent use.
 type Recorder struct {
 	cfg Config
 
-	mu        sync.Mutex             // guards what follows
-	closed    []*hawserv1.TrendPoint // replaced, never changed
-	stepStart time.Time              // of the open step
-	saves     *histogram.Histogram   // of the open step
+	mu        sync.Mutex             // guards the fields below
+	closed    []*hawserv1.TrendPoint // finished steps; replaced, never modified
+	stepStart time.Time              // start of the current step
+	saves     *histogram.Histogram   // save latencies of the current step
 }
 
-// Open returns a Recorder with the points that its file has.
+// Open returns a Recorder that starts with the points in its file.
 func Open(cfg Config) *Recorder {
 	var kept hawserv1.TrendResponse
 	data, err := disk.ReadFile(cfg.FS, cfg.Path)
@@ -72,10 +74,11 @@ func (r *Recorder) Observe(method string, code hawser.Code, took time.Duration) 
 	}
 }
 
-// Points returns the last day, the oldest point first. The last point is the step that is under way.
+// Points returns the points of the last day, oldest first. The last point covers the current,
+// unfinished step.
 func (r *Recorder) Points() []*hawserv1.TrendPoint { return r.points(false) }
 
-// points returns the last day. With closes it begins a new step.
+// points returns the points of the last day. If closeStep is true, it also starts a new step.
 func (r *Recorder) points(closeStep bool) []*hawserv1.TrendPoint {
 	used, free := r.cfg.Disk()
 	r.mu.Lock()
@@ -102,7 +105,7 @@ func (r *Recorder) Run(ctx context.Context) {
 	}
 }
 
-// Flush writes all points to the file. Do not call it while Run runs.
+// Flush writes all points to the file. It must not be called concurrently with Run.
 func (r *Recorder) Flush() {
 	data, err := proto.Marshal(&hawserv1.TrendResponse{Points: r.points(true)})
 	if err == nil {
@@ -113,8 +116,8 @@ func (r *Recorder) Flush() {
 	}
 }
 
-// Merge returns one new point for each step of the last day that the lists have, the oldest first.
-// It adds up the saves, and takes the worst of every other number.
+// Merge combines the lists into one new point per step of the last day, oldest first. It adds up
+// the saves, and takes the worst value of every other field.
 func Merge(lists ...[]*hawserv1.TrendPoint) []*hawserv1.TrendPoint {
 	now := time.Now()
 	steps := map[int64]*hawserv1.TrendPoint{}

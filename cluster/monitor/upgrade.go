@@ -34,8 +34,9 @@ type Upgrade struct {
 	left    time.Duration
 }
 
-// releaseIfNew drops the holds of a new cluster, which has no version to go back to. A cluster with
-// safe defaults is at level 1 only while it is new: every version that founds one knows level 2.
+// ReleaseIfNew drops the holds of a new cluster, which has no earlier version to roll back to. A
+// cluster with safe defaults is at level 1 only while it is new, because every version that
+// bootstraps such a cluster supports level 2.
 func (u *Upgrade) ReleaseIfNew(id membership.ClusterID) {
 	if u.Level == table.Level1 && id.HasSafeDefaults() {
 		u.holders, u.left = nil, 0
@@ -52,7 +53,7 @@ func (u *Upgrade) Add(id string, level uint32, hold time.Duration) {
 	}
 }
 
-// due returns the level that the cluster takes by itself now.
+// Due returns the feature level that the cluster should adopt automatically now.
 func (u *Upgrade) Due() uint32 {
 	if len(u.Silent)+len(u.holders) > 0 {
 		return u.Level
@@ -60,7 +61,7 @@ func (u *Upgrade) Due() uint32 {
 	return u.Supported
 }
 
-// checkUpgraded returns an error unless every member is known to run this version.
+// CheckUpgraded returns an error unless every member is known to run this version.
 func (u *Upgrade) CheckUpgraded() error {
 	switch {
 	case len(u.older) > 0:
