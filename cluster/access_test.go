@@ -36,7 +36,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// bearer shows a token with every call.
+// bearer sends a token with every call.
 type bearer string
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
@@ -47,7 +47,7 @@ func (b bearer) GetRequestMetadata(context.Context, ...string) (map[string]strin
 // RequireTransportSecurity implements credentials.PerRPCCredentials.
 func (bearer) RequireTransportSecurity() bool { return false }
 
-// as returns a client of node i with a token.
+// as returns a client of node i that uses token.
 func as(t *testing.T, c *hawsertest.Cluster, i int, token string) *client.Client {
 	t.Helper()
 	cfg := client.Config{Endpoints: []string{c.Endpoint(i)}, OnlyEndpoints: true}
@@ -62,7 +62,7 @@ func as(t *testing.T, c *hawsertest.Cluster, i int, token string) *client.Client
 	return conn
 }
 
-// guarded switches access control on, and returns the administrator's token.
+// guarded enables access control and returns the administrator's token.
 func guarded(t *testing.T, c *hawsertest.Cluster) string {
 	t.Helper()
 	var token string
@@ -79,7 +79,7 @@ func guarded(t *testing.T, c *hawsertest.Cluster) string {
 	return token
 }
 
-// identity makes a token for an identity with one rule.
+// identity creates a token for an identity with one rule.
 func identity(t *testing.T, admin *client.Client, rule client.AccessRule) string {
 	t.Helper()
 	token, _, err := admin.Access().CreateToken(t.Context(), rule.Identity, 0)
@@ -92,7 +92,7 @@ func identity(t *testing.T, admin *client.Client, rule client.AccessRule) string
 	return token
 }
 
-// Claim: a token and its role are good at every node as soon as they were given at one.
+// Claim: a token and its role are valid at every node as soon as one node has created them.
 func TestAccess_NewTokensAreValidEverywhere(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
@@ -106,10 +106,10 @@ func TestAccess_NewTokensAreValidEverywhere(t *testing.T) {
 	})
 }
 
-// Claim: every call of a node needs the role that the table says, whoever makes it, and a call without
-// a row would be refused. Method: each method of the service descriptors, with a request that
-// names default/crew/a wherever it names something, by nobody, by somebody with rights elsewhere, and by
-// one identity for each role, against a real node.
+// Claim: every call requires the role that the access table specifies, for every caller, and a call
+// without a row would be refused. Method: call each method of the service descriptors on a real
+// node, with default/crew/a in every name field. The callers are anonymous, an identity with rights
+// elsewhere, and one identity per role.
 func TestAccess_EveryCallNeedsItsRole(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	root := guarded(t, c)
@@ -165,7 +165,7 @@ func allowed(row authz.Row, who string) bool {
 		return true
 	}
 	role, err := auth.ParseRole(who)
-	if who == "other" { // what is open to whoever has a rule for any agent
+	if who == "other" { // calls that are open to any identity with a rule for some agent
 		return strings.HasPrefix(row.On, "any agent") && !strings.Contains(row.On, "namespace;") && !strings.HasSuffix(row.On, "namespace")
 	}
 	return err == nil && !row.Whole && role >= row.Role
@@ -175,7 +175,7 @@ func isRefused(err error) bool {
 	return errors.Is(err, hawser.ErrUnauthenticated) || errors.Is(err, hawser.ErrPermissionDenied)
 }
 
-// try makes a call and returns its first answer's error.
+// try makes a call and returns the error of its first response.
 func try(ctx context.Context, conn *grpc.ClientConn, m protoreflect.MethodDescriptor, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -188,7 +188,7 @@ func try(ctx context.Context, conn *grpc.ClientConn, m protoreflect.MethodDescri
 	if err != nil {
 		return wire.FromStatus(err)
 	}
-	_ = stream.SendMsg(req) // why it fails is in the answer
+	_ = stream.SendMsg(req) // the response carries the cause of a failure
 	_ = stream.CloseSend()
 	return wire.FromStatus(stream.RecvMsg(resp))
 }
@@ -225,8 +225,9 @@ func setString(m protoreflect.Message, f protoreflect.FieldDescriptor, s string)
 	m.Set(f, protoreflect.ValueOfString(s))
 }
 
-// Claim: each agent that a call names is judged by itself: one that the caller has no right for refuses
-// all, and nothing is done. Method: calls on agents of which one is the caller's.
+// Claim: each agent that a call names is authorized separately. One agent without permission fails
+// the whole call, and nothing changes. Method: calls on several agents, only one of which is the
+// caller's.
 func TestAccess_InnerOperationsAreCheckedSeparately(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
@@ -313,8 +314,8 @@ func TestAccess_InnerOperationsAreCheckedSeparately(t *testing.T) {
 	})
 }
 
-// Claim: whoever is refused learns what to ask an administrator for, and nothing else. "explain" says the same
-// as the calls, and the audit trail names the agent, also of calls that are streams.
+// Claim: a refused caller learns which permission to request, and nothing else. "explain" agrees
+// with the calls, and the audit log names the agent, also for streaming calls.
 func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
@@ -386,8 +387,8 @@ func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
 	})
 }
 
-// Claim: the lease of one identity is of no use to another one that knows its id, and neither are
-// headers by which only nodes speak for others.
+// Claim: an identity cannot use another identity's lease by knowing its ID, nor the headers with
+// which nodes forward a caller's identity.
 func TestAccess_IDsAndHeadersOfOthersGiveNothing(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
@@ -445,7 +446,7 @@ func TestAccess_IDsAndHeadersOfOthersGiveNothing(t *testing.T) {
 	}
 }
 
-// Claim: a forced write ends the claim of another identity only with the role operate.
+// Claim: a forced write ends another identity's claim only if the caller has the operate role.
 func TestAccess_ForceEndsNoClaimOfOthers(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
@@ -484,8 +485,8 @@ func TestAccess_ForceEndsNoClaimOfOthers(t *testing.T) {
 	}
 }
 
-// Claim: the role for an agent is also one for the record of what was decided about it, without which
-// nobody can run the agent.
+// Claim: a role for an agent also covers the record of decisions about that agent, which is
+// required to run the agent.
 func TestAccess_RecordsGoWithTheirAgents(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
@@ -498,9 +499,10 @@ func TestAccess_RecordsGoWithTheirAgents(t *testing.T) {
 	}
 }
 
-// Claim: whoever may read one participant of a transaction learns neither the name of another one nor why
-// it voted no. An archive names no agent outside it, metrics name none, and a token that has expired
-// shows no members. Method: the administrator, who is told all of this, and an identity that may operate on crew.
+// Claim: a caller that may read one participant of a transaction learns neither another
+// participant's name nor its reason for voting no. An archive names no agent outside it, metrics
+// name no agents, and an expired token reveals no members. Method: compare the administrator, who
+// sees all of this, with an identity that may operate on crew.
 func TestAccess_NamesOfOthersStayHidden(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	root := guarded(t, c)
@@ -622,8 +624,8 @@ func TestAccess_NamesOfOthersStayHidden(t *testing.T) {
 	})
 }
 
-// Claim: two seconds after its token was revoked an identity gets nothing done at any node, and its
-// open streams end. A second token takes the place of the first one without a gap.
+// Claim: two seconds after its token is revoked, an identity is refused at every node and its open
+// streams end. A second token replaces the first without a gap.
 func TestAccess_RevokedIdentityIsOut(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
@@ -686,8 +688,8 @@ func TestAccess_RevokedIdentityIsOut(t *testing.T) {
 	})
 }
 
-// Claim: until access control is on everybody does everything, and the nodes know whom it would lock
-// out. The HTTP API has the rights of whoever calls it, and no others.
+// Claim: until access control is on, every caller may do everything, and the nodes record the
+// callers that it would lock out. The HTTP API has exactly the rights of its caller.
 func TestAccess_SwitchingOn(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	n := c.Node(0)
@@ -737,9 +739,9 @@ func TestAccess_SwitchingOn(t *testing.T) {
 	}
 }
 
-// Claim: a node that is cut off lets an identity read whose token was revoked meanwhile, what it had and
-// nothing else. To somebody who has got a token meanwhile it does not say that this is none. When the
-// node is back it knows both.
+// Claim: on a partitioned node, an identity whose token was revoked during the partition can still
+// read what it could before, and nothing else. The node does not reject a token created during the
+// partition as invalid. After the partition the node knows of both changes.
 func TestAccess_BehindAPartition(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

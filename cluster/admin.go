@@ -27,11 +27,11 @@ const (
 	adminTokenFile = "admin-token"
 	// firstAdmin is the identity of the first administrator.
 	firstAdmin = "admin"
-	// bootstrapAccessInterval is how often a node of a new cluster checks whether access control is
-	// on.
+	// bootstrapAccessInterval is the interval at which a node of a new cluster checks whether
+	// access control is on.
 	bootstrapAccessInterval = 200 * time.Millisecond
-	// bootstrapAccessWarnAfter is how long enabling access control may fail before the node logs
-	// the error. Failures are normal at first, while the nodes discover each other.
+	// bootstrapAccessWarnAfter is the time after which the node logs a failure to enable access
+	// control. Failures are normal at first, while the nodes discover each other.
 	bootstrapAccessWarnAfter = 10 * time.Second
 )
 

@@ -24,7 +24,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// bootstrappedWith has nodes found their cluster with an administrator's token, which it returns.
+// bootstrappedWith returns a token, and an option that bootstraps the cluster with it as the
+// administrator's token.
 func bootstrappedWith(t *testing.T) (token string, option hawsertest.Option) {
 	t.Helper()
 	token, file := auth.NewToken(), filepath.Join(t.TempDir(), "token")
@@ -34,8 +35,8 @@ func bootstrappedWith(t *testing.T) (token string, option hawsertest.Option) {
 	return token, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.AdminTokenFile = file })
 }
 
-// Claim: a cluster that is founded with an administrator's token serves nobody else from its first
-// moment, however it is founded, and the token is good at every node.
+// Claim: a cluster bootstrapped with an administrator's token refuses all other callers from the
+// start, however it is bootstrapped, and the token is valid at every node.
 func TestAccess_EnabledAtBootstrap(t *testing.T) {
 	testutil.Medium(t)
 	for _, tt := range []struct {
@@ -77,8 +78,9 @@ func TestAccess_EnabledAtBootstrap(t *testing.T) {
 	}
 }
 
-// Claim: where a leader died between the token and access control, the next one goes on with that token.
-// Nobody is locked out of a cluster that is in use: there the file has no effect.
+// Claim: if a leader dies after creating the token and before enabling access control, the next
+// leader continues with that token. On a cluster that is already in use the token file has no
+// effect, so no caller is locked out.
 func TestAccess_BootstrapResumes(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		for _, isUsed := range []bool{false, true} {
@@ -108,7 +110,8 @@ func TestAccess_BootstrapResumes(t *testing.T) {
 	})
 }
 
-// Claim: who would be locked out is listed once, however many nodes it called, also while a node is down, which is named.
+// Claim: a caller that would be locked out is listed once, however many nodes it called. The list
+// works while a node is down, and names that node.
 func TestAccess_UnauthenticatedCallersOnSeveralNodes(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 )
 
-// A node waits for its own name, until it is told to stop, and for nothing else.
+// A node waits for its own name to resolve until it is stopped, and does not retry other errors.
 func TestRetryUntilResolved_WaitsForDNS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		unknown := fmt.Errorf("listen: %w", &net.DNSError{Err: "no such host", Name: "n1.hawser", IsNotFound: true})
@@ -37,7 +37,7 @@ func TestRetryUntilResolved_WaitsForDNS(t *testing.T) {
 	})
 }
 
-// A node is one founder, whether --join names it by address or by name.
+// A node counts as one initial peer, whether --join lists it by IP address or by name.
 func TestConfig_AdvertisedPeer(t *testing.T) {
 	bound := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 42001}
 	for _, test := range []struct {

@@ -37,8 +37,8 @@ type Backup struct {
 	To backupstore.Place
 	// Every is the interval between archives. It must be at least one second.
 	Every time.Duration
-	// Keep is how long archives are kept; 0 keeps all. The three newest intact archives are always
-	// kept.
+	// Keep is the retention time of archives; 0 keeps all. The three newest intact archives are
+	// always kept.
 	Keep time.Duration
 }
 

@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// A cluster writes archives of itself that hold what was saved, and goes on when the writer is
-// gone. Its metrics tell the newest.
+// A cluster writes archives that contain the saved data, and continues when the writing node is
+// gone. Its metrics report the newest archive.
 func TestBackup_Schedule(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -28,7 +28,7 @@ func TestBackup_Schedule(t *testing.T) {
 			cfg.Backup = cluster.Backup{To: place, Every: 2 * time.Second}
 		}))
 		saves := 0
-		// holds waits for an archive with all that was saved before.
+		// holds waits for an archive that contains every earlier save.
 		holds := func(what string) {
 			t.Helper()
 			if _, err := c.Client().Agent("a").Save(t.Context(), fmt.Append(nil, saves), client.Overwrite()); err != nil {
@@ -60,7 +60,7 @@ func TestBackup_Schedule(t *testing.T) {
 				}
 			}
 			return errors.New("none does")
-		}) // the archive is there a moment before the node says so
+		}) // the archive exists a moment before the node reports it
 		if at := metric(t, c.Node(first), "hawser_backup_timestamp_seconds"); time.Since(time.Unix(int64(at), 0)) > time.Minute {
 			t.Errorf("the newest archive is of %v", at)
 		}
@@ -69,8 +69,8 @@ func TestBackup_Schedule(t *testing.T) {
 	})
 }
 
-// An agent that is deleted for good vanishes from the archives that were written before, too. Its
-// fork stays there, with the content that both had.
+// A permanently deleted agent is also removed from existing archives. Its fork stays in them, with
+// the content that the two shared.
 func TestBackup_Purge(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -98,7 +98,8 @@ func TestBackup_Purge(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		// holding returns how many archives have the agent, and how many its fork as it should be.
+		// holding counts the archives that contain the agent, and those that contain its fork
+		// intact.
 		holding := func() (agents, forks int, err error) {
 			complete, _, err := backupstore.List(t.Context(), place, "")
 			for _, f := range complete {
@@ -147,8 +148,8 @@ func TestBackup_Purge(t *testing.T) {
 	})
 }
 
-// A cluster without changes writes no archive, and its archive stays current. A new token is a change,
-// although it makes no revision.
+// A cluster without changes writes no archive, and its last archive counts as current. A new token
+// is a change, although it does not advance the revision.
 func TestBackup_Unchanged(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// BenchmarkCluster_Save is three nodes and their clients in one process; each
-// operation is one save of 1 KiB that three nodes hold.
+// BenchmarkCluster_Save runs three nodes and their clients in one process. Each operation is one
+// save of 1 KiB, replicated to three nodes.
 func BenchmarkCluster_Save(b *testing.B) {
 	for _, clients := range []int{1, 64} {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) {
@@ -45,9 +45,8 @@ func BenchmarkCluster_Save(b *testing.B) {
 	}
 }
 
-// BenchmarkCluster_Transact is three nodes, 16 initiators and 64 agents in one
-// process; each operation is a transaction in which two agents vote yes with a
-// new state of 1 KiB.
+// BenchmarkCluster_Transact runs three nodes, 16 initiators and 64 agents in one process. Each
+// operation is a transaction in which two agents vote yes with a new state of 1 KiB.
 func BenchmarkCluster_Transact(b *testing.B) {
 	const agents, initiators = 64, 16
 	c := hawsertest.StartCluster(b, 3).Client()

@@ -19,10 +19,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// A node that was wiped joins while saves go on, and the log does not reach
-// back: it fetches the state. Its source is killed in the middle and comes
-// back; it is killed in the middle itself and comes back; and it ends with the
-// state of the others.
+// A wiped node joins during saves. The log is truncated, so the node fetches a checkpoint. First
+// its source and then the node itself is killed during the fetch and restarted. The node still ends
+// with the same state as the others.
 func TestCluster_FetchSurvivesKillsOfBothSides(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -33,7 +32,7 @@ func TestCluster_FetchSurvivesKillsOfBothSides(t *testing.T) {
 				SnapshotBytes: 256 << 10, SnapshotEvery: 300 * time.Millisecond, KeepBytes: 64 << 10, CheckEvery: 100 * time.Millisecond,
 			}
 		}))
-		// On a busy machine the nodes may look for a leader for longer than a call waits as a rule.
+		// On a busy machine an election may take longer than the default request timeout.
 		patient, err := simtest.Client(client.Config{Endpoints: []string{c.Endpoint(0), c.Endpoint(1), c.Endpoint(2)}, RequestTimeout: time.Minute})
 		if err != nil {
 			t.Fatal(err)
@@ -123,8 +122,8 @@ func saveNoise(t *testing.T, c *client.Client, total int) {
 	}
 }
 
-// A node was down while another one joined, which then became the leader and cut its log. The node
-// fetches the state, although the leader is not in the configuration that the node has.
+// While a node is down, another node joins, becomes leader and truncates its log. The first node
+// fetches a checkpoint, although the leader is not in its configuration.
 func TestCluster_FetchesUnderALeaderThatItNeverHeardOf(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -28,7 +28,7 @@ import (
 
 const lifetime = 24 * time.Hour
 
-// testAuthority is one whose files are called name and name-key in a folder.
+// testAuthority is a CA whose files in a directory are called name and name-key.
 type testAuthority struct {
 	*tlsutil.Authority
 	dir, name string
@@ -49,7 +49,7 @@ func (a testAuthority) files(name string) (certificate, key string) {
 	return filepath.Join(a.dir, name), filepath.Join(a.dir, name+"-key")
 }
 
-// save writes what was made, in place of what is there.
+// save writes a certificate and its key, replacing existing files.
 func (a testAuthority) save(t *testing.T, name string, made tlsutil.Made, err error) {
 	t.Helper()
 	certificate, key := a.files(name)
@@ -58,7 +58,7 @@ func (a testAuthority) save(t *testing.T, name string, made tlsutil.Made, err er
 	}
 }
 
-// pair returns a certificate, signed as a client's or node's after change.
+// pair returns a client or node certificate, which it signs after applying change.
 func (a testAuthority) pair(t *testing.T, change func(*x509.Certificate)) tls.Certificate {
 	t.Helper()
 	made, err := a.Client("ci", lifetime)
@@ -81,7 +81,8 @@ func (a testAuthority) pair(t *testing.T, change func(*x509.Certificate)) tls.Ce
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: pair.PrivateKey}
 }
 
-// secured has a node's certificate signed by a, whose clients prove who they are.
+// secured returns an option that gives nodes a certificate signed by a, and makes them authenticate
+// clients by certificate.
 func (a testAuthority) secured(t *testing.T, isRequired bool) hawsertest.Option {
 	t.Helper()
 	made, err := a.Node("n1", nil, lifetime)
@@ -100,7 +101,7 @@ func (a testAuthority) trust(t *testing.T, shown ...tls.Certificate) *tls.Config
 	if err != nil {
 		t.Fatal(err)
 	}
-	// It shows its certificate whatever authorities the node names.
+	// The client presents its certificate regardless of the CAs that the node lists.
 	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		if len(shown) > 0 {
 			return &shown[0], nil
@@ -109,9 +110,9 @@ func (a testAuthority) trust(t *testing.T, shown ...tls.Certificate) *tls.Config
 	}}
 }
 
-// Claim: both ports for clients refuse a certificate of another authority, one that has ended,
-// has not begun or was made for something else, and old versions of TLS. They take clients without a
-// certificate unless one is required. The first byte of HTTP decides about TLS.
+// Claim: the client and HTTP ports reject old TLS versions, and certificates that are from another
+// CA, expired, not yet valid or for another purpose. They accept clients without a certificate
+// unless one is required. On the HTTP port the first byte selects TLS.
 func TestNode_ClientCertificates(t *testing.T) {
 	own, other := newAuthority(t, t.TempDir(), "own"), newAuthority(t, t.TempDir(), "other")
 	same := func(*x509.Certificate) {}
@@ -127,7 +128,7 @@ func TestNode_ClientCertificates(t *testing.T) {
 		{"ended", own.trust(t, own.pair(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })), false, false},
 		{"not begun", own.trust(t, own.pair(t, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) })), false, false},
 		{"a server's", own.trust(t, own.pair(t, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} })), false, false},
-		{"tls 1.1", &tls.Config{RootCAs: own.trust(t).RootCAs, MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}, false, false}, //nolint:gosec // it is refused
+		{"tls 1.1", &tls.Config{RootCAs: own.trust(t).RootCAs, MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}, false, false}, //nolint:gosec // the node must refuse it
 	}
 	for _, isRequired := range []bool{false, true} {
 		c := hawsertest.StartCluster(t, 1, simtest.Alone, own.secured(t, isRequired))
@@ -164,8 +165,8 @@ func askHealth(url string, cfg *tls.Config) (string, error) {
 	return string(body), err
 }
 
-// greet connects to a port for clients, and returns why the node closes the connection
-// before it has said anything.
+// greet connects to the client port, and returns the error if the node closes the connection before
+// sending anything.
 func greet(address string, cfg *tls.Config) error {
 	cfg = cfg.Clone()
 	cfg.NextProtos = []string{"h2"}
@@ -177,12 +178,12 @@ func greet(address string, cfg *tls.Config) error {
 	if _, err := conn.Write([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00")); err != nil {
 		return err
 	}
-	_, err = io.ReadFull(conn, make([]byte, 9)) // its settings; TLS 1.3 tells of a refusal here
+	_, err = io.ReadFull(conn, make([]byte, 9)) // the server's settings frame; TLS 1.3 reports a refusal here
 	return err
 }
 
-// Claim: the authority of clients changes while the node runs. Clients that have a certificate of
-// the new one lose no call; the connections of others end.
+// Claim: the client CA can change while the node runs. Clients with a certificate from the new CA
+// lose no call, and the connections of other clients are closed.
 func TestNode_ClientAuthorityChanges(t *testing.T) {
 	dir := t.TempDir()
 	first, next := newAuthority(t, dir, "first"), newAuthority(t, dir, "next")

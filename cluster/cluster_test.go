@@ -27,8 +27,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// writer saves to one agent again and again until stop, and fails the test if
-// any save fails. It returns how many there were.
+// writer saves to one agent repeatedly, and fails the test if any save fails. stop ends it and
+// returns the number of saves.
 func writer(t *testing.T, c *client.Client, name string) (stop func() uint64) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -47,7 +47,7 @@ func writer(t *testing.T, c *client.Client, name string) (stop func() uint64) {
 				return
 			}
 			saved++
-			time.Sleep(10 * time.Millisecond) // or a virtual second takes a thousand saves
+			time.Sleep(10 * time.Millisecond) // otherwise one virtual second would take a thousand saves
 		}
 	})
 	return func() uint64 {
@@ -57,8 +57,7 @@ func writer(t *testing.T, c *client.Client, name string) (stop func() uint64) {
 	}
 }
 
-// checkVersions demands that exactly the versions 1 to n exist, as saved, at
-// node i.
+// checkVersions checks that node i has exactly the versions 1 to n, as they were saved.
 func checkVersions(t *testing.T, cluster *hawsertest.Cluster, i int, name string, n uint64) {
 	t.Helper()
 	c := dial(t, cluster.Endpoint(i))
@@ -93,8 +92,8 @@ func dial(t *testing.T, endpoints ...string) *client.Client {
 	return c
 }
 
-// Each node in turn is stopped gracefully and started again while a client
-// writes: no request of the client is lost, none is executed twice.
+// Each node in turn is stopped gracefully and restarted while a client writes. No request is lost
+// or executed twice.
 func TestCluster_RollingRestartLosesNothing(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -111,8 +110,8 @@ func TestCluster_RollingRestartLosesNothing(t *testing.T) {
 	})
 }
 
-// Each node takes each request: with only a follower's address a client saves,
-// restores, lists and deletes.
+// Every node accepts every request: a client with only a follower's address can save, restore, list
+// and delete.
 func TestCluster_AnyNodeTakesAnyRequest(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -146,8 +145,8 @@ func TestCluster_AnyNodeTakesAnyRequest(t *testing.T) {
 	})
 }
 
-// A node whose disk is lost comes back under its name: it joins as a standby,
-// is promoted, and its old self is removed, all by itself.
+// A node that lost its disk returns under its old name. It joins as a standby and is promoted, and
+// its old ID is removed, all automatically.
 func TestCluster_ReplacesAWipedNode(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -190,8 +189,8 @@ func TestCluster_ReplacesAWipedNode(t *testing.T) {
 	})
 }
 
-// A voter whose machine takes long to restart gives its vote to a standby, and returns as one with all
-// that it had.
+// A voter that is slow to restart is replaced by a standby, and returns as a standby with all its
+// data.
 func TestCluster_VoterReturnsLate(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -230,8 +229,8 @@ func TestCluster_VoterReturnsLate(t *testing.T) {
 	})
 }
 
-// A node joins as a standby and can be promoted and removed by hand; a removed
-// node stops itself and says why.
+// A node joins as a standby and can be promoted and removed manually. A removed node halts and
+// reports why.
 func TestCluster_JoinPromoteRemove(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -275,7 +274,7 @@ func TestCluster_JoinPromoteRemove(t *testing.T) {
 	})
 }
 
-// A transfer moves the leadership to the node that was named, and writes go on.
+// A transfer moves the leadership to the named node, and writes continue.
 func TestCluster_TransferLeadership(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -295,8 +294,7 @@ func TestCluster_TransferLeadership(t *testing.T) {
 	})
 }
 
-// A node that was away for longer than the log lasts is brought back by a
-// checkpoint of the state.
+// A node that was down for longer than the log is retained catches up from a checkpoint.
 func TestCluster_CatchesUpByCheckpoint(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -47,7 +47,7 @@ func (l *lines) String() string {
 	return l.buf.String()
 }
 
-// conditionsAt returns the conditions that a node tells, with a note for each.
+// conditionsAt returns the conditions that a node reports, with a note for each.
 func conditionsAt(ctx context.Context, n *cluster.Node, alone bool) ([]*hawserv1.Condition, error) {
 	conn, err := simtest.Conn(n.ClientAddr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
@@ -64,8 +64,8 @@ func conditionsAt(ctx context.Context, n *cluster.Node, alone bool) ([]*hawserv1
 	return status.GetConditions(), err
 }
 
-// What hurts one node is told by every node: by name, with the node that it is
-// about. The node itself logs it and has a metric of it.
+// Every node reports a condition of one node, with its name and the affected node. The affected
+// node also logs it and exports a metric.
 func TestConditions_EveryNodeReports(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -116,7 +116,7 @@ func TestConditions_EveryNodeReports(t *testing.T) {
 	})
 }
 
-// A leader tells which member is gone and that no further one may fail.
+// A leader reports which member is down, and that no further member may fail.
 func TestConditions_OneVoterIsGone(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -138,7 +138,8 @@ func TestConditions_OneVoterIsGone(t *testing.T) {
 	})
 }
 
-// A node reads from its certificate for clients when that ends, and has a metric of it.
+// A node reads the expiry time from its certificate for clients, and exports a metric for the
+// condition.
 func TestConditions_CertificateEnds(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		certFile, keyFile, _ := selfSigned(t, t.TempDir()) // in the last hour of a day
@@ -155,8 +156,8 @@ func TestConditions_CertificateEnds(t *testing.T) {
 	})
 }
 
-// A disk on which each sync takes 300 ms is told of, while saves only take
-// longer. It needs root and FUSE.
+// A disk on which each sync takes 300 ms is reported, and saves only become slower. The test needs
+// root and FUSE.
 func TestConditions_SlowDisk(t *testing.T) {
 	testutil.Long(t)
 	disk, err := faultfs.Mount(t.TempDir())

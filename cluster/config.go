@@ -275,8 +275,8 @@ func (c Config) gossipAdvertise() string {
 type Tuning struct {
 	Raft      consensus.Timeouts
 	Retention consensus.Retention
-	// Stabilise is how long a member must stay in one state before the membership controller acts
-	// on that state.
+	// Stabilise is the time that a member must stay in one state before the membership controller
+	// acts on that state.
 	Stabilise time.Duration
 	// BallastBytes is the size of the ballast file. A negative value disables the file.
 	BallastBytes int64

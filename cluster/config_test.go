@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Every fault of a configuration is named, with the field and the way out.
+// Every configuration error names the field and the remedy.
 func TestConfig_Validate(t *testing.T) {
 	good := Config{DataDir: "d", Name: "n1", BootstrapExpect: 1}
 	for _, tt := range []struct {
@@ -53,7 +53,7 @@ func TestConfig_Validate(t *testing.T) {
 	}
 }
 
-// All faults come at once.
+// Validate returns all errors at once.
 func TestConfig_ValidateJoinsFaults(t *testing.T) {
 	err := Config{ClientAddr: "x", LogStore: "y"}.Validate()
 	for _, want := range []string{"data directory", "name", "client address", "log store"} {

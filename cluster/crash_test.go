@@ -36,10 +36,10 @@ import (
 
 var crashPoints = flag.Int("crash.points", 0, "crash a node at so many points of its life, in place of a few")
 
-// crash is a way to crash a node, and perhaps its next start too.
+// crash is a way to crash a node, and optionally its next start too.
 type crash struct {
 	losses []simdisk.Loss
-	// isInStart says that the second crash comes in the middle of the start, not after it.
+	// isInStart is true if the second crash happens during the start, and not after it.
 	isInStart bool
 }
 
@@ -51,7 +51,7 @@ var crashes = []crash{
 	{losses: []simdisk.Loss{simdisk.Torn, simdisk.Torn}, isInStart: true},
 }
 
-// point is the disk just before one change.
+// point is the state of the disk just before one change.
 type point struct {
 	disk   *simdisk.Disk
 	change string
@@ -59,14 +59,14 @@ type point struct {
 	saved uint64
 }
 
-// crashRun is a cluster whose nodes share one simulated disk, so that a crash takes all of them at one
-// moment. It lives once, and notes the points at which it could have crashed.
+// crashRun is a cluster whose nodes share one simulated disk, so that a crash hits all of them at
+// once. It runs once, and records the points at which it could have crashed.
 type crashRun struct {
 	*hawsertest.Cluster
 	t     *testing.T
 	disk  *simdisk.Disk
 	saved atomic.Uint64
-	// size is that of its states.
+	// size is the size of the saved states.
 	size int
 
 	mu     sync.Mutex // guards each list of points
@@ -95,7 +95,7 @@ func newCrashRun(t *testing.T, seed uint64) *crashRun {
 	return l
 }
 
-// watch notes a point at each change from now on.
+// watch records a point at each disk change from now on.
 func (l *crashRun) watch() { l.watchDisk(l.disk, &l.points) }
 
 func (l *crashRun) watchDisk(d *simdisk.Disk, points *[]point) {
@@ -145,7 +145,7 @@ func (l *crashRun) killAll() {
 	}
 }
 
-// end stops the life, and returns its points by their kind of change, such as "sync n/wal/-.wal".
+// end stops the run and returns its points by kind of change, such as "sync n/wal/-.wal".
 func (l *crashRun) end() map[string][]point {
 	l.disk.Watch(nil)
 	l.killAll()
@@ -159,8 +159,8 @@ func (l *crashRun) end() map[string][]point {
 	return kinds
 }
 
-// crashAtSome crashes the life at n points, or at as many as the flag says. The kinds of changes
-// take turns, since most changes are writes to the log.
+// crashAtSome crashes the run at n points, or at the number that the flag specifies. It alternates
+// between the kinds of change, because most changes are writes to the log.
 func (l *crashRun) crashAtSome(seed uint64, n int, needed ...string) {
 	l.t.Helper()
 	kinds, random := l.end(), rand.New(rand.NewPCG(seed, 0))
@@ -178,14 +178,14 @@ func (l *crashRun) crashAtSome(seed uint64, n int, needed ...string) {
 	}
 }
 
-// reached is how far a node says that it has come.
+// reached is the progress that a node reports.
 type reached struct {
 	id         string
 	term, last uint64
 }
 
-// crashAt crashes the nodes at p and starts them. They must have every acknowledged version, and no
-// start may have less than a whole start before it had.
+// crashAt crashes the nodes at p and restarts them. They must have every acknowledged version, and
+// no start may show less progress than an earlier complete start.
 func (l *crashRun) crashAt(p point, c crash, random *rand.Rand) {
 	l.t.Helper()
 	story := fmt.Sprintf("%d versions, %v before %q", p.saved, c.losses[0], p.change)
@@ -215,8 +215,8 @@ func (l *crashRun) crashAt(p point, c crash, random *rand.Rand) {
 	l.serve(d, p.saved)
 }
 
-// peek starts each node alone and without elections, which would sync what the start has not.
-// It leaves d as it is just after the starts.
+// peek starts each node alone and without elections, because an election would sync data that the
+// start did not. It leaves d in its state just after the starts.
 func (l *crashRun) peek(d *simdisk.Disk, had []reached) {
 	l.t.Helper()
 	for i, before := range had {
@@ -230,7 +230,7 @@ func (l *crashRun) peek(d *simdisk.Disk, had []reached) {
 		now.term, now.last = cluster.Reach(n)
 		d.Restart(simdisk.Kill)
 		n.Crash()
-		// Term 1 without an entry is half a bootstrap, which a start takes back.
+		// Term 1 without an entry is a partial bootstrap, which a start undoes.
 		if before.id != "" && (now.id != before.id || now.last < before.last || now.term < before.term && before.last > 0) {
 			l.t.Fatalf("node %d started with %+v, and after the next crash with %+v", i+1, before, now)
 		}
@@ -238,7 +238,8 @@ func (l *crashRun) peek(d *simdisk.Disk, had []reached) {
 	}
 }
 
-// serve starts all nodes on d, and demands the versions up to saved, a new save, and one state on all nodes.
+// serve starts all nodes on d. It checks that the versions up to saved exist, that a new save
+// works, and that all nodes have the same state.
 func (l *crashRun) serve(d *simdisk.Disk, saved uint64) {
 	l.t.Helper()
 	for i := range l.Size() {
@@ -283,7 +284,7 @@ func (l *crashRun) checkSaved(saved uint64) {
 	}
 }
 
-// encrypt gives the first node a key, from its next start on.
+// encrypt gives the first node an encryption key from its next start.
 func (l *crashRun) encrypt() {
 	l.t.Helper()
 	path := filepath.Join(l.t.TempDir(), "key")
@@ -293,7 +294,7 @@ func (l *crashRun) encrypt() {
 	l.Configure(0, func(cfg *cluster.Config) { cfg.EncryptionKeyFile = path })
 }
 
-// liveAlone is the first start of a node, saves, a snapshot, a stop and a start.
+// liveAlone runs one node through its first start, saves, a snapshot, a stop and a restart.
 func (l *crashRun) liveAlone() {
 	l.t.Helper()
 	l.watch()
@@ -303,8 +304,8 @@ func (l *crashRun) liveAlone() {
 	l.Restart(0)
 }
 
-// Claim: wherever a node crashes, in its first start, a save, a snapshot, a stop or a later start, it
-// starts again with every version that it has acknowledged.
+// Claim: a node restarts with every acknowledged version after a crash at any point of its first
+// start, a save, a snapshot, a stop or a later start.
 func TestCrash_Alone(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -315,7 +316,7 @@ func TestCrash_Alone(t *testing.T) {
 	})
 }
 
-// Claim: so it is with states whose parts go to blob files.
+// Claim: no crash loses an acknowledged state whose parts are stored in blob files.
 func TestCrash_LargeStates(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -337,7 +338,8 @@ func TestCrash_LargeStates(t *testing.T) {
 	})
 }
 
-// Claim: so it is while a node encrypts the files that it has, and with encrypted files.
+// Claim: no crash loses an acknowledged version while a node encrypts its existing files, or
+// afterwards.
 func TestCrash_Encrypting(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -360,7 +362,7 @@ func TestCrash_Encrypting(t *testing.T) {
 	})
 }
 
-// liveTogether is a second node that joins and fetches the state of the first.
+// liveTogether lets a second node join and fetch the state of the first.
 func (l *crashRun) liveTogether() {
 	l.t.Helper()
 	l.Restart(0)
@@ -369,8 +371,8 @@ func (l *crashRun) liveTogether() {
 	l.Join()
 }
 
-// Claim: wherever the power fails while a new node catches up, both nodes start again, and the new
-// one gets the state.
+// Claim: after a power cut at any point while a new node catches up, both nodes restart and the new
+// node gets the state.
 func TestCrash_CatchingUp(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -20,10 +20,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a crew is rolled back at one revision while its owners save and a
-// transaction is undecided; no save of an owner of before is accepted after it,
-// and the next owners find the agents as they were. Method: three owners save
-// without end, each noting the versions that were acknowledged.
+// Claim: a group of agents is rolled back at one revision while their owners save and a transaction
+// is undecided. No save of a previous owner is accepted afterwards, and the next owners find the
+// agents in their earlier state. Method: three owners save continuously, and each records its
+// acknowledged versions.
 func TestRollbackTo_WhileAgentsSave(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -117,8 +117,8 @@ func TestRollbackTo_WhileAgentsSave(t *testing.T) {
 	})
 }
 
-// Claim: what is wrong with a request is said, and nothing is done; repeats are
-// told from other requests.
+// Claim: an invalid request fails with an error that names the problem, and changes nothing.
+// Retries are distinguished from other requests.
 func TestCuts_BadInput(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.Start(t)
@@ -198,8 +198,8 @@ func TestCuts_BadInput(t *testing.T) {
 
 func second[T any](_ T, err error) error { return err }
 
-// Claim: a rollback under one id is done once, whatever becomes of its answer
-// and of the leader; one that cannot be told any more is refused.
+// Claim: a rollback with a given ID is applied once, even if its response or the leader is lost. A
+// retry that can no longer be recognized is refused.
 func TestRollbackTo_IsDoneOnce(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3)
@@ -291,7 +291,7 @@ func TestCuts_KeepTheirVersions(t *testing.T) {
 		if err := c.DeleteCut(t.Context(), "k"); err != nil {
 			t.Fatal(err)
 		}
-		// A policy that changes is looked at before long.
+		// A changed policy is applied soon.
 		if _, err := c.SetRetention(t.Context(), "", hawser.Retention{KeepLast: 2}); err != nil {
 			t.Fatal(err)
 		}
@@ -299,7 +299,7 @@ func TestCuts_KeepTheirVersions(t *testing.T) {
 	})
 }
 
-// head describes an agent's newest version, zero for none.
+// head returns an agent's newest version, or the zero value if it has none.
 func head(t *testing.T, a *client.Agent) (hawser.Version, error) {
 	t.Helper()
 	found, err := a.Show(t.Context())

@@ -25,11 +25,11 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// schema is what the records of the test's versions hold, and what is altered.
+// schema is the value in the test's version records that the test corrupts.
 const schema = "schema-of-the-test"
 
-// alterRecords gives the records of versions on a node that is down another
-// schema, one that no checksum finds, as a defect of the machine would.
+// alterRecords changes the schema in the version records of a stopped node. No checksum detects the
+// change, as with a bug in the state machine.
 func alterRecords(t *testing.T, c *hawsertest.Cluster, i int, to string) {
 	t.Helper()
 	_, db, err := engine.OpenHome(filepath.Join(c.Config(i).DataDir, "state"), engine.Options{})
@@ -54,8 +54,8 @@ func alterRecords(t *testing.T, c *hawsertest.Cluster, i int, to string) {
 	}
 }
 
-// alterAndSave saves a version, alters the records of some nodes while all are
-// down, starts all, and rolls back, which every node does with what it has.
+// alterAndSave saves a version, stops all nodes, alters the records on some, and restarts all. It
+// then rolls back, which each node computes from its own records.
 func alterAndSave(t *testing.T, c *hawsertest.Cluster, altered map[int]string) {
 	t.Helper()
 	agent := c.Client().Agent("a")
@@ -90,9 +90,9 @@ func alterAndSave(t *testing.T, c *hawsertest.Cluster, altered map[int]string) {
 	}
 }
 
-// A node whose records are not what the others have stops within two seconds of
-// the first command that depends on them, and its directory is closed. The
-// others go on without it, with a new leader if it led.
+// A node whose records differ from the others' halts within two seconds of the first command that
+// depends on them, and its directory is quarantined. The others continue, with a new leader if
+// necessary.
 func TestCluster_ReplicaThatDiffersStops(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -128,7 +128,7 @@ func TestCluster_ReplicaThatDiffersStops(t *testing.T) {
 	})
 }
 
-// When no two nodes agree none of them is right, and no save is taken.
+// If no two nodes agree, none counts as correct and no save is accepted.
 func TestCluster_NoMajorityAgreesNoWrites(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -23,9 +23,10 @@ import (
 const (
 	// peerCallTimeout limits one discovery call to another node.
 	peerCallTimeout = time.Second
-	// pollMembersInterval is how often a node without a leader asks other nodes for the membership.
+	// pollMembersInterval is the interval at which a node without a leader asks other nodes for the
+	// membership.
 	pollMembersInterval = 2 * time.Second
-	// contactTTL is how long an answer to that poll counts as proof that a node is up.
+	// contactTTL is the time for which an answer to that poll counts as proof that a node is up.
 	contactTTL = 10 * time.Second
 )
 
@@ -251,7 +252,7 @@ func (p *peerServer) Book(context.Context, *peerpb.BookRequest) (*peerpb.BookRes
 	return resp, nil
 }
 
-// findInterval is how often the node searches for members that gossip misses, and findTimeout
+// findInterval is the interval between searches for members that gossip misses, and findTimeout
 // limits one search. A complete cluster sends no calls.
 const (
 	findInterval = 2 * time.Second

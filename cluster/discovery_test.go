@@ -30,7 +30,7 @@ func addresses(t *testing.T, n int) []string {
 	return addrs
 }
 
-// move gives node i, which is stopped, a new place, and a start line that names peers.
+// move gives the stopped node i a new peer address and new --join addresses.
 func move(t *testing.T, c *hawsertest.Cluster, i int, peer string, peers []string) {
 	t.Helper()
 	others := addresses(t, 2)
@@ -39,7 +39,7 @@ func move(t *testing.T, c *hawsertest.Cluster, i int, peer string, peers []strin
 	})
 }
 
-// wantKept demands that the cluster works and has what was saved before.
+// wantKept checks that the cluster works and still has the earlier saves.
 func wantKept(t *testing.T, c *hawsertest.Cluster) {
 	t.Helper()
 	for i := range c.Size() {
@@ -58,8 +58,8 @@ func wantKept(t *testing.T, c *hawsertest.Cluster) {
 	}
 }
 
-// Nodes that all start again at other addresses find each other by the addresses of
-// their start lines: new ones, or each other's old ones.
+// Nodes that all restart at other addresses find each other through --join, whether the addresses
+// are new or swapped.
 func TestCluster_AllAddressesChange(t *testing.T) {
 	testutil.Long(t)
 	for name, next := range map[string]func(old, free []string) []string{
@@ -90,7 +90,7 @@ func TestCluster_AllAddressesChange(t *testing.T) {
 	}
 }
 
-// A member that moves needs no new start line: the others are where it knows them.
+// A member that moves needs no new --join addresses, because it knows where the others are.
 func TestCluster_MemberMovesWithItsOldJoinAddresses(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -105,9 +105,9 @@ func TestCluster_MemberMovesWithItsOldJoinAddresses(t *testing.T) {
 	})
 }
 
-// Nodes move one after the other while a client writes, and the one that was down
-// meanwhile finds them again. At an old address there is a node of another cluster
-// then, with the same secret: neither takes the other for its own.
+// Nodes move one after another while a client writes, and a node that was down meanwhile finds them
+// again. An old address then belongs to a node of another cluster with the same secret, and neither
+// cluster mistakes the other for itself.
 func TestCluster_AddressesChangeWhileItWorks(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -133,7 +133,7 @@ func TestCluster_AddressesChangeWhileItWorks(t *testing.T) {
 		}
 		peers = append(addresses(t, 2), old[2])
 		for i := range 3 {
-			// The start line still names the address that was given away.
+			// --join still lists the address that now belongs to the other cluster.
 			move(t, c, i, peers[i], append(slices.Clone(peers), old[0]))
 			c.Configure(i, func(cfg *cluster.Config) { cfg.BootstrapExpect = 0 })
 			c.StartNode(i)

@@ -5,7 +5,7 @@ package cluster
 
 import "testing"
 
-// The cluster counts as full exactly while no majority of voters has room.
+// The cluster counts as full exactly while no majority of the voters has enough free space.
 func TestDiskMonitor_MajorityDecides(t *testing.T) {
 	const gib = 1 << 30
 	roomy, tight := space{free: 50 * gib, total: 100 * gib}, space{free: gib, total: 100 * gib}
@@ -38,7 +38,7 @@ func TestDiskMonitor_MajorityDecides(t *testing.T) {
 	}
 }
 
-// The mark is the larger of 5 % and 2 GiB, a fixed number, or nothing.
+// The threshold is the larger of 5% and 2 GiB, a fixed number, or zero.
 func TestDiskMonitor_MinFree(t *testing.T) {
 	const gib = 1 << 30
 	for _, tt := range []struct {

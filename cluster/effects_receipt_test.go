@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// startUpgraded starts a cluster, and waits until its journals take long results.
+// startUpgraded starts a cluster and waits until its journals accept long results.
 func startUpgraded(t *testing.T, nodes int) *hawsertest.Cluster {
 	t.Helper()
 	cluster := simtest.StartCluster(t, nodes)
@@ -38,8 +38,9 @@ func startUpgraded(t *testing.T, nodes int) *hawsertest.Cluster {
 	return cluster
 }
 
-// Claim: a long result is kept and comes back through any node. A result beyond the limit is
-// returned and never costs a second call: its own client has it, and others hear that it is gone.
+// Claim: a long result is stored and can be read through any node. A result above the limit is
+// returned and never causes a second call: the calling client keeps it, and other clients learn
+// that it was dropped.
 func TestEffects_LongResults(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -76,8 +77,9 @@ func TestEffects_LongResults(t *testing.T) {
 	})
 }
 
-// Claim: a receipt is recorded when the cluster is back, though the claim, the context and the
-// time of a call have ended meanwhile. Method: the only node stops inside the function.
+// Claim: a receipt is recorded when the cluster returns, even though the claim, the context and the
+// call's timeout have expired by then. Method: the only node stops while the effect's function
+// runs.
 func TestEffects_ReceiptOutlastsOutage(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -123,8 +125,9 @@ func TestEffects_ReceiptOutlastsOutage(t *testing.T) {
 	})
 }
 
-// Claim: an outcome that comes after the claim has ended is recorded, unless the agent was claimed
-// again. Then the client keeps it, and records it when it owns the agent and comes to the effect.
+// Claim: an outcome that arrives after the claim has ended is recorded, unless the agent was
+// claimed again. In that case the client keeps the outcome, and records it when it owns the agent
+// again and reaches the effect.
 func TestEffects_LateOutcome(t *testing.T) {
 	t.Parallel()
 	cluster := startUpgraded(t, 1)
@@ -136,7 +139,7 @@ func TestEffects_LateOutcome(t *testing.T) {
 		}
 		return own
 	}
-	// pay runs an effect during which so many claims end.
+	// pay runs an effect during which the given number of claims end.
 	pay := func(id string, claims int, outcome error) ([]byte, error) {
 		own := claim()
 		defer func() { _ = own.Release(t.Context()) }()

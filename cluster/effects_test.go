@@ -24,8 +24,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// bank is a payment server. A request with a key that it knows is answered as the
-// first one was, and pays nothing.
+// bank is a payment server. It answers a request with a known key like the first request, without
+// paying again.
 type bank struct {
 	*httptest.Server
 
@@ -51,7 +51,7 @@ func newBank(t *testing.T) *bank {
 	return b
 }
 
-// charge is the tool of the tests' agents.
+// charge is the tool that the tests' agents call.
 func (b *bank) charge(ctx context.Context, key string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, b.URL, strings.NewReader("10 EUR"))
 	if err != nil {
@@ -83,7 +83,7 @@ func (b *bank) expect(t *testing.T, when string, requests, payments int) {
 	}
 }
 
-// dialAs returns a client of its own: another process, as far as the cluster sees.
+// dialAs returns a separate client, which the cluster sees as another process.
 func dialAs(t *testing.T, c *hawsertest.Cluster, instance string) *client.Client {
 	t.Helper()
 	var endpoints []string
@@ -98,10 +98,9 @@ func dialAs(t *testing.T, c *hawsertest.Cluster, instance string) *client.Client
 	return conn
 }
 
-// Claim: an agent that is killed between the call and the save leaves an effect
-// that its successor finds as unknown, with the key; under the policy retry it is
-// run again with that key, and paid once. Under ask it is not run, and people
-// resolve it.
+// Claim: if an agent is killed between the call and the save, its successor finds the effect as
+// unknown, with its key. With the retry policy the effect runs again with that key and is paid
+// once. With the ask policy it does not run, and a person resolves it.
 func TestEffects_KilledBetweenCallAndSave(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
@@ -169,14 +168,12 @@ func TestEffects_KilledBetweenCallAndSave(t *testing.T) {
 	bank.expect(t, "resolved", 3, 2)
 }
 
-// goBack is a way to take an agent from version 9 back to version 7: it returns
-// the one that goes on.
+// goBack takes an agent from version 9 back to version 7, and returns the agent to continue with.
 type goBack func(t *testing.T, c *client.Client, a *client.Agent) *client.Agent
 
-// Claim: paid at version 9, taken back to 7, run again: the server sees no second
-// request, and the agent gets the receipt. The same for a cut that was made at
-// version 7, for a fork of that version, and for one of a source that was deleted
-// since.
+// Claim: if an agent pays at version 9, returns to version 7 and runs again, the server sees no
+// second request and the agent gets the receipt. The same holds for a cut made at version 7, for a
+// fork of that version, and for a fork whose source was deleted since.
 func TestEffects_PaidOnceAcrossEveryKindOfRollback(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -195,7 +192,7 @@ func TestEffects_PaidOnceAcrossEveryKindOfRollback(t *testing.T) {
 			if _, err := c.RollbackTo(t.Context(), a.ID().Name); err != nil {
 				t.Fatal(err)
 			}
-			back := c.Agent(a.ID().Name) // a handle stands where it was
+			back := c.Agent(a.ID().Name) // the old handle keeps its position
 			return back
 		},
 		"fork": func(t *testing.T, c *client.Client, a *client.Agent) *client.Agent {
@@ -295,9 +292,9 @@ func pay(t *testing.T, a *client.Agent, bank *bank, together bool) {
 	}
 }
 
-// Claim: the leader killed while an effect is begun, or ended: once. Method: the
-// leader dies again and again while an agent pays; every payment is asked for
-// once, because the same call recognises its own beginning.
+// Claim: an effect runs once even if the leader is killed while the effect begins or ends. Method:
+// the leader is killed repeatedly while an agent pays. Every payment is requested once, because a
+// retried call recognizes its own begin record.
 func TestEffects_LeaderKilled(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -360,7 +357,7 @@ func TestEffects_LeaderKilled(t *testing.T) {
 	}
 }
 
-// Claim: what cannot be is refused, with an error that says so.
+// Claim: invalid requests are refused with an error that names the problem.
 func TestEffects_BadInput(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -451,9 +448,9 @@ func TestEffects_BadInput(t *testing.T) {
 	}
 }
 
-// Claim: what the helper does with errors: an error leaves the effect open, one
-// that is known to have changed nothing records it as failed; concurrent calls of
-// one client run it once; a save in parts carries ends and fences as others do.
+// Claim: with the helper, an error leaves the effect open, and an error known to have changed
+// nothing records it as failed. Concurrent calls of one client run the effect once. A save in parts
+// carries effect ends and fences like any other save.
 func TestEffects_Helper(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1).Client()

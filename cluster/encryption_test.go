@@ -65,9 +65,10 @@ func awaitEncrypted(t *testing.T, c *hawsertest.Cluster, i int) {
 	}
 }
 
-// Claim: encryption is switched on node by node while clients save, as in a rolling restart; then no
-// file of a node holds a name or a state in clear. The key is changed while nodes run, and a node
-// whose disk is lost fetches its state from the others, which have other keys. No save is lost.
+// Claim: encryption can be enabled node by node, as in a rolling restart, while clients save.
+// Afterwards no file of a node holds a name or a state in plain text. The key can change while
+// nodes run, and a node that lost its disk fetches the state from nodes with other keys. No save is
+// lost.
 func TestEncryption_SwitchedOnAndChangedInUse(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -130,8 +131,8 @@ func TestEncryption_SwitchedOnAndChangedInUse(t *testing.T) {
 	})
 }
 
-// Claim: a node with a missing or a wrong key stops at once and says which one it needs; the check of
-// its configuration says so too. The directory stays as it is.
+// Claim: a node with a missing or wrong key stops at once and names the key that it needs, and so
+// does the configuration check. The directory is unchanged.
 func TestEncryption_NeedsItsKey(t *testing.T) {
 	t.Parallel()
 	right, wrong := filepath.Join(t.TempDir(), "right"), filepath.Join(t.TempDir(), "wrong")

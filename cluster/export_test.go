@@ -15,14 +15,14 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// Halt makes n stop itself, as a part of it that failed would.
+// Halt halts n, as a failed component would.
 func Halt(n *Node, err error) { n.halt(err) }
 
-// Digest is the digest of n's state.
+// Digest returns the digest of n's state.
 func Digest(ctx context.Context, n *Node) (hawser.Hash, error) { return n.machine.Digest(ctx) }
 
-// AskToStand has n ask another node to stand for election against the leader of a
-// term, as a leader that does badly does.
+// AskToStand makes n ask voter to start an election against the leader of term, as a slow leader
+// does.
 func AskToStand(ctx context.Context, n *Node, voter string, term uint64) error {
 	if err := n.checkJoined(); err != nil {
 		return err
@@ -30,7 +30,7 @@ func AskToStand(ctx context.Context, n *Node, voter string, term uint64) error {
 	return n.requestCampaign(ctx, voter, term)
 }
 
-// Term is the term of n's raft, and ID how others know it.
+// Term returns n's Raft term and node ID.
 func Term(n *Node) (term uint64, id string) {
 	if !n.hasJoined() {
 		return 0, n.id
@@ -38,7 +38,7 @@ func Term(n *Node) (term uint64, id string) {
 	return fromRaft(n.replica, (*consensus.Replica).Standing).Term, n.id
 }
 
-// WithoutLeader returns what n says of itself while it knows no leader.
+// WithoutLeader returns n's findings for the condition leader-missing.
 func WithoutLeader(n *Node) []condition.Finding {
 	if !n.hasJoined() {
 		return nil
@@ -49,15 +49,15 @@ func WithoutLeader(n *Node) []condition.Finding {
 // CheckCertificate is checkCertificate.
 func (c Config) CheckCertificate(now time.Time) error { return c.checkCertificate(now) }
 
-// Submit proposes a command at n, which leads.
+// Submit proposes a command at n, which must be the leader.
 func Submit(ctx context.Context, n *Node, c fsm.Command) (fsm.Result, error) {
 	return n.proposer.Submit(ctx, c)
 }
 
-// Proposed is what n has proposed.
+// Proposed returns the statistics of n's proposer.
 func Proposed(n *Node) propose.Stats { return n.proposer.Stats() }
 
-// FeatureLevel is that of n's machine.
+// FeatureLevel returns the feature level of n's state machine.
 func FeatureLevel(n *Node) uint32 { return n.machine.Info().Level }
 
 // Reach returns n's term and the last entry that its log or its state has.
@@ -75,7 +75,7 @@ func IsEncrypted(n *Node) bool {
 // EncryptionKeyID returns the id of the operator's key that a node uses.
 func EncryptionKeyID(n *Node) string { return n.keys.SecretID() }
 
-// Secrets is how many cluster secrets n takes.
+// Secrets returns the number of cluster secrets that n accepts.
 func Secrets(n *Node) int {
 	if n.secret.current.Load().Other() == nil {
 		return 1
@@ -86,5 +86,5 @@ func Secrets(n *Node) int {
 // SecretRefusedBy returns the members that refuse the secret of n.
 func SecretRefusedBy(n *Node) []string { return n.secretRefusedBy() }
 
-// SecretIgnored says why n does not use its secret file.
+// SecretIgnored returns why n does not use its secret file.
 func SecretIgnored(n *Node) string { return n.secret.ignoredReason() }

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/membership"
 )
 
-// Claim: a node needs access control if other machines reach its API and nobody said --insecure, or if
-// it was given an administrator's token. --insecure warns wherever something follows from it.
+// Claim: a node needs access control if other machines reach its API without --insecure, or if it
+// was given an administrator's token. --insecure logs a warning whenever it has an effect.
 func TestConfig_IsExposed(t *testing.T) {
 	const outside, inside = "10.0.0.1:7420", "127.0.0.1:7420"
 	for _, tt := range []struct {
@@ -41,8 +41,9 @@ func TestConfig_IsExposed(t *testing.T) {
 	}
 }
 
-// Claim: beyond loopback, strangers see of probes and metrics what --open-probes and --insecure allow. In
-// clusters of earlier versions they see what they saw.
+// Claim: outside loopback, unauthenticated callers see only as much of probes and metrics as
+// --open-probes and --insecure allow. In clusters created by earlier versions they see as much as
+// before.
 func TestConfig_ProbeView(t *testing.T) {
 	none, before, safe := membership.ClusterID{}, membership.ClusterID{1, 15: 1}, membership.ClusterID{1, 8: 0x80}
 	const outside, inside = "10.0.0.1:7480", "127.0.0.1:7480"

@@ -39,7 +39,7 @@ func (n *Node) openGossip(ctx context.Context) error {
 	return nil
 }
 
-// rejoinInterval is how often the node tries to reach members that gossip misses. Only those
+// rejoinInterval is the interval between attempts to reach members that gossip misses. Only those
 // members are called, so a complete cluster sends no calls.
 const rejoinInterval = 2 * time.Second
 

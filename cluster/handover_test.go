@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a voter that the leader asks to stand for election is elected at once, while
-// the leader lives; nobody else may ask, and of a term that is over nothing is done.
+// Claim: a voter that the leader asks to campaign is elected at once, while the old leader is still
+// alive. No other node may ask, and a request for a past term has no effect.
 func TestStand(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)

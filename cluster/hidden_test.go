@@ -25,7 +25,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// connAs returns a connection to node i that shows a token.
+// connAs returns a connection to node i that sends token.
 func connAs(t *testing.T, c *hawsertest.Cluster, i int, token string) *grpc.ClientConn {
 	t.Helper()
 	conn, err := simtest.Conn(c.Endpoint(i), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithPerRPCCredentials(bearer(token)))
@@ -62,8 +62,9 @@ func saveEach(t *testing.T, c *client.Client, names ...string) {
 	}
 }
 
-// Claim: no call about a transaction names a hidden participant, or answers differently for a transaction among hidden
-// agents and for a missing one. Method: every such call of the service, at a node that does not lead.
+// Claim: no call about a transaction names a hidden participant, or distinguishes a transaction
+// among hidden agents from a missing one. Method: make every such call of the service at a
+// follower.
 func TestAccess_TransactionsOfOthersAreLikeNone(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
@@ -77,7 +78,7 @@ func TestAccess_TransactionsOfOthersAreLikeNone(t *testing.T) {
 		for i := range methods.Len() {
 			m := methods.Get(i)
 			field := m.Input().Fields().ByName("id")
-			if field == nil || m.IsStreamingServer() { // whoever begins a transaction learns that its id is taken
+			if field == nil || m.IsStreamingServer() { // a caller that begins a transaction does learn that its ID is taken
 				continue
 			}
 			tried++
@@ -106,8 +107,8 @@ func TestAccess_TransactionsOfOthersAreLikeNone(t *testing.T) {
 	})
 }
 
-// Claim: a refusal by a limit and the list of namespaces tell what a namespace stores only to a caller who may
-// read all of it.
+// Claim: limit errors and the list of namespaces reveal a namespace's usage only to a caller that
+// may read the whole namespace.
 func TestAccess_LimitsRevealNothingOfOthers(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	admin := as(t, c, 0, guarded(t, c))

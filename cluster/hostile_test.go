@@ -37,7 +37,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// rawConn is a connection to the port for clients without a client's library.
+// rawConn is a connection to the client port that bypasses the client library.
 type rawConn struct {
 	net.Conn
 	*http2.Framer
@@ -83,7 +83,7 @@ func (c *rawConn) begin(stream uint32, path string, more ...string) {
 	}
 }
 
-// status returns the status of gRPC that a call gets, or how else it ends.
+// status returns the gRPC status of a call, or how else the call ended.
 func (c *rawConn) status() string {
 	for {
 		frame, err := c.ReadFrame()
@@ -110,9 +110,9 @@ func message(compressed byte, length uint32, body []byte) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{compressed}, length), body...)
 }
 
-// Claim: a node refuses what no client sends before a handler sees it: other spellings of a path and services
-// that are not for clients, headers without end, lengths and compressed messages that would take much
-// memory, and deadlines that are none. Whoever connects then is served.
+// Claim: a node rejects malformed calls before a handler sees them: other spellings of a path,
+// services that are not for clients, endless headers, lengths and compressed messages that would
+// need much memory, and invalid deadlines. The node still serves the next client.
 func TestNode_HostileCalls(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	const show = hawserv1.State_Show_FullMethodName
@@ -134,7 +134,7 @@ func TestNode_HostileCalls(t *testing.T) {
 		path string
 		more []string
 		data []byte
-		want string // statuses and ends that are right
+		want string // the acceptable statuses and endings
 	}
 	calls := map[string]call{
 		"as it should be":  {show, nil, good, notFound},
@@ -166,14 +166,14 @@ func TestNode_HostileCalls(t *testing.T) {
 	}
 }
 
-// Claim: somebody who begins calls and resets them at once, without end, keeps nobody else from saving. Method: one
-// connection does so as fast as it can while a client saves.
+// Claim: a client that continuously starts calls and resets them at once does not keep other
+// clients from saving. Method: one connection does so as fast as it can while a client saves.
 func TestNode_RapidResets(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	conn := dialRaw(t, c.Endpoint(0))
 	ended := make(chan int)
 	go func() {
-		for conn.status() != "closed" { // what it is told is not to fill the connection
+		for conn.status() != "closed" { // drain the responses, so that they do not fill the connection
 		}
 	}()
 	go func() {
@@ -196,7 +196,7 @@ func TestNode_RapidResets(t *testing.T) {
 	}
 }
 
-// written is what a log has, for concurrent use.
+// written is a log buffer that is safe for concurrent use.
 type written struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -215,8 +215,8 @@ func (w *written) String() string {
 	return w.text.String()
 }
 
-// Claim: tokens and the cluster secret are in no log, whatever its level, no metric, no error and no entry
-// of the audit trail. Method: good and bad tokens are used at both ports for clients.
+// Claim: tokens and the cluster secret appear in no log at any level, no metric, no error and no
+// audit entry. Method: use valid and invalid tokens at the client and HTTP ports.
 func TestAccess_SecretsAreShownNowhere(t *testing.T) {
 	var log written
 	c := hawsertest.StartCluster(t, 1, simtest.Alone, hawsertest.WithConfig(func(cfg *cluster.Config) {
@@ -272,7 +272,8 @@ func TestAccess_SecretsAreShownNowhere(t *testing.T) {
 	}
 }
 
-// Claim: an owner whose token is revoked loses its agent: it cannot renew its lease, and others get the agent.
+// Claim: an owner whose token is revoked loses its agent: it cannot renew its lease, and another
+// owner gets the agent.
 func TestAccess_RevokedOwnerLosesItsClaim(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
@@ -285,7 +286,7 @@ func TestAccess_RevokedOwnerLosesItsClaim(t *testing.T) {
 		if err := admin.Access().RevokeTokens(t.Context(), "owner"); err != nil {
 			t.Fatal(err)
 		}
-		next, err := admin.Agent("crew/a").Claim(t.Context()) // which waits for it
+		next, err := admin.Agent("crew/a").Claim(t.Context()) // waits for the lease to expire
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -298,7 +299,7 @@ func TestAccess_RevokedOwnerLosesItsClaim(t *testing.T) {
 	})
 }
 
-// Claim: numbers and times that make no sense are refused as such, and wrap around to nothing.
+// Claim: out-of-range numbers and times are refused as invalid, and never wrap around.
 func TestNode_ExtremeNumbers(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("x")); err != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// withAPI has the first node serve the HTTP API.
+// withAPI makes the first node serve the HTTP API.
 func withAPI(t *testing.T, c *hawsertest.Cluster) {
 	t.Helper()
 	n := c.Node(0)
@@ -55,9 +55,9 @@ func overHTTP(t *testing.T, c *hawsertest.Cluster, request, host, token, body st
 	}
 }
 
-// Claim: neither strangers nor one reader can block the HTTP port, and every route that waits counts as
-// a stream. Method: a node with 16 connections, more silent connections than that, and all the streams
-// that a reader gets.
+// Claim: neither unauthenticated callers nor one reader can block the HTTP port, and every route
+// that waits counts as a stream. Method: a node with a limit of 16 connections, more silent
+// connections than that, and all the streams that a reader may open.
 func TestHTTP_NoCallerBlocksThePort(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.HTTPConnections = 16 }))
 	withAPI(t, c)
@@ -96,8 +96,8 @@ func TestHTTP_NoCallerBlocksThePort(t *testing.T) {
 	expect(http.StatusUnauthorized, "PUT /v1/state/a", "", strings.Repeat("x", 4<<20))
 }
 
-// Claim: probes and scrapes work by any name, but a name that a web page may have chosen shows no agents.
-// A token shows them by any name.
+// Claim: probes and scrapes work with any host name, but a name that a web page may have chosen
+// reveals no agents. With a token, any name does.
 func TestHTTP_UnknownHostsSeeNoAgents(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.HTTPHosts = []string{"hawser.example"} }))
 	names := func(host, token string) bool {

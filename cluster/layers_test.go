@@ -28,11 +28,11 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/mux"
 )
 
-// layerCallers save at the same time in [BenchmarkSaveByLayer].
+// layerCallers is the number of concurrent callers in [BenchmarkSaveByLayer].
 const layerCallers = 64
 
-// BenchmarkSaveByLayer measures the processor time of a save of 1 KiB in one process. Each layer
-// includes the layers before it. docs/performance.md has the results.
+// BenchmarkSaveByLayer measures the CPU time of a save of 1 KiB in one process. Each layer includes
+// the layers before it. docs/performance.md has the results.
 func BenchmarkSaveByLayer(b *testing.B) {
 	b.Run("machines", benchmarkMachines)
 	b.Run("log", func(b *testing.B) {
@@ -126,7 +126,7 @@ func startLayers(b *testing.B) (c *hawsertest.Cluster, leader int) {
 	return c, c.Leader()
 }
 
-// measureSaves has the callers save random states until they have made b.N saves.
+// measureSaves makes the callers save random states until they have made b.N saves.
 func measureSaves(b *testing.B, c *hawsertest.Cluster, leader int, save func(agent string, state []byte, head uint64) error) {
 	b.Helper()
 	defer reportProcessor(b)()
@@ -149,7 +149,7 @@ func measureSaves(b *testing.B, c *hawsertest.Cluster, leader int, save func(age
 	b.ReportMetric(float64(stats.Commands)/float64(stats.Batches), "saves/entry")
 }
 
-// reportProcessor returns a function that reports the processor time from now on, for each save.
+// reportProcessor returns a function that reports the CPU time per save since this call.
 func reportProcessor(b *testing.B) (report func()) {
 	b.Helper()
 	used := func() float64 {

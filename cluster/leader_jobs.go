@@ -41,7 +41,7 @@ func (n *Node) startJobs() {
 	})
 }
 
-// leaderCheckInterval is how often a leader checks its own performance.
+// leaderCheckInterval is the interval at which a leader checks its own performance.
 const leaderCheckInterval = 500 * time.Millisecond
 
 // campaignTimeout limits the call that asks a voter to start an election.

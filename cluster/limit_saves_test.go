@@ -14,8 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: the limit on saves holds in the whole cluster, for small and large states, whichever nodes an agent
-// calls. The client retries a refused save, and the agent's crew does not wait. Method: virtual time.
+// Claim: the limit on saves holds across the cluster, for small and large states, whichever nodes
+// an agent calls. The client retries a refused save, and the other agents of the group do not wait.
+// Method: virtual time.
 func TestLimits_SlowOnlyTheAgentInALoop(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)

@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// A voter is down while another one is replaced. Then the leader fails and the
-// first one comes back: it and the new voter never heard of each other, and are the
-// majority. That holds as well when both were down and know of no commit.
+// A voter is down while another voter is replaced. Then the leader fails and the first voter
+// returns. It and the new voter have never heard of each other, but they form the majority and must
+// elect a leader. That also holds if both were down and know of no commit.
 func TestCluster_ElectsWithAVoterThatMissedAReplacement(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -33,8 +33,8 @@ var (
 	pipelineWorker    = flag.String("pipeline.worker", "", "what this process is: FROM,TO,ENDPOINT...; empty for the test")
 )
 
-// Claim: messages wait in order, come with the restore, and go with the save that
-// consumes them, which sends others: all or nothing, once.
+// Claim: messages wait in order, arrive with the restore, and are removed by the save that consumes
+// them. That save sends other messages atomically and exactly once.
 func TestMessages_MoveWithASave(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -59,7 +59,7 @@ func TestMessages_MoveWithASave(t *testing.T) {
 		if cp, err := a.Restore(t.Context(), client.WithoutMessages()); err != nil || len(cp.Messages) > 0 {
 			t.Errorf("%+v %v", cp.Messages, err)
 		}
-		// Large, so that it goes in parts.
+		// The state is large, so that it is sent in parts.
 		large := slices.Repeat([]byte("large and larger "), 100_000)
 		for i := range large {
 			large[i] ^= byte(rand.Uint32())
@@ -114,7 +114,7 @@ func collectMessages(t *testing.T, a *client.Agent) (messages []hawser.Message) 
 	return messages
 }
 
-// What makes no sense is refused with a word that says why, and changes nothing.
+// Invalid requests are refused with an error that names the problem, and change nothing.
 func TestMessages_BadInput(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -179,7 +179,7 @@ func TestMessages_BadInput(t *testing.T) {
 		if in := collectMessages(t, a); len(in) != 1 || a.Head() != 1 {
 			t.Errorf("%d messages, head %d", len(in), a.Head())
 		}
-		// All that is possible at once fits into an entry.
+		// The largest allowed combination fits into one entry.
 		state := make([]byte, 127<<10)
 		for i := range state {
 			state[i] = byte(rand.Uint32())
@@ -197,7 +197,7 @@ func TestMessages_BadInput(t *testing.T) {
 	})
 }
 
-// A full inbox pushes back, and takes more once something is consumed.
+// A full inbox applies backpressure, and accepts more once a message is consumed.
 func TestMessages_FullInbox(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -224,7 +224,8 @@ func TestMessages_FullInbox(t *testing.T) {
 		if n := len(collectMessages(t, a)); n != full {
 			t.Errorf("listed %d of %d", n, full)
 		}
-		// What a save consumes is room for what it sends to its own agent.
+		// The space that a save frees by consuming is available for the messages that it sends to
+		// its own agent.
 		if _, err := a.Save(t.Context(), []byte("kept"), client.Consume(1), client.Emit("a", make([]byte, hawser.MaxMessage))); err != nil {
 			t.Fatal(err)
 		}
@@ -242,7 +243,8 @@ func TestMessages_FullInbox(t *testing.T) {
 	})
 }
 
-// An inbox waits, goes on at another node, and begins anew for who asks again.
+// An inbox stream waits for messages, resumes at another node, and starts from the beginning when
+// it is opened again.
 func TestMessages_InboxResumes(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -308,14 +310,14 @@ func TestMessages_InboxResumes(t *testing.T) {
 	})
 }
 
-// stage is the state of an agent of the pipeline: what it has counted of each
-// message, and for the last one in which order.
+// stage is the state of one agent of the pipeline: a count per message and, for the last agent, the
+// order of arrival.
 type stage struct {
 	Seen map[string]int `json:"seen"`
 }
 
-// worker is one instance after another of an agent that takes messages, counts
-// them, and sends them on.
+// worker runs successive instances of an agent that receives messages, counts them and forwards
+// them.
 type worker struct {
 	c         *client.Client
 	endpoints []string
@@ -324,8 +326,8 @@ type worker struct {
 	rng       *rand.Rand
 }
 
-// live runs instances until ctx ends. Each is cut off at a random moment: with
-// its context or its process, whatever it was doing, or by losing its claim.
+// live runs instances until ctx ends. Each is interrupted at a random moment, by the end of its
+// context or process, or by losing its claim.
 func (w *worker) live(ctx context.Context) {
 	instance := w.instance
 	if *pipelineProcesses {
@@ -333,7 +335,7 @@ func (w *worker) live(ctx context.Context) {
 	}
 	for ctx.Err() == nil {
 		life, cancel := context.WithTimeout(ctx, time.Duration(20+w.rng.IntN(3000))*time.Millisecond)
-		_ = instance(life) // it is cut off, mostly
+		_ = instance(life) // it usually ends by being interrupted
 		if w.lives.Add(1); w.rng.IntN(4) == 0 && ctx.Err() == nil {
 			short, end := context.WithTimeout(ctx, time.Second)
 			_ = w.c.Agent(w.from).Unclaim(short, "for a test")
@@ -343,8 +345,7 @@ func (w *worker) live(ctx context.Context) {
 	}
 }
 
-// process has an instance in a process of its own, which is killed (SIGKILL) when
-// ctx ends.
+// process runs an instance in a separate process, which is killed (SIGKILL) when ctx ends.
 func (w *worker) process(ctx context.Context) error {
 	role := strings.Join(append([]string{w.from, w.to}, w.endpoints...), ",")
 	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestMessages_Worker$", "-pipeline.worker="+role)
@@ -352,7 +353,7 @@ func (w *worker) process(ctx context.Context) error {
 	return cmd.Run()
 }
 
-// TestMessages_Worker is the other processes of TestMessages_Pipeline.
+// TestMessages_Worker is the entry point for the child processes of TestMessages_Pipeline.
 func TestMessages_Worker(t *testing.T) {
 	testutil.Long(t)
 	if *pipelineWorker == "" {
@@ -360,12 +361,12 @@ func TestMessages_Worker(t *testing.T) {
 	}
 	role := strings.Split(*pipelineWorker, ",")
 	w := &worker{from: role[0], to: role[1], endpoints: role[2:], rng: rand.New(rand.NewPCG(rand.Uint64(), 0))}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // if nobody is left to kill it
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // in case the parent is gone and cannot kill it
 	defer cancel()
 	_ = w.instance(ctx) // as in live
 }
 
-// instance claims the agent, restores and works as long as it may.
+// instance claims the agent, restores it and works until it is interrupted.
 func (w *worker) instance(ctx context.Context) error {
 	c, err := simtest.Client(client.Config{Endpoints: w.endpoints})
 	if err != nil {
@@ -393,8 +394,8 @@ func (w *worker) instance(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// step restores, takes what is there, and saves what follows from it together
-// with what it sends on.
+// step restores the agent, consumes the waiting messages, and saves the new state together with the
+// forwarded messages.
 func (w *worker) step(ctx context.Context, own *client.Claim) error {
 	cp, err := own.Restore(ctx)
 	state := stage{Seen: map[string]int{}}
@@ -438,10 +439,9 @@ func (w *worker) step(ctx context.Context, own *client.Claim) error {
 	return err
 }
 
-// Claim: messages that go through three agents, whose owners are cut off at any
-// point, lose their claims, and lose the leader of the cluster, are each in the
-// state of every one of them exactly once. "make messages" sends 10,000, and kills
-// the owners' processes.
+// Claim: every message that passes through three agents is in each agent's state exactly once,
+// although owners are interrupted at any point, lose their claims, and the cluster loses its
+// leader. "make messages" sends 10,000 messages and kills the owners' processes.
 func TestMessages_Pipeline(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -513,8 +513,8 @@ func TestMessages_Pipeline(t *testing.T) {
 	}
 }
 
-// feed sends a third of n messages to the first agent, each until it is known to
-// be sent, with contexts that end at any point.
+// feed sends a third of n messages to the first agent, using contexts that end at random points. It
+// retries each message until it is known to be sent.
 func feed(ctx context.Context, t *testing.T, c *client.Client, part, n int, unknown *atomic.Int64) {
 	t.Helper()
 	s := c.Sender()
@@ -551,8 +551,8 @@ func seenBy(ctx context.Context, t *testing.T, c *client.Client, name string) ma
 	return state.Seen
 }
 
-// Claim: a save under a claim carries its fence, consumes and sends however large
-// it is.
+// Claim: a save under a claim carries its fence, and consumes and sends messages, however large the
+// state is.
 func TestMessages_LargeSaveUnderAClaim(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -583,8 +583,8 @@ func TestMessages_LargeSaveUnderAClaim(t *testing.T) {
 	})
 }
 
-// Claim: a save may bring the largest state that goes inline, messages and results of
-// effects at once, each up to its own limit.
+// Claim: one save may carry the largest inline state, messages and effect results together, each up
+// to its own limit.
 func TestSave_CarriesAllThatItMay(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.Start(t)

@@ -20,7 +20,7 @@ import (
 
 const prometheusFiles = "../deploy/packaging/prometheus/"
 
-// rule is an alert for Prometheus.
+// rule is a Prometheus alerting rule.
 type rule struct {
 	Alert, Expr         string
 	Labels, Annotations map[string]string
@@ -39,7 +39,7 @@ func readRules(t *testing.T) []rule {
 	return file.Groups[0].Rules
 }
 
-// readBoard returns the expressions of the board for Grafana.
+// readBoard returns the expressions of the Grafana dashboard.
 func readBoard(t *testing.T) (expressions []string) {
 	t.Helper()
 	text, err := os.ReadFile(prometheusFiles + "hawser.dashboard.json")
@@ -60,7 +60,7 @@ func readBoard(t *testing.T) (expressions []string) {
 	return expressions
 }
 
-// Alerts and board ask for metrics that nodes have.
+// The alerts and the dashboard use only metrics that nodes export.
 func TestAlerts_MetricsExist(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 2)
@@ -79,7 +79,7 @@ func TestAlerts_MetricsExist(t *testing.T) {
 			pages := "\n" + string(metricsOf(t, c.Node(0), "")) + string(metricsOf(t, c.Node(1), ""))
 			for _, expression := range asked {
 				for _, metric := range name.FindAllString(expression, -1) {
-					if strings.HasPrefix(metric, "hawser_backup_drill_") { // of "hawser backup drill", whose test has them
+					if strings.HasPrefix(metric, "hawser_backup_drill_") { // exported by "hawser backup drill", whose test covers them
 						continue
 					}
 					if !strings.Contains(pages, "\n"+metric+"{") && !strings.Contains(pages, "\n"+metric+" ") {
@@ -96,8 +96,8 @@ type missing struct{ metric, expression string }
 
 func (m *missing) Error() string { return "no node has " + m.metric + ", for " + m.expression }
 
-// Each alert has a severity and a runbook, which a condition has under its own name. Critical
-// conditions make a critical alert.
+// Each alert has a severity and a runbook, and each condition has a runbook under its own name.
+// Critical conditions raise a critical alert.
 func TestAlerts_HaveRunbooks(t *testing.T) {
 	page, err := os.ReadFile("../docs/alerts.md")
 	if err != nil {

@@ -38,9 +38,9 @@ func metricsOf(t *testing.T, n *cluster.Node, query string) []byte {
 	return page
 }
 
-// What nodes export follows Prometheus' conventions, by the rules of "promtool check
-// metrics". The leader names its members and the agents that write. Who asks for the names of
-// earlier versions gets them.
+// The exported metrics follow the Prometheus conventions, by the rules of "promtool check metrics".
+// The leader's metrics name the members and the writing agents. The names of earlier versions are
+// available on request.
 func TestMetrics_Conventions(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// Each of the node's own metrics stands in the reference with its help.
+// Each of the node's own metrics appears in the reference with its help text.
 func TestMetrics_AreDocumented(t *testing.T) {
 	guide, err := os.ReadFile("../docs/alerts.md")
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// happened returns what a client is told of the past, and the same as text.
+// happened returns the cluster's history as c sees it, both as values and as text.
 func happened(t *testing.T, c *client.Client) (moments []client.Moment, text string, err error) {
 	t.Helper()
 	for m, err := range c.Cluster().History(t.Context(), client.HistoryQuery{}) {
@@ -33,8 +33,8 @@ func happened(t *testing.T, c *client.Client) (moments []client.Moment, text str
 	return moments, text, nil
 }
 
-// Claim: the history has what a node saw before its cluster was founded. Method: the first node is alone
-// until it has tried to tell of its start.
+// Claim: the history includes what a node saw before its cluster was bootstrapped. Method: the
+// first node stays alone until it has tried to record its start.
 func TestHistory_BeforeBootstrap(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		var log written
@@ -60,8 +60,9 @@ func TestHistory_BeforeBootstrap(t *testing.T) {
 	})
 }
 
-// Claim: after a leader was killed any node tells who leads instead and why, which node came back, and which
-// agent lost its owner. Callers hear of nodes, and only of agents that they may read.
+// Claim: after a leader is killed, any node reports the new leader and the reason, which node
+// returned, and which agent lost its owner. Callers see all node events, but only the agents that
+// they may read.
 func TestHistory_AfterAKilledLeader(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -18,7 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
 
-// maxResponseAge is how recently a member must have answered to count as responsive.
+// maxResponseAge is the maximum age of a member's last answer for the member to count as
+// responsive.
 const maxResponseAge = 5 * time.Second
 
 // snapshot collects the input of the rules for conditions.

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Claim: no call makes a name that ends in a space, and an agent that has such a name stays usable.
-// Method: the old agent comes as a restore from an archive brings it.
+// Claim: no call creates a name that ends in a space, and an existing agent with such a name stays
+// usable. Method: the old agent is imported as a restore from an archive would import it.
 func TestNames_NewOnesEndInNoSpace(t *testing.T) {
 	c, ctx := hawsertest.Start(t), t.Context()
 	if _, err := c.Agent("old ").Save(ctx, []byte("x"), client.Label(wire.LabelArchive, "a")); err != nil {

@@ -19,10 +19,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// slowLink carries what nodes send each other: each node listens on 127.0.0.1, and the others
-// know it at 127.0.0.2, where narrow passes its bytes on.
+// slowLink is a rate-limited proxy between nodes. Each node listens on 127.0.0.1, and the others
+// reach it through the proxy on 127.0.0.2.
 type slowLink struct {
-	// rate is in bytes a second, to and from each node; 0 for no limit.
+	// rate is in bytes per second, to and from each node. 0 means no limit.
 	rate atomic.Int64
 }
 
@@ -34,7 +34,7 @@ func (n *slowLink) serve(t *testing.T, outside, addr string) {
 		t.Skipf("SKIPPED: this system has no second loopback address: %v", err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
-	var there, back sync.Mutex // held for as long as bytes are on their way
+	var there, back sync.Mutex // held while bytes are in transit
 	go func() {
 		for {
 			from, err := l.Accept()
@@ -68,8 +68,8 @@ func (n *slowLink) carry(to, from net.Conn, way *sync.Mutex) {
 	}
 }
 
-// A node that needs the whole state gets it over links of 500 KiB a second, while the
-// others go on to write.
+// A node that needs the whole state fetches it over links of 500 KiB per second, while the others
+// continue to write.
 func TestCluster_FetchesItsStateOverNarrowLinks(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -87,7 +87,7 @@ func TestCluster_FetchesItsStateOverNarrowLinks(t *testing.T) {
 			join[i] = outside(addr)
 		}
 		cfg.Join = join
-		cfg.Tuning.Raft = consensus.Timeouts{} // as users have them
+		cfg.Tuning.Raft = consensus.Timeouts{} // the production defaults
 		cfg.Tuning.Retention = consensus.Retention{
 			SnapshotBytes: 64 << 10, SnapshotEvery: 200 * time.Millisecond, KeepBytes: 64 << 10, KeepBehindBytes: 64 << 10,
 			CheckEvery: 100 * time.Millisecond,
@@ -121,7 +121,7 @@ func TestCluster_FetchesItsStateOverNarrowLinks(t *testing.T) {
 		if err := save("small", 100); err != nil {
 			return err
 		}
-		time.Sleep(100 * time.Millisecond) // so few are saved that the log is kept for the node
+		time.Sleep(100 * time.Millisecond) // save slowly enough that the log is retained for the node
 		if metric(t, c.Node(away), "hawser_fetches_total") < 1 {
 			return errors.New("it has fetched none")
 		}

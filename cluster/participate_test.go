@@ -25,13 +25,13 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// callLog notes what a participant is asked for, by transaction.
+// callLog records the calls that a participant receives, by transaction.
 type callLog struct {
 	mu    sync.Mutex
 	lines map[string][]string // guarded by mu
 }
 
-// note returns how often something was noted of a transaction before.
+// note records a call and returns the number of earlier records for the transaction.
 func (d *callLog) note(id hawser.TxnID, format string, args ...any) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -60,7 +60,7 @@ func (p *page) Write(b []byte) (int, error) {
 	return p.buf.Write(b)
 }
 
-// count is the number of lines with a text.
+// count returns the number of lines that contain text.
 func (p *page) count(text string) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -73,11 +73,11 @@ func (p *page) count(text string) int {
 	return n
 }
 
-// Claim: Prepare is called again after any error but a no, until the deadline;
-// with the new head when that has moved; and what it had prepared is undone before a
-// no. Commit is called again until it succeeds. A vote that is refused because disks
-// are full is repeated. What fails is in the client's log, ever more rarely. Method:
-// a script for each transaction, and one refusal from an interceptor.
+// Claim: Prepare is retried until the deadline after any error except a no vote, with the new head
+// if the head has moved. Prepared work is undone before a no vote. Commit is retried until it
+// succeeds. A vote that is refused because disks are full is retried. Failures appear in the
+// client's log at a decreasing rate. Method: a script for each transaction, and one refusal from an
+// interceptor.
 func TestParticipate_TriesUntilTheDeadline(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -157,7 +157,7 @@ func TestParticipate_TriesUntilTheDeadline(t *testing.T) {
 		if got := calls.of(s.id); got != s.want {
 			t.Errorf("%s: %s, want %s", s.id, got, s.want)
 		}
-		if _, err := other.Restore(t.Context()); err != nil { // its next save is on what is there
+		if _, err := other.Restore(t.Context()); err != nil { // so that its next save is based on the current head
 			t.Fatal(err)
 		}
 	}

@@ -26,7 +26,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// plainConn returns a connection to node i without the logic of a client.
+// plainConn returns a gRPC connection to node i that bypasses the client library.
 func plainConn(tb testing.TB, c *hawsertest.Cluster, i int, options ...grpc.DialOption) *grpc.ClientConn {
 	tb.Helper()
 	conn, err := grpc.NewClient(c.Endpoint(i), append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))...)
@@ -47,7 +47,7 @@ func saveRequest(agent string, state []byte, seen uint64) *hawserv1.SaveRequest 
 	}
 }
 
-// openStream is one stream of calls that stays open.
+// openStream is one multiplexing stream that stays open.
 type openStream struct {
 	t *testing.T
 	grpc.BidiStreamingClient[hawserv1.ExchangeRequest, hawserv1.ExchangeResponse]
@@ -65,7 +65,7 @@ func openAs(t *testing.T, conn *grpc.ClientConn, token string) openStream {
 	return openStream{t, stream}
 }
 
-// call makes a call in the stream, and returns how it has ended.
+// call makes a call on the stream and returns its status code.
 func (s openStream) call(method string, req proto.Message) codes.Code {
 	s.t.Helper()
 	encoded, err := proto.Marshal(req)
@@ -89,8 +89,9 @@ func (s openStream) both(agent string) [2]codes.Code {
 	}
 }
 
-// Claim: each call in a stream that stays open is judged by the token and the rules of its moment,
-// and by those of its own stream, when callers share a connection.
+// Claim: each call on a long-lived stream is authorized with the token and rules that are valid at
+// the time of the call. Callers that share a connection are authorized by the token of their own
+// stream.
 func TestPath_OpenStreamFollowsTokensAndRules(t *testing.T) {
 	testutil.Medium(t)
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
@@ -125,7 +126,7 @@ func TestPath_OpenStreamFollowsTokensAndRules(t *testing.T) {
 		}
 	}
 
-	for ttl, got := time.Second, unknown; got != allowed; ttl *= 2 { // a busy machine may miss a short life
+	for ttl, got := time.Second, unknown; got != allowed; ttl *= 2 { // a busy machine may miss a short TTL
 		token, _, err := access.CreateToken(t.Context(), "ci", ttl)
 		if err != nil || ttl > time.Minute {
 			t.Fatalf("a token for %v gets %v: %v", ttl, got, err)
@@ -141,8 +142,8 @@ func TestPath_OpenStreamFollowsTokensAndRules(t *testing.T) {
 	})
 }
 
-// Claim: limits count a call once. The stream that carries calls counts neither as a call nor as a
-// stream, and a restore that turns out too long for that stream counts when it is repeated alone.
+// Claim: limits count a call once. The multiplexing stream counts neither as a call nor as a
+// stream. A restore that turns out too large for that stream counts when it is retried on its own.
 func TestPath_LimitsCountACallOnce(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))

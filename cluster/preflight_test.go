@@ -27,7 +27,7 @@ import (
 func TestCheck_OfANodeThatWorks(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	cfg := c.Config(0)
-	cfg.MinFreeDisk = -1 // the disk of whoever runs this may be full
+	cfg.MinFreeDisk = -1 // the disk of the test machine may be full
 	if errs := cfg.Check(t.Context()); errs != nil {
 		t.Errorf("while it runs: %v", errs)
 	}
@@ -62,8 +62,8 @@ func tree(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// Claim: each mistake is found before a start, by itself, and says where it is. Method: a
-// configuration that is right, with one mistake after the other. Nothing is made meanwhile.
+// Claim: the check finds each mistake before a start, and names its location. Method: introduce one
+// mistake at a time into a valid configuration. The check must create no files.
 func TestCheck_FindsEachMistake(t *testing.T) {
 	ports, err := freeport.Take(4)
 	if err != nil {
@@ -100,7 +100,7 @@ func TestCheck_FindsEachMistake(t *testing.T) {
 		{"secret file", func(c *cluster.Config) { c.SecretFile = write("short", "abc", 0o600) }},
 		{"no-cert", func(c *cluster.Config) { c.TLSCert = filepath.Join(dir, "no-cert") }},
 		{"choose another with --http-addr", func(c *cluster.Config) { c.HTTPAddr = c.PeerAddr }},
-		{"choose another with --client-addr", func(c *cluster.Config) { c.ClientAddr = "192.0.2.1:7420" }}, // nobody's, kept for examples
+		{"choose another with --client-addr", func(c *cluster.Config) { c.ClientAddr = "192.0.2.1:7420" }}, // reserved for documentation, so never a local address
 		{"bootstrap-expect: is 2, but 1", func(c *cluster.Config) {
 			c.BootstrapExpect, c.Join, c.SecretFile = 2, []string{c.PeerAddr}, write("secret", peer.NewSecret()+"\n", 0o600)
 		}},
@@ -116,7 +116,7 @@ func TestCheck_FindsEachMistake(t *testing.T) {
 	}
 }
 
-// Claim: the check knows a port that another program has, and a certificate that has ended.
+// Claim: the check detects a port that another program uses, and an expired certificate.
 func TestCheck_PortsAndTime(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	other := c.Config(0)
@@ -137,7 +137,7 @@ func TestCheck_PortsAndTime(t *testing.T) {
 	}
 }
 
-// Claim: the check tells files that the node's user may not use.
+// Claim: the check reports files that the node's user may not access.
 func TestCheck_Rights(t *testing.T) {
 	if runtime.GOOS == "windows" || os.Geteuid() == 0 {
 		t.Skip("root may use every file, and windows has no such modes")

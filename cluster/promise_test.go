@@ -12,10 +12,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Two of three nodes promised themselves to a cluster whose coordinator then
-// lost its disk before it founded it. With the coordinator's new self they
-// replace the promise, under raft that is really stopped and started again,
-// and found exactly one cluster.
+// Two of three nodes have promised to join a bootstrap whose coordinator lost its disk before it
+// finished. With the reinstalled coordinator they replace the promise, which really stops and
+// restarts Raft, and bootstrap exactly one cluster.
 func TestCluster_BootstrapsOverAnOldPromise(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

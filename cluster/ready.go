@@ -19,7 +19,7 @@ const (
 	// applies while the node is not ready.
 	selfCheckInterval    = time.Second
 	unreadyCheckInterval = 50 * time.Millisecond
-	// ballastCheckInterval is how often the node checks the ballast file.
+	// ballastCheckInterval is the interval between checks of the ballast file.
 	ballastCheckInterval = 30 * time.Second
 	// ballastMinFreeBytes is the free space below which every self-check also checks the ballast
 	// file.

@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// reloadInterval is how often the node rereads the files that may change while it runs.
+// reloadInterval is the interval at which the node rereads the files that may change while it runs.
 const reloadInterval = 10 * time.Second
 
 // reloader is a setting that the node rereads from files while it runs.

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/peer"
 )
 
-// Claim: what came by a pipe, as <(command) of a shell gives it, is not read again: the node
-// would wait for ever for somebody who writes, also when it is told to stop.
+// Claim: a setting from a pipe, such as a shell's <(command), is not read again. The node would
+// otherwise wait forever for a writer, even during shutdown.
 func TestReloader_SkipsPipes(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {

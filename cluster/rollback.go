@@ -34,10 +34,10 @@ import (
 // halts, and its directory keeps the last copy of the entries.
 
 const (
-	// progressInterval is how often the node records the progress of the other members.
+	// progressInterval is the interval at which the node records the progress of the other members.
 	progressInterval = time.Second
-	// rollbackCheckTimeout is how long the node refuses a member that can reach it but cannot be
-	// called back for the rollback check.
+	// rollbackCheckTimeout limits how long the node refuses a member that can reach it but cannot
+	// be called back for the rollback check.
 	rollbackCheckTimeout = 5 * time.Second
 )
 

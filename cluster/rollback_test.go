@@ -22,8 +22,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// saveCopy copies the data directory of node i, which is stopped; the returned function
-// puts the copy in its place.
+// saveCopy copies the data directory of the stopped node i. The returned function restores the
+// copy.
 func saveCopy(t *testing.T, c *hawsertest.Cluster, i int) (putBack func()) {
 	t.Helper()
 	dir, kept := c.Config(i).DataDir, filepath.Join(t.TempDir(), "copy")
@@ -39,7 +39,7 @@ func saveCopy(t *testing.T, c *hawsertest.Cluster, i int) (putBack func()) {
 	}
 }
 
-// private takes the access of others away, which a copy may have given.
+// private removes the group and world permissions that copying may have added.
 func private(t *testing.T, dir string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, entry os.DirEntry, err error) error {
@@ -56,8 +56,8 @@ func private(t *testing.T, dir string) {
 	}
 }
 
-// wantStop waits until node i stops itself for a reason, and demands that a later start
-// fails for the same.
+// wantStop waits until node i halts for reason, and checks that a later start fails for the same
+// reason.
 func wantStop(t *testing.T, c *hawsertest.Cluster, i int, reason halt.Reason) {
 	t.Helper()
 	select {
@@ -83,9 +83,9 @@ func saveStates(t *testing.T, c *hawsertest.Cluster, agent string, n int) {
 	}
 }
 
-// A node that is started from an old copy of its data directory is refused by members
-// that know what it had acknowledged, also when they were restarted since. It stops for
-// good, and the others go on.
+// A node started from an old copy of its data directory is refused by members that know what it had
+// acknowledged, even if they have restarted since. The node halts permanently, and the others
+// continue.
 func TestNode_OldCopyIsRefused(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -125,9 +125,9 @@ func TestNode_OldCopyIsRefused(t *testing.T) {
 	})
 }
 
-// When no member is left that remembers, the cluster goes on without what was saved. The
-// node that still has it stops when it comes back, with its directory as it was, and its
-// states can be read from there.
+// If no remaining member knows of the lost saves, the cluster continues without them. The node that
+// still has them halts when it returns. Its directory is unchanged, and its states can be read from
+// there.
 func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -135,7 +135,7 @@ func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 		saveStates(t, c, "a", 3)
 		c.Stop(1)
 		putBack := saveCopy(t, c, 1)
-		c.Stop(2) // first, so that it knows nothing of the second node that the copy lacks
+		c.Stop(2) // stop it first, so that it learns nothing about the second node that the copy lacks
 		c.Restart(1)
 		saveStates(t, c, "lost", 20)
 		c.Kill(0)
@@ -145,7 +145,8 @@ func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 		c.StartNode(2)
 		c.AwaitReady(1)
 		c.AwaitReady(2)
-		// The history of the older term gives way. On a busy machine the lost one has seen many elections.
+		// The history with the older term loses. On a busy machine the lost history may have seen
+		// many elections.
 		_, lostTerm := consensus.ReadFloor(disk.OS, c.Config(0).DataDir)
 		c.Eventually("the cluster is in a newer term than the lost saves", func() error {
 			status, err := c.Client().Cluster().Status(t.Context())

@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: agents saved together are saved at one revision or not at all, as
-// differences where the client has the heads, and what was wrong with one is said
-// of it; the handles go on from what was saved.
+// Claim: agents that are saved together are saved at one revision or not at all, as deltas where
+// the client has the heads. An error names the agent that caused it. The handles continue from the
+// saved versions.
 func TestSaveAll_AllOrNone(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3)
@@ -83,7 +83,7 @@ func TestSaveAll_AllOrNone(t *testing.T) {
 	})
 }
 
-// Claim: what no node would take is refused, and repeats are told from others.
+// Claim: invalid requests are refused, and retries are distinguished from other requests.
 func TestSaveAll_BadInputAndRepeats(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.Start(t)
@@ -148,8 +148,8 @@ func TestSaveAll_BadInputAndRepeats(t *testing.T) {
 	}
 }
 
-// Claim: handles that have seen nothing save many agents unconditionally, however
-// many versions those have. Each of them needs a request id of its own for that.
+// Claim: fresh handles save many agents unconditionally, however many versions those agents have.
+// Each handle needs its own request ID for that.
 func TestSaveAll_OverwritesWhatItHasNotSeen(t *testing.T) {
 	c := hawsertest.Start(t)
 	saves := func() (saves []client.Saving) {

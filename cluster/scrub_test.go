@@ -29,7 +29,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// handMade saves without a client, and so says what it wants of a state.
+// handMade saves without the client library, so it can declare any size and hash for a state.
 type handMade struct {
 	t     *testing.T
 	state hawserv1.StateClient
@@ -47,7 +47,7 @@ func newHandMade(t *testing.T, c *hawsertest.Cluster, name string) *handMade {
 	return &handMade{t: t, state: hawserv1.NewStateClient(conn), name: name}
 }
 
-// save saves a content as a state of so many bytes with the hash sha.
+// save saves a content as a state with the given size and hash.
 func (h *handMade) save(c record.Content, base *hawserv1.Base, size int, sha hawser.Hash) error {
 	nonce := hawser.NewNonce()
 	encoding := hawserv1.Encoding_ENCODING_RAW
@@ -71,9 +71,9 @@ func noise(n int) []byte {
 	return b
 }
 
-// A client that lies, with a delta that is sound and gives other bytes than its
-// hash says, is found out: the version is bad on every node and is not served,
-// no delta is taken on it, a keyframe is, and the versions before still restore.
+// A client sends a well-formed delta whose result does not match its hash. Every node marks the
+// version bad and does not serve it. A delta on top of it is refused, a keyframe is accepted, and
+// earlier versions still restore.
 func TestCluster_LyingClientMakesABadVersion(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -119,8 +119,8 @@ func TestCluster_LyingClientMakesABadVersion(t *testing.T) {
 	})
 }
 
-// A node whose stored bytes were altered while it was down finds that out when
-// the agent saves again, and puts back what the others have.
+// A node whose stored bytes were altered while it was down detects that at the agent's next save,
+// and repairs them from the other nodes.
 func TestCluster_AlteredContentIsRepaired(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -164,8 +164,7 @@ func TestCluster_AlteredContentIsRepaired(t *testing.T) {
 	})
 }
 
-// alterKeyframes flips a bit of each content at the first position of a
-// segment of a node that is down.
+// alterKeyframes flips one bit in the first content of each segment on a stopped node.
 func alterKeyframes(t *testing.T, dir string) {
 	t.Helper()
 	_, db, err := engine.OpenHome(dir, engine.Options{})

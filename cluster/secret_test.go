@@ -17,10 +17,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: the secret of a running cluster changes node by node, wherever the leader is in their
-// order, and it works on meanwhile. In the middle, when one node has the next secret alone,
-// others that start again find each other by gossip, too. A file with an unrelated secret
-// changes nothing.
+// Claim: the secret of a running cluster can be rotated node by node, wherever the leader is in
+// that order, and the cluster keeps working. Midway, when one node has only the next secret,
+// restarted nodes also find each other through gossip. A file with an unrelated secret changes
+// nothing.
 func TestNode_ChangesTheSecret(t *testing.T) {
 	testutil.Medium(t)
 	for place := range 3 {
@@ -61,7 +61,7 @@ func changeSecret(t *testing.T, place int) {
 	leader := c.Leader()
 	order := slices.Insert(slices.DeleteFunc(slices.Clone(all), func(i int) bool { return i == leader }), place, leader)
 	give(order[0], next, 1)
-	for _, i := range order[1:] { // which meet by the first secret again
+	for _, i := range order[1:] { // these nodes connect with the first secret again
 		if i != leader {
 			c.Stop(i)
 			c.Restart(i)
@@ -84,9 +84,9 @@ func changeSecret(t *testing.T, place int) {
 	}
 }
 
-// Claim: a node takes a secret that is all new to it once another member has that secret, and not
-// before. Method: two files get the next secret in one step, and a restart brings it into the cluster.
-// The third node is cut off until its file has that secret, too.
+// Claim: a node adopts a completely new secret once another member has that secret, and not before.
+// Method: two files get the next secret in one step, and a restart brings it into the cluster. The
+// third node is cut off until its file also has that secret.
 func TestNode_TakesASecretThatAMemberHas(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

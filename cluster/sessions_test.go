@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: an administrator, and nobody else, ends all sessions of one identity, through any node. The sessions of
-// others stay.
+// Claim: only an administrator can end all sessions of one identity, and can do so through any
+// node. The sessions of other identities stay.
 func TestSessions_AnAdministratorEndsThem(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -43,7 +43,7 @@ func TestSessions_AnAdministratorEndsThem(t *testing.T) {
 		}
 		open(other, hawser.SessionID{2})
 		var opening sync.WaitGroup
-		for range 20 { // 600 are more than one call ends
+		for range 20 { // 600 sessions are more than one call ends
 			opening.Go(func() {
 				for range 30 {
 					open(greedy, hawser.NewSessionID())

@@ -53,8 +53,8 @@ func (c *webhookReceiver) has(want ...string) func() error {
 	}
 }
 
-// Claim: a question reaches the events, the metrics and the webhook. A receiver that hangs is a
-// condition, and the next leader posts only what the receiver has not taken.
+// Claim: a question appears in the events, the metrics and the webhook. A receiver that hangs
+// raises a condition, and the next leader posts only what the receiver has not accepted.
 func TestSignals_SurviveTheLeader(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		file, receiver := filepath.Join(t.TempDir(), "webhook"), &webhookReceiver{}
@@ -119,7 +119,8 @@ func TestSignals_SurviveTheLeader(t *testing.T) {
 	})
 }
 
-// Claim: a token becomes a signal when its end is near, and a newer token of its identity ends the signal.
+// Claim: a token raises a signal when it is about to expire, and a newer token of the same identity
+// ends the signal.
 func TestSignals_TokenThatEnds(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.PrepareCluster(t, 1)

@@ -30,14 +30,14 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// spaceKept is how many versions stay.
+// spaceKept is the number of versions that retention keeps.
 const spaceKept = 10
 
 // series holds the states that every agent saves.
 type series struct {
 	states [][]byte
 	sums   []hawser.Hash
-	deltas []record.Content // the first is of no use
+	deltas []record.Content // the first element is unused
 
 	mu        sync.Mutex
 	keyframes map[int]record.Content
@@ -103,7 +103,7 @@ func (h *series) saveTo(ctx context.Context, state hawserv1.StateClient, name st
 				return nil
 			}
 			err = wire.FromStatus(err)
-			late := hawser.CodeOf(err) == hawser.CodeDeadline // the disk of this machine, with three logs on it
+			late := hawser.CodeOf(err) == hawser.CodeDeadline // slow disk: three logs share it
 			if attempt == 20 || !late && hawser.CodeOf(err).Retry() == hawser.RetryNever {
 				return err
 			}
@@ -124,8 +124,8 @@ func (h *series) saveTo(ctx context.Context, state hawserv1.StateClient, name st
 	return nil
 }
 
-// reference is what a store takes that only ever held the newest versions of
-// so many agents.
+// reference returns the size of a store that only ever held the newest versions of the given number
+// of agents.
 func (h *series) reference(t *testing.T, agents int) uint64 {
 	t.Helper()
 	m, err := fsm.Open(t.TempDir(), fsm.Options{})
@@ -169,14 +169,14 @@ func (h *series) reference(t *testing.T, agents int) uint64 {
 
 func spaceName(agent int) string { return fmt.Sprintf("agent-%04d", agent) }
 
-// latencies are those of small saves by a few agents, from start to stop.
+// latencies records the latencies of small saves by a few agents, from start to stop.
 type latencies struct {
 	start time.Time
 	stop  context.CancelFunc
 	done  sync.WaitGroup
 	mu    sync.Mutex
 	took  []time.Duration
-	// slowest is the slowest of each second.
+	// slowest holds the highest latency of each second.
 	slowest []time.Duration
 }
 
@@ -217,7 +217,7 @@ func (l *latencies) note(took time.Duration) {
 	l.slowest[second] = max(l.slowest[second], took.Round(time.Millisecond))
 }
 
-// quantiles ends the saves and returns how many there were and what they took.
+// quantiles stops the saves and returns their count and latency quantiles.
 func (l *latencies) quantiles() (n int, p50, p99 time.Duration) {
 	l.stop()
 	l.done.Wait()
@@ -229,10 +229,10 @@ func (l *latencies) quantiles() (n int, p50, p99 time.Duration) {
 	return n, l.took[n/2], l.took[n*99/100]
 }
 
-// Claim: after the policy "keep the last ten" each node's store shrinks to what
-// one takes that only ever held those, within two minutes, and saves beside
-// that stay quick. A few small agents here; HAWSER_SPACE=1000x1000 measures
-// agents and versions, on three nodes, and says what it found.
+// Claim: within two minutes of setting the policy "keep the last ten", each node's store shrinks to
+// the size of a store that only ever held those versions, and concurrent saves stay fast. By
+// default the test uses a few small agents. HAWSER_SPACE=1000x1000 sets the numbers of agents and
+// versions, uses three nodes, and logs the results.
 func TestCluster_RetentionFreesSpace(t *testing.T) {
 	testutil.Long(t)
 	nodes, agents, versions, size, limit := 1, 40, 150, 40<<10, 2.0
@@ -311,9 +311,8 @@ func saveSpace(t *testing.T, c *hawsertest.Cluster, h *series, agents int) {
 	}
 }
 
-// awaitSpace waits for two minutes at most until the due versions are gone and
-// every node's store is below limit times the reference, and returns what they
-// are.
+// awaitSpace waits up to two minutes until the due versions are gone and every node's store is
+// below limit times the reference. It returns the measured ratios.
 func awaitSpace(t *testing.T, c *hawsertest.Cluster, due int, want uint64, limit float64) []float64 {
 	t.Helper()
 	ratios := make([]float64, c.Size())

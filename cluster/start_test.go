@@ -23,8 +23,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// A node that joined, and whose raft files are lost before it was ever started
-// again, refuses to start under its old id: it may have voted.
+// A node that has joined, and loses its Raft files before its first restart, refuses to start under
+// its old ID, because it may have voted.
 func TestNode_JoinedNodeDoesNotForgetItsVotes(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	joined := c.Join()
@@ -63,8 +63,8 @@ func TestOpen_FailureLeavesNothingRunning(t *testing.T) {
 	}
 }
 
-// Damage in the engine that only a read meets stops the node, and for good: it
-// neither votes nor serves with that directory again.
+// Engine damage that only a read detects halts the node permanently. It never votes or serves with
+// that directory again.
 func TestNode_DamagedEngineIsQuarantined(t *testing.T) {
 	testutil.Long(t)
 	c := hawsertest.StartCluster(t, 1)
@@ -86,7 +86,7 @@ func TestNode_DamagedEngineIsQuarantined(t *testing.T) {
 	go func() {
 		select {
 		case <-stopped:
-			cancel() // nobody answers any more
+			cancel() // the node no longer answers
 		case <-ctx.Done():
 		}
 	}()
@@ -101,7 +101,7 @@ func TestNode_DamagedEngineIsQuarantined(t *testing.T) {
 		t.Fatal("the node did not stop itself")
 	}
 	c.Kill(0)
-	// An engine that failed stays open until its process ends, under its name.
+	// A failed engine stays open under its path until the process ends.
 	moved := c.Config(0)
 	moved.DataDir = dir + "-moved"
 	if err := os.Rename(dir, moved.DataDir); err != nil {
@@ -139,8 +139,7 @@ func damageLargestTable(t *testing.T, dir string) {
 	}
 }
 
-// A node that stopped itself says so to whoever calls it, and not that it
-// waits for a cluster.
+// A halted node reports the halt to callers, and does not claim to be waiting for a cluster.
 func TestNode_HaltedNodeReportsIt(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	cluster.Halt(c.Node(0), errors.New("the disk is gone"))

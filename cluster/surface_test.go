@@ -35,8 +35,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Garbage on every port, and connections that say nothing, change nothing:
-// the node goes on serving and does not stop itself.
+// Garbage and silent connections on every port change nothing: the node keeps serving and does not
+// halt.
 func TestNode_GarbageOnEveryPort(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	n := c.Node(0)
@@ -77,8 +77,8 @@ func TestNode_GarbageOnEveryPort(t *testing.T) {
 	}
 }
 
-// Whoever holds connections to the HTTP port open does not use up the file
-// descriptors that the log and the engine need: the node closes idle ones for new ones.
+// Open connections to the HTTP port cannot use up the file descriptors that the log and the engine
+// need, because the node evicts idle connections for new ones.
 func TestNode_HTTPConnectionsAreBounded(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	const beyond = 100
@@ -97,7 +97,7 @@ func TestNode_HTTPConnectionsAreBounded(t *testing.T) {
 			closed <- struct{}{}
 		}()
 	}
-	late := time.After(45 * time.Second) // before the time for idle connections is over
+	late := time.After(45 * time.Second) // shorter than the idle timeout
 	for i := range beyond {
 		select {
 		case <-closed:
@@ -107,8 +107,7 @@ func TestNode_HTTPConnectionsAreBounded(t *testing.T) {
 	}
 }
 
-// A cluster without room refuses to grow, with a clear error, and still reads
-// and deletes.
+// A cluster without free space refuses to grow, with a clear error, and still reads and deletes.
 func TestNode_StorageFull(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	a := c.Client().Agent("a")
@@ -136,8 +135,8 @@ func TestNode_StorageFull(t *testing.T) {
 	}
 }
 
-// With a certificate the client port speaks TLS only. A renewed one is taken up, and one
-// that makes no sense is not.
+// With a certificate the client port accepts only TLS. The node applies a renewed certificate, and
+// ignores an invalid one.
 func TestNode_ClientTLS(t *testing.T) {
 	dir := t.TempDir()
 	certificate, key, pool := selfSigned(t, dir)
@@ -178,8 +177,7 @@ func TestNode_ClientTLS(t *testing.T) {
 	}
 }
 
-// The probes tell what they promise: the process works, the node can take
-// calls, and gRPC's own health service says the same.
+// The probes correctly report health and readiness, and the gRPC health service agrees with them.
 func TestNode_Probes(t *testing.T) {
 	c := hawsertest.StartCluster(t, 3)
 	get := func(i int, path string) (int, string) {
@@ -243,7 +241,7 @@ func TestNode_Probes(t *testing.T) {
 	}
 }
 
-// selfSigned writes a certificate for loopback and returns who trusts it.
+// selfSigned writes a certificate for loopback, and returns its files and a pool that trusts it.
 func selfSigned(t *testing.T, dir string) (certFile, keyFile string, pool *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

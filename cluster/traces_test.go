@@ -18,16 +18,15 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Real agent histories are saved through a cluster while its leader is killed
-// in the middle of each, and every version comes back, from another node, with
-// the same SHA-256. It runs where the histories are: a folder with steps.py,
-// named by HAWSER_TRACES (default ../shared/traces beside the project).
+// Real agent histories are saved through a cluster whose leader is killed in the middle of each
+// history. Every version is then restored from another node with the same SHA-256. The test needs a
+// directory with steps.py, named by HAWSER_TRACES (default ../shared/traces beside the project).
 func TestTraces_RealHistoriesSurviveTheLeader(t *testing.T) {
 	t.Parallel()
 	histories := realHistories(t)
 	c := hawsertest.StartCluster(t, 3)
-	// Patient: a megabyte takes its time where a race detector and other tests
-	// share two cores.
+	// Use a long timeout: a megabyte is slow when the race detector and other tests share two
+	// cores.
 	writer, err := client.Dial(client.Config{Endpoints: []string{c.Endpoint(0), c.Endpoint(1), c.Endpoint(2)}, RequestTimeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +64,7 @@ func saveHistory(t *testing.T, c *hawsertest.Cluster, writer *client.Client, nam
 	killed := -1
 	defer func() {
 		if killed >= 0 {
-			c.Restart(killed) // also after a failure, which would be the next history's too
+			c.Restart(killed) // also after a failure, or the next history would fail too
 		}
 	}()
 	var sums []hawser.Hash
@@ -85,7 +84,7 @@ func saveHistory(t *testing.T, c *hawsertest.Cluster, writer *client.Client, nam
 	return sums
 }
 
-// realHistories makes the states of the histories and returns their folders.
+// realHistories generates the states of the histories and returns their directories.
 func realHistories(t *testing.T) []string {
 	t.Helper()
 	traces := os.Getenv("HAWSER_TRACES")

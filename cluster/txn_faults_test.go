@@ -23,12 +23,12 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// killer kills the leader once a transaction has so many votes, and keeps the
-// answer to the last of them.
+// killer kills the leader once a transaction has a given number of votes, and withholds the
+// response to the last vote.
 type killer struct {
 	cluster *hawsertest.Cluster
 	after   int
-	// killed is closed once the leader is dead; node is which it was.
+	// killed is closed once the leader is dead, and node is its index.
 	killed chan struct{}
 	node   int
 
@@ -41,7 +41,7 @@ func (k *killer) kill() {
 	close(k.killed)
 }
 
-// intercept counts the votes that were taken.
+// intercept counts the accepted votes.
 func (k *killer) intercept(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	err := invoke(ctx, method, req, reply, cc, opts...)
 	if save, ok := req.(*hawserv1.SaveRequest); !ok || save.GetVote() == nil || err != nil {
@@ -56,11 +56,10 @@ func (k *killer) intercept(ctx context.Context, method string, req, reply any, c
 	return status.Error(codes.Unavailable, "the node died before it answered")
 }
 
-// Claim (F41): whenever the leader dies, which is the coordinator, a transaction is
-// decided exactly once: before it is begun, after each number of votes, and after
-// the last one, of which nobody got the answer. Until the decision nothing that is
-// staged can be seen. Method: the votes after the one that is the leader's last wait
-// for its death.
+// Claim (F41): a transaction is decided exactly once whenever the leader, which coordinates it,
+// dies: before the transaction begins, after each number of votes, and after the last vote if its
+// response is lost. No staged state is visible before the decision. Method: the votes after the
+// leader's last one wait for its death.
 func TestTransact_CoordinatorDies(t *testing.T) {
 	testutil.Medium(t)
 	for after := range 4 {

@@ -15,9 +15,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a participant with something to do elsewhere is told what was decided after the
-// transaction is over, too: its database may have failed over to an older copy. Its id is free
-// for another transaction all the same.
+// Claim: a participant with external work can learn the decision even after the transaction has
+// finished, because its database may have failed over to an older copy. The ID is still free for
+// another transaction.
 func TestTxnOf_RemembersFinishedTransactions(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

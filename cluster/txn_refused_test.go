@@ -23,7 +23,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// voter begins transactions and votes without a client, and so may vote wrongly.
+// voter begins transactions and votes without the client library, so it can send invalid votes.
 type voter struct {
 	t    *testing.T
 	conn *grpc.ClientConn
@@ -47,7 +47,7 @@ func agentOf(name string) *hawserv1.Agent {
 	return &hawserv1.Agent{Namespace: hawser.DefaultNamespace, Name: name}
 }
 
-// begin begins a transaction and waits only for that.
+// begin begins a transaction and does not wait for the decision.
 func (v *voter) begin(id string, deadline time.Time, names ...string) {
 	v.t.Helper()
 	if err := v.tryBegin(id, deadline, names...); err != nil {
@@ -69,13 +69,13 @@ func (v *voter) tryBegin(id string, deadline time.Time, names ...string) error {
 	return err
 }
 
-// vote votes for the state as it is, or no.
+// vote votes yes with an unchanged state, or no.
 func (v *voter) vote(id, name string, yes bool, fence uint64) error {
 	_, err := hawserv1.NewTransactionsClient(v.conn).Vote(v.t.Context(), &hawserv1.VoteRequest{Id: txnOf(id), Agent: agentOf(name), Yes: yes, Fence: fence})
 	return wire.FromStatus(err)
 }
 
-// stage votes for a state that is made from version 1.
+// stage votes yes with a new state that is based on version 1.
 func (v *voter) stage(id, name, state string, fence uint64) error {
 	nonce, sum, head := hawser.NewNonce(), sha256.Sum256([]byte(state)), uint64(1)
 	_, err := hawserv1.NewStateClient(v.conn).Save(v.t.Context(), &hawserv1.SaveRequest{
@@ -85,9 +85,9 @@ func (v *voter) stage(id, name, state string, fence uint64) error {
 	return wire.FromStatus(err)
 }
 
-// Claim: a transaction that makes no sense is not begun, and a vote that does not
-// count changes nothing, each with an error that says why. Method: transactions by
-// the client; votes by hand, as a participant that is wrong about itself sends them.
+// Claim: an invalid transaction does not begin, and an invalid vote changes nothing. Both fail with
+// an error that names the problem. Method: transactions use the client, and votes are built by
+// hand, as a confused participant would send them.
 func TestTransact_BadInput(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -139,7 +139,7 @@ func TestTransact_BadInput(t *testing.T) {
 	for _, s := range []struct {
 		what string
 		vote func() error
-		want error // nil: it is taken
+		want error // nil if the vote is accepted
 	}{
 		{"of somebody who is no participant", func() error { return v.vote("first", "stranger", true, 0) }, hawser.ErrInvalid},
 		{"from an old epoch", func() error { return v.vote("first", "a", true, old) }, hawser.ErrFenced},

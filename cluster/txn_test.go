@@ -23,8 +23,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// attend has a participant take part for an agent that it claims, until the test
-// ends.
+// attend claims an agent and runs a participant for it until the test ends.
 func attend(t *testing.T, c *client.Client, name string, p client.Participant) *client.Claim {
 	t.Helper()
 	own, err := c.Agent(name).Claim(t.Context(), client.TTL(time.Minute))
@@ -52,9 +51,9 @@ func tasks(names ...string) (tasks []client.TxnTask) {
 	return tasks
 }
 
-// Claim: what all vote for becomes a version of each at one revision, and each
-// is told; what one votes against leaves nothing, and all who promised something
-// undo it. Large states and small ones, with and without a state before.
+// Claim: if all vote yes, each agent gets a new version at one revision and is notified. If one
+// votes no, nothing is saved and all prepared participants undo their work. This holds for large
+// and small states, with and without an earlier state.
 func TestTransact_CommitsOrAborts(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3).Client()
@@ -111,7 +110,7 @@ func TestTransact_CommitsOrAborts(t *testing.T) {
 			if revisions[0] != revisions[1] || revisions[0] != info.Revision {
 				t.Errorf("revisions %v, decided at %d", revisions, info.Revision)
 			}
-			if i == 1 { // the handles go on from what the transaction made
+			if i == 1 { // the handles continue from the transaction's versions
 				for name, own := range owns {
 					waitFor(t, name+" goes on", func() bool {
 						return own.Agent().Head() == info.Participants[map[string]int{"a": 0, "b": 1}[name]].Version
@@ -167,9 +166,9 @@ func TestTransact_CrossingCommit(t *testing.T) {
 	})
 }
 
-// Claim: a transaction that a participant does not answer is aborted at its
-// deadline, and told so within two seconds, also over the loss of the leader; the
-// agent that had voted is free then.
+// Claim: a transaction with an unresponsive participant is aborted at its deadline, and the abort
+// is reported within two seconds, even across a loss of the leader. The agent that had voted is
+// then free.
 func TestTransact_DeadlineFreesWhoVoted(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -193,8 +192,8 @@ func TestTransact_DeadlineFreesWhoVoted(t *testing.T) {
 	})
 }
 
-// Claim: from the yes to the decision the agent takes no other write; an
-// initiator that decides itself commits or aborts.
+// Claim: between its yes vote and the decision, an agent accepts no other write. An initiator that
+// decides manually can commit or abort.
 func TestTransact_ManualLocksUntilDecided(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1).Client()
@@ -221,10 +220,9 @@ func TestTransact_ManualLocksUntilDecided(t *testing.T) {
 	}
 }
 
-// Claim: who has voted yes is never told to undo it because the decision came
-// before the answer to the vote; it is told to commit, once, and goes on from what
-// it has staged. Method: the answers to votes are held back until the client gives
-// them up.
+// Claim: a participant that voted yes is never asked to undo just because the decision arrived
+// before the response to its vote. It is asked to commit, once, and continues from its staged
+// state. Method: responses to votes are withheld until the client gives up on them.
 func TestTransact_DecisionBeforeTheAnswerToTheVote(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -284,8 +282,8 @@ func TestTransact_DecisionBeforeTheAnswerToTheVote(t *testing.T) {
 	})
 }
 
-// Claim: what became of a prepared id is told for one of this generation, and is
-// in doubt for another one.
+// Claim: the outcome of a prepared ID is reported for this generation of the cluster, and is in
+// doubt for another generation.
 func TestTxnOf_KnowsItsGeneration(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1).Client()
@@ -312,8 +310,8 @@ func TestTxnOf_KnowsItsGeneration(t *testing.T) {
 	}
 }
 
-// awaitDone waits until all participants know how a transaction ended. Past its deadline
-// it is forgotten then.
+// awaitDone waits until all participants know the outcome of a transaction. After that, the
+// transaction is forgotten once its deadline has passed.
 func awaitDone(t *testing.T, c *client.Client, id string) {
 	t.Helper()
 	waitFor(t, id+" is done", func() bool {
@@ -322,7 +320,7 @@ func awaitDone(t *testing.T, c *client.Client, id string) {
 	})
 }
 
-// waitFor polls until it is so.
+// waitFor polls until ok returns true.
 func waitFor(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(2 * time.Minute); !ok(); time.Sleep(5 * time.Millisecond) {
@@ -332,9 +330,9 @@ func waitFor(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// Claim: the same id, participants and deadline are the same transaction, from
-// whichever process, while it runs and when it is over; past the deadline nothing
-// is begun, and another deadline is another transaction.
+// Claim: the same ID, participants and deadline identify the same transaction from any process,
+// while it runs and after it has ended. Nothing begins after the deadline, and a different deadline
+// means a different transaction.
 func TestTransact_JoinedByIDAndDeadline(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -369,8 +367,8 @@ func TestTransact_JoinedByIDAndDeadline(t *testing.T) {
 	}
 }
 
-// Claim: whoever began a transaction that runs out of time is told that it was aborted,
-// though its record may be gone before anybody has looked.
+// Claim: the initiator of a transaction that times out learns that it was aborted, even if its
+// record is removed before the initiator checks.
 func TestTransact_RunsOutOfTime(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3).Client()

@@ -13,8 +13,9 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: a deleted agent comes back as it was and goes on, unless it was deleted for good. If a new
-// agent has its name, its versions come back before those of the new one.
+// Claim: a deleted agent can be restored unchanged and used again, unless it was deleted
+// permanently. If a new agent has its name, its versions are restored before those of the new
+// agent.
 func TestUndelete(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1).Client()
@@ -24,7 +25,7 @@ func TestUndelete(t *testing.T) {
 	})
 	ctx := t.Context()
 	a := c.Agent("a")
-	for i := range 70 { // more than the window of requests that are recognised
+	for i := range 70 { // more than the window in which retries are recognized
 		if _, err := a.Save(ctx, fmt.Append(nil, "state ", i)); err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +49,7 @@ func TestUndelete(t *testing.T) {
 			t.Errorf("version %d: %q %v", number, got.State, err)
 		}
 	}
-	if v, err := a.Save(ctx, []byte("goes on")); err != nil || v.Number != 72 { // the delete has taken 71
+	if v, err := a.Save(ctx, []byte("goes on")); err != nil || v.Number != 72 { // the delete used number 71
 		t.Errorf("%+v %v", v, err)
 	}
 
@@ -67,7 +68,7 @@ func TestUndelete(t *testing.T) {
 	if err := c.Agent("a").Delete(ctx); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // it can be purged when it is deleted already, and when nobody can bring it back
+	for range 2 { // purging works on a deleted agent, and also on one that can no longer be restored
 		if err := c.Agent("a").Delete(ctx, client.Purge()); err != nil {
 			t.Fatal(err)
 		}

@@ -47,8 +47,9 @@ func pages(t *testing.T, conn *grpc.ClientConn, method string, m protoreflect.Me
 	}
 }
 
-// Claim: every list of a namespace shows a reader of parts what an administrator sees of these parts, in the same
-// order, and no other name, not even in a page token. Method: every call that has a namespace and pages.
+// Claim: every list of a namespace shows a caller with partial access exactly what an administrator
+// sees of those parts, in the same order. It reveals no other name, not even in a page token.
+// Method: every call that has a namespace and pages.
 func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 	c, ctx := hawsertest.StartCluster(t, 1), t.Context()
 	root := guarded(t, c)
@@ -91,7 +92,7 @@ func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 		var want []string
 		c.Eventually(row.Action+" shows the administrator the agents", func() error {
 			text, err := pages(t, all, row.Method, m, 100)
-			if want = names(text); err == nil && len(want) != 4 && row.Action != "list-findings" { // which has none, but pages by agent
+			if want = names(text); err == nil && len(want) != 4 && row.Action != "list-findings" { // list-findings has no results here, but pages by agent
 				err = errors.New(text)
 			}
 			return err
@@ -112,7 +113,8 @@ func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 	}
 }
 
-// Claim: a watch of a namespace tells a reader of a part what happens in that part, and nothing else.
+// Claim: a watch of a namespace shows a caller with partial access only the events of the part that
+// it may read.
 func TestAccess_WatchShowsTheCallersParts(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	admin := as(t, c, 0, guarded(t, c))

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// blocking answers a health check when it is told to.
+// blocking answers a health check only after leave is closed.
 type blocking struct {
 	grpc_health_v1.UnimplementedHealthServer
 	entered, leave chan struct{}
@@ -61,9 +61,9 @@ func waitForCalls(t *testing.T, a *Admission, calls int64) {
 	}
 }
 
-// Calls above the limit are refused as overloaded, with the code that clients
-// back off on; a call counts until it is answered, given up or cut off, and
-// half-sent calls, which no handler ever sees, count too.
+// Calls above the limit are refused as overloaded, the code on which clients back off. A call
+// counts until it is answered, canceled or disconnected. Half-sent calls, which no handler ever
+// sees, also count.
 func TestAdmission_BoundsCallsUnderWay(t *testing.T) {
 	a := &Admission{limit: 2, firstMessageTimeout: time.Minute}
 	b := &blocking{entered: make(chan struct{}, 8), leave: make(chan struct{})}
@@ -105,7 +105,7 @@ func TestAdmission_BoundsCallsUnderWay(t *testing.T) {
 	}
 }
 
-// stalled answers a restore when it is told to.
+// stalled answers a restore only after leave is closed.
 type stalled struct {
 	hawserv1.UnimplementedStateServer
 	entered, leave chan struct{}
@@ -120,7 +120,7 @@ func (s *stalled) Restore(_ *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 	return nil
 }
 
-// Streams count like other calls, until they end in one way or the other.
+// Streams count like other calls until they finish or are canceled.
 func TestAdmission_CountsStreams(t *testing.T) {
 	a := &Admission{limit: 2, firstMessageTimeout: time.Minute}
 	s := &stalled{entered: make(chan struct{}, 8), leave: make(chan struct{})}
@@ -153,7 +153,7 @@ func TestAdmission_CountsStreams(t *testing.T) {
 	waitFor(0)
 }
 
-// watching is a Watch service whose streams stay.
+// watching is a Watch service whose streams stay open.
 type watching struct {
 	hawserv1.UnimplementedWatchServer
 	entered chan struct{}
@@ -165,8 +165,8 @@ func (w *watching) Watch(_ *hawserv1.WatchRequest, stream grpc.ServerStreamingSe
 	return nil
 }
 
-// Streams that stay are no calls once they have begun: any number of watchers,
-// up to a limit of their own, leaves the places for calls free.
+// Long-lived streams stop counting as calls once they have begun. Watches have a limit of their
+// own, and leave the slots for calls free.
 func TestAdmission_WatchesDoNotCountAsCalls(t *testing.T) {
 	a := &Admission{limit: 2, firstMessageTimeout: time.Minute}
 	w := &watching{entered: make(chan struct{}, 8)}
@@ -205,8 +205,8 @@ func TestAdmission_WatchesDoNotCountAsCalls(t *testing.T) {
 	}
 }
 
-// Calls of which no message ever comes do not keep their places, unary ones and
-// streams; one whose message came keeps its place for as long as it takes.
+// Unary calls and streams whose first message never arrives lose their slots. A call whose message
+// has arrived keeps its slot until it ends.
 func TestAdmission_HeadersAlone(t *testing.T) {
 	a := &Admission{limit: 3, firstMessageTimeout: 100 * time.Millisecond}
 	b := &blocking{entered: make(chan struct{}, 8), leave: make(chan struct{})}
@@ -232,14 +232,14 @@ func TestAdmission_HeadersAlone(t *testing.T) {
 			t.Fatalf("%s, of which only the headers were sent, ended with %v", method, err)
 		}
 	}
-	waitForCalls(t, a, 1) // the one that is there
+	waitForCalls(t, a, 1) // the complete call
 	close(b.leave)
 	if err := <-whole; err != nil {
 		t.Fatalf("the call that was sent whole: %v", err)
 	}
 }
 
-// Calls in an exchange have places of their own. A restore takes several of them, and a transaction
+// Multiplexed calls have slots of their own. A restore takes several of them, and a transaction
 // that waits for its participants takes none.
 func TestAdmission_CallsInExchanges(t *testing.T) {
 	a := &Admission{shortLimit: 1}
@@ -266,7 +266,7 @@ func TestAdmission_CallsInExchanges(t *testing.T) {
 	}
 }
 
-// Claim: one identity cannot take all streams that stay.
+// Claim: one identity cannot take all long-lived streams.
 func TestAdmission_SharesStreams(t *testing.T) {
 	shares, info := (&Admission{}).FairShare(), &grpc.StreamServerInfo{FullMethod: hawserv1.Coordination_KeepAlive_FullMethodName}
 	open := func(identity string, meanwhile func() error) error {

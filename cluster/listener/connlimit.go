@@ -26,8 +26,8 @@ const (
 	// spareSlots is the number of connections that are accepted beyond the limit, for operators'
 	// calls.
 	spareSlots = 32
-	// minIdleToEvict is how long a connection must have had no call before it may be evicted. An
-	// evicted client reconnects with its next call.
+	// minIdleToEvict is the time without a call after which a connection may be evicted. An evicted
+	// client reconnects with its next call.
 	minIdleToEvict = 10 * time.Second
 )
 

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// describing answers every question for the status.
+// describing answers every Status call.
 type describing struct {
 	hawserv1.UnimplementedClusterServer
 }
@@ -30,8 +30,8 @@ func (describing) Status(context.Context, *hawserv1.StatusRequest) (*hawserv1.St
 	return &hawserv1.StatusResponse{}, nil
 }
 
-// serveClients serves at most so many clients until the test ends. What it
-// returns connects one more.
+// serveClients serves at most limit clients until the test ends. The returned function connects
+// another client.
 func serveClients(t *testing.T, limit int) (*ConnLimiter, *stalled, func() *grpc.ClientConn) {
 	t.Helper()
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
@@ -79,9 +79,9 @@ func askStatus(t *testing.T, conn *grpc.ClientConn) {
 	}
 }
 
-// While all clients work, one more is told at once why it cannot, with a code
-// that sends it to another node; an operator gets in, however many such clients
-// there are. Once a client is idle the next call is taken.
+// While all clients are busy, another client is refused at once, with a code that sends it to
+// another node. An operator still gets in, however many clients are refused. Once a client is idle,
+// the next call is accepted.
 func TestConnLimiter_OneTooMany(t *testing.T) {
 	l, s, connect := serveClients(t, 2)
 	working := []grpc.ServerStreamingClient[hawserv1.RestoreResponse]{work(t, connect()), work(t, connect())}
@@ -118,7 +118,7 @@ func TestConnLimiter_OneTooMany(t *testing.T) {
 	}
 }
 
-// age makes all connections look as if nothing had been called for a while.
+// age makes all connections appear idle for long enough to be evicted.
 func age(l *ConnLimiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -127,8 +127,8 @@ func age(l *ConnLimiter) {
 	}
 }
 
-// A new client takes the place of the one that has been idle for the longest
-// time, which gets in again by itself with its next call.
+// A new client evicts the client that has been idle the longest. The evicted client reconnects with
+// its next call.
 func TestConnLimiter_EvictsIdleConnections(t *testing.T) {
 	l, _, connect := serveClients(t, 3)
 	conns := make([]*grpc.ClientConn, 10)
@@ -137,8 +137,8 @@ func TestConnLimiter_EvictsIdleConnections(t *testing.T) {
 	}
 	for range 3 {
 		for _, conn := range conns {
-			// A call that is written before the client sees the end of its connection
-			// fails, and package client repeats it. This is about the calls after that.
+			// A call that is written before the client notices the closed connection fails, and
+			// package client retries it. This test covers the calls after that.
 			conn.WaitForStateChange(t.Context(), connectivity.Ready)
 			askStatus(t, conn)
 			age(l)

@@ -27,12 +27,13 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// lastDay returns a lifetime of 90 days, of which one is left.
+// lastDay returns a validity period of 90 days that ends in one day.
 func lastDay() condition.Lifetime {
 	return condition.Lifetime{Begins: time.Now().Add(-89 * 24 * time.Hour), Ends: time.Now().Add(24 * time.Hour)}
 }
 
-// triggers brings each condition about: about is the member concerned, "" for the cluster.
+// triggers maps each condition to a change of the snapshot that causes it. about is the affected
+// member, or "" for the cluster.
 var triggers = map[string]struct {
 	hurt        func(*monitor.Snapshot)
 	about, text string
@@ -72,15 +73,15 @@ var triggers = map[string]struct {
 	"secret-file-ignored": {func(s *monitor.Snapshot) { s.SecretIgnored = "it is empty" }, "n1", "it is empty"},
 }
 
-// reports is all that a node says of what hurts: lines of its log, notes of its status, and
-// the conditions whose metric is not 0.
+// reports holds everything that a node reports about conditions: its log, its status notes, and the
+// conditions whose metric is not 0.
 type reports struct {
 	log            bytes.Buffer
 	notes, metrics []string
 }
 
-// follow has a board judge for so long, once a second, what a node sees, and reads what is
-// told of it then.
+// follow evaluates a mutated snapshot once per second for the given duration, and then collects the
+// reports.
 func (told *reports) follow(t *testing.T, board *condition.Board, status *service.Service, lasting time.Duration, mutate func(*monitor.Snapshot)) {
 	t.Helper()
 	for ; lasting > 0; lasting -= time.Second {
@@ -107,8 +108,8 @@ func (told *reports) follow(t *testing.T, board *condition.Board, status *servic
 	}
 }
 
-// Each condition is told once it has held for as long as the table says: by a line of the
-// log, a note of the status and a metric. It is told no more once it has gone.
+// Each condition is reported once it has lasted for its delay in the table: in the log, in the
+// status and as a metric. The reports stop when the condition ends.
 func TestConditions_EachComesAndGoes(t *testing.T) {
 	testutil.Long(t)
 	machine, err := fsm.Open(t.TempDir(), fsm.Options{})

@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// savedBy is a save of so many bytes as the machine answers it.
+// savedBy returns the state machine's result for a save of the given size.
 func savedBy(name string, bytes int64) fsm.Applied {
 	id := hawser.AgentID{Namespace: "default", Name: name}
 	return fsm.Applied{Results: []fsm.Result{{
@@ -46,8 +46,8 @@ func rates(t *testing.T, b *HotAgents, name string) map[string]float64 {
 	return found
 }
 
-// Among 20,000 agents that save once, those ten are named that save often, and the one that
-// saves much, at their rates; and nobody is two minutes after the last save.
+// Among 20,000 agents that save once, the metrics name the ten that save often and the one that
+// saves the most bytes, with their rates. Two minutes after the last save they name no agent.
 func TestHotAgents_NamesTheBusiest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewHotAgents()

@@ -306,8 +306,7 @@ func clocksApart(s *Snapshot) (found []condition.Finding) {
 	return found
 }
 
-// maxTimeAhead is how far the cluster's time may be ahead of the voters' clocks before that is
-// reported.
+// maxTimeAhead is the largest tolerated lead of the cluster's time over the voters' clocks.
 const maxTimeAhead = 10 * time.Minute
 
 // timeAhead reports that the cluster's time is ahead of the clocks of most voters. This happens

@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/policy"
 )
 
-// Conditions begin and end where the table says, and a node of which nothing is known
-// hurts nobody.
+// Conditions begin and end at their documented thresholds, and missing information raises no
+// condition.
 func TestConditions_AtTheirBounds(t *testing.T) {
 	const day = 24 * time.Hour
 	ending := func(in time.Duration) func(*Snapshot) {
@@ -60,7 +60,8 @@ func TestConditions_AtTheirBounds(t *testing.T) {
 	}
 }
 
-// Claim: when clocks or secrets differ, the members that differ from the majority are named, whoever leads or looks.
+// Claim: when clocks or secrets differ, the findings name the members that differ from the
+// majority, regardless of which node leads or checks.
 func TestConditions_BlameTheMinority(t *testing.T) {
 	cutOff := func(s *Snapshot) { s.Leads, s.Leader, s.SecretRefusedBy = false, "", []string{"n2", "n3"} }
 	clocks := func(n2, n3 time.Duration) func(*Snapshot) {
@@ -94,8 +95,8 @@ func TestConditions_BlameTheMinority(t *testing.T) {
 	}
 }
 
-// What a node without a leader says leads on: to missing voters, to new addresses, and to an
-// recovery only where no majority is left.
+// The advice of a node without a leader points to missing voters and to new addresses. It suggests
+// a recovery only if no majority is left.
 func TestWithoutLeader(t *testing.T) {
 	for name, test := range map[string]struct {
 		voters       int
@@ -113,8 +114,8 @@ func TestWithoutLeader(t *testing.T) {
 	}
 }
 
-// One clock that is behind, the leader's too, does not make the cluster's time look ahead. The clock of
-// a single voter does.
+// One slow clock, even the leader's, does not make the cluster's time appear ahead. In a cluster
+// with a single voter it does.
 func TestTimeAhead_FollowsTheMajority(t *testing.T) {
 	for name, test := range map[string]struct {
 		hurt func(*Snapshot)
@@ -134,7 +135,7 @@ func TestTimeAhead_FollowsTheMajority(t *testing.T) {
 	}
 }
 
-// sound returns what a leader of three sees while nothing hurts.
+// HealthySnapshot returns the snapshot of a leader of three nodes without any condition.
 func HealthySnapshot() *Snapshot {
 	now := time.Now()
 	other := func(id string) Member {

@@ -39,8 +39,8 @@ func saves(points []*hawserv1.TrendPoint) string {
 	return fmt.Sprint(counts)
 }
 
-// Claim: a Recorder counts acknowledged saves by steps. A crash loses only the open step, a stop
-// loses nothing, and a day is all that is kept.
+// Claim: a Recorder counts acknowledged saves per step. A crash loses only the current step, a
+// graceful stop loses nothing, and only one day is kept.
 func TestRecorder_KeepsADay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -77,7 +77,7 @@ func TestRecorder_KeepsADay(t *testing.T) {
 	})
 }
 
-// Claim: a file that is damaged or cannot be written costs a warning, and the Recorder goes on.
+// Claim: a damaged or unwritable file causes a warning, and the Recorder continues.
 func TestRecorder_BadFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "trend")
 	if err := os.WriteFile(path, []byte("\xff\xff"), 0o600); err != nil {
@@ -96,7 +96,8 @@ func TestRecorder_BadFile(t *testing.T) {
 	})
 }
 
-// Claim: the points of several nodes add up their saves, and show the worst node otherwise.
+// Claim: merging the points of several nodes adds up their saves, and takes the worst value of the
+// other fields.
 func TestMerge_WorstNode(t *testing.T) {
 	now := time.Now().Unix()
 	got := monitor.Merge(

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// Claim: the level rises by itself only if every member answers, knows it and holds nothing. The
-// operator's command passes over holds, and over nothing else.
+// Claim: the level rises automatically only if every member responds, supports the level and has no
+// hold. The operator's command overrides holds, and nothing else.
 func TestUpgrade_Due(t *testing.T) {
 	const old = fsm.MaxLevel - 1
 	for name, test := range map[string]struct {
@@ -40,7 +40,8 @@ func TestUpgrade_Due(t *testing.T) {
 	}
 }
 
-// Claim: the id of a cluster tells whether it is new, so that a leader which has just joined keeps the hold too.
+// Claim: a cluster's ID shows whether it is new, so a leader that has just joined also keeps the
+// hold.
 func TestUpgrade_ReleaseIfNew(t *testing.T) {
 	testutil.Medium(t)
 	for _, test := range []struct {
