@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// endpoint resolves host:port to one IP address and port. memberlist itself
-// binds every interface when it is given a host name.
+// endpoint resolves host:port to one IP address and port. Given a host name, memberlist would bind
+// every interface.
 func endpoint(ctx context.Context, what, addr string) (netip.AddrPort, error) {
 	bad := func(msg string, err error) (netip.AddrPort, error) {
 		return netip.AddrPort{}, &hawser.Error{Code: hawser.CodeInvalid, Op: what, Key: addr, Msg: msg, Err: err}
@@ -26,7 +26,7 @@ func endpoint(ctx context.Context, what, addr string) (netip.AddrPort, error) {
 	if err != nil {
 		return bad("port must be a number below 65536", nil)
 	}
-	if host == "" { // as for the other ports
+	if host == "" { // all interfaces, as for the node's other ports
 		return netip.AddrPortFrom(netip.IPv4Unspecified(), uint16(port)), nil
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
@@ -41,7 +41,7 @@ func endpoint(ctx context.Context, what, addr string) (netip.AddrPort, error) {
 	}
 	best := ips[0].Unmap()
 	for _, ip := range ips {
-		if ip.Unmap().Is4() { // one choice on every machine: IPv4 if there is one
+		if ip.Unmap().Is4() { // prefer IPv4, so that every machine picks the same address
 			best = ip.Unmap()
 			break
 		}
@@ -49,8 +49,7 @@ func endpoint(ctx context.Context, what, addr string) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(best, uint16(port)), nil
 }
 
-// advertised returns what others are told, from the configured address and
-// the bound one.
+// advertised returns the address to advertise, based on the configuration and the bound address.
 func advertised(ctx context.Context, cfg *Config, bound netip.AddrPort) (netip.AddrPort, error) {
 	if cfg.AdvertiseAddr == "" {
 		if bound.Addr().IsUnspecified() {

@@ -18,16 +18,15 @@ import (
 )
 
 const (
-	// DefaultRejoinEvery is how often seeds that are not alive members are
-	// joined.
+	// DefaultRejoinEvery is the interval between attempts to join seeds that are not live members.
 	DefaultRejoinEvery = 10 * time.Second
-	// rejoinAlone is the same while this node knows no other alive member.
+	// rejoinAlone is the rejoin interval while this node knows no other live member.
 	rejoinAlone = time.Second
 	// streamTimeout bounds one TCP exchange.
 	streamTimeout = 2 * time.Second
-	// probeInterval is how often one of the others is probed, all by turns.
+	// probeInterval is the interval between probes. Members are probed one at a time, round-robin.
 	probeInterval = 200 * time.Millisecond
-	// updateTimeout bounds the wait until new metadata was sent to anybody.
+	// updateTimeout limits the wait for new metadata to be broadcast.
 	updateTimeout = time.Second
 
 	keySize = 32
@@ -40,37 +39,37 @@ type Config struct {
 	// BindAddr is the host:port to listen on, UDP and TCP; port 0 takes a
 	// free one.
 	BindAddr string
-	// AdvertiseAddr is the host:port that others are told; empty is the bound
-	// address. Port 0 is the bound port. A host name is resolved once.
+	// AdvertiseAddr is the host:port advertised to other nodes. Empty means the bound address, and
+	// port 0 means the bound port. A host name is resolved once.
 	AdvertiseAddr string
-	// Key encrypts everything, 32 bytes.
+	// Key is the 32-byte key that encrypts all traffic.
 	Key []byte
-	// OtherKey is nil, or a key that some nodes have instead of Key: those are heard,
-	// too. UseOther then says whether to speak with it; it is called for every message,
-	// from many goroutines. Nil never does.
+	// OtherKey is an optional second key, which some nodes use instead of Key. Messages encrypted
+	// with either key are accepted. UseOther reports whether to send with OtherKey. It is called
+	// concurrently for every message, and nil means never.
 	OtherKey []byte
 	UseOther func() bool
-	// ClusterLabel, at most 255 bytes, keeps clusters with one key apart:
-	// pools with different labels do not hear each other.
+	// ClusterLabel separates clusters that share a key: pools with different labels ignore each
+	// other. It is at most 255 bytes.
 	ClusterLabel string
-	// Meta is what the node says about itself at first.
+	// Meta is the node's initial metadata.
 	Meta Meta
-	// Seeds returns the gossip addresses to join, now and whenever it is
-	// called again; nil for none. The own address may be among them.
+	// Seeds returns the gossip addresses to join. It is called before each round of joins and may
+	// be nil. The result may include this node's address.
 	Seeds func() []string
 	// RejoinEvery is the interval of joins; zero is [DefaultRejoinEvery].
 	RejoinEvery time.Duration
-	// Ports opens the sockets; nil opens those of the machine.
+	// Ports opens the sockets. Nil uses the host's network.
 	Ports Ports
-	// Dial opens TCP connections; nil is that of a net.Dialer.
+	// Dial opens TCP connections. Nil uses a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Delivers reports whether a packet gets to an address; nil is always.
+	// Delivers reports whether to send a packet to address. Nil sends all packets.
 	Delivers func(address string) bool
-	// Logger gets a few lines a second at most; nil discards.
+	// Logger receives at most a few lines per second. Nil discards them.
 	Logger *slog.Logger
 }
 
-// validate returns all that is wrong with c, having filled in defaults.
+// validate fills in defaults and returns all configuration errors.
 func (c *Config) validate() error {
 	var errs []error
 	if c.ID == "" || len(c.ID) > 64 {
@@ -120,8 +119,8 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// library returns the configuration of memberlist. It detects a dead node in
-// about 0.75 s on average, 1.2 s at worst, with up to ten nodes.
+// memberlistConfig returns the memberlist configuration. With up to ten nodes, it detects a dead
+// node in about 0.75 s on average and 1.2 s at worst.
 func (c *Config) library(d *delegate) *memberlist.Config {
 	m := memberlist.DefaultLANConfig()
 	m.Name = c.ID
@@ -136,8 +135,8 @@ func (c *Config) library(d *delegate) *memberlist.Config {
 	m.GossipToTheDeadTime = 30 * time.Second
 	m.PushPullInterval = 2 * time.Second
 	m.TCPTimeout = streamTimeout
-	// A restarted node may come back on another address. Until it was found
-	// dead it is refused there; the next push and pull tries again.
+	// A restarted node may return on a different address. memberlist rejects the new address until
+	// it has declared the node dead, and the next push/pull retries.
 	m.DeadNodeReclaimTime = time.Millisecond
 	m.Logger = logging.Std(newThrottled(c.Logger.Handler()))
 	m.LogOutput = nil

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// delegate is what memberlist calls, partly under its node lock: every method
-// copies and returns.
+// delegate implements memberlist's callbacks. Some run under memberlist's node lock, so every
+// method only copies data and returns.
 type delegate struct {
 	table *table
 	log   *slog.Logger
@@ -21,7 +21,7 @@ type delegate struct {
 	mu      sync.Mutex // guards own, leaving and quietUntil
 	own     Meta
 	leaving bool
-	// quietUntil holds back further lines about conflicting names.
+	// quietUntil suppresses further warnings about conflicting IDs.
 	quietUntil time.Time
 }
 
@@ -33,23 +33,23 @@ var (
 	_ memberlist.PingDelegate     = (*delegate)(nil)
 )
 
-// set replaces the own metadata.
+// set replaces this node's metadata.
 func (d *delegate) set(m Meta) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.own = m
 }
 
-// setLeaving marks the own metadata for the rest of the pool's life, so that
-// others can tell leaving from dying: memberlist does not tell them.
+// setLeaving permanently marks this node's metadata as leaving. Other nodes need the mark to
+// distinguish a departure from a failure, which memberlist does not do.
 func (d *delegate) setLeaving() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.leaving = true
 }
 
-// NodeMeta implements memberlist.Delegate. memberlist panics above limit,
-// which maxMeta keeps away from.
+// NodeMeta implements memberlist.Delegate. memberlist panics if the result exceeds limit, but
+// maxMeta is below it.
 func (d *delegate) NodeMeta(limit int) []byte {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -92,8 +92,8 @@ func (*delegate) AckPayload() []byte { return nil }
 
 var errOtherCluster = errors.New("it belongs to another cluster")
 
-// NotifyAlive implements memberlist.AliveDelegate: it keeps nodes of another
-// cluster out. Metadata that cannot be read is no reason to.
+// NotifyAlive implements memberlist.AliveDelegate. It rejects nodes of another cluster, but accepts
+// nodes with unreadable metadata.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	theirs, _, err := decodeMeta(n.Meta)
 	if err != nil {

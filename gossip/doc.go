@@ -5,20 +5,20 @@
 // stopped answering.
 //
 // A [Pool] wraps hashicorp/memberlist with the settings that Hawser needs: encryption, one label
-// for each cluster, and fast probes (a silent node is declared dead in about a second). The pool
+// for each cluster, and fast probes (a silent node is declared dead in about one second). The pool
 // also periodically joins every seed that is not a live member, because memberlist forgets dead
 // nodes and never heals a long partition by itself.
 //
-// # What it is worth
+// # Guarantees
 //
-// Gossip is a hint and never an authority. Whoever holds the key can claim anything; messages
-// arrive late, out of order or not at all; two nodes may disagree. Gossip may trigger an election
-// and fill an address book. It never changes membership or data.
+// Gossip is only a hint. Any holder of the key can claim anything; messages arrive late, out of
+// order or not at all; and two nodes may disagree. Gossip may trigger an election and fill an
+// address book. It never changes membership or data.
 //
-// Members are alive, dead (stopped answering) or left (said good-bye). Memberlist suspects a member
-// for about 400 ms between a failed probe and declaring it dead. Callers cannot see that state, but
-// can judge for themselves from [Member.LastAnswer]. A limited number of dead and departed members
-// stay listed for a limited time.
+// Members are alive, dead (stopped answering) or left (announced their departure). memberlist
+// suspects a member for about 400 ms between a failed probe and declaring it dead. Callers cannot
+// see that state, but can use [Member.Answered] instead. A limited number of dead and departed
+// members stay listed for a limited time.
 //
 // # Events
 //
@@ -28,11 +28,11 @@
 //
 // # Goroutines and failure
 //
-// A Pool runs one goroutine that joins seeds, one that sends metadata, and one for each socket;
-// Close cancels their dials, and ends and joins them. memberlist's own goroutines end soon after
-// Close, but memberlist offers no way to join them. Garbage on the port is dropped and logged, at
-// most a few lines a second.
+// A Pool runs one goroutine that joins seeds, one that sends metadata, and one for each socket.
+// Close cancels their dials and waits for them to exit. memberlist's own goroutines exit soon after
+// Close, but memberlist offers no way to wait for them. Invalid traffic is dropped and logged, at
+// most a few lines per second.
 //
-// The package is an internal of the server, although Go can import it: its names may change with
-// any version. Its wire format is stable.
+// The package is internal to the server, although it can be imported: its API may change in any
+// version. Its wire format is stable.
 package gossip

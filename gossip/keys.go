@@ -12,17 +12,17 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// keys chooses which of two keys messages are encrypted with; both are heard.
+// keys selects which of two keys encrypts outgoing messages. Incoming messages may use either.
 type keys struct {
 	ring     *memberlist.Keyring
 	useOther func() bool
 
 	mu         sync.Mutex // guards all below, and changes of ring
 	key, other []byte     // other may be nil
-	used       []byte     // one of them
+	used       []byte     // key or other
 }
 
-// keyring returns the keys of memberlist, and who chooses between them.
+// keyring returns memberlist's keyring and the selector that manages it.
 func (c *Config) keyring() (*memberlist.Keyring, *keys, error) {
 	ring, err := memberlist.NewKeyring(nil, c.Key)
 	if err != nil {
@@ -32,7 +32,7 @@ func (c *Config) keyring() (*memberlist.Keyring, *keys, error) {
 	return ring, k, k.set(c.Key, c.OtherKey)
 }
 
-// choose has the next messages encrypted with the key that is asked for now.
+// choose selects the key for subsequent messages by calling useOther.
 func (k *keys) choose() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -66,8 +66,8 @@ func (k *keys) set(key, other []byte) error {
 	if err := errors.Join(installed(), k.chooseLocked()); err != nil {
 		return err
 	}
-	// All but the first, which is in use, from the end: the ring moves the keys behind the
-	// one that it removes while others read them.
+	// Remove every key except the first, which is in use. Go backward, because a removal shifts the
+	// later keys while other goroutines read them.
 	for _, old := range slices.Backward(k.ring.GetKeys()[1:]) {
 		if err := k.ring.RemoveKey(old); err != nil {
 			return err

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Claim: a pool with two keys hears both, and those who have one of them hear it as soon as
-// it is told to use that.
+// Claim: a pool with two keys accepts both, and a pool with only one of them accepts its messages
+// once it sends with that key.
 func TestPool_TwoKeys(t *testing.T) {
 	other := bytes.Repeat([]byte{8}, 32)
 	var useOther atomic.Bool
@@ -27,8 +27,8 @@ func TestPool_TwoKeys(t *testing.T) {
 	within(t, 20*time.Second, "so does the one with the first", func() bool { return sees(a, "a", "c") && sees(c, "a", "c") })
 }
 
-// Claim: the key of a running pool changes from one to another, by way of both, and nobody
-// is lost; whoever has kept the first one alone is not heard any longer.
+// Claim: a running pool rotates its key through a two-key phase without losing members. A node with
+// only the old key is then ignored.
 func TestPool_SetKeys(t *testing.T) {
 	first, next := bytes.Repeat([]byte{7}, 32), bytes.Repeat([]byte{8}, 32)
 	var useNext atomic.Bool
@@ -44,7 +44,7 @@ func TestPool_SetKeys(t *testing.T) {
 	}
 	set(a, first, next)
 	set(b, first, next)
-	useNext.Store(true) // a node was met that has the next one only
+	useNext.Store(true) // as if a node with only the next key had been seen
 	set(a, next, nil)
 	set(b, next, nil)
 	c := start(t, "c", seeded(a.Address()), func(c *Config) { c.Key = next })

@@ -10,12 +10,11 @@ import (
 	"time"
 )
 
-// maxLines is how many lines of memberlist are logged a second: anybody who
-// can send a packet can cause one.
+// maxLines limits memberlist's log lines per second, because any incoming packet can cause one.
 const maxLines = 10
 
-// throttled passes on a bounded number of records a second, as warnings at
-// most: nothing in gossip is an error of this node.
+// throttled is a rate-limited log handler. It caps the level at warning, because gossip problems
+// are not errors of this node.
 type throttled struct {
 	slog.Handler
 	budget *budget
@@ -29,8 +28,8 @@ type budget struct {
 	suppressed int
 }
 
-// take reports whether one more may pass at now, and how many did not in the
-// second before.
+// take reports whether another record may be logged at now. At the start of a new window, it also
+// returns the number of records suppressed in the previous one.
 func (b *budget) take(now time.Time) (ok bool, suppressed int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -61,8 +60,8 @@ func (t *throttled) Handle(ctx context.Context, r slog.Record) error {
 	return t.Handler.Handle(ctx, r)
 }
 
-// until passes records on until it is closed: goroutines of memberlist outlive its shutdown
-// for a moment.
+// gatedHandler forwards records until its gate is closed. memberlist's goroutines can log briefly
+// after its shutdown.
 type until struct {
 	slog.Handler
 	gate *gate
@@ -91,7 +90,7 @@ func (u until) WithAttrs(attrs []slog.Attr) slog.Handler {
 // WithGroup implements slog.Handler.
 func (u until) WithGroup(name string) slog.Handler { return until{u.Handler.WithGroup(name), u.gate} }
 
-// close ends the log. Nothing is written to it afterwards.
+// close discards all later records.
 func (g *gate) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

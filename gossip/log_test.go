@@ -10,8 +10,7 @@ import (
 	"testing"
 )
 
-// Claim: after the end of a pool nothing is written to the logger that it was given, not
-// from one that was derived earlier either.
+// Claim: a closed pool writes nothing to its logger, even through derived loggers.
 func TestUntil_Ends(t *testing.T) {
 	var out bytes.Buffer
 	g := &gate{}

@@ -13,19 +13,19 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Liveness is what gossip thinks of a member.
+// Liveness is a member's state according to gossip.
 type Liveness uint8
 
 const (
-	// Alive answers probes, as far as known.
+	// Alive means that the member is believed to answer probes.
 	Alive Liveness = iota + 1
-	// Dead stopped answering without a good-bye.
+	// Dead means that the member stopped answering without announcing a departure.
 	Dead
-	// Left said good-bye.
+	// Left means that the member announced its departure.
 	Left
 )
 
-// String returns the liveness in words.
+// String returns the name of the state.
 func (l Liveness) String() string {
 	switch l {
 	case Alive:
@@ -45,31 +45,30 @@ type Member struct {
 	Liveness Liveness
 	// Since is when Liveness last changed, by this node's clock.
 	Since time.Time
-	// GossipAddress is where the node gossips (host:port).
+	// GossipAddress is the node's gossip host:port.
 	GossipAddress string
-	// Meta is what the node last said about itself. MetaKnown is false, and
-	// Meta zero, when this binary cannot read it.
+	// Meta is the node's latest metadata. If this binary cannot decode it, MetaKnown is false and
+	// Meta is zero.
 	Meta      Meta
 	MetaKnown bool
-	// Answered is about what part of the last ten probes of this node it has
-	// answered directly and in time, from 0 to 1; of fewer when it has not been alive
-	// for so long, and 1 at first, for this node itself, and for one that is gone. A node that is short of processor probes less,
-	// and then all have answered less.
+	// Answered estimates the fraction, from 0 to 1, of this node's last ten probes that the member
+	// answered directly and in time. It uses fewer probes for a member that recently became alive.
+	// It is 1 for a new, dead or departed member and for this node itself. If this node is short of
+	// CPU, it probes less often and the value drops for all members.
 	Answered float64
 }
 
-// answeredOf is how many probes Answered looks back at, answeredOfLeast the fewest
-// that say something.
+// probeWindow is the number of probes that Answered covers. minProbes is the minimum for a
+// meaningful estimate.
 const answeredOf, answeredOfLeast = 10, 5
 
 const (
-	// keepGone is how long, and maxGone how many, dead and left members stay
-	// listed.
+	// Dead and departed members stay listed for keepGone, up to maxGone of them.
 	keepGone = time.Hour
 	maxGone  = 64
 )
 
-// table is the members as the delegates reported them.
+// table holds the members reported by the delegates.
 type table struct {
 	self string
 
@@ -80,13 +79,13 @@ type table struct {
 type row struct {
 	Member
 	leaving bool
-	// answers are when it last answered a probe, next is the oldest of them.
+	// answers is a ring buffer of the times of recent probe replies. next is the index of the
+	// oldest.
 	answers [answeredOf]time.Time
 	next    int
 }
 
-// answered returns the part of the probes that it has answered, of which there is
-// one in every interval.
+// answered returns the fraction of recent probes that r answered, assuming one probe per interval.
 func (r *row) answered(now time.Time, interval time.Duration) float64 {
 	probes := answeredOf
 	if interval > 0 {
@@ -150,7 +149,7 @@ func (t *table) answered(id string) {
 	}
 }
 
-// pruneLocked forgets the gone members that are too old or too many.
+// pruneLocked removes dead and departed members beyond keepGone or maxGone.
 func (t *table) pruneLocked(now time.Time) {
 	var gone []*row
 	for id, r := range t.members {
@@ -186,7 +185,7 @@ func (t *table) list() []Member {
 	members := make([]Member, 0, len(t.members))
 	for _, r := range t.members {
 		m := r.Member
-		if m.Answered = 1; m.ID != t.self { // the others are probed by turns
+		if m.Answered = 1; m.ID != t.self { // members are probed round-robin
 			m.Answered = r.answered(now, time.Duration(alive-1)*probeInterval)
 		}
 		members = append(members, m)

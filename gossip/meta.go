@@ -9,7 +9,8 @@ import (
 	"fmt"
 )
 
-// Role is what a node does in its cluster. Values go over the wire: append only.
+// Role is a node's role in its cluster. The values are sent over the network, so only append new
+// ones.
 type Role uint8
 
 const (
@@ -21,7 +22,7 @@ const (
 	RoleVoter
 )
 
-// String returns the role in words.
+// String returns the name of the role.
 func (r Role) String() string {
 	switch r {
 	case RoleNone:
@@ -34,8 +35,7 @@ func (r Role) String() string {
 	return fmt.Sprintf("role %d", uint8(r))
 }
 
-// Limits of metadata. They keep the encoding below memberlist's 512 bytes
-// whatever the values are; a test holds them to it.
+// These limits keep encoded metadata below memberlist's 512 bytes. A test verifies this.
 const (
 	// MaxAddress is the longest address in bytes.
 	MaxAddress = 128
@@ -43,26 +43,26 @@ const (
 	MaxVersion = 32
 )
 
-// Meta is what a node says about itself.
+// Meta is the metadata that a node publishes.
 type Meta struct {
 	// PeerAddress, ClientAddress and HTTPAddress are where the node listens
 	// (host:port), at most [MaxAddress] bytes each; empty for unknown.
 	PeerAddress   string
 	ClientAddress string
 	HTTPAddress   string
-	// ClusterID is the start of the cluster's id; zero for none yet.
+	// ClusterID is the first 8 bytes of the cluster's ID, or zero if the node has none yet.
 	ClusterID [8]byte
 	Role      Role
-	// Leader says that the node led in Term when it sent this.
+	// Leader is set if the node was the leader in Term when it sent the metadata.
 	Leader bool
 	Term   uint64
-	// AppliedIndex is the last log index that the node's machine applied.
+	// AppliedIndex is the last log index that the node's state machine applied.
 	AppliedIndex uint64
 	// FreeBytes is the free space of the data directory's disk.
 	FreeBytes uint64
 	// FeatureLevel is the highest level that the binary knows.
 	FeatureLevel uint32
-	// BootID is a random number of the process.
+	// BootID is a random number that identifies the process.
 	BootID uint64
 	// Version is the binary's version, at most [MaxVersion] bytes.
 	Version string
@@ -78,8 +78,8 @@ const (
 	flagLeaving = 1 << 1
 )
 
-// appendMeta encodes m. A text above its limit is left out, so that the
-// result is never longer than maxMeta.
+// appendMeta encodes m. It omits strings that exceed their limits, so the encoding never exceeds
+// maxMeta.
 func appendMeta(dst []byte, m Meta, leaving bool) []byte {
 	var flags byte
 	if m.Leader {
@@ -101,7 +101,7 @@ func appendMeta(dst []byte, m Meta, leaving bool) []byte {
 	return appendText(dst, m.Version, MaxVersion)
 }
 
-// appendText appends length and text; limit is below 256.
+// appendText appends s with a one-byte length prefix. limit must be below 256.
 func appendText(dst []byte, s string, limit int) []byte {
 	if len(s) > limit {
 		s = ""
@@ -115,8 +115,8 @@ var (
 	errMetaValue  = errors.New("metadata holds an impossible value")
 )
 
-// decodeMeta reads what appendMeta wrote, retaining nothing of b. Bytes that
-// follow the known fields are left to later versions.
+// decodeMeta decodes the output of appendMeta and does not retain b. It ignores trailing bytes,
+// which later versions may add.
 func decodeMeta(b []byte) (m Meta, leaving bool, err error) {
 	if len(b) == 0 || b[0] != metaFormat {
 		return Meta{}, false, errMetaFormat
@@ -168,8 +168,8 @@ func (r *metaReader) uvarint() uint64 {
 	return v
 }
 
-// text reads a text of at most limit bytes, all printable ASCII: it ends up
-// in logs and on terminals.
+// text reads a string of at most limit bytes. It accepts only printable ASCII, because the string
+// appears in logs and on terminals.
 func (r *metaReader) text(limit int) string {
 	if len(r.rest) == 0 || int(r.rest[0]) >= len(r.rest) {
 		r.fail(errMetaShort)

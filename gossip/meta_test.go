@@ -20,8 +20,8 @@ func fullMeta() Meta {
 	}
 }
 
-// Claim: with every field at its limit the encoding is as long as maxMeta and
-// within what memberlist takes; above the limits it gets shorter, not longer.
+// Claim: with every field at its limit, the encoding has length maxMeta and fits memberlist's
+// limit. Oversized fields make it shorter.
 func TestMeta_FitsByConstruction(t *testing.T) {
 	full := fullMeta()
 	b := appendMeta(nil, full, true)

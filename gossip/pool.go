@@ -15,8 +15,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Pool is a node's place in the gossip of its cluster. Its methods may be
-// called from any goroutine.
+// Pool is a node's membership in its cluster's gossip. It is safe for concurrent use.
 type Pool struct {
 	list     *memberlist.Memberlist
 	keys     *keys
@@ -24,14 +23,15 @@ type Pool struct {
 	seeds    *seeder
 	address  string
 
-	// updates has capacity 1 and says that the delegate's metadata changed.
+	// updates has capacity 1 and signals that the delegate's metadata changed.
 	updates chan struct{}
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	log     *gate
 
-	// turn has capacity 1 and serialises updates, Leave and Close, which memberlist does not survive
-	// together. Its holder waits for the network, and a wait for a mutex would stop virtual time.
+	// sem has capacity 1 and serializes updates, Leave and Close, which memberlist cannot run
+	// concurrently. It is a channel because its holder waits for the network, and blocking on a
+	// mutex would stop virtual time.
 	turn chan struct{}
 	// left and closed are set once.
 	left, closed bool
@@ -95,8 +95,8 @@ func open(ctx context.Context, cfg *Config) (*Pool, error) {
 	return p, nil
 }
 
-// SetKeys replaces Key and OtherKey of the configuration. Both need 32 bytes; other may be
-// nil. Messages with an older key are not heard from then on.
+// SetKeys replaces the configured Key and OtherKey. Each must be 32 bytes, but other may be nil.
+// Messages encrypted with any other key are then rejected.
 func (p *Pool) SetKeys(key, other []byte) error {
 	if err := p.keys.set(key, other); err != nil {
 		return fmt.Errorf("keys of gossip: %w", err)
@@ -104,16 +104,15 @@ func (p *Pool) SetKeys(key, other []byte) error {
 	return nil
 }
 
-// Address returns the address that others are told (host:port).
+// Address returns the advertised host:port.
 func (p *Pool) Address() string { return p.address }
 
-// Members returns every member, this node included, sorted by id: the alive
-// ones, and dead and left ones for up to an hour, the newest 64.
+// Members returns all members, including this node, sorted by ID. Up to 64 of the most recently
+// dead or departed members are included for an hour.
 func (p *Pool) Members() []Member { return p.delegate.table.list() }
 
-// Update replaces what this node says about itself. It returns at once; of
-// updates in quick succession the last one is sent. Texts longer than their
-// limits are left out.
+// Update replaces this node's metadata without blocking. If updates come in quick succession, only
+// the last may be sent. Strings that exceed their limits are omitted.
 func (p *Pool) Update(m Meta) {
 	p.delegate.set(m)
 	select {
@@ -122,8 +121,7 @@ func (p *Pool) Update(m Meta) {
 	}
 }
 
-// sendUpdates hands changed metadata to memberlist, which blocks until it was
-// sent to somebody.
+// sendUpdates passes changed metadata to memberlist, which blocks until the update is broadcast.
 func (p *Pool) sendUpdates(ctx context.Context) {
 	for {
 		select {
@@ -142,16 +140,16 @@ func (p *Pool) takeTurn() (end func()) {
 
 func (p *Pool) sendUpdate() {
 	defer p.takeTurn()()
-	if p.left || p.closed { // memberlist forgets a node that left, and panics
+	if p.left || p.closed { // memberlist would panic, because it forgets a node that left
 		return
 	}
-	// A timeout means that nobody listens; they will learn it when they join.
+	// A timeout means that there are no other members. They get the metadata when they join.
 	_ = p.list.UpdateNode(updateTimeout)
 }
 
-// Leave says good-bye, so that others list this node as left instead of dead,
-// and stops joining. It waits until that was sent, the deadline of ctx or
-// three seconds. Close must follow.
+// Leave announces this node's departure, so that other nodes list it as left instead of dead, and
+// stops joining seeds. It waits until the announcement is sent, but at most three seconds or until
+// ctx's deadline. The caller must still call Close.
 func (p *Pool) Leave(ctx context.Context) error {
 	p.cancel()
 	p.delegate.setLeaving()
@@ -166,17 +164,17 @@ func (p *Pool) Leave(ctx context.Context) error {
 	return nil
 }
 
-// goodbye returns how long to wait for one message to be sent.
+// leaveTimeout returns how long Leave waits for one message to be sent.
 func goodbye(ctx context.Context) time.Duration {
 	wait := 1500 * time.Millisecond
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline))
 	}
-	return max(wait, time.Millisecond) // zero would wait for ever
+	return max(wait, time.Millisecond) // zero would mean no timeout
 }
 
-// Close stops gossiping and closes the sockets. Without Leave before it, the
-// others find this node dead. It may be called more than once.
+// Close stops gossiping and closes the sockets. Unless Leave was called first, other nodes will
+// declare this node dead. Close may be called more than once.
 func (p *Pool) Close() error {
 	p.cancel()
 	err := p.shutdown()

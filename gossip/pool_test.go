@@ -71,7 +71,7 @@ func within(t *testing.T, limit time.Duration, what string, ok func() bool) time
 	return time.Since(begin)
 }
 
-// member returns what p thinks of id.
+// member returns p's view of member id.
 func member(p *Pool, id string) Member {
 	for _, m := range p.Members() {
 		if m.ID == id {
@@ -126,9 +126,8 @@ func TestPool_ConvergesAndSpreadsMetadata(t *testing.T) {
 	}
 }
 
-// Claim: the part of the last ten probes that were answered is known once they
-// could have been, and those of a node that is short of processor are too few of
-// all.
+// Claim: Answered reflects the last ten probes once enough were due, and drops for all members when
+// the probing node is short of CPU.
 func TestTable_Answered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tab := newTable("a")
@@ -174,8 +173,8 @@ func TestTable_Answered(t *testing.T) {
 	})
 }
 
-// Claim: a pool that closes without a word is dead for the others within
-// three seconds; one that leaves is left. The metadata stays readable.
+// Claim: a pool that closes without Leave is declared dead within three seconds, and one that calls
+// Leave is listed as left. The metadata stays readable.
 func TestPool_TellsDeadFromLeft(t *testing.T) {
 	a, b, c := three(t)
 	if err := b.Close(); err != nil {
@@ -227,9 +226,8 @@ func TestPool_ReturnsOnAnotherAddress(t *testing.T) {
 	}
 }
 
-// Claim: a node that restarts under its id and address is alive with its new
-// metadata within seconds, whether it crashed and nobody noticed, crashed and
-// was found dead, or left.
+// Claim: a node that restarts with the same ID and address is alive with its new metadata within
+// seconds, after an undetected crash, a detected crash or a departure.
 func TestPool_RestartsInPlace(t *testing.T) {
 	for name, end := range map[string]func(t *testing.T, a, b *Pool){
 		"unnoticed": func(_ *testing.T, _, b *Pool) { _ = b.Close() },
@@ -260,8 +258,8 @@ func TestPool_RestartsInPlace(t *testing.T) {
 	}
 }
 
-// Claim: neither a wrong key nor another label nor, with the same label,
-// another cluster id gets in, while a right one does.
+// Claim: a node with the wrong key, label or cluster ID cannot join, and a correctly configured
+// node can.
 func TestPool_KeepsStrangersOut(t *testing.T) {
 	one := func(c *Config) { c.Meta.ClusterID = [8]byte{1} }
 	a := start(t, "a", one)
@@ -272,7 +270,7 @@ func TestPool_KeepsStrangersOut(t *testing.T) {
 		start(t, "cluster", seeded(a.Address()), func(c *Config) { c.Meta.ClusterID = [8]byte{2} }),
 	}
 	for _, p := range strangers {
-		_, _ = p.list.Join([]string{a.Address()}) // once more, and waited for
+		_, _ = p.list.Join([]string{a.Address()}) // join again, synchronously
 	}
 	friend := start(t, "friend", seeded(a.Address()), one)
 	within(t, 10*time.Second, "friend joins", func() bool { return sees(a, "a", "friend") && sees(friend, "a", "friend") })
@@ -346,7 +344,7 @@ func TestPool_IgnoresGarbage(t *testing.T) {
 		_, _ = tcp.Write(payload)
 		_ = tcp.Close()
 	}
-	idle, err := net.Dial("tcp", a.Address()) // says nothing
+	idle, err := net.Dial("tcp", a.Address()) // sends nothing
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -432,8 +430,8 @@ func TestOpen_Refuses(t *testing.T) {
 	}
 }
 
-// Claim: others are told the advertised address, with the bound port where it
-// names none; a host name is resolved.
+// Claim: other nodes see the advertised address, with the bound port as the default. A host name is
+// resolved.
 func TestPool_Advertises(t *testing.T) {
 	p := start(t, "a", func(c *Config) { c.BindAddr, c.AdvertiseAddr = "0.0.0.0:0", "localhost:0" })
 	host, port, err := net.SplitHostPort(p.Address())
@@ -458,9 +456,8 @@ func goroutines() int {
 	return n
 }
 
-// Claim: Close ends every goroutine, ours at once and memberlist's soon, even
-// while seeds that swallow packets are being dialed and idle streams are open;
-// it waits for neither.
+// Claim: Close stops the pool's goroutines immediately and memberlist's soon after. It does not
+// wait for dials to unresponsive seeds or for idle streams.
 func TestPool_CloseLeavesNothingBehind(t *testing.T) {
 	hole, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -490,9 +487,9 @@ func TestPool_CloseLeavesNothingBehind(t *testing.T) {
 	for len(dialed) > 0 {
 		<-dialed
 	}
-	<-dialed // one of them waits for an answer from now on, for two seconds
+	<-dialed // one dial now waits two seconds for a response
 	begin := time.Now()
-	_ = a.Leave(ctx) // may or may not be heard in 50 ms
+	_ = a.Leave(ctx) // may or may not be delivered within 50 ms
 	if err := errors.Join(a.Close(), b.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// seeder joins the seeds that are not alive members, again and again: without
-// it a partition that outlasts memberlist's memory of the dead stays split.
+// seeder periodically joins the seeds that are not live members. Without it, a partition would
+// never heal once memberlist has forgotten the dead nodes.
 type seeder struct {
 	list  *memberlist.Memberlist
 	table *table
@@ -43,7 +43,7 @@ func (s *seeder) run(ctx context.Context) {
 	}
 }
 
-// alive returns the addresses of the alive members, the own one included.
+// alive returns the addresses of the live members, including this node.
 func (s *seeder) alive() []string {
 	var addresses []string
 	for _, m := range s.table.list() {
@@ -74,7 +74,7 @@ func (s *seeder) join(ctx context.Context) {
 	}
 }
 
-// resolve returns the seed as memberlist prints addresses.
+// resolve returns the seed's address in memberlist's format.
 func (s *seeder) resolve(ctx context.Context, seed string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, streamTimeout)
 	defer cancel()

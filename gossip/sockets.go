@@ -26,8 +26,8 @@ type sockets struct {
 	port     uint16
 }
 
-// listen opens the sockets. With port 0 the free TCP port may be taken for
-// UDP, so listen tries a few.
+// listen opens the sockets. With port 0, the chosen TCP port may be in use for UDP, so listen
+// retries a few times.
 func listen(ctx context.Context, ports Ports, bind netip.AddrPort) (s sockets, err error) {
 	for range 10 {
 		if s, err = listenOnce(ctx, ports, bind); err == nil || bind.Port() != 0 {

@@ -30,7 +30,7 @@ type transport struct {
 	// received and streams are unbuffered; memberlist reads them.
 	received chan *memberlist.Packet
 	streams  chan net.Conn
-	// cut is closed by Shutdown.
+	// done is closed by Shutdown.
 	cut     chan struct{}
 	running sync.WaitGroup
 
@@ -39,7 +39,7 @@ type transport struct {
 	open   map[*stream]struct{}
 }
 
-// errorPause is the time after an error of a socket, such as too many open files.
+// errorPause is the delay after a socket error, such as too many open files.
 const errorPause = 50 * time.Millisecond
 
 // maxStreams bounds the open streams of both directions; an inbound one above
@@ -138,7 +138,7 @@ func (t *transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error)
 
 // WriteTo implements memberlist.Transport.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
-	t.keys.choose() // for the next one: this one is encrypted
+	t.keys.choose() // affects the next packet; this one is already encrypted
 	if !t.delivers(addr) {
 		return time.Now(), nil
 	}

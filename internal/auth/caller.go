@@ -5,20 +5,20 @@ package auth
 
 import "context"
 
-// Proof says how a caller proved its identity.
+// Proof is the method by which a caller authenticated.
 type Proof uint8
 
-// The proofs.
+// The authentication methods.
 const (
-	// Nothing is the proof of a caller without an identity.
+	// Nothing means that the caller is unauthenticated.
 	Nothing Proof = iota
 	// Token is a token that the cluster knows.
 	Token
-	// Certificate is a client certificate of a CA that the node trusts.
+	// Certificate is a client certificate signed by a CA that the node trusts.
 	Certificate
 )
 
-// String returns the word for people and for the audit trail.
+// String returns the name used in output and in the audit log.
 func (p Proof) String() string {
 	switch p {
 	case Token:
@@ -30,12 +30,12 @@ func (p Proof) String() string {
 	return "none"
 }
 
-// Caller is who makes a request.
+// Caller identifies the sender of a request.
 type Caller struct {
-	// Identity is the name that rules use; empty without a proof.
+	// Identity is the name that rules refer to. It is empty for an unauthenticated caller.
 	Identity string
 	Proof    Proof
-	// Address is the address from which the first node was called. It names no port.
+	// Address is the caller's address, without a port, as seen by the first node.
 	Address string
 }
 

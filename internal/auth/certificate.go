@@ -13,11 +13,9 @@ const (
 	nodeURI   = "hawser:node/"
 )
 
-// CertificateName returns the identity that a verified client certificate
-// proves: its first URI, else its first DNS name, else its first e-mail address.
-// The URI hawser:client/NAME stands for NAME. The name is empty for a
-// certificate of a node, and for one with none of these or with a name that no
-// identity has.
+// CertificateName returns the identity in a verified client certificate: its first URI, else its
+// first DNS name, else its first email address. The URI hawser:client/NAME yields NAME. The result
+// is empty for a node certificate, and if the name is missing or not a valid identity.
 func CertificateName(c *x509.Certificate) string {
 	var name string
 	switch {
@@ -34,7 +32,7 @@ func CertificateName(c *x509.Certificate) string {
 	return name
 }
 
-// IsNode reports whether a certificate was made for a node of a cluster.
+// IsNode reports whether c is a node certificate.
 func IsNode(c *x509.Certificate) bool {
 	for _, uri := range c.URIs {
 		if strings.HasPrefix(uri.String(), nodeURI) {

@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-// Rules is an immutable set of rules, in the form that decides.
+// Rules is an immutable set of rules, indexed by identity.
 type Rules struct {
 	byIdentity map[string][]Rule
 }
 
-// NewRules returns the set. It keeps none of the slice.
+// NewRules returns a set of the given rules. It does not retain the slice.
 func NewRules(rules []Rule) *Rules {
 	r := &Rules{byIdentity: map[string][]Rule{}}
 	for _, rule := range rules {
@@ -22,9 +22,9 @@ func NewRules(rules []Rule) *Rules {
 	return r
 }
 
-// Decide returns the rule by which an identity has a role, or a higher one, for
-// every agent of a namespace whose name begins with prefix, and false if there is
-// none. An empty namespace asks for the whole cluster. It allocates nothing.
+// Decide returns a rule that grants identity at least the role need on every agent under prefix in
+// namespace, and reports whether one exists. An empty namespace means the whole cluster. Decide
+// does not allocate.
 func (r *Rules) Decide(identity string, need Role, namespace, prefix string) (Rule, bool) {
 	for _, rule := range r.byIdentity[identity] {
 		if rule.Role >= need && rule.Covers(namespace, prefix) {
@@ -34,8 +34,8 @@ func (r *Rules) Decide(identity string, need Role, namespace, prefix string) (Ru
 	return Rule{}, false
 }
 
-// Some returns a rule by which an identity has a role, or a higher one, for any agent of a namespace, or of
-// any namespace if that is empty.
+// Some returns a rule that grants identity at least the role need on some agent in namespace, or in
+// any namespace if namespace is empty.
 func (r *Rules) Some(identity string, need Role, namespace string) (Rule, bool) {
 	for _, rule := range r.byIdentity[identity] {
 		if rule.Role >= need && (namespace == "" || rule.Namespace == "" || rule.Namespace == namespace) {
@@ -48,8 +48,8 @@ func (r *Rules) Some(identity string, need Role, namespace string) (Rule, bool) 
 // Of returns the rules of an identity. The caller must not change them.
 func (r *Rules) Of(identity string) []Rule { return r.byIdentity[identity] }
 
-// Parts returns the prefixes within prefix for which an identity has a role, or a higher one. No part lies within
-// another. If the role covers all of prefix, that is the only part.
+// Parts returns the non-overlapping prefixes under prefix on which identity has at least the role
+// need. If the role covers all of prefix, the result is prefix alone.
 func (r *Rules) Parts(identity string, need Role, namespace, prefix string) []string {
 	if _, ok := r.Decide(identity, need, namespace, prefix); ok {
 		return []string{prefix}

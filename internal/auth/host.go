@@ -10,11 +10,12 @@ import (
 	"strings"
 )
 
-// KnownHost reports whether the Host header of a request names this node: by an IP address, as
-// localhost, or by one of names. It also returns the host without its port.
+// KnownHost reports whether a request's Host header is an IP address, localhost or one of names. It
+// also returns the host without its port.
 //
-// A web page whose own name is made to lead to the node has the same origin for a browser, and its
-// requests differ only in this header. No page can do that with an IP address.
+// The check prevents DNS rebinding. If a web page's name is made to resolve to the node, the
+// browser treats the node as the same origin, and only this header reveals it. Rebinding is not
+// possible with an IP address.
 func KnownHost(header string, names []string) (host string, isKnown bool) {
 	host = header
 	if name, _, err := net.SplitHostPort(host); err == nil {

@@ -9,21 +9,21 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Role is what an identity may do with the agents of a rule. Each role
-// includes those before it. The numbers are stored and cross the network.
+// Role is a level of permission on the agents that a rule covers. Each role includes the lower
+// ones. The values are persisted and sent over the network.
 type Role uint8
 
 // The roles.
 const (
-	// None allows nothing. A request that needs None needs no identity.
+	// None allows nothing. A request that requires None needs no authentication.
 	None Role = iota
-	// Read reads states, messages, claims and events.
+	// Read allows reading states, messages, claims and events.
 	Read
-	// Write does what agents do: saves, claims, effects, messages, votes.
+	// Write allows the normal work of agents: saves, claims, effects, messages and votes.
 	Write
-	// Operate looks after the agents of others: retention, rollbacks, removals, archives.
+	// Operate allows managing agents: retention, rollbacks, removals and archives.
 	Operate
-	// Admin changes nodes, tokens and rules. It applies to the whole cluster only.
+	// Admin allows changing nodes, tokens and rules. It can only be granted on the whole cluster.
 	Admin
 )
 

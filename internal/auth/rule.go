@@ -10,22 +10,22 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// MaxIdentity is the longest name of an identity in bytes.
+// MaxIdentity is the maximum length of an identity in bytes.
 const MaxIdentity = 128
 
 // Rule gives an identity a role for some agents.
 type Rule struct {
 	Identity string
 	Role     Role
-	// Namespace holds the agents; empty is every namespace.
+	// Namespace is the agents' namespace. Empty means every namespace.
 	Namespace string
-	// Prefix is the start of the agents' names, whole segments; empty is every
-	// agent of the namespace.
+	// Prefix matches whole leading segments of agent names. Empty means every agent in the
+	// namespace.
 	Prefix string
 }
 
-// NewRule checks and returns a rule, its prefix in the form that names have and
-// without a slash at its end. Errors match [hawser.ErrInvalid].
+// NewRule validates and returns a rule. It normalizes the prefix and removes a trailing slash.
+// Errors match [hawser.ErrInvalid].
 func NewRule(identity string, role Role, namespace, prefix string) (Rule, error) {
 	if err := CheckIdentity(identity); err != nil {
 		return Rule{}, err
@@ -50,14 +50,14 @@ func NewRule(identity string, role Role, namespace, prefix string) (Rule, error)
 	return Rule{Identity: identity, Role: role, Namespace: namespace, Prefix: strings.TrimSuffix(prefix, "/")}, nil
 }
 
-// RecordPrefix is below what programs keep the records of what was decided about agents: that of crew/a
-// is recovery/crew/a (client/agent).
+// RecordPrefix is the prefix under which programs store recovery records. The record for crew/a is
+// recovery/crew/a; see client/agent.
 const RecordPrefix = "recovery/"
 
-// Covers reports whether the rule applies to all agents of a namespace whose
-// names begin with prefix. Prefixes end at a segment: "crew" covers "crew" and
-// "crew/a", never "crew2". The record of an agent goes with the agent: who runs
-// crew/a writes recovery/crew/a. An empty namespace asks for the whole cluster.
+// Covers reports whether r applies to all agents under prefix in namespace. Prefixes match whole
+// segments: "crew" covers "crew" and "crew/a", but not "crew2". A rule for an agent also covers its
+// recovery record, because the process that runs crew/a writes recovery/crew/a. An empty namespace
+// means the whole cluster.
 func (r Rule) Covers(namespace, prefix string) bool {
 	if r.Namespace == "" {
 		return true
@@ -71,7 +71,7 @@ func within(prefix, name string) bool {
 	return ok && (prefix == "" || rest == "" || rest[0] == '/')
 }
 
-// String returns the rule as people read it: "write on default/crew for ci-runner".
+// String returns a description such as "write on default/crew for ci-runner".
 func (r Rule) String() string {
 	place := "the cluster"
 	if r.Namespace != "" {
@@ -80,7 +80,7 @@ func (r Rule) String() string {
 	return r.Role.String() + " on " + place + " for " + r.Identity
 }
 
-// Grant returns the command by which an administrator makes the rule.
+// Grant returns the command line that creates the rule.
 func (r Rule) Grant() string {
 	var flags []string
 	arguments := []string{r.Identity, r.Role.String()}

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// TokenPrefix begins every token, so that scanners for leaked secrets find them.
+// TokenPrefix starts every token, so that secret scanners can detect leaks.
 const TokenPrefix = "hwt_"
 
 // secretBytes makes a token too long to guess, so that a plain hash protects it at rest.
@@ -28,7 +28,7 @@ func NewToken() string {
 	return TokenPrefix + alphabet.EncodeToString(secret[:])
 }
 
-// HashToken returns the hash of a token, and false for what cannot be one.
+// HashToken returns the hash of token, or false if token is malformed.
 func HashToken(token string) (Hash, bool) {
 	secret, ok := strings.CutPrefix(token, TokenPrefix)
 	if !ok || len(secret) != alphabet.EncodedLen(secretBytes) {

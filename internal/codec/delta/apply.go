@@ -10,28 +10,26 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
-// Apply returns the target of a delta to base, at most limit bytes. The result
-// is the caller's own; nothing else of its size is allocated, and nothing at
-// all before the operations are found to be sound. Errors match
-// hawser.ErrCorrupt, also when the delta is for a base of another size, and
-// hawser.ErrTooLarge.
+// Apply applies delta to base and returns the target, which may be at most limit bytes. The caller
+// owns the result. It is the only allocation of that size, and is made only after the operations
+// are validated. Errors match hawser.ErrTooLarge or hawser.ErrCorrupt, the latter also if base has
+// the wrong size.
 func Apply(base, delta []byte, limit int64) ([]byte, error) {
 	return ApplyInto(nil, base, delta, limit)
 }
 
-// ApplyInto is [Apply], but puts the target in the memory of dst if that
-// suffices; if not, and dst is not nil, it takes an eighth more than it needs,
-// for the next time. Neither base nor delta may overlap dst, which holds
-// anything after an error.
+// ApplyInto is like [Apply] but reuses dst if it is large enough. If dst is too small and not nil,
+// it allocates an extra eighth for later reuse. dst must not overlap base or delta, and its
+// contents are undefined after an error.
 func ApplyInto(dst, base, delta []byte, limit int64) ([]byte, error) {
 	h, err := admitted(delta, int64(len(base)), limit)
 	if err != nil {
 		return nil, err
 	}
 	out := resized(dst, h.Size)
-	// The literals are unpacked to the end of the target and move forward from
-	// there. No op overtakes them: as long as some are left, at least as much
-	// of the target is.
+	// Decompress the literals into the end of the target and copy them from there. The output never
+	// overwrites unread literals, because the remaining target is always at least as long as the
+	// remaining literals.
 	literals := out[h.Size-h.literals:]
 	if err := h.unpack(literals); err != nil {
 		return nil, err
@@ -50,8 +48,8 @@ func ApplyInto(dst, base, delta []byte, limit int64) ([]byte, error) {
 	return out, nil
 }
 
-// Gives reports whether the delta makes target of base. It compares them in place, so that
-// it takes memory for the literals alone.
+// Gives reports whether applying delta to base yields target. It compares in place and allocates
+// only the literals.
 func Gives(base, delta, target []byte) bool {
 	h, err := admitted(delta, int64(len(base)), int64(len(target)))
 	if err != nil || h.Size != int64(len(target)) {
@@ -73,7 +71,7 @@ func Gives(base, delta, target []byte) bool {
 	}
 }
 
-// resized returns n bytes, of s if it has so many.
+// resized returns a slice of n bytes, reusing s if it has the capacity.
 func resized(s []byte, n int64) []byte {
 	switch {
 	case s == nil:
@@ -84,9 +82,8 @@ func resized(s []byte, n int64) []byte {
 	return s[:n]
 }
 
-// Check reports whether [Apply] takes the delta with some base of baseSize
-// bytes, and the size of the target. It holds no more than the window of the
-// packed literals, at most 8 MiB. Errors match hawser.ErrCorrupt and
+// Check verifies that [Apply] would accept delta with a base of baseSize bytes, and returns the
+// target size. It uses at most the decompression window of 8 MiB. Errors match hawser.ErrCorrupt or
 // hawser.ErrTooLarge.
 func Check(delta []byte, baseSize, limit int64) (size int64, err error) {
 	h, err := admitted(delta, baseSize, limit)
@@ -103,7 +100,7 @@ func Check(delta []byte, baseSize, limit int64) (size int64, err error) {
 	return h.Size, h.verify(sum.Sum32())
 }
 
-// admitted takes a delta apart and checks all but its literals.
+// parseAndCheck parses a delta and validates everything except its literals.
 func admitted(delta []byte, baseSize, limit int64) (header, error) {
 	h, err := parse(delta)
 	if err != nil {
@@ -119,7 +116,8 @@ func admitted(delta []byte, baseSize, limit int64) (header, error) {
 	return h, ops.finish()
 }
 
-// unpack fills out, which has the right length, with the literals.
+// unpack decompresses the literals into out, which must have exactly their length, and verifies
+// their checksum.
 func (h header) unpack(out []byte) error {
 	if !h.zstd {
 		copy(out, h.packed)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Two short states that have nothing in common: what a save pays in vain.
+// BenchmarkUnlike measures the wasted cost of a delta between two small, unrelated states.
 func BenchmarkUnlike(b *testing.B) {
 	states := make([]byte, 2<<10)
 	rand.NewChaCha8([32]byte{1}).Read(states)

@@ -41,8 +41,8 @@ func text(seed uint64, n int) []byte {
 
 func join(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 
-// roundTrip returns the delta, after showing that it gives the target back, as the plain one
-// does, and that Check and Inspect say the same.
+// roundTrip returns the delta after checking that it and the uncompressed delta reproduce the
+// target, and that Check and Inspect agree.
 func roundTrip(tb testing.TB, base, target []byte) []byte {
 	tb.Helper()
 	d := Encode(base, target)
@@ -66,8 +66,8 @@ func roundTrip(tb testing.TB, base, target []byte) []byte {
 	return d
 }
 
-// Every change gives the target back, and those that agents make give a delta
-// that is as short as the change.
+// Every delta reproduces its target, and typical agent changes give deltas about as small as the
+// change.
 func TestEncode_RoundTrip(t *testing.T) {
 	a, b, c := text(1, 100<<10), text(2, 100<<10), noise(3, 3000)
 	for name, tc := range map[string]struct {
@@ -88,8 +88,7 @@ func TestEncode_RoundTrip(t *testing.T) {
 	}
 }
 
-// A base above what the index holds densely is indexed more thinly, and what
-// moved in it is still found.
+// A very large base is indexed more sparsely, and moved data is still found.
 func TestEncode_LargeBase(t *testing.T) {
 	base := noise(1, 40<<20)
 	target := join([]byte("front"), base[30<<20:], []byte("middle"), base[:20<<20], []byte("end"))
@@ -102,13 +101,12 @@ func TestEncode_LargeBase(t *testing.T) {
 	}
 }
 
-// Claim: hostile input takes time near linear in its length. Method: 2 MiB of
-// what makes matching look again and again. It takes a tenth of a second; were
-// each byte compared with all others, it would be minutes.
+// Claim: malicious input takes near-linear time. Method: encode 2 MiB of data that causes repeated
+// failed matches. This takes 0.1 s; a quadratic search would take minutes.
 func TestEncode_NearLinearOnHostileInput(t *testing.T) {
 	const n = 2 << 20
 	repeated := func(s string, n int) []byte { return bytes.Repeat([]byte(s), n/len(s)+1)[:n] }
-	sawtooth := func(n int) []byte { // runs that agree for long and then do not
+	sawtooth := func(n int) []byte { // runs with long common prefixes that then diverge
 		var b bytes.Buffer
 		for i := 0; b.Len() < n; i++ {
 			b.Write(bytes.Repeat([]byte("a"), 200+i%50))
@@ -116,7 +114,7 @@ func TestEncode_NearLinearOnHostileInput(t *testing.T) {
 		}
 		return b.Bytes()[:n]
 	}
-	blocks := func(seed uint64, n int) []byte { // equal hashed places, other surroundings
+	blocks := func(seed uint64, n int) []byte { // equal hashed bytes in different surroundings
 		var b bytes.Buffer
 		for i := 0; b.Len() < n; i++ {
 			b.WriteString("0123456789abcdef")
@@ -141,8 +139,8 @@ func TestEncode_NearLinearOnHostileInput(t *testing.T) {
 	}
 }
 
-// Encoding gives up exactly when more literals are needed than allowed, and
-// without memory in proportion to what it saw.
+// EncodeWithin fails exactly when it needs more literals than allowed, and its memory use does not
+// grow with the input.
 func TestEncodeWithin_GivesUp(t *testing.T) {
 	base := text(1, 100<<10)
 	target := join(noise(1, 1000), base, noise(2, 2000))
@@ -185,7 +183,7 @@ func TestEncode_Concurrently(t *testing.T) {
 	wg.Wait()
 }
 
-// Memory that is handed in is used when it suffices, and has no influence.
+// ApplyInto reuses a large enough buffer, and its old contents do not affect the result.
 func TestApplyInto_Memory(t *testing.T) {
 	base, target := text(1, 5000), join(text(1, 5000), text(2, 500))
 	d := Encode(base, target)
@@ -201,13 +199,13 @@ func TestApplyInto_Memory(t *testing.T) {
 	}
 }
 
-// built returns a delta with these ops and literals and a right checksum.
+// built returns a delta with the given ops and literals and a valid checksum.
 func built(baseSize, size int64, ops []byte, literals string) []byte {
 	w := header{Info: Info{baseSize, size}, literals: int64(len(literals)), crc: checksum([]byte(literals)), ops: ops, packed: []byte(literals)}
 	return w.append(nil)
 }
 
-// append appends a delta as h says, right or wrong.
+// append encodes h without validating it.
 func (h header) append(dst []byte) []byte {
 	format := byte(formatRaw)
 	if h.zstd {
@@ -216,7 +214,7 @@ func (h header) append(dst []byte) []byte {
 	return append(h.appendHead(dst, format), h.packed...)
 }
 
-// What no encoder makes is refused by Apply and by Check alike.
+// Apply and Check both reject deltas that the encoder never produces.
 func TestApply_RefusesHostileBytes(t *testing.T) {
 	base := []byte("0123456789")
 	bomb := header{Info: Info{10, testLimit}, zstd: true, literals: testLimit, packed: zframe.Pack(nil, make([]byte, 1000), zframe.Fast)}
@@ -307,7 +305,7 @@ func TestApply_BitFlips(t *testing.T) {
 	}
 }
 
-// Errors name the package's work and what is wrong.
+// Errors name the operation and the problem.
 func TestErrors_SayWhat(t *testing.T) {
 	_, err := Apply([]byte("0123456789"), built(9, 3, []byte{0, 0, 3}, ""), 100)
 	if want := "delta: corrupt: is for a base of 9 bytes, this one has 10"; err == nil || !strings.HasPrefix(err.Error(), want) {

@@ -10,16 +10,15 @@ import (
 )
 
 const (
-	// minPacked is the fewest literals worth packing.
+	// minPacked is the minimum number of literal bytes worth compressing.
 	minPacked = 64
-	// maxThorough is the most literals that are packed with effort; more are
-	// packed fast.
+	// maxThorough is the size above which literals use the fast compression level.
 	maxThorough = 1 << 20
-	// keepScratch is the most memory of one kind that a pooled scratch keeps.
+	// keepScratch is the size of the largest buffer that a pooled scratch retains.
 	keepScratch = 4 << 20
 )
 
-// scratch is the memory of one Encode.
+// scratch holds the working memory of one Encode call.
 type scratch struct {
 	w     opWriter
 	index index
@@ -27,21 +26,20 @@ type scratch struct {
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-// Encode returns a delta from base to target. It keeps neither. The result may
-// be longer than target if the two have nothing in common.
+// Encode returns a delta from base to target. It retains neither argument. The result may be longer
+// than target if the two have nothing in common.
 func Encode(base, target []byte) []byte {
 	d, _ := EncodeWithin(base, target, len(target))
 	return d
 }
 
-// EncodeWithin is [Encode], but gives up and returns false as soon as it would
-// have to insert more than maxLiterals bytes. Two large states with little in
-// common then cost little time and memory.
+// EncodeWithin is like [Encode] but returns false as soon as the delta would insert more than
+// maxLiterals bytes. This limits the time and memory spent on large states with little in common.
 func EncodeWithin(base, target []byte, maxLiterals int) ([]byte, bool) {
 	return encode(base, target, maxLiterals, header.appendPacked)
 }
 
-// EncodePlain is [EncodeWithin] for readers that have no zstd: the literals are as they are.
+// EncodePlain is like [EncodeWithin] but does not compress the literals, for readers without zstd.
 func EncodePlain(base, target []byte, maxLiterals int) ([]byte, bool) {
 	return encode(base, target, maxLiterals, header.appendPlain)
 }
@@ -60,12 +58,12 @@ func encode(base, target []byte, maxLiterals int, write func(h header, dst, lite
 	return write(h, make([]byte, 0, maxHeader+len(h.ops)+len(s.w.literals)/2), s.w.literals), true
 }
 
-// appendPlain appends the delta, with the literals as they are.
+// appendPlain appends the delta with uncompressed literals.
 func (h header) appendPlain(dst, literals []byte) []byte {
 	return append(h.appendHead(dst, formatRaw), literals...)
 }
 
-// appendPacked appends the delta, with the literals packed if that is shorter.
+// appendPacked appends the delta, compressing the literals if that saves space.
 func (h header) appendPacked(dst, literals []byte) []byte {
 	start := len(dst)
 	dst = h.appendHead(dst, formatZstd)
@@ -84,8 +82,8 @@ func (h header) appendPacked(dst, literals []byte) []byte {
 	return append(dst[:head], literals...)
 }
 
-// match writes the ops: the common prefix and suffix, and in between what
-// matcher finds. It returns false if that takes too many literals.
+// match writes the ops for the common prefix, the matches in the middle, and the common suffix. It
+// returns false if more than maxLiterals literal bytes are needed.
 func (s *scratch) match(base, target []byte, maxLiterals int) bool {
 	prefix := commonPrefix(base, target)
 	if prefix < minNear {
@@ -112,8 +110,7 @@ func (s *scratch) match(base, target []byte, maxLiterals int) bool {
 	return true
 }
 
-// release gives the scratch back, without what would keep much memory for
-// one large state.
+// release returns s to the pool, dropping oversized buffers.
 func (s *scratch) release() {
 	if cap(s.w.literals) > keepScratch || cap(s.w.ops) > keepScratch {
 		s.w = opWriter{}

@@ -12,8 +12,7 @@ import (
 	"testing"
 )
 
-// The example of FORMAT.md is what Encode writes, byte by byte, and Apply
-// reads.
+// Encode produces exactly the example in FORMAT.md, and Apply decodes it.
 func TestFormat_Example(t *testing.T) {
 	text, err := os.ReadFile("FORMAT.md")
 	if err != nil {

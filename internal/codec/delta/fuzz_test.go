@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
-// FuzzRoundTrip: any target comes back from any base.
+// FuzzRoundTrip checks that any target round-trips with any base.
 func FuzzRoundTrip(f *testing.F) {
 	f.Add([]byte(nil), []byte(nil))
 	f.Add([]byte("a"), []byte("b"))
@@ -21,13 +21,13 @@ func FuzzRoundTrip(f *testing.F) {
 	f.Add(noise(1, 300), join(noise(1, 300)[100:], noise(1, 300)[:200]))
 	f.Fuzz(func(t *testing.T, base, target []byte) {
 		roundTrip(t, base, target)
-		// As parts of something larger, so that more than the ends is matched.
+		// Embed the inputs, so that matching covers more than the prefix and suffix.
 		roundTrip(t, join([]byte("<"), base, target, []byte(">")), join([]byte("("), target, base, target, []byte(")")))
 	})
 }
 
-// FuzzApply: hostile bytes give an error or a target of the declared size, and
-// Check says the same without the base. So they do with the checksum put right.
+// FuzzApply checks that arbitrary bytes give an error or a target of the declared size, and that
+// Check agrees. It repeats this with a corrected checksum.
 func FuzzApply(f *testing.F) {
 	base := text(1, 5000)
 	f.Add([]byte(nil), Encode(nil, nil))
@@ -57,7 +57,7 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-// frameContent unpacks literals whose checksum may be wrong.
+// frameContent decompresses the literals without verifying their checksum.
 func frameContent(h header) ([]byte, error) {
 	out := make([]byte, h.literals)
 	return out, zframe.Unpack(out, h.packed)

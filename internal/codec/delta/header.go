@@ -12,43 +12,42 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
-// The first byte: the format, and how the literals are packed.
+// Values of the first byte, which gives the format and the encoding of the literals.
 const (
-	formatRaw  = 0x10 // as they are
+	formatRaw  = 0x10 // uncompressed
 	formatZstd = 0x11 // as one zstd frame
 )
 
-// maxHeader is the most bytes before the ops.
+// maxHeader is the maximum number of bytes before the ops.
 const maxHeader = 1 + 4*binary.MaxVarintLen64 + crc32.Size
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// Info is what a delta declares.
+// Info holds the sizes declared in a delta's header.
 type Info struct {
 	// BaseSize is the length of the base, Size that of the target, in bytes.
 	BaseSize, Size int64
 }
 
-// Inspect reads the header of a delta and nothing else. Errors match
-// hawser.ErrCorrupt.
+// Inspect parses only the header of a delta. Errors match hawser.ErrCorrupt.
 func Inspect(delta []byte) (Info, error) {
 	h, err := parse(delta)
 	return h.Info, err
 }
 
-// header is a delta taken apart; it aliases the delta.
+// header is a parsed delta. Its slices alias the input.
 type header struct {
 	Info
 	zstd     bool
-	literals int64 // length, unpacked
+	literals int64 // uncompressed length
 	crc      uint32
 	ops      []byte
 	packed   []byte // the literals
 }
 
-// appendHead appends all but the literals.
+// appendHead appends everything except the literals.
 func (h header) appendHead(dst []byte, format byte) []byte {
 	dst = append(dst, format)
 	dst = binary.AppendUvarint(dst, uint64(h.BaseSize))
@@ -90,7 +89,7 @@ func parse(delta []byte) (header, error) {
 	return h, nil
 }
 
-// admit refuses what is for another base or too large.
+// checkSizes rejects a delta whose base size differs from baseSize or whose target exceeds limit.
 func (h header) admit(baseSize, limit int64) error {
 	if h.BaseSize != baseSize {
 		return corrupt("is for a base of %d bytes, this one has %d", h.BaseSize, baseSize)

@@ -17,14 +17,14 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// history is the states of one run, one a step.
+// history holds the states of one run, one per step.
 type history struct {
 	name   string
 	states [][]byte
 }
 
-// realHistories returns the states of real runs: those that steps.py makes in
-// the folder that HAWSER_TRACES names.
+// realHistories loads the states of real runs, which steps.py writes to the directory in
+// HAWSER_TRACES.
 func realHistories(tb testing.TB) []history {
 	tb.Helper()
 	script := filepath.Join(os.Getenv("HAWSER_TRACES"), "steps.py")
@@ -66,9 +66,8 @@ func syntheticHistories(testing.TB) []history {
 	return histories
 }
 
-// Deltas take a small part of what the states take: of real histories less
-// than a hundred-and-thirtieth, as promised. Times are logged, not judged:
-// they depend on what else the machine does.
+// Deltas are much smaller than their states: less than 1/130 for real histories, as documented.
+// Timings are logged but not asserted, because they depend on machine load.
 func TestEncode_HistoriesAreSmall(t *testing.T) {
 	for _, tc := range []struct {
 		name      string
@@ -114,7 +113,7 @@ func BenchmarkSynthetic(b *testing.B) { benchmark(b, syntheticHistories(b)) }
 
 func BenchmarkReal(b *testing.B) { benchmark(b, realHistories(b)) }
 
-// benchmark measures steps of about 250 KB: all of them in turn.
+// benchmark cycles through all steps of about 250 KB.
 func benchmark(b *testing.B, histories []history) {
 	b.Helper()
 	type step struct{ base, target, delta []byte }

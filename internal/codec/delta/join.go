@@ -5,17 +5,17 @@ package delta
 
 import "sort"
 
-// Deltas that copy the same places again and again would make very many parts. Most states have a
-// few for each delta.
+// These limit the number of parts, which deltas that repeatedly copy the same ranges would
+// multiply. Most states have a few parts per delta.
 const (
 	leastParts = 64
-	partSize   = 1 << 10 // bytes of the target for each further part
+	partSize   = 1 << 10 // target bytes per additional part allowed
 )
 
-// Join returns one delta that does what several do, each to what the one before makes. The first is
-// to a base of so many bytes. It makes none of the states. Readers need no zstd: the literals are
-// as they are. Join returns false if the deltas insert more bytes than the last target has, or would
-// make too many parts of it. Errors are those of [Apply].
+// Join combines a sequence of deltas into one, without building the intermediate states. base is
+// the size of the first delta's base. The literals of the result are uncompressed, so readers need
+// no zstd. Join returns false if the deltas insert more bytes than the target has, or split it into
+// too many parts. It returns the same errors as [Apply].
 func Join(base int64, deltas [][]byte, limit int64) ([]byte, bool, error) {
 	var joined parts
 	joined.copy(0, base)
@@ -40,20 +40,21 @@ func Join(base int64, deltas [][]byte, limit int64) ([]byte, bool, error) {
 	return joined.plain(base), true, nil
 }
 
-// parts say where each part of a target comes from.
+// parts describes a target as a list of literal and copied ranges.
 type parts struct {
 	list []part
 	size int64
 }
 
-// part is a part of a target: literals, or if it has none, bytes of the base.
+// part is a range of the target. It is copied from the base if literals is nil.
 type part struct {
-	at, size int64 // where it is in the target
+	at, size int64 // range in the target
 	literals []byte
-	from     int64 // where it is in the base
+	from     int64 // offset in the base
 }
 
-// after returns the parts of what a delta makes of the target. It returns false if they are too many.
+// after returns the parts that result from applying the delta h to p. It returns false if there are
+// too many.
 func (p parts) after(h header, literals []byte) (parts, bool) {
 	next := parts{list: make([]part, 0, len(p.list)+8)}
 	most := leastParts + int(h.Size/partSize)
@@ -96,7 +97,7 @@ func (p *parts) copy(from, n int64) {
 	p.size += n
 }
 
-// plain returns the delta that makes the parts.
+// plain encodes p as a delta with uncompressed literals.
 func (p parts) plain(base int64) []byte {
 	var w opWriter
 	for _, part := range p.list {

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Joined deltas give what they give one after the other, whatever was inserted, removed, moved and
-// repeated between.
+// A joined delta gives the same result as its deltas applied in order, for insertions, removals,
+// moves and repetitions.
 func TestJoin(t *testing.T) {
 	joined := 0
 	for seed := range uint64(300) {
@@ -46,7 +46,7 @@ func TestJoin(t *testing.T) {
 	}
 }
 
-// What Apply refuses is refused, and no joined delta has much more parts than those that it is made of.
+// Join rejects deltas that Apply rejects, and limits the growth in the number of parts.
 func TestJoin_Refuses(t *testing.T) {
 	base := text(1, 2000)
 	size := int64(len(base))

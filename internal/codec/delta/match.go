@@ -10,50 +10,48 @@ import (
 )
 
 const (
-	// minNear is the shortest copy from where the base is expected to go on: its
-	// op takes three bytes. minFar is the shortest from elsewhere: its op takes
-	// about five, and packed literals a quarter of their length.
+	// minNear is the minimum length of a copy from the expected base position, whose op takes three
+	// bytes. minFar is the minimum for a copy from elsewhere, whose op takes about five. Compressed
+	// literals take about a quarter of their length.
 	minNear, minFar = 8, 28
-	// goodNear is a copy from where the base goes on that is long enough to
-	// look no further.
+	// goodNear is the length at which a match at the expected base position ends the search.
 	goodNear = 64
-	// maxCandidates bounds the places in the base that are compared for one in
-	// the target.
+	// maxCandidates limits the base positions that are compared with one target position.
 	maxCandidates = 4
-	// Each patience bytes that match nothing, the search takes larger steps, up
-	// to maxStep. Steps are odd, so that they do not keep missing the entries,
-	// which are a power of two apart.
+	// The search step grows after every stepInterval unmatched bytes, up to maxStep. Steps are
+	// never even, so that they do not keep missing the index entries, which are a power of two
+	// apart.
 	patience, maxStep = 32 << 10, 33
-	// hashed is how many bytes of an entry's place are hashed.
+	// hashed is the number of bytes hashed for each index entry.
 	hashed = 16
-	// k0 and k1 are odd numbers that mix bits well.
+	// k0 and k1 are the multipliers of the hash function. Neither is even.
 	k0, k1 = 0x9E3779B97F4A7C15, 0xC2B2AE3D27D4EB4F
-	// seenBits is how many bits index.seen has for each place in index.first.
+	// seenBits is the number of bits in index.seen per slot of index.first.
 	seenBits = 8
-	// spacing is how far the entries of the index are apart. Bases that would
-	// take more than maxEntries are indexed more thinly.
+	// spacing is the distance between index entries. It is increased for bases that would need more
+	// than maxEntries.
 	spacing, maxEntries = 16, 1 << 20
-	// Besides what is not common to base and target, the index holds so many
-	// bytes of the base on both sides for each byte of the target that is to be
-	// expressed, up to maxMargin: new text resembles the text around it.
+	// The index covers the changed region of the base plus a margin on both sides, because new text
+	// resembles its surroundings. The margin is margin bytes per target byte to encode, up to
+	// maxMargin.
 	margin, maxMargin = 128, 256 << 10
 )
 
-// index finds places in the base by the bytes there.
+// index is a hash table from content to positions in the base.
 type index struct {
-	first []uint32 // by hash: the first entry, counted from 1; 0 for none
-	next  []uint32 // by entry: the next one with that hash
-	shift uint     // leaves as many bits of a hash as first needs
-	// seen has a bit for the first word of each entry. Few other words share one, and it is so
-	// small that it stays in the processor's nearest cache.
+	first []uint32 // first entry for each hash, 1-based; 0 for none
+	next  []uint32 // for each entry, the next entry with the same hash
+	shift uint     // reduces a hash to an index into first
+	// seen is a bit filter on the first word of each entry. It has few false positives and is small
+	// enough to stay in the L1 cache.
 	seen      []uint64
 	seenShift uint
-	start     int // of entry 0 in the base
+	start     int // base offset of entry 0
 	spacing   int
 }
 
-// build indexes base[from:to]. Entries of one hash are found in the order of
-// the base, so that of a long run its beginning is found, which copies most.
+// build indexes base[from:to]. Entries with the same hash are chained in base order, so that a
+// lookup finds the start of a long run, which gives the longest copy.
 func (x *index) build(base []byte, from, to int) {
 	x.start, x.spacing = from, spacing
 	for (to-from)/x.spacing > maxEntries {
@@ -78,7 +76,7 @@ func (x *index) build(base []byte, from, to int) {
 	}
 }
 
-// entries returns n numbers, of s if it has so many; they may be anything.
+// entries returns a slice of n elements with undefined values, reusing s if it has the capacity.
 func entries[N uint32 | uint64](s []N, n int) []N {
 	if cap(s) < n {
 		return make([]N, n)
@@ -86,7 +84,7 @@ func entries[N uint32 | uint64](s []N, n int) []N {
 	return s[:n]
 }
 
-// place returns where in the base an entry is, and the next entry.
+// position returns the base offset of entry and the next entry in its chain.
 func (x *index) place(entry uint32) (at int, next uint32) {
 	return x.start + int(entry-1)*x.spacing, x.next[entry-1]
 }
@@ -97,23 +95,22 @@ func (x *index) mayHave(word uint64) bool {
 	return x.seen[bit/64]>>(bit%64)&1 != 0
 }
 
-// hash hashes the first bytes of b, which has at least hashed.
+// hash hashes the start of b, which must be at least hashed bytes long.
 func (x *index) hash(b []byte) uint64 {
 	lo, hi := binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])
 	return (lo*k0 ^ bits.RotateLeft64(hi*k1, 29)) * k0 >> x.shift
 }
 
-// matcher expresses target[done:] by copies from base.
+// matcher encodes target[done:] as copies from base and literals.
 type matcher struct {
 	base, target []byte
 	index        *index
 	w            *opWriter
-	done         int // what of the target is written
+	done         int // target bytes already encoded
 }
 
-// run expresses the target from done on. What is not common to base and target
-// ends at to in the base. It returns false as soon as there are more literals
-// than allowed.
+// run encodes the target from m.done to its end. to is the end of the changed region in the base.
+// It returns false as soon as the literals exceed maxLiterals.
 func (m *matcher) run(to, maxLiterals int) bool {
 	around := min(margin*(len(m.target)-m.done), maxMargin)
 	m.index.build(m.base, max(m.done-around, 0), min(to+around, len(m.base)))
@@ -141,24 +138,24 @@ func (m *matcher) run(to, maxLiterals int) bool {
 	return true
 }
 
-// step is how far the search goes on from i, where nothing matches.
+// step returns how far to advance from i if nothing matches there.
 func (m *matcher) step(i int) int { return min(1+2*((i-m.done)/patience), maxStep) }
 
-// skip returns the first place from i on, or after last, where find could find something: most
-// are of no use, and to see that takes much less than find does.
+// skip returns the first position at or after i where find might succeed, or a position past last.
+// It rejects most positions much more cheaply than find.
 func (m *matcher) skip(i, last int) int {
 	target, x := m.target, m.index
 	next := int(m.w.next)
-	var from uint64 // what the base goes on with
+	var from uint64 // the next word of the base
 	isNear := next+minNear <= len(m.base)
 	if isNear {
 		from = binary.LittleEndian.Uint64(m.base[next:])
 	}
 	last = min(last, len(target)-hashed)
-	ahead := next - m.done // from a place in the target to its place in the base, if bytes were replaced
+	ahead := next - m.done // offset from target to base positions, if bytes were replaced
 	for i <= last {
 		step := m.step(i)
-		end := min(last, m.done+((i-m.done)/patience+1)*patience-1) // until the steps grow
+		end := min(last, m.done+((i-m.done)/patience+1)*patience-1) // last position with this step size
 		for ; i <= end; i += step {
 			word := binary.LittleEndian.Uint64(target[i:])
 			if isNear && word == from || x.mayHave(word) && x.first[x.hash(target[i:])] != 0 {
@@ -172,13 +169,13 @@ func (m *matcher) skip(i, last int) int {
 	return i
 }
 
-// match is a place in the base that a place in the target is equal to, for
-// length bytes from there on and for some before.
+// match is a base position whose bytes equal those at a target position, for length bytes forward
+// and before bytes backward.
 type match struct{ at, before, length int }
 
-// find returns the best match for target[i:], one of no length if there is
-// none that pays. What it compares in vain is at most a few times what the
-// match that it returns covers, so that hostile input takes no longer.
+// find returns the best match for target[i:], or a zero-length match if none is worth a copy.
+// Failed comparisons cost at most a small multiple of the returned match's length, so malicious
+// input cannot slow it down.
 func (m *matcher) find(i int) match {
 	word := binary.LittleEndian.Uint64(m.target[i:])
 	best := m.near(i, word)
@@ -207,9 +204,8 @@ func (m *matcher) find(i int) match {
 	return best
 }
 
-// near looks where the base is expected to go on: where the last copy ended,
-// as if bytes were inserted, and as far behind that as the literals since,
-// as if bytes were replaced by as many.
+// near tries the two expected base positions: the end of the last copy (for an insertion), and that
+// position plus the pending literals (for a replacement of equal length).
 func (m *matcher) near(i int, word uint64) match {
 	var best match
 	for _, at := range [...]int{int(m.w.next), int(m.w.next) + i - m.done} {
@@ -223,7 +219,7 @@ func (m *matcher) near(i int, word uint64) match {
 	return best
 }
 
-// commonPrefix returns how many bytes a and b begin with in common.
+// commonPrefix returns the length of the common prefix of a and b.
 func commonPrefix(a, b []byte) int {
 	n := min(len(a), len(b))
 	i := 0
@@ -240,7 +236,7 @@ func commonPrefix(a, b []byte) int {
 	return i
 }
 
-// commonSuffix returns how many bytes a and b end with in common.
+// commonSuffix returns the length of the common suffix of a and b.
 func commonSuffix(a, b []byte) int {
 	n := min(len(a), len(b))
 	a, b = a[len(a)-n:], b[len(b)-n:]

@@ -15,7 +15,7 @@ type op struct {
 	from, copy int64
 }
 
-// opWriter makes the ops and gathers the literals.
+// opWriter encodes ops and collects their literals.
 type opWriter struct {
 	ops      []byte
 	literals []byte
@@ -35,7 +35,7 @@ func (w *opWriter) copy(from, n int) {
 	w.pending, w.next = 0, int64(from)+int64(n)
 }
 
-// finish writes the op that copies nothing, if one is needed.
+// finish writes a final insert-only op if literals are pending.
 func (w *opWriter) finish() {
 	if w.pending > 0 {
 		w.ops = binary.AppendUvarint(w.ops, uint64(w.pending))
@@ -43,14 +43,13 @@ func (w *opWriter) finish() {
 	}
 }
 
-// opReader hands out the ops of a delta, each checked: what it makes stays
-// within the size, what it inserts within the literals, what it copies within
-// the base.
+// opReader decodes the ops of a delta and checks that each stays within the bounds of the target,
+// the literals and the base.
 type opReader struct {
 	reader
 	base     int64 // length of the base
-	left     int64 // bytes still to make
-	literals int64 // of these, to insert
+	left     int64 // target bytes remaining
+	literals int64 // literal bytes remaining
 	next     int64
 }
 
@@ -58,8 +57,8 @@ func newOpReader(h header) opReader {
 	return opReader{reader: reader{b: h.ops}, base: h.BaseSize, left: h.Size, literals: h.literals}
 }
 
-// read returns the next op. It returns false at the end, and finish says
-// whether that was the right one.
+// read returns the next op, or false at the end or on an invalid op. Call finish to distinguish the
+// two.
 func (r *opReader) read() (op, bool) {
 	if r.bad || r.left == 0 {
 		return op{}, false
@@ -92,7 +91,7 @@ func (r *opReader) finish() error {
 	return nil
 }
 
-// reader reads varints, each in its shortest form.
+// reader reads varints and rejects non-minimal encodings.
 type reader struct {
 	b   []byte
 	bad bool
@@ -113,7 +112,7 @@ func (r *reader) uvarint() uint64 {
 	return v
 }
 
-// length reads a length, which is at most what an int64 holds.
+// length reads an unsigned varint that fits in an int64.
 func (r *reader) length() int64 {
 	v := r.uvarint()
 	if v > math.MaxInt64 {
@@ -123,7 +122,8 @@ func (r *reader) length() int64 {
 	return int64(v)
 }
 
-// signed reads a distance; it is so short that it can be added to a length.
+// signed reads a signed offset. It rejects magnitudes above half the int64 range, so that a length
+// can be added safely.
 func (r *reader) signed() int64 {
 	u := r.uvarint()
 	v := int64(u>>1) ^ -int64(u&1)

@@ -10,45 +10,42 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/delta"
 )
 
-// The chain rule. Measured over real histories it stores 111 times less than
-// whole states do; 86 times when deltas may outweigh one keyframe only. The state
-// machine refuses by it, and each replica must refuse the same: it is frozen at
-// feature level 1.
+// Limits of the chain rule. On real histories, the rule stores 111 times less than full states,
+// compared with 86 times if the deltas may total only one keyframe. The state machine rejects saves
+// by this rule and all replicas must agree, so it is frozen at feature level 1.
 const (
 	maxDeltas       = 64
 	maxDeltasWeight = 4
 )
 
-// Chain sums up a keyframe and the deltas after it, in stored bytes.
+// Chain summarizes a keyframe and the deltas that follow it. Sizes are stored bytes.
 type Chain struct {
 	Keyframe   int64
 	Deltas     int
 	DeltaBytes int64
 }
 
-// NeedsKeyframe reports whether the version after c must be a keyframe
-// because a delta of the given stored bytes would make the chain too long,
-// would itself be more than half a keyframe, or would let the deltas outweigh
-// four keyframes.
+// NeedsKeyframe reports whether the next version must be a keyframe instead of a delta of the given
+// stored size. This is the case if the chain is full, the delta is larger than half the keyframe,
+// or the deltas would total more than four keyframes.
 func (c Chain) NeedsKeyframe(delta int64) bool {
 	return c.Keyframe <= 0 || c.Deltas >= maxDeltas || delta > c.Keyframe/2 || c.DeltaBytes+delta > maxDeltasWeight*c.Keyframe
 }
 
-// MaxChain is the most contents of one chain: a keyframe and its deltas.
+// MaxChain is the maximum length of a chain, including its keyframe.
 const MaxChain = maxDeltas + 1
 
-// Add returns the sum with one more delta of the given stored bytes.
+// Add returns c extended by one delta of the given stored size.
 func (c Chain) Add(delta int64) Chain {
 	c.Deltas++
 	c.DeltaBytes += delta
 	return c
 }
 
-// Materialise rebuilds a state from its chain: a keyframe, then deltas,
-// oldest first, all with their data loaded. No state on the way may be longer
-// than limit. Two states are held at a time. The result may alias the
-// keyframe's Data. Errors match hawser.ErrCorrupt and hawser.ErrTooLarge, and
-// hawser.ErrInternal for parts that are not loaded.
+// Materialise rebuilds a state from its chain: a keyframe followed by deltas, oldest first, all
+// with their data loaded. No intermediate state may exceed limit bytes. At most two states are in
+// memory at a time. The result may alias the keyframe's Data. Errors match hawser.ErrCorrupt or
+// hawser.ErrTooLarge, or hawser.ErrInternal if parts are not loaded.
 func Materialise(chain []Content, limit int64) ([]byte, error) {
 	if len(chain) == 0 || len(chain) > MaxChain || chain[0].Kind != Keyframe {
 		return nil, corrupt("a chain of %d does not start with a keyframe or is too long", len(chain))
@@ -57,8 +54,8 @@ func Materialise(chain []Content, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Two buffers take turns. The first state may be the keyframe's own data,
-	// which are not ours.
+	// Alternate between two buffers. The first state may alias the keyframe's Data, which must not
+	// be overwritten.
 	var spare []byte
 	ours := chain[0].Encoding != Raw
 	for i, c := range chain[1:] {
@@ -77,8 +74,8 @@ func Materialise(chain []Content, limit int64) ([]byte, error) {
 	return state, nil
 }
 
-// Apply returns the state that c, a delta to base, makes, in the memory of spare if that
-// suffices. Errors are those of [Materialise].
+// Apply applies the delta c to base and returns the new state, reusing spare if it is large enough.
+// It returns the same errors as [Materialise].
 func (c Content) Apply(spare, base []byte, limit int64) ([]byte, error) {
 	if c.Kind != Delta {
 		return nil, corrupt("a %s within a chain", c.Kind)
@@ -86,9 +83,9 @@ func (c Content) Apply(spare, base []byte, limit int64) ([]byte, error) {
 	return c.applyTo(spare, base, limit)
 }
 
-// applyTo returns the state after base, in the memory of spare if it suffices.
+// applyTo is like Apply but does not check c.Kind.
 func (c Content) applyTo(spare, base []byte, limit int64) ([]byte, error) {
-	// The limit is for states: a delta may be a little longer than its target.
+	// The limit applies to states only. A delta may be slightly longer than its target.
 	ops, err := c.Decode(math.MaxInt64)
 	if err != nil {
 		return nil, err

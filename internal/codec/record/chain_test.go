@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// The chain rule, each of its reasons just below and just above.
+// Each limit of the chain rule is tested just below and just above its threshold.
 func TestChain_NeedsKeyframe(t *testing.T) {
 	for _, tc := range []struct {
 		c     Chain
@@ -36,15 +36,14 @@ func TestChain_NeedsKeyframe(t *testing.T) {
 	}
 }
 
-// Adding deltas gives the sum that the rule speaks of.
+// Add accumulates the totals that the chain rule uses.
 func TestChain_Add(t *testing.T) {
 	if got, want := (Chain{Keyframe: 100}).Add(3).Add(4), (Chain{Keyframe: 100, Deltas: 2, DeltaBytes: 7}); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }
 
-// Every state gets a delta from any other, unless most of it is new and it is
-// not short.
+// EncodeDelta succeeds unless the target is large and mostly new.
 func TestEncodeDelta_GivesUp(t *testing.T) {
 	large, other := noise(3<<20), text(3<<20)
 	for name, tc := range map[string]struct {
@@ -77,7 +76,7 @@ func deltaOf(tb testing.TB, base, target string) Content {
 	return c
 }
 
-// A chain is rebuilt in order; one that is no chain, or grows too long, is refused.
+// Materialise applies a chain in order, and rejects malformed chains and oversized states.
 func TestMaterialise(t *testing.T) {
 	key := EncodeKeyframe([]byte("a"))
 	chain := []Content{key, deltaOf(t, "a", "ab"), deltaOf(t, "ab", "abc")}
@@ -107,8 +106,7 @@ func TestMaterialise(t *testing.T) {
 	}
 }
 
-// longChain returns a chain of the longest kind and the states of it. The
-// keyframe may be as it is, not packed.
+// longChain returns a chain of maximum length and its states. packed selects a compressed keyframe.
 func longChain(tb testing.TB, packed bool) ([]Content, [][]byte) {
 	tb.Helper()
 	states := slices.Collect(loadgen.GenerateTrace(1, MaxChain))
@@ -127,8 +125,7 @@ func longChain(tb testing.TB, packed bool) ([]Content, [][]byte) {
 	return chain, states
 }
 
-// States all along a long chain are rebuilt, and what is stored stays as it is:
-// the buffers that take turns are none of it.
+// Every state of a long chain is rebuilt, and buffer reuse never modifies the stored data.
 func TestMaterialise_LongChain(t *testing.T) {
 	for _, packed := range []bool{true, false} {
 		chain, states := longChain(t, packed)
@@ -148,8 +145,8 @@ func TestMaterialise_LongChain(t *testing.T) {
 	}
 }
 
-// A chain with a damaged delta gives an error, or the right number of bytes:
-// the hash of the state decides.
+// A chain with a damaged delta gives an error or a result of the right length. Only the state's
+// hash detects the latter.
 func FuzzMaterialise(f *testing.F) {
 	base, target := text(3000), append(text(2000), noise(500)...)
 	c, ok := EncodeDelta(base, target)

@@ -12,17 +12,17 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
-// Kind says what a content is. Kinds are stored: append only.
+// Kind distinguishes keyframes from deltas. The values are persisted, so only append new ones.
 type Kind uint8
 
 const (
 	// Keyframe is a whole state.
 	Keyframe Kind = iota + 1
-	// Delta is the difference to the version before.
+	// Delta is the difference from the previous version.
 	Delta
 )
 
-// String returns the kind in words.
+// String returns the name of the kind.
 func (k Kind) String() string {
 	switch k {
 	case Keyframe:
@@ -33,18 +33,18 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// Encoding says how the bytes of a content are packed. Encodings are stored:
-// append only.
+// Encoding is the compression of a content's data. The values are persisted, so only append new
+// ones.
 type Encoding uint8
 
 const (
-	// Raw bytes are not packed.
+	// Raw is uncompressed data.
 	Raw Encoding = iota + 1
 	// Zstd is one zstd frame that declares its size.
 	Zstd
 )
 
-// String returns the encoding in words.
+// String returns the name of the encoding.
 func (e Encoding) String() string {
 	switch e {
 	case Raw:
@@ -59,53 +59,50 @@ func (e Encoding) String() string {
 type Content struct {
 	Kind     Kind
 	Encoding Encoding
-	// Size is the length of Data when it is unpacked: of the state for a
-	// keyframe, of the delta for a delta.
+	// Size is the uncompressed length of Data: the length of the state for a keyframe, and of the
+	// delta for a delta.
 	Size uint64
 	// CRC32C is the Castagnoli checksum of Data.
 	CRC32C uint32
-	// Parts is the number of parts when the data are kept apart; 0 when they
-	// are inline.
+	// Parts is the number of separately stored parts, or 0 if the data is inline.
 	Parts uint32
-	// Upload names the parts. It is valid if Parts is not 0.
+	// Upload identifies the parts. It is valid only if Parts is not 0.
 	Upload [16]byte
-	// Data is what is stored and sent. It is nil while Parts is not 0 and the
-	// parts are not loaded; when they are, it is all of them, one after another.
+	// Data holds the bytes as stored and sent. For multi-part content, it is nil until the parts
+	// are loaded, and then their concatenation.
 	Data []byte
 }
 
-// Sizes by which the state machine refuses: they are frozen at feature level 1.
+// The state machine enforces these limits, so they are frozen at feature level 1.
 const (
-	// PartSize is the length of every part but the last, which is shorter or
-	// the same.
+	// PartSize is the length of every part except the last, which may be shorter.
 	PartSize = 128 << 10
-	// MaxInline is the most data that travel and are stored inline.
+	// MaxInline is the maximum size of data that is sent and stored inline.
 	MaxInline = 128 << 10
-	// MaxDelta is the longest delta in bytes; beyond it a keyframe is not worse.
+	// MaxDelta is the maximum size of a delta in bytes. Above it, a keyframe is at least as good.
 	MaxDelta = 8 << 20
-	// MaxParts is the most parts of one content: those of the largest state, and
-	// a few for what packing adds when it does not shrink.
+	// MaxParts is the maximum number of parts in one content. It covers the largest state plus the
+	// overhead of compressing incompressible data.
 	MaxParts = 2056
 )
 
-// PartsOf cuts data into parts. They alias data.
+// PartsOf splits data into parts, which alias data.
 func PartsOf(data []byte) [][]byte {
 	return slices.Collect(slices.Chunk(data, PartSize))
 }
 
-// partCount returns how many parts n bytes make.
+// partCount returns the number of parts needed for n bytes.
 func partCount(n int64) uint32 { return uint32((n + PartSize - 1) / PartSize) }
 
-// Checksum returns the CRC-32C of data, as [Content] carries it.
+// Checksum returns the CRC-32C of data, as stored in [Content].
 func Checksum(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Check reports whether c is well formed without unpacking it: known kind and
-// encoding, a possible size of at most limit, the right number of parts and
-// the right checksum. The operations of a delta are not looked at; that is
-// delta.Check. Errors match hawser.ErrCorrupt and hawser.ErrTooLarge, and
-// hawser.ErrInternal while the parts are not loaded.
+// Check validates c without decompressing it: the kind, the encoding, a plausible size of at most
+// limit, the number of parts and the checksum. Use delta.Check to validate the operations of a
+// delta. Errors match hawser.ErrCorrupt or hawser.ErrTooLarge, or hawser.ErrInternal if the parts
+// are not loaded.
 func (c Content) Check(limit int64) error {
 	if err := c.checkDeclared(limit); err != nil {
 		return err
@@ -129,7 +126,7 @@ func (c Content) Check(limit int64) error {
 	return nil
 }
 
-// checkDeclared checks what c says of itself.
+// checkDeclared validates the kind, encoding and declared size of c.
 func (c Content) checkDeclared(limit int64) error {
 	switch {
 	case c.Kind != Keyframe && c.Kind != Delta:

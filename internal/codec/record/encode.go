@@ -13,17 +13,17 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
-// minPacked is the shortest state that is worth packing: below it the header
-// of a frame eats the gain.
+// minPacked is the size above which a state is compressed. For smaller states the frame header
+// cancels the gain.
 const minPacked = 200
 
-// maxWholly is the largest state of which a delta may insert all. Of larger
-// ones it may insert three quarters: with more it is as long as the keyframe,
-// and making it takes more time and memory.
+// maxWholly is the size of the largest state that a delta may insert entirely. A delta for a larger
+// state may insert three quarters of it. Beyond that, it is as long as a keyframe and costs more
+// time and memory.
 const maxWholly = 256
 
-// EncodeKeyframe packs a whole state. The result may alias state, which must
-// not be changed while it is in use.
+// EncodeKeyframe encodes a whole state, compressing it if that saves space. The result may alias
+// state, which must not be modified while the result is in use.
 func EncodeKeyframe(state []byte) Content {
 	c := Content{Kind: Keyframe, Encoding: Raw, Size: uint64(len(state)), Data: state}
 	if len(state) > minPacked && !looksRandom(state) {
@@ -37,16 +37,16 @@ func EncodeKeyframe(state []byte) Content {
 }
 
 const (
-	// maxRandom is the longest state that is not packed because it looks random: a longer one
-	// may repeat itself.
+	// maxRandom is the size of the largest state that skips compression if it looks random. A
+	// larger state may still contain repetitions.
 	maxRandom = 4 << 10
-	// samples are the bytes that are looked at, and maxDistinct how many different ones there may be.
-	// Random ones have 162 on average, texts fewer than 100.
+	// samples is the number of bytes sampled. A state looks random if they have more than
+	// maxDistinct distinct values. Random data averages 162, and text has fewer than 100.
 	samples, maxDistinct = 256, 140
 )
 
-// looksRandom reports whether a short state is encrypted, packed already, or otherwise without
-// anything that packing could leave out.
+// looksRandom reports whether a small state appears incompressible, for example because it is
+// encrypted or already compressed.
 func looksRandom(state []byte) bool {
 	if len(state) < samples || len(state) > maxRandom {
 		return false
@@ -56,16 +56,17 @@ func looksRandom(state []byte) bool {
 		isNew[i] = 1
 	}
 	distinct := 0
-	for i, step := 0, (len(state)/samples-1)|1; i < samples; i++ { // odd, or it could miss what numbers have in common
+	for i, step := 0, (len(state)/samples-1)|1; i < samples; i++ { // an even step could miss patterns in arrays of numbers
 		b := state[i*step]
-		distinct += int(isNew[b]) // a condition would mostly be mispredicted
+		distinct += int(isNew[b]) // avoids a branch, which would often be mispredicted
 		isNew[b] = 0
 	}
 	return distinct > maxDistinct
 }
 
-// Unrelated reports whether a delta from base to target is not worth a search: both are short, and
-// target looks random and has none of 16 evenly spread words in common with base. Encrypted states are like that.
+// Unrelated reports whether searching for a delta from base to target is pointless: both are small,
+// target looks random, and none of 16 evenly spaced words of target occurs in base. This is typical
+// of encrypted states.
 func Unrelated(base, target []byte) bool {
 	const words, word = 16, 8
 	if len(base) > maxRandom || !looksRandom(target) {
@@ -79,10 +80,9 @@ func Unrelated(base, target []byte) bool {
 	return true
 }
 
-// EncodeDelta makes the delta from base to target, and compares what it gives. It
-// returns false, for save a keyframe, if target has little in common with base,
-// and instead of a delta that does not give the target back, which would be a
-// defect of the codec.
+// EncodeDelta encodes the delta from base to target and verifies it. It returns false if the caller
+// should save a keyframe instead: either target has little in common with base, or the delta does
+// not reproduce target, which would be a codec bug.
 func EncodeDelta(base, target []byte) (Content, bool) {
 	maxLiterals := len(target)
 	if maxLiterals > maxWholly {
@@ -98,7 +98,7 @@ func EncodeDelta(base, target []byte) (Content, bool) {
 	return Content{Kind: Delta, Encoding: Raw, Size: uint64(len(d)), CRC32C: Checksum(d), Data: d}, true
 }
 
-// Difference is [EncodeDelta] for states that may have nothing in common: the delta may
+// Difference is like [EncodeDelta] but also accepts states with nothing in common, so the delta may
 // be as long as target. Errors match hawser.ErrInternal.
 func Difference(base, target []byte) (Content, error) {
 	d := delta.Encode(base, target)
@@ -108,10 +108,9 @@ func Difference(base, target []byte) (Content, error) {
 	return Content{Kind: Delta, Encoding: Raw, Size: uint64(len(d)), CRC32C: Checksum(d), Data: d}, nil
 }
 
-// Decode checks and unpacks c. It takes no more memory than the declared
-// size, which may be at most limit. The result aliases c.Data when that is
-// not packed. Errors match hawser.ErrCorrupt and hawser.ErrTooLarge, and
-// hawser.ErrInternal while the parts are not loaded.
+// Decode validates and decompresses c. It allocates at most the declared size, which must not
+// exceed limit. The result aliases c.Data if c is uncompressed. Errors match hawser.ErrCorrupt or
+// hawser.ErrTooLarge, or hawser.ErrInternal if the parts are not loaded.
 func (c Content) Decode(limit int64) ([]byte, error) {
 	if err := c.Check(limit); err != nil {
 		return nil, err
@@ -126,8 +125,8 @@ func (c Content) Decode(limit int64) ([]byte, error) {
 	return out, nil
 }
 
-// Verify unpacks the keyframe c and compares its SHA-256. Errors match
-// hawser.ErrCorrupt and hawser.ErrTooLarge.
+// Verify decodes the keyframe c and checks that its SHA-256 equals sha. Errors match
+// hawser.ErrCorrupt or hawser.ErrTooLarge.
 func Verify(c Content, sha hawser.Hash, limit int64) error {
 	if c.Kind != Keyframe {
 		return corrupt("a %s cannot be verified without its base", c.Kind)

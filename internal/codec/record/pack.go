@@ -9,14 +9,13 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
-// sampled is how much of a large state decides whether packing is worth it.
+// sampled is the length of the prefix that decides whether a large state is compressed.
 const sampled = 1 << 20
 
-// Pack packs a whole state and hands it to emit in parts as it goes, each
-// PartSize long but the last. It never holds more packed bytes than the sample
-// and one part, so it does for states of any size. A part is valid only until emit
-// returns. The content that it returns has no Data and no Upload; an empty state
-// has no parts. An error is that of emit.
+// Pack encodes a whole state and passes it to emit in parts of PartSize bytes, except for the last.
+// It buffers only the compressed sample and one part, so it suits states of any size. A part is
+// valid only until emit returns. The returned content has no Data or Upload. An empty state has no
+// parts. Errors come from emit.
 func Pack(state []byte, emit func(part []byte) error) (Content, error) {
 	head := EncodeKeyframe(state[:min(len(state), sampled)])
 	w := partWriter{emit: emit}
@@ -39,13 +38,13 @@ func Pack(state []byte, emit func(part []byte) error) (Content, error) {
 	return c, nil
 }
 
-// PackEncoding returns the encoding that [Pack] chooses for the state, for
-// those who must say it before the first part.
+// PackEncoding returns the encoding that [Pack] will choose for state, for callers that must send
+// it before the first part.
 func PackEncoding(state []byte) Encoding {
 	return EncodeKeyframe(state[:min(len(state), sampled)]).Encoding
 }
 
-// partWriter makes parts of what is written.
+// partWriter splits the written bytes into parts.
 type partWriter struct {
 	emit  func(part []byte) error
 	part  []byte
@@ -72,7 +71,7 @@ func (w *partWriter) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// flush hands out what was written since the last part.
+// flush emits the buffered bytes as a part.
 func (w *partWriter) flush() error {
 	if len(w.part) == 0 {
 		return nil
@@ -82,7 +81,7 @@ func (w *partWriter) flush() error {
 	return err
 }
 
-// cut hands out data that are here as a whole.
+// emitAll splits data into parts and emits them without copying.
 func (w *partWriter) cut(data []byte) error {
 	for _, part := range PartsOf(data) {
 		if err := w.one(part); err != nil {

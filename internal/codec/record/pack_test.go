@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// pack returns the content of a state and its parts, put together.
+// pack returns the content of state with its parts concatenated in Data.
 func pack(t *testing.T, state []byte) Content {
 	t.Helper()
 	var data []byte
@@ -41,8 +41,8 @@ func pack(t *testing.T, state []byte) Content {
 	return c
 }
 
-// A state of any size and texture that is packed in parts decodes, verifies
-// as a whole and in pieces, and is not stored longer than it is.
+// A packed state of any size and compressibility decodes, verifies both at once and in chunks, and
+// is not stored larger than the original.
 func TestPack_RoundTrip(t *testing.T) {
 	testutil.Medium(t)
 	const limit = 16 << 20
@@ -81,7 +81,7 @@ func TestPack_StopsWithEmit(t *testing.T) {
 	}
 }
 
-// PartsOf cuts as Pack does, and nothing gets lost.
+// PartsOf splits data like Pack and loses no bytes.
 func TestPartsOf(t *testing.T) {
 	for n, want := range map[int]int{0: 0, 1: 1, PartSize: 1, PartSize + 1: 2, 3 * PartSize: 3} {
 		data := noise(n)
@@ -107,7 +107,7 @@ func verifyInPieces(c Content, sha hawser.Hash, limit int64, n int) error {
 	return v.Finish(c.CRC32C, sha)
 }
 
-// What Decode refuses, a verifier refuses, whatever the pieces.
+// A Verifier rejects everything that Decode rejects, for any chunk size.
 func TestVerifier_Refuses(t *testing.T) {
 	state := text(300 << 10)
 	sum := hawser.Hash(sha256.Sum256(state))
@@ -152,7 +152,7 @@ func TestVerifier_Refuses(t *testing.T) {
 	}
 }
 
-// A verifier that is given up ends its goroutine, and fails from then on.
+// Close stops the Verifier's goroutine, and later calls fail.
 func TestVerifier_Close(t *testing.T) {
 	before := runtime.NumGoroutine()
 	c := EncodeKeyframe(text(300 << 10))
@@ -177,10 +177,8 @@ func TestVerifier_Close(t *testing.T) {
 	}
 }
 
-// Claim: verifying takes memory that does not depend on the size of the state.
-// Method: what is allocated in all for 64 MiB, while the parts are made from
-// one repeated state, stays below what the windows of packing and unpacking
-// need.
+// Claim: verification uses constant memory. Method: the total allocation for a repetitive 64 MiB
+// state stays below the size of the compression and decompression windows.
 func TestVerifier_ConstantMemory(t *testing.T) {
 	state := bytes.Repeat(text(1<<20), 64)
 	sum := hawser.Hash(sha256.Sum256(state))
@@ -207,7 +205,7 @@ func TestVerifier_ConstantMemory(t *testing.T) {
 	}
 }
 
-// FuzzVerifier: for any bytes, a verifier and Decode come to the same verdict.
+// FuzzVerifier checks that a Verifier and Decode accept the same inputs.
 func FuzzVerifier(f *testing.F) {
 	for _, n := range []int{0, 10, 1000, 300 << 10} {
 		c := EncodeKeyframe(text(n))

@@ -19,7 +19,7 @@ import (
 
 const testLimit = 8 << 20
 
-// text returns n bytes that pack like an agent's state.
+// text returns n bytes that compress like an agent's state.
 func text(n int) []byte {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var b bytes.Buffer
@@ -51,7 +51,7 @@ func packed(data []byte, size uint64) Content {
 	return Content{Kind: Keyframe, Encoding: Zstd, Size: size, CRC32C: Checksum(data), Data: data}
 }
 
-// Every state comes back; small and noisy ones are not packed.
+// Every state round-trips. Small and random states are not compressed.
 func TestEncodeKeyframe_RoundTrip(t *testing.T) {
 	for name, tc := range map[string]struct {
 		state []byte
@@ -82,9 +82,9 @@ func TestEncodeKeyframe_RoundTrip(t *testing.T) {
 	}
 }
 
-// Claim: a short state is packed unless there is nothing to gain.
+// Claim: a small state is compressed unless it is incompressible.
 func TestEncodeKeyframe_LeavesNoiseAlone(t *testing.T) {
-	rows := noise(2048) // of 16 bytes, of which 12 are the same in all
+	rows := noise(2048) // 16-byte rows that share 12 bytes
 	for i := 0; i < len(rows); i += 16 {
 		copy(rows[i:], "same in each")
 	}
@@ -101,7 +101,7 @@ func TestEncodeKeyframe_LeavesNoiseAlone(t *testing.T) {
 	}
 }
 
-// What no encoder of ours makes is refused, with the checksum right.
+// Decode rejects data that the encoder never produces, even with a valid checksum.
 func TestDecode_RefusesHostileBytes(t *testing.T) {
 	plain := text(5000)
 	good := zstdFrame(t, plain, zstd.WithSingleSegment(true))
@@ -169,7 +169,7 @@ func FuzzDecode(f *testing.F) {
 		if got := AppendContent(nil, c); !bytes.Equal(got, data) {
 			t.Fatalf("parsed from %x\nstores as %x", data, got)
 		}
-		c.CRC32C, c.Parts = Checksum(c.Data), 0 // let the fuzzer past them
+		c.CRC32C, c.Parts = Checksum(c.Data), 0 // lets the fuzzer get past these checks
 		const limit = 1 << 20
 		out, err := c.Decode(limit)
 		if err == nil && (uint64(len(out)) != c.Size || len(out) > limit) {

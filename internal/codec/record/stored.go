@@ -11,8 +11,8 @@ import (
 // storedFormat is the first byte of the stored form.
 const storedFormat = 1
 
-// AppendHeader appends what the stored form of c has before its data: format,
-// kind, encoding, CRC-32C (big endian), size (uvarint), parts (uvarint).
+// AppendHeader appends the header of c's stored form: format, kind, encoding, CRC-32C (big endian),
+// size (uvarint) and parts (uvarint).
 func AppendHeader(dst []byte, c Content) []byte {
 	dst = append(dst, storedFormat, byte(c.Kind), byte(c.Encoding))
 	dst = binary.BigEndian.AppendUint32(dst, c.CRC32C)
@@ -20,8 +20,8 @@ func AppendHeader(dst []byte, c Content) []byte {
 	return binary.AppendUvarint(dst, uint64(c.Parts))
 }
 
-// AppendContent appends the stored form of c: the header, then the data, or
-// Upload in their place if there are parts.
+// AppendContent appends the stored form of c: the header followed by the data, or by Upload for
+// multi-part content.
 func AppendContent(dst []byte, c Content) []byte {
 	if c.Parts > 0 {
 		return append(AppendHeader(dst, c), c.Upload[:]...)
@@ -29,9 +29,8 @@ func AppendContent(dst []byte, c Content) []byte {
 	return append(AppendHeader(dst, c), c.Data...)
 }
 
-// ParseContent reads the stored form. The result aliases b. It checks the
-// form only; [Content.Check] and [Content.Decode] check the bytes. Errors
-// match hawser.ErrCorrupt.
+// ParseContent parses the stored form. The result aliases b. It validates only the structure;
+// [Content.Check] and [Content.Decode] validate the data. Errors match hawser.ErrCorrupt.
 func ParseContent(b []byte) (Content, error) {
 	if len(b) < 9 {
 		return Content{}, corrupt("stored form is %d bytes long", len(b))
@@ -57,7 +56,7 @@ func ParseContent(b []byte) (Content, error) {
 	return c, nil
 }
 
-// cutUvarint reads a number in its shortest form and returns what follows it.
+// cutUvarint reads a minimally encoded uvarint and returns it with the remaining bytes.
 func cutUvarint(b []byte) (v uint64, rest []byte, ok bool) {
 	v, n := binary.Uvarint(b)
 	if n <= 0 || n > 1 && b[n-1] == 0 {

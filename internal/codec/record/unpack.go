@@ -12,9 +12,9 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
-// DecodeFrom is Decode for a keyframe whose data come from r, so that they and the state
-// are not in memory together. It uses the memory of spare if that suffices. Errors are
-// those of Decode; one of r is wrapped as if the bytes were corrupt, or returned.
+// DecodeFrom is like Decode for a keyframe whose data is read from r, so that the compressed data
+// and the state are not both in memory. It reuses spare if it is large enough. It returns the same
+// errors as Decode. A read error is either returned as is or wrapped as corruption.
 func (c Content) DecodeFrom(r io.Reader, spare []byte, limit int64) ([]byte, error) {
 	if c.Kind != Keyframe {
 		return nil, corrupt("a %s is no state", c.Kind)

@@ -13,24 +13,22 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
-// Verifier verifies a keyframe that arrives in pieces, as [Verify] does one
-// that is here, in memory that does not depend on its size: the window of a
-// frame, at most 8 MiB. It is for one goroutine; one of its own unpacks, which
-// Finish and Close end. One of the two must be called.
+// Verifier is the streaming form of [Verify]. Its memory use is limited to the frame's window of at
+// most 8 MiB, whatever the size of the keyframe. It is not safe for concurrent use. It decompresses
+// on a separate goroutine, so the caller must call Finish or Close.
 type Verifier struct {
 	content Content
-	state   hash.Hash // of the unpacked bytes; the goroutine's until done
+	state   hash.Hash // hash of the decompressed bytes; owned by the goroutine until done
 	crc     uint32
 	taken   uint64 // bytes written
-	err     error  // the first; it stays
+	err     error  // first error; sticky
 
-	packed *io.PipeWriter // nil if the content is not packed
-	done   chan error     // capacity 1; gets the outcome of unpacking
+	packed *io.PipeWriter // nil for uncompressed content
+	done   chan error     // capacity 1; receives the result of decompression
 }
 
-// NewVerifier returns a verifier of a keyframe of which c says kind, encoding
-// and size; the other fields are not read. Errors match hawser.ErrCorrupt and
-// hawser.ErrTooLarge.
+// NewVerifier returns a Verifier for a keyframe. It reads only the Kind, Encoding and Size of c.
+// Errors match hawser.ErrCorrupt or hawser.ErrTooLarge.
 func NewVerifier(c Content, limit int64) (*Verifier, error) {
 	if c.Kind != Keyframe {
 		return nil, corrupt("a %s cannot be verified without its base", c.Kind)
@@ -44,15 +42,15 @@ func NewVerifier(c Content, limit int64) (*Verifier, error) {
 		v.packed, v.done = w, make(chan error, 1)
 		go func() {
 			err := zframe.UnpackTo(v.state, packed, c.Size)
-			packed.CloseWithError(err) // what is written from now on is in vain
+			packed.CloseWithError(err) // fails any further writes
 			v.done <- err
 		}()
 	}
 	return v, nil
 }
 
-// Write takes the next bytes of the data; it does not keep p. Once it has
-// failed, so do all later calls and Finish. Errors match hawser.ErrCorrupt.
+// Write consumes the next bytes of the data and does not retain p. After an error, all later calls
+// and Finish fail too. Errors match hawser.ErrCorrupt.
 func (v *Verifier) Write(p []byte) (int, error) {
 	if v.err != nil {
 		return 0, v.err
@@ -75,9 +73,8 @@ func (v *Verifier) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Finish ends the data and reports whether they were complete, with the given
-// CRC-32C, and unpacked to a state with the given hash. Errors match
-// hawser.ErrCorrupt.
+// Finish checks that the data was complete, has the given CRC-32C, and decodes to a state with the
+// given hash. Errors match hawser.ErrCorrupt.
 func (v *Verifier) Finish(crc uint32, sha hawser.Hash) error {
 	err := v.stop(nil)
 	switch got := hawser.Hash(v.state.Sum(nil)); {
@@ -94,15 +91,15 @@ func (v *Verifier) Finish(crc uint32, sha hawser.Hash) error {
 	return v.err
 }
 
-// Close gives up. It does nothing after Finish or another Close.
+// Close abandons the verification. It is safe to call after Finish or Close.
 func (v *Verifier) Close() {
 	if v.err == nil {
 		v.err = &hawser.Error{Code: hawser.CodeInternal, Op: "content", Msg: "its verifier is closed"}
 	}
-	_ = v.stop(io.ErrUnexpectedEOF) // nobody asks any more
+	_ = v.stop(io.ErrUnexpectedEOF) // the result is not needed
 }
 
-// stop ends the goroutine, if it was not, and returns its outcome.
+// stop stops the goroutine, if it is running, and returns its result.
 func (v *Verifier) stop(cause error) error {
 	if v.done == nil {
 		return nil
@@ -113,9 +110,8 @@ func (v *Verifier) stop(cause error) error {
 	return err
 }
 
-// maxData returns the most bytes that the data of c may have. A frame is at
-// most a little longer than what it holds; without a bound it could go on with
-// empty blocks for ever.
+// maxData returns the maximum length of c's data. A valid frame is at most slightly longer than its
+// contents. Without a limit, a frame could contain endless empty blocks.
 func maxData(c Content) uint64 {
 	if c.Encoding == Raw {
 		return c.Size

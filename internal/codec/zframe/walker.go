@@ -11,22 +11,21 @@ import (
 )
 
 const (
-	// MaxWindow is the most bytes that a decoder must look back.
+	// MaxWindow is the maximum decoder window size in bytes.
 	MaxWindow = 8 << 20
 	// maxHeader is the longest header of a frame: magic, descriptor, window,
 	// dictionary, size.
 	maxHeader = 4 + 1 + 1 + 4 + 8
-	// maxBlock is the most that one block unpacks to, minBlock the fewest bytes
-	// that a block takes (a header and one byte to repeat).
+	// maxBlock is the maximum decompressed size of a block. minBlock is the minimum encoded size of
+	// a block: a header and one byte to repeat.
 	maxBlock, minBlock = 128 << 10, 4
 )
 
-// MaxUnpacked returns the most that n bytes of a frame can hold. It keeps a
-// few hostile bytes from claiming a lot of memory.
+// MaxUnpacked returns the maximum decompressed size of a frame of n bytes. Callers use it to stop a
+// small malicious frame from causing a large allocation.
 func MaxUnpacked(n uint64) uint64 { return (n/minBlock + 1) * maxBlock }
 
-// Check reports whether data is one plain frame that declares size bytes. It
-// reads headers only.
+// Check verifies that data is one plain frame that declares size bytes. It reads only the headers.
 func Check(data []byte, size uint64) error {
 	w := NewWalker(size)
 	if _, err := w.Write(data); err != nil {
@@ -35,15 +34,15 @@ func Check(data []byte, size uint64) error {
 	return w.Finish()
 }
 
-// Walker checks a frame that arrives in pieces. It keeps a few bytes and is
-// not safe for concurrent use.
+// Walker is the streaming form of [Check]. It buffers only a few bytes and is not safe for
+// concurrent use.
 type Walker struct {
 	size uint64
-	err  error // the first; it stays
+	err  error // first error; sticky
 
-	head    []byte // of the frame or of a block, as far as it arrived
+	head    []byte // partial frame or block header
 	opened  bool   // the frame's header was read
-	skip    int    // bytes of the block, or of the checksum, still to come
+	skip    int    // remaining bytes of the block or checksum
 	last    bool   // the block was the last
 	trailer int    // bytes of the checksum that follows the last block
 }
@@ -53,8 +52,8 @@ func NewWalker(size uint64) *Walker {
 	return &Walker{size: size, head: make([]byte, 0, maxHeader)}
 }
 
-// Write takes the next bytes of the frame; it does not keep p. An error
-// repeats in all later calls.
+// Write consumes the next bytes of the frame and does not retain p. After an error, all later calls
+// return the same error.
 func (w *Walker) Write(p []byte) (int, error) {
 	n := len(p)
 	for w.err == nil && len(p) > 0 {
@@ -66,7 +65,7 @@ func (w *Walker) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// Finish reports whether the frame is complete.
+// Finish returns an error if the frame is invalid or incomplete.
 func (w *Walker) Finish() error {
 	switch {
 	case w.err != nil:
@@ -76,7 +75,7 @@ func (w *Walker) Finish() error {
 	return w.err
 }
 
-// step consumes some of p, which is not empty, and returns how much.
+// step consumes a prefix of p, which must not be empty, and returns its length.
 func (w *Walker) step(p []byte) int {
 	switch {
 	case w.skip > 0:
@@ -96,7 +95,8 @@ func (w *Walker) step(p []byte) int {
 	}
 }
 
-// frameHeader reads the header as soon as it cannot be longer than what is here.
+// frameHeader buffers the frame header, parses it once it is complete, and returns the number of
+// bytes consumed.
 func (w *Walker) frameHeader(p []byte) int {
 	had := len(w.head)
 	n := min(maxHeader-had, len(p))
@@ -111,8 +111,8 @@ func (w *Walker) frameHeader(p []byte) int {
 	return length - had
 }
 
-// headerLen returns the length of the header that begins with b, or maxHeader
-// as long as that is not known.
+// headerLen returns the length of the header that starts with b, or maxHeader if b is too short to
+// determine it.
 func headerLen(b []byte) int {
 	if len(b) < 5 {
 		return maxHeader
@@ -157,7 +157,7 @@ func (w *Walker) blockHeader(p []byte) int {
 	w.head = w.head[:0]
 	w.last = head&1 != 0
 	w.skip = int(head >> 3)
-	if head>>1&3 == 1 { // run length: one byte, however long
+	if head>>1&3 == 1 { // an RLE block has one byte, whatever its length
 		w.skip = 1
 	}
 	return n

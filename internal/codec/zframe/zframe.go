@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Effort says how long to look for a shorter frame.
+// Effort is a compression level.
 type Effort uint8
 
 const (
@@ -23,10 +23,10 @@ const (
 
 var levels = [...]zstd.EncoderLevel{Fast: zstd.SpeedFastest, Thorough: zstd.SpeedBetterCompression}
 
-// Encoders and decoders are costly to make and not to be used twice at a time.
+// Encoders and decoders are pooled, because they are expensive to create and not safe for
+// concurrent use.
 var (
-	// One segment says its size in the fewest bytes, but needs a window as
-	// large as the content.
+	// A single-segment frame has the shortest header, but needs a window as large as its content.
 	single = [...]sync.Pool{Fast: encoders(Fast, true), Thorough: encoders(Thorough, true)}
 	multi  = [...]sync.Pool{Fast: encoders(Fast, false), Thorough: encoders(Thorough, false)}
 
@@ -47,7 +47,7 @@ func newDecoder(opts ...zstd.DOption) *zstd.Decoder {
 		zstd.WithDecoderMaxMemory(1<<30), zstd.WithDecoderMaxWindow(MaxWindow))...))
 }
 
-// must panics for what only impossible options cause.
+// must panics on err, which only invalid options can cause.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic("frame: " + err.Error())
@@ -55,7 +55,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// Pack appends src as one frame to dst.
+// Pack compresses src into one frame and appends it to dst.
 func Pack(dst, src []byte, e Effort) []byte {
 	pool := &multi[e]
 	if len(src) <= MaxWindow {
@@ -66,12 +66,12 @@ func Pack(dst, src []byte, e Effort) []byte {
 	return w.EncodeAll(src, dst)
 }
 
-// PackTo writes src as one frame to w, in pieces of any length, without
-// holding more than a window of it. An error is that of w.
+// PackTo compresses src into one frame and streams it to w, buffering at most one window. Errors
+// come from w.
 func PackTo(w io.Writer, src []byte, e Effort) error {
 	enc := multi[e].Get().(*zstd.Encoder)
 	defer multi[e].Put(enc)
-	defer enc.Reset(nil) // let go of w
+	defer enc.Reset(nil) // release w
 	enc.ResetContentSize(w, int64(len(src)))
 	if _, err := enc.Write(src); err != nil {
 		return err
@@ -79,7 +79,7 @@ func PackTo(w io.Writer, src []byte, e Effort) error {
 	return enc.Close()
 }
 
-// Unpack fills out, all of it and no more, from data, one plain frame.
+// Unpack decompresses data, which must be one plain frame of exactly len(out) bytes, into out.
 func Unpack(out, data []byte) error {
 	if err := Check(data, uint64(len(out))); err != nil {
 		return err
@@ -96,13 +96,12 @@ func Unpack(out, data []byte) error {
 	return nil
 }
 
-// UnpackTo writes to w what r holds, one plain frame of size bytes. It holds
-// no more than the window of the frame. An error of w or r is among those that
-// the error matches.
+// UnpackTo decompresses one plain frame of size bytes from r to w, buffering at most the frame's
+// window. The returned error wraps any error from w or r.
 func UnpackTo(w io.Writer, r io.Reader, size uint64) error {
 	d := readers.Get().(*zstd.Decoder)
 	defer readers.Put(d)
-	defer d.Reset(nil) //nolint:errcheck // only lets go of r
+	defer d.Reset(nil) //nolint:errcheck // only releases r
 	walker, out := NewWalker(size), &exactly{w: w, left: size}
 	if err := d.Reset(io.TeeReader(r, walker)); err != nil {
 		return err
@@ -116,7 +115,7 @@ func UnpackTo(w io.Writer, r io.Reader, size uint64) error {
 	return out.finish()
 }
 
-// exactly passes so many bytes on and refuses more.
+// exactWriter passes left bytes to w and rejects any more.
 type exactly struct {
 	w    io.Writer
 	left uint64

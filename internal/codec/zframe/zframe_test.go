@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// text returns n bytes that pack like an agent's state.
+// text returns n bytes that compress like an agent's state.
 func text(n int) []byte {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var b bytes.Buffer
@@ -36,15 +36,15 @@ func encode(tb testing.TB, b []byte, opts ...zstd.EOption) []byte {
 	return e.EncodeAll(b, nil)
 }
 
-// Whatever is packed, at once or as a stream, at either effort, on both sides
-// of the window, comes back both ways.
+// Data round-trips through the one-shot and streaming functions, at both levels and at sizes below
+// and above the window.
 func TestPack_RoundTrip(t *testing.T) {
 	testutil.Medium(t)
 	for _, n := range []int{0, 1, 255, 256, 5000, 300 << 10, MaxWindow, MaxWindow + 7} {
 		for _, e := range []Effort{Fast, Thorough} {
 			src := text(n)
 			frames := map[string][]byte{"whole": Pack([]byte("x"), src, e)[1:]}
-			if n >= 256 { // PackTo leaves shorter ones without their size
+			if n >= 256 { // PackTo omits the size for shorter input
 				var stream bytes.Buffer
 				if err := PackTo(&stream, src, e); err != nil {
 					t.Fatal(err)
@@ -68,7 +68,7 @@ func TestPack_RoundTrip(t *testing.T) {
 	}
 }
 
-// What is not one plain frame of the size is refused both ways.
+// Unpack and UnpackTo reject anything except one plain frame of the expected size.
 func TestUnpack_RefusesWhatIsNotPlain(t *testing.T) {
 	plain := text(5000)
 	good := Pack(nil, plain, Fast)
@@ -121,8 +121,8 @@ type failing struct{ err error }
 
 func (f failing) Write([]byte) (int, error) { return 0, f.err }
 
-// FuzzUnpack: hostile bytes get the same verdict at once and as a stream,
-// whole and byte by byte, and the same content.
+// FuzzUnpack checks that one-shot, streaming and byte-by-byte decoding accept the same inputs and
+// give the same output.
 func FuzzUnpack(f *testing.F) {
 	for _, n := range []int{0, 10, 1000, 300 << 10} {
 		f.Add(Pack(nil, text(n), Fast), uint32(n))

@@ -35,7 +35,7 @@ func OfAccessToken(t client.AccessToken) AccessToken {
 	return AccessToken{t.ID, t.Identity, t.CreatedAt.UTC(), t.ExpiresAt.UTC()}
 }
 
-// Explanation says whether a call is allowed, and by which rule.
+// Explanation reports whether a call is allowed, and by which rule.
 type Explanation struct {
 	Identity     string      `json:"identity"`
 	Allowed      bool        `json:"allowed"`
@@ -52,7 +52,7 @@ func OfExplanation(x client.AccessExplanation) Explanation {
 	}
 }
 
-// Stranger is a caller that the rules would refuse.
+// Stranger is a caller that the access rules would reject.
 type Stranger struct {
 	Address  string    `json:"address"`
 	Instance string    `json:"instance"`

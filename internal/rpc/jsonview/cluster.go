@@ -9,7 +9,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// Status is what a node knows of its cluster.
+// Status is one node's view of its cluster.
 type Status struct {
 	Node          string      `json:"node"`
 	Ready         bool        `json:"ready"`
@@ -31,7 +31,7 @@ type Status struct {
 	Conditions    []Condition `json:"conditions"`
 }
 
-// OfStatus returns the view of a status, whose conditions have no advice.
+// OfStatus returns the view of a status. It leaves Follows, Do and Runbook of the conditions empty.
 func OfStatus(s client.Status) Status {
 	return Status{
 		Node: s.Self.ID, Ready: s.Ready, Reason: s.Reason, ClusterID: s.ClusterID, Generation: Fence(s.Generation),

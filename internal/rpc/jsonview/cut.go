@@ -56,7 +56,7 @@ func OfCut(c hawser.Cut) Cut {
 	return view
 }
 
-// RollbackReport says what a rollback to a cut did, or would do.
+// RollbackReport describes the result of a rollback to a cut, or of its dry run.
 type RollbackReport struct {
 	DryRun    bool            `json:"dry_run"`
 	Revision  uint64          `json:"revision"`
@@ -68,7 +68,7 @@ type RollbackReport struct {
 	Time      time.Time       `json:"time,omitzero"`
 }
 
-// AgentRollback is the part of one agent in a rollback.
+// AgentRollback is the result of a rollback for one agent.
 type AgentRollback struct {
 	Agent   string   `json:"agent"`
 	Head    uint64   `json:"head" doc:"the newest version before"`

@@ -1,14 +1,15 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package jsonview describes Hawser's answers as JSON, once for the HTTP API (gateway) and the command
-// line (cmd/hawser). Each answer is a struct, and a function OfX that fills it from a value of the Go API.
+// Package jsonview defines the JSON responses shared by the HTTP API (gateway) and the command line
+// (cmd/hawser). Each response is a struct with a function OfX that fills it from a Go API value.
 //
-// To add a field to an answer, add it to the struct and to its function, and run "make reference".
-// The tags doc and enum go into openapi.json.
+// To add a field, add it to the struct and its function, and run "make reference". The doc and enum
+// tags are copied to openapi.json.
 //
-// Keys are stable: add, never rename. Times are in UTC. A list or map that is always there is never null.
+// Keys are stable: add, never rename. Times are in UTC. A list or map that is always present is
+// never null.
 //
-// The structs have the forms of the HTTP API. The command line released a few keys in other forms:
-// cmd/hawser/views.go lists all of them.
+// The structs follow the HTTP API. The command line released a few keys in other forms, and
+// converts those itself.
 package jsonview

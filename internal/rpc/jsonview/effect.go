@@ -58,7 +58,7 @@ func OfEffectWithResult(e hawser.Effect) Effect {
 	return view
 }
 
-// Result is what an effect returned, in an answer or a request.
+// Result is the return value of an effect, in a request or response.
 type Result struct {
 	Text  *string `json:"result,omitempty" doc:"what was recorded, if that is text"`
 	Bytes []byte  `json:"result_base64,omitempty" doc:"what was recorded, if that is no text"`

@@ -9,7 +9,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Health is how an instance of an agent does, as the leader judges it.
+// Health is the health of an agent instance, as evaluated by the leader.
 type Health struct {
 	Agent     string             `json:"agent"`
 	Instance  string             `json:"instance"`
@@ -29,7 +29,7 @@ type Health struct {
 	Results   []HealthResult     `json:"results,omitempty" doc:"missing in a list of several agents"`
 }
 
-// OwnAnomalies count what an instance finds odd about its own metrics.
+// OwnAnomalies counts the anomalies that an instance detected in its own metrics.
 type OwnAnomalies struct {
 	Observed uint64 `json:"observed"`
 	Odd      uint64 `json:"odd"`
@@ -66,7 +66,7 @@ func OfHealth(h hawser.InstanceHealth) Health {
 	return view
 }
 
-// Anomaly is something odd about an agent.
+// Anomaly is unusual behavior that a detector found in an agent.
 type Anomaly struct {
 	Agent    string    `json:"agent"`
 	Detector string    `json:"detector" doc:"cadence, growth, loop, errors or metrics"`
@@ -74,7 +74,7 @@ type Anomaly struct {
 	What     string    `json:"what"`
 }
 
-// OfAnomalies returns the views of what the store has found about an agent.
+// OfAnomalies returns the views of the findings for an agent.
 func OfAnomalies(found hawser.AgentFindings) []Anomaly {
 	return All(found.Findings, func(f hawser.Finding) Anomaly { return Anomaly{found.Agent.Name, f.Detector, f.Since.UTC(), f.What} })
 }

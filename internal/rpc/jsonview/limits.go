@@ -5,7 +5,7 @@ package jsonview
 
 import "github.com/hawserdb/hawser/client"
 
-// LimitValues are limits, or what counts against them, in an answer or a request.
+// LimitValues holds limits or the usage counted against them, in a request or response.
 type LimitValues struct {
 	Bytes    uint64 `json:"bytes" doc:"what the versions of the namespace may store"`
 	Agents   uint64 `json:"agents" doc:"how many agents it may have"`

@@ -32,7 +32,7 @@ func OfMessage(m hawser.Message) Message {
 	}
 }
 
-// Payload is what a message or a transaction says, in an answer or a request.
+// Payload is the body of a message or transaction, in a request or response.
 type Payload struct {
 	Text  *string `json:"payload,omitempty" doc:"what it says, if that is text"`
 	Bytes []byte  `json:"payload_base64,omitempty" doc:"what it says, if that is no text"`

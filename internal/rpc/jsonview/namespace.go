@@ -5,7 +5,7 @@ package jsonview
 
 import "time"
 
-// NamespaceSize is what a namespace stores.
+// NamespaceSize is the storage usage of a namespace.
 type NamespaceSize struct {
 	Namespace   string    `json:"namespace"`
 	Agents      uint64    `json:"agents"`

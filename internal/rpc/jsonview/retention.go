@@ -8,7 +8,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// Retention says which versions are kept.
+// Retention describes which versions are kept.
 type Retention struct {
 	Rules    Rules    `json:"rules" doc:"those that hold for the prefix"`
 	Source   *Policy  `json:"source,omitempty" doc:"the policy that says so; missing for the default"`
@@ -20,7 +20,7 @@ func OfRetention(r client.EffectiveRetention) Retention {
 	return Retention{ofRules(r.Rules), Optional(r.Source, ofPolicy), All(r.Policies, ofPolicy)}
 }
 
-// Rules are the rules of retention, in an answer or a request.
+// Rules holds retention rules, in a request or response.
 type Rules struct {
 	KeepLast    uint64 `json:"keep_last" doc:"the newest versions"`
 	KeepWithin  string `json:"keep_within" doc:"what is younger, such as 720h"`
@@ -38,7 +38,7 @@ func ofRules(r hawser.Retention) Rules {
 	return view
 }
 
-// Policy is the rules of a prefix.
+// Policy holds the retention rules for a prefix.
 type Policy struct {
 	Namespace string `json:"namespace"`
 	Prefix    string `json:"prefix"`
@@ -47,7 +47,7 @@ type Policy struct {
 
 func ofPolicy(p hawser.Policy) Policy { return Policy{p.Namespace, p.Prefix, ofRules(p.Retention)} }
 
-// Pruning is what a change of retention removes.
+// Pruning counts the versions that a retention change removes.
 type Pruning struct {
 	Agents   uint64 `json:"agents" doc:"how many lose versions"`
 	Versions uint64 `json:"versions"`

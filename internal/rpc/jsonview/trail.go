@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// AuditEntry says who did what.
+// AuditEntry is an entry of the audit log.
 type AuditEntry struct {
 	Sequence  uint64         `json:"sequence"`
 	Time      time.Time      `json:"time" doc:"the cluster's clock"`
@@ -51,7 +51,7 @@ func OfAuditEntry(e client.AuditEntry, codeName func(hawser.Code) string) AuditE
 	return view
 }
 
-// Moment is a moment of the cluster's history.
+// Moment is an event in the cluster's history.
 type Moment struct {
 	Sequence  uint64    `json:"sequence"`
 	Time      time.Time `json:"time" doc:"the cluster's clock"`

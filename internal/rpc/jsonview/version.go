@@ -44,7 +44,7 @@ func OfVersion(v hawser.Version) Version {
 	}
 }
 
-// Ref names a version, in an answer or a request.
+// Ref identifies a version, in a request or response.
 type Ref struct {
 	Namespace string `json:"namespace,omitempty"`
 	Agent     string `json:"agent" required:"true" exact:"true"`
@@ -60,7 +60,7 @@ func optionalRef(r hawser.VersionRef) *Ref {
 	return new(ofRef(r))
 }
 
-// Difference is what differs between two versions.
+// Difference describes the changes between two versions.
 type Difference struct {
 	From      Version      `json:"from"`
 	To        Version      `json:"to"`

@@ -9,7 +9,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Waiting is something that waits for a person.
+// Waiting is an item that needs action from a person.
 type Waiting struct {
 	Kind      string    `json:"kind" enum:"question,message,effect,transaction,quarantine"`
 	Agent     string    `json:"agent"`
@@ -22,7 +22,7 @@ type Waiting struct {
 	Namespace string    `json:"namespace"`
 }
 
-// OfWaiting returns the view of something that waits.
+// OfWaiting returns the view of a waiting item.
 func OfWaiting(w hawser.Waiting) Waiting {
 	return Waiting{
 		Kind: w.Kind.String(), Namespace: w.Agent.Namespace, Agent: w.Agent.Name, ID: w.ID, Number: w.Number, Since: w.Since.UTC(),

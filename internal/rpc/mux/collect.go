@@ -15,29 +15,29 @@ import (
 )
 
 const (
-	// MaxAnswer is the longest answer to a restore that is carried.
+	// MaxAnswer is the maximum size of a multiplexed restore response.
 	MaxAnswer = maxRequest
-	// maxHeld bounds the bytes of all answers that wait for their clients to take them. Beyond
-	// it restores go alone: then each client waits for its own.
+	// maxHeld limits the total bytes of responses that wait to be sent. Above it, restores fall
+	// back to direct calls, where a slow client delays only itself.
 	maxHeld = 64 << 20
 )
 
 var errLong = status.New(codes.OutOfRange, "the answer is too long for this stream: call alone")
 
-// streamHandlers answer with one message where a call alone gets a stream.
+// streamHandlers adapts server-streaming methods to return a single message.
 //
-// A restore gets all its messages as one. Most states are short. The node finds out that a state
-// is long when it reads the state, and has the client call alone.
+// A restore returns all its messages merged into one, since most states are small. If the node
+// finds that the state is large, it asks the client to make a direct call.
 //
-// A transaction gets its first message, which mostly tells the decision. A client that is told
-// only that the transaction has begun calls alone for the rest.
+// A transaction returns its first message, which usually contains the decision. If that message
+// only reports that the transaction has begun, the client makes a direct call for the rest.
 var streamHandlers = map[string]grpc.MethodHandler{
 	hawserv1.State_Restore_FullMethodName:         collect(hawserv1.State_Restore_FullMethodName, false, hawserv1.StateServer.Restore),
 	hawserv1.Transactions_Transact_FullMethodName: collect(hawserv1.Transactions_Transact_FullMethodName, true, hawserv1.TransactionsServer.Transact),
 }
 
-// collect makes a handler of serve. The interceptor gets neither an answer nor an error of a call
-// that the client has to repeat alone.
+// collect wraps the streaming handler serve as a unary handler. If the client must repeat the call
+// directly, the interceptor sees neither a response nor an error.
 func collect[S, Q, A any](method string, onlyFirst bool, serve func(S, *Q, grpc.ServerStreamingServer[A]) error) grpc.MethodHandler {
 	return func(service any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 		r := new(Q)
@@ -68,10 +68,10 @@ func collect[S, Q, A any](method string, onlyFirst bool, serve func(S, *Q, grpc.
 	}
 }
 
-// collector is a stream that puts its messages together.
+// collector is a server stream that merges the sent messages into one.
 type collector struct {
 	grpc.ServerStream
-	ctx context.Context //nolint:containedctx // what grpc.ServerStream is made for
+	ctx context.Context //nolint:containedctx // grpc.ServerStream requires it
 	// end is set if the stream ends with its first message.
 	end   context.CancelFunc
 	whole proto.Message
@@ -83,7 +83,7 @@ func (c *collector) Context() context.Context { return c.ctx }
 
 // SendMsg implements grpc.ServerStream.
 func (c *collector) SendMsg(message any) error {
-	m := message.(proto.Message) // all are
+	m := message.(proto.Message) // every response is a proto.Message
 	switch {
 	case c.end != nil && c.whole != nil:
 		return status.FromContextError(c.ctx.Err()).Err()

@@ -19,8 +19,8 @@ import (
 // The node reads and writes the envelopes of call.proto in place, so that each request is decoded
 // once and each response is encoded once.
 
-// raw is a message that protobuf leaves encoded, because it has the methods of a message that
-// encodes itself.
+// raw is a message that protobuf passes through without decoding, because it implements Marshal and
+// Unmarshal itself.
 type raw struct{ encoded []byte }
 
 func (r *raw) Reset()                   { r.encoded = nil }
@@ -29,7 +29,7 @@ func (*raw) ProtoMessage()              {}
 func (r *raw) Marshal() ([]byte, error) { return r.encoded, nil }
 func (r *raw) Unmarshal(b []byte) error { r.encoded = bytes.Clone(b); return nil }
 
-// envelope is a hawserv1.ExchangeCall. Its bytes are those of the message that brought it.
+// envelope is a parsed hawserv1.ExchangeCall. Its slices alias the received message.
 type envelope struct {
 	number, timeout        uint64
 	method, request, trace []byte
@@ -37,8 +37,8 @@ type envelope struct {
 
 var errEnvelope = status.Error(codes.Internal, "a message that makes no sense")
 
-// fields calls take with each field of a message: all of it, and its value, which is a number or
-// bytes. It reports whether the message is well-formed.
+// fields calls take for each field of m, with the tag, the whole encoded field, and the value as a
+// number and as bytes. It reports whether m is well-formed.
 func fields(m []byte, take func(tag uint64, whole []byte, number uint64, value []byte)) bool {
 	for len(m) > 0 {
 		field, kind, size := protowire.ConsumeField(m)
@@ -62,8 +62,8 @@ const (
 	tagRequest, tagTrace   = 3<<3 | 2, 5<<3 | 2
 )
 
-// readCalls checks an encoded hawserv1.ExchangeRequest, and returns its calls one at a time. A list
-// of them could take 44 times the memory of the message.
+// readCalls validates an encoded hawserv1.ExchangeRequest and returns an iterator over its calls. A
+// slice of the calls could need 44 times the memory of the message.
 func readCalls(m []byte) (calls iter.Seq[envelope], canceled []uint64, err error) {
 	var rest []byte
 	callsOK := true
@@ -105,17 +105,17 @@ func (e *envelope) take(tag uint64, _ []byte, number uint64, value []byte) {
 	}
 }
 
-// appendAnswer appends a hawserv1.ExchangeResponse with the answer to one call. Such messages in a
-// row are one message with all their answers.
+// appendAnswer appends a hawserv1.ExchangeResponse with the response to one call. Concatenated
+// messages decode as one message with all the responses.
 func appendAnswer(b []byte, call uint64, response proto.Message) ([]byte, error) {
 	size := proto.Size(response)
 	b = protowire.AppendVarint(append(b, tagAnswer), uint64(2+protowire.SizeVarint(call)+protowire.SizeBytes(size))) //nolint:gosec // sizes are positive
 	b = protowire.AppendVarint(append(b, tagNumber), call)
 	b = protowire.AppendVarint(append(b, tagResponse), uint64(size))            //nolint:gosec // sizes are positive
-	return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(b, response) //nolint:wrapcheck // the caller does
+	return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(b, response) //nolint:wrapcheck // the caller wraps it
 }
 
-// appendRefusal is appendAnswer for a call that has failed.
+// appendError is like appendAnswer for a failed call.
 func appendRefusal(b []byte, call uint64, s *status.Status) []byte {
 	a := &hawserv1.ExchangeAnswer{Number: call, Status: uint32(s.Code()), Message: strings.ToValidUTF8(s.Message(), "?")}
 	for _, d := range s.Details() {
@@ -123,6 +123,6 @@ func appendRefusal(b []byte, call uint64, s *status.Status) []byte {
 			a.Detail = detail
 		}
 	}
-	b, _ = proto.MarshalOptions{}.MarshalAppend(b, &hawserv1.ExchangeResponse{Answers: []*hawserv1.ExchangeAnswer{a}}) // its texts are valid
+	b, _ = proto.MarshalOptions{}.MarshalAppend(b, &hawserv1.ExchangeResponse{Answers: []*hawserv1.ExchangeAnswer{a}}) // cannot fail: the strings are valid UTF-8
 	return b
 }

@@ -15,7 +15,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Claim: whatever protobuf reads as a request, readCalls reads as the same calls.
+// Claim: readCalls returns the same calls as protobuf for any valid request.
 func FuzzReadCalls(f *testing.F) {
 	seed, _ := proto.Marshal(&hawserv1.ExchangeRequest{
 		Calls: []*hawserv1.ExchangeCall{{Number: 300, Method: "m", Request: []byte("r"), Timeout: 1 << 40, Trace: "t"}, {}}, Canceled: []uint64{1, 1000},
@@ -43,7 +43,7 @@ func FuzzReadCalls(f *testing.F) {
 	})
 }
 
-// Claim: a message or a call that is cut off is refused.
+// Claim: a truncated message or call is rejected.
 func TestReadCalls_RefusesWhatIsCutOff(t *testing.T) {
 	for _, m := range [][]byte{{tagCall, 5, tagNumber}, {tagCall, 2, tagMethod, 1}, {2<<3 | 2, 1, 0x80}} {
 		if _, _, err := readCalls(m); err == nil {
@@ -76,7 +76,7 @@ func TestReadCalls_TakesNoMemoryForEachCall(t *testing.T) {
 	}
 }
 
-// Claim: answers in a row are the message that protobuf makes of them.
+// Claim: concatenated responses equal protobuf's encoding of the combined message.
 func TestAppendAnswer_IsProtobuf(t *testing.T) {
 	response := &hawserv1.RestoreResponse{Part: make([]byte, 200)}
 	encoded, _ := proto.Marshal(response)

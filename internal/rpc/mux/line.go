@@ -20,40 +20,42 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// refusedTime is how long calls go alone after a node has taken no stream, or no more calls.
+// fallbackTime is how long calls are made directly after a node rejects a stream or a method, or
+// starts to drain.
 const refusedTime = 10 * time.Second
 
-// Line is the client's end of the streams of one connection. The zero value is ready for use.
-// Its goroutines end with the connection; [Line.Wait] joins them.
+// Line multiplexes the calls of one client connection. The zero value is ready to use. Its
+// goroutines exit when the connection closes, and [Line.Wait] waits for them.
 type Line struct {
 	running sync.WaitGroup
 
-	mu sync.Mutex // guards all below, and of streams and calls what they say
-	// open is the stream that takes calls, nil for none.
+	mu sync.Mutex // guards the fields below, and the marked fields of streams and calls
+	// open is the stream that accepts new calls, or nil.
 	open *stream
-	// refused is when a node last took no stream, or said that it was about to stop.
+	// refused is when the node last rejected a stream or announced its shutdown.
 	refused time.Time
-	// unknown is when it last said that it does not carry a method, as one of an earlier release.
+	// unknown maps each method that the node does not multiplex, as in earlier releases, to the
+	// time of the last rejection.
 	unknown map[string]time.Time
 }
 
-// carried is one call in a stream, and who waits for it.
+// pendingCall is a multiplexed call that is waiting for its response.
 type carried struct {
 	message *hawserv1.ExchangeCall
-	// done has room for one signal, sent once, after what follows is written.
+	// done has capacity 1. It is signaled once, after the fields below are set.
 	done   chan struct{}
 	answer *hawserv1.ExchangeAnswer
-	// err is set if the stream ended before the answer; alone says that nothing was sent, so
-	// that the call can go alone.
+	// err is set if the stream ended before the response. direct is set if the call was not
+	// executed and can be retried directly.
 	err   error
 	alone bool
 	peer  *peer.Peer
 
-	// sent says that the call may have left; guarded by Line.mu.
+	// sent is set once the call may have reached the node. Guarded by Line.mu.
 	sent bool
 }
 
-// Unary is a grpc.UnaryClientInterceptor, for the last place in the chain of a connection.
+// Unary is a grpc.UnaryClientInterceptor. It must be the last one in the chain.
 func (l *Line) Unary(
 	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
@@ -64,10 +66,10 @@ func (l *Line) Unary(
 	return err
 }
 
-// errAlone says that a call has to go alone, and was not executed.
+// errDirect means that a call was not executed and must be made directly.
 var errAlone = errors.New("not carried")
 
-// call makes a call in a stream.
+// call makes a multiplexed call, or returns errDirect.
 func (l *Line) call(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 	from, ok := carries(method, opts)
 	if !ok || conn.GetState() != connectivity.Ready {
@@ -86,8 +88,8 @@ func (l *Line) call(ctx context.Context, method string, req, reply any, conn *gr
 	return c.read(reply)
 }
 
-// carries reports whether a call can go in a stream. from is where its caller wants to know who
-// answered, nil for nowhere.
+// canMultiplex reports whether a call with this method and these options can be multiplexed. from
+// is the target of a grpc.Peer option, or nil.
 func carries(method string, opts []grpc.CallOption) (from *peer.Peer, ok bool) {
 	if !short[method] {
 		return nil, false
@@ -96,7 +98,7 @@ func carries(method string, opts []grpc.CallOption) (from *peer.Peer, ok bool) {
 		switch o := o.(type) {
 		case grpc.PeerCallOption:
 			from = o.PeerAddr
-		case grpc.StaticMethodCallOption, grpc.MaxSendMsgSizeCallOption, grpc.MaxRecvMsgSizeCallOption: // it is short
+		case grpc.StaticMethodCallOption, grpc.MaxSendMsgSizeCallOption, grpc.MaxRecvMsgSizeCallOption: // irrelevant for small calls
 		default:
 			return nil, false
 		}
@@ -104,8 +106,8 @@ func carries(method string, opts []grpc.CallOption) (from *peer.Peer, ok bool) {
 	return from, true
 }
 
-// newCarried returns the call of a request, nil if it has to go alone: for its length, or because it
-// fails anyway.
+// newPendingCall encodes a request. It returns nil if the request is too large or will fail anyway,
+// and so must be made directly.
 func newCarried(ctx context.Context, method string, req any) *carried {
 	m, ok := req.(proto.Message)
 	if !ok || ctx.Err() != nil || proto.Size(m) > maxRequest {
@@ -122,8 +124,8 @@ func newCarried(ctx context.Context, method string, req any) *carried {
 	return c
 }
 
-// carry sends a call in a stream and waits for its end. It returns false if the call has to go
-// alone.
+// roundTrip sends c on a stream and waits for its result. It returns false if the call must be made
+// directly.
 func (l *Line) carry(ctx context.Context, conn *grpc.ClientConn, c *carried) bool {
 	s := l.take(ctx, conn, c)
 	if s == nil {
@@ -152,15 +154,15 @@ func (l *Line) carry(ctx context.Context, conn *grpc.ClientConn, c *carried) boo
 	return !c.alone
 }
 
-// isNotCarried reports whether the node takes this call alone only, and has not executed it: its
-// answer would be long, or the node is an earlier one, which carries fewer methods. A refusal by
-// a handler of Hawser has a detail.
+// needsDirectCall reports whether the node declined to multiplex c, either because the response is
+// too large or because an earlier release does not multiplex the method. Errors from Hawser's
+// handlers differ in that they have a detail.
 func (c *carried) isNotCarried() bool {
 	code := codes.Code(c.answer.GetStatus())
 	return (code == codes.Unimplemented || code == errLong.Code()) && c.answer.GetDetail() == nil
 }
 
-// read returns how an answered call has ended.
+// read decodes the response into reply, or returns the call's error.
 func (c *carried) read(reply any) error {
 	a := c.answer
 	if a.GetStatus() != uint32(codes.OK) {
@@ -182,11 +184,11 @@ func (c *carried) read(reply any) error {
 	return nil
 }
 
-// take gives c to a stream with the metadata of ctx, which it opens if need be. It returns nil
-// if c has to go alone.
+// enqueue queues c on a stream with the metadata of ctx, opening one if necessary. It returns nil
+// if c must be made directly.
 func (l *Line) take(ctx context.Context, conn *grpc.ClientConn, c *carried) *stream {
 	headers, _ := metadata.FromOutgoingContext(ctx)        // a copy
-	if trace := headers.Get(traceParent); len(trace) > 0 { // each call has another one
+	if trace := headers.Get(traceParent); len(trace) > 0 { // differs for each call
 		c.message.Trace = trace[0]
 		delete(headers, traceParent)
 	}
@@ -206,7 +208,7 @@ func (l *Line) take(ctx context.Context, conn *grpc.ClientConn, c *carried) *str
 		}
 		s = newStream(l, headers)
 		l.open = s
-		l.running.Go(func() { s.run(conn) }) //nolint:contextcheck // it serves other calls, too
+		l.running.Go(func() { s.run(conn) }) //nolint:contextcheck // the stream outlives this call
 	}
 	if len(s.calls) >= maxCalls {
 		return nil
@@ -215,6 +217,5 @@ func (l *Line) take(ctx context.Context, conn *grpc.ClientConn, c *carried) *str
 	return s
 }
 
-// Wait returns when the goroutines of the line have ended, which they do when the connection is
-// closed.
+// Wait blocks until l's goroutines have exited, which they do when the connection is closed.
 func (l *Line) Wait() { l.running.Wait() }

@@ -28,18 +28,17 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// node is a node whose saves the test answers. It counts the streams that it has taken, and the
-// calls that came alone.
+// node is a fake node whose saves the test answers. It counts accepted streams and direct calls.
 type node struct {
 	hawserv1.UnimplementedStateServer
 	hawserv1.UnimplementedTransactionsServer
 	save           func(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.SaveResponse, error)
 	streams, alone atomic.Int64
-	// restored and err are what a restore answers, restores counts them.
+	// restored and err are the result of a restore. restores counts the calls.
 	restored [][]byte
 	err      error
 	restores atomic.Int64
-	// told are the states of a transaction that the node tells, begun counts its beginnings.
+	// states are the transaction states that the node sends. begun counts the Transact calls.
 	told  []hawser.TxnState
 	begun atomic.Int64
 
@@ -58,7 +57,8 @@ func (n *node) Begin(context.Context, string) error { return nil }
 // End implements Admission.
 func (n *node) End(context.Context, string) {}
 
-// start starts n. Without exchanges it is one of an earlier release. It takes one interceptor at most.
+// start starts n with at most one interceptor. If exchanges is false, n acts like an earlier
+// release.
 func (n *node) start(exchanges bool, interceptors ...grpc.UnaryServerInterceptor) *node {
 	count := func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 		n.alone.Add(1)
@@ -89,7 +89,7 @@ func (n *node) stop() {
 	n.exchanges.Close()
 }
 
-// dial returns a client of n, whose connection stands.
+// dial returns a client with a ready connection to n.
 func (n *node) dial(t *testing.T, line *Line, options ...grpc.DialOption) (client hawserv1.StateClient, closeConn func()) {
 	t.Helper()
 	client, _, closeConn = n.dialConn(t, line, options...)
@@ -109,7 +109,7 @@ func (n *node) dialConn(t *testing.T, line *Line, options ...grpc.DialOption) (c
 	if _, err := client.Namespaces(t.Context(), &hawserv1.NamespacesRequest{}); status.Code(err) != codes.Unimplemented {
 		t.Fatal(err)
 	}
-	for s := conn.GetState(); s != connectivity.Ready; s = conn.GetState() { // which it says a little later
+	for s := conn.GetState(); s != connectivity.Ready; s = conn.GetState() { // the state changes slightly later
 		conn.WaitForStateChange(t.Context(), s)
 	}
 	n.alone.Store(0)
@@ -127,8 +127,8 @@ func echo(_ context.Context, r *hawserv1.SaveRequest) (*hawserv1.SaveResponse, e
 	return &hawserv1.SaveResponse{Version: &hawserv1.Version{Agent: r.GetAgent()}}, nil
 }
 
-// A call in a stream has the answer or the error that it has alone, passes the interceptors of
-// both sides once, and its handler sees the same metadata, method and caller.
+// A multiplexed call has the same result as a direct call and passes each side's interceptors once.
+// Its handler sees the same metadata, method and peer.
 func TestLine_SameAsAlone(t *testing.T) {
 	conflict := wire.ToStatus(&hawser.ConflictError{Agent: hawser.AgentID{Namespace: "n", Name: "a"}, Head: hawser.Version{Number: 7}}, wire.Leader{})
 	for name, err := range map[string]error{
@@ -182,7 +182,7 @@ func TestLine_SameAsAlone(t *testing.T) {
 	}
 }
 
-// wireText is all that an error says that came over the network.
+// wireText formats all fields of an error received over the network.
 func wireText(err error) string {
 	if err == nil {
 		return "no error"
@@ -190,7 +190,7 @@ func wireText(err error) string {
 	return err.Error() + "; " + wire.FromStatus(err).Error()
 }
 
-// A slow call holds up no other. When its caller leaves, the handler's context ends.
+// A slow call does not block other calls. Canceling it cancels the handler's context.
 func TestLine_SlowCall(t *testing.T) {
 	begun, left := make(chan struct{}), make(chan struct{})
 	n := (&node{save: func(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.SaveResponse, error) {
@@ -255,7 +255,7 @@ func TestLine_Deadline(t *testing.T) {
 	})
 }
 
-// A node of an earlier release gets every call alone, and is not asked for a stream each time.
+// Calls to a node of an earlier release are made directly, without trying a stream each time.
 func TestLine_NodeWithoutExchanges(t *testing.T) {
 	n := (&node{save: echo}).start(false)
 	defer n.stop()
@@ -272,7 +272,7 @@ func TestLine_NodeWithoutExchanges(t *testing.T) {
 	}
 }
 
-// What a node does not carry goes alone.
+// Methods that the node does not multiplex fall back to direct calls.
 func TestLine_MethodNotCarried(t *testing.T) {
 	n := (&node{save: echo}).start(true)
 	defer n.stop()
@@ -285,8 +285,8 @@ func TestLine_MethodNotCarried(t *testing.T) {
 	}
 }
 
-// What was sent when the connection breaks may have been executed: the error is the transport's,
-// and the caller learns that the call had left.
+// A call in flight when the connection breaks may have been executed. The caller gets the
+// transport's error and can see that the call was sent.
 func TestLine_BrokenConnection(t *testing.T) {
 	begun := make(chan struct{})
 	n := (&node{save: func(ctx context.Context, _ *hawserv1.SaveRequest) (*hawserv1.SaveResponse, error) {
@@ -307,8 +307,7 @@ func TestLine_BrokenConnection(t *testing.T) {
 	}
 }
 
-// A node that is about to stop answers what is under way, and is not kept from stopping by
-// clients that wait for nothing.
+// A draining node answers the calls in progress, and idle clients do not block its shutdown.
 func TestServer_Drain(t *testing.T) {
 	begun, end := make(chan struct{}), make(chan struct{})
 	n := (&node{save: func(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.SaveResponse, error) {
@@ -376,8 +375,8 @@ func TestLine_Idle(t *testing.T) {
 	})
 }
 
-// What is long goes alone, as does what comes with options that only gRPC understands. Calls
-// with other metadata have another stream.
+// Large calls and calls with unsupported options are made directly. Calls with different metadata
+// use a different stream.
 func TestLine_WhatGoesAlone(t *testing.T) {
 	n := (&node{save: echo}).start(true)
 	defer n.stop()
@@ -405,7 +404,7 @@ func TestLine_WhatGoesAlone(t *testing.T) {
 	}
 }
 
-// What waits goes together, up to the size of a message; who leaves before is not sent.
+// Queued calls are batched up to the message size. Calls canceled before that are not sent.
 func TestStream_Next(t *testing.T) {
 	var line Line
 	line.mu.Lock()
@@ -432,7 +431,7 @@ func TestStream_Next(t *testing.T) {
 	}
 }
 
-// A node refuses what is not for a stream, and goes on.
+// A node rejects invalid calls and keeps the stream open.
 func TestServer_BadCalls(t *testing.T) {
 	n := (&node{save: echo}).start(true)
 	defer n.stop()
@@ -479,7 +478,7 @@ func TestServer_BadCalls(t *testing.T) {
 	}
 }
 
-// Calls that name the instance that makes them and calls that do not, by turns, share a stream.
+// Alternating calls with and without an instance header share a stream.
 func TestLine_Instance(t *testing.T) {
 	n := (&node{save: echo}).start(true)
 	defer n.stop()
@@ -493,7 +492,7 @@ func TestLine_Instance(t *testing.T) {
 			}
 		}
 	}
-	if streams := n.streams.Load(); streams != 2 || n.alone.Load() != 0 { // the first call had not named it
+	if streams := n.streams.Load(); streams != 2 || n.alone.Load() != 0 { // the first call had no instance header
 		t.Errorf("%d streams, %d calls alone", streams, n.alone.Load())
 	}
 }

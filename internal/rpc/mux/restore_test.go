@@ -31,8 +31,8 @@ func (n *node) Restore(_ *hawserv1.RestoreRequest, stream grpc.ServerStreamingSe
 	return n.err
 }
 
-// The client gets the same contents and the same error of a restore, whether it is carried, the
-// answer is too long for that, the caller says so, or the node is an earlier one.
+// A restore returns the same contents and error when it is multiplexed, too large, explicitly
+// direct, or sent to an earlier release.
 func TestLine_Restore(t *testing.T) {
 	short, long := bytes.Repeat([]byte("s"), 100), bytes.Repeat([]byte("l"), MaxAnswer*3/4)
 	refusal := wire.ToStatus(&hawser.Error{Code: hawser.CodeNotFound, Op: "restore"}, wire.Leader{})
@@ -41,8 +41,8 @@ func TestLine_Restore(t *testing.T) {
 		err      error
 		options  []grpc.CallOption
 		earlier  bool
-		// restores and streams are how often two calls reach the handler, and in how many
-		// streams, with that of the exchange.
+		// restores and streams count the handler invocations and streams for two calls, including
+		// the Exchange stream.
 		restores, streams int64
 	}{
 		"one message":     {restored: [][]byte{short}, restores: 2, streams: 1},
@@ -91,8 +91,8 @@ func TestLine_Restore(t *testing.T) {
 	}
 }
 
-// A restore that the node does once in the stream and once alone counts as one call to what notes
-// calls: its interceptor gets nothing of the first.
+// A restore that falls back to a direct call counts as one call: the interceptor sees no result for
+// the multiplexed attempt.
 func TestServer_LongRestoreIsNoAnswer(t *testing.T) {
 	carried := 0
 	n := (&node{restored: [][]byte{make([]byte, MaxAnswer)}}).start(true, func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
@@ -117,7 +117,7 @@ func TestServer_LongRestoreIsNoAnswer(t *testing.T) {
 	}
 }
 
-// While too much waits for clients to take it, restores go alone.
+// Restores are made directly while too many response bytes are unsent.
 func TestServer_HoldsLittle(t *testing.T) {
 	n := (&node{restored: [][]byte{[]byte("state")}}).start(true)
 	defer n.stop()

@@ -17,47 +17,47 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// maxIdle is how many goroutines stay for the next calls, with their stacks grown.
+// maxIdle is the maximum number of idle workers, which are kept to reuse their grown stacks.
 const maxIdle = 256
 
-// Admission counts the calls that a node works on.
+// Admission limits the calls in progress on a node.
 type Admission interface {
-	// Begin refuses a call, or counts it until End. ctx is that of its stream.
+	// Begin rejects a call, or counts it until End. ctx is the stream's context.
 	Begin(ctx context.Context, method string) error
 	End(ctx context.Context, method string)
 }
 
-// Server is the node's end of all streams. Register the services there whose calls it shall
-// carry, as with a grpc.Server. Make one with [NewServer].
+// Server is the node side of all multiplexed streams. Create it with [NewServer] and register
+// services on it as on a grpc.Server.
 type Server struct {
 	hawserv1.UnimplementedCallsServer
 	admission Admission
 	intercept grpc.UnaryServerInterceptor
 	methods   map[string]*method
 
-	// work hands a call to a goroutine that waits for one; idle counts these.
+	// work passes a call to an idle worker. idle counts those workers.
 	work chan task
 	idle atomic.Int64
-	// running has all goroutines.
+	// running tracks all workers.
 	running sync.WaitGroup
-	// held counts the bytes of answers that wait to be sent.
+	// held counts the bytes of unsent responses.
 	held atomic.Int64
-	// closing is closed when the server takes no more calls.
+	// closing closes closed, which signals that the server is draining.
 	closing func()
 	closed  <-chan struct{}
 }
 
 var _ grpc.ServiceRegistrar = (*Server)(nil)
 
-// method is one that can be carried.
+// method is a registered method that can be multiplexed.
 type method struct {
 	name    string
 	service any
 	handle  grpc.MethodHandler
 }
 
-// NewServer returns a server whose calls pass intercept, as those of a grpc.Server. End it
-// with [Server.Close].
+// NewServer returns a Server that passes each call through intercept, as a grpc.Server does. The
+// caller must call [Server.Close].
 func NewServer(a Admission, intercept grpc.UnaryServerInterceptor) *Server {
 	closed := make(chan struct{})
 	return &Server{
@@ -83,11 +83,11 @@ func (s *Server) RegisterService(desc *grpc.ServiceDesc, service any) {
 	}
 }
 
-// Drain has the clients end their streams. Calls under way, and those on their way, are still
+// Drain asks clients to close their streams. Calls that are running or in flight are still
 // answered.
 func (s *Server) Drain() { s.closing() }
 
-// Close is Drain, and joins all goroutines. It is for when no stream is left.
+// Close calls Drain and waits for all workers. Call it after all streams have ended.
 func (s *Server) Close() {
 	s.closing()
 	s.running.Wait()
@@ -104,23 +104,23 @@ func (s *Server) Exchange(in grpc.BidiStreamingServer[hawserv1.ExchangeRequest, 
 	var sending sync.WaitGroup
 	sending.Go(x.send)
 	err := x.receive()
-	x.calls.Wait() // unless the client has ended the stream, their contexts have ended with it
+	x.calls.Wait() // if the stream broke, the calls' contexts are already canceled
 	close(x.answered)
 	sending.Wait()
 	return err
 }
 
-// start runs t in a goroutine that waits for work, or in a new one.
+// start runs t on an idle worker, or starts a new one.
 func (s *Server) start(t task) {
 	select {
 	case s.work <- t:
 	default:
-		first := t // only this copy is allocated
+		first := t // only this copy escapes to the heap
 		s.running.Go(func() { s.serve(first) })
 	}
 }
 
-// serve runs t, and then others while there are few goroutines that do.
+// serve runs t and then further tasks, until there are too many idle workers or the server drains.
 func (s *Server) serve(t task) {
 	var answer []byte
 	decode := t.decode
@@ -141,7 +141,7 @@ func (s *Server) serve(t task) {
 	}
 }
 
-// statusOf returns what gRPC makes of a handler's error.
+// statusOf converts a handler's error to a status, as gRPC does.
 func statusOf(err error) *status.Status {
 	if s, ok := status.FromError(err); ok {
 		return s

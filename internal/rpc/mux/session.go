@@ -20,27 +20,27 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// session is the node's end of one stream.
+// session is the node side of one stream.
 type session struct {
 	server *Server
 	stream grpc.BidiStreamingServer[hawserv1.ExchangeRequest, hawserv1.ExchangeResponse]
-	// places holds a token for each call that was received and whose answer was not sent: a
-	// client that takes no answers is not read from.
+	// slots holds a token for each received call whose response is unsent. The session therefore
+	// stops reading from a client that does not read its responses.
 	places chan struct{}
-	// calls are those under way. answered is closed when there will be no more answers.
+	// calls tracks the running calls. answered is closed after the last response is queued.
 	calls    sync.WaitGroup
 	answered chan struct{}
-	// wake has room for one signal; a full channel means that the sender will look.
+	// wake has capacity 1 and signals the sender.
 	wake chan struct{}
 
 	mu sync.Mutex // guards all below
-	// unsent are the answers that wait to be sent.
+	// unsent holds the queued responses.
 	unsent []answers
-	// cancel ends calls under way, by number.
+	// cancel holds the cancel functions of running calls, by call number.
 	cancel map[uint64]context.CancelFunc
 }
 
-// answers is an encoded hawserv1.ExchangeResponse with so many answers.
+// responseBatch is an encoded hawserv1.ExchangeResponse that contains count responses.
 type answers struct {
 	encoded []byte
 	count   int
@@ -53,17 +53,17 @@ func newSession(s *Server, stream grpc.BidiStreamingServer[hawserv1.ExchangeRequ
 	}
 }
 
-// task is a call under way.
+// task is a call in progress.
 type task struct {
 	session *session
 	method  *method
-	ctx     context.Context //nolint:containedctx // that of the call
+	ctx     context.Context //nolint:containedctx // the call's context
 	cancel  context.CancelFunc
 	number  uint64
 	request []byte
 }
 
-// receive takes calls until the client ends the stream, or it breaks.
+// receive dispatches calls until the client closes the stream or the stream fails.
 func (x *session) receive() error {
 	for {
 		var m raw
@@ -72,14 +72,14 @@ func (x *session) receive() error {
 			return nil
 		}
 		if err != nil {
-			return err //nolint:wrapcheck // nobody is there to read it
+			return err //nolint:wrapcheck // the client is gone
 		}
 		calls, canceled, err := readCalls(m.encoded)
 		if err != nil {
 			return err
 		}
 		x.mu.Lock()
-		for _, number := range canceled { // of earlier messages: the calls of this one may need their places
+		for _, number := range canceled { // cancel first: the new calls may need these slots
 			if cancel := x.cancel[number]; cancel != nil {
 				cancel()
 			}
@@ -89,7 +89,7 @@ func (x *session) receive() error {
 			select {
 			case x.places <- struct{}{}:
 			case <-x.stream.Context().Done():
-				return x.stream.Context().Err() //nolint:wrapcheck // nobody is there to read it
+				return x.stream.Context().Err() //nolint:wrapcheck // the client is gone
 			}
 			if refusal := x.take(c); refusal != nil {
 				x.answer(appendRefusal(nil, c.number, refusal))
@@ -98,7 +98,7 @@ func (x *session) receive() error {
 	}
 }
 
-// take starts a call, or returns why not.
+// dispatch starts a call, or returns the status that rejects it.
 func (x *session) take(c envelope) *status.Status {
 	m := x.server.methods[string(c.method)]
 	switch {
@@ -134,9 +134,9 @@ func (x *session) take(c envelope) *status.Status {
 // maxTimeout is a day, in microseconds.
 const maxTimeout = 24 * 60 * 60 * 1e6
 
-// decode decodes the request, and lets go of the message that brought it.
+// decode decodes the request and releases the message that contained it.
 func (t *task) decode(into any) error {
-	err := proto.Unmarshal(t.request, into.(proto.Message)) // all are
+	err := proto.Unmarshal(t.request, into.(proto.Message)) // every request is a proto.Message
 	t.request = nil
 	if err != nil {
 		return status.Errorf(codes.Internal, "a request that makes no sense: %v", err)
@@ -144,7 +144,7 @@ func (t *task) decode(into any) error {
 	return nil
 }
 
-// run executes a call and hands over its answer, for which it uses and returns b.
+// run executes the call and queues its response. It encodes into b and returns b for reuse.
 func (t *task) run(b []byte, decode func(any) error) []byte {
 	x := t.session
 	defer x.calls.Done()
@@ -155,7 +155,7 @@ func (t *task) run(b []byte, decode func(any) error) []byte {
 	x.mu.Unlock()
 	t.cancel()
 	if err == nil {
-		m, _ := resp.(proto.Message) // all are
+		m, _ := resp.(proto.Message) // every response is a proto.Message
 		if b, err = appendAnswer(b, t.number, m); err != nil {
 			err = status.Errorf(codes.Internal, "an answer that cannot be sent: %v", err)
 		}
@@ -167,7 +167,7 @@ func (t *task) run(b []byte, decode func(any) error) []byte {
 	return b
 }
 
-// answer copies an answer to the next message, and wakes the sender.
+// answer copies a response into the next outgoing message and wakes the sender.
 func (x *session) answer(encoded []byte) {
 	x.server.held.Add(int64(len(encoded)))
 	x.mu.Lock()
@@ -183,15 +183,14 @@ func (x *session) answer(encoded []byte) {
 	}
 }
 
-// send sends answers until there are no more. After an error the stream has ended, and it only
-// gives the places free.
+// send sends responses until x.answered is closed. After a send error, it only releases the slots.
 func (x *session) send() {
 	err := x.stream.Send(&hawserv1.ExchangeResponse{})
 	closed := x.server.closed
 	for isLast := false; !isLast; {
 		select {
 		case <-x.wake:
-			runtime.Gosched() // the other callers of the same log entry come along
+			runtime.Gosched() // let other calls from the same log entry join the batch
 		case <-closed:
 			closed = nil
 			if err == nil {
@@ -216,7 +215,7 @@ func (x *session) send() {
 	}
 }
 
-// IsCarried reports whether the call of a handler came in a stream with others.
+// IsCarried reports whether ctx belongs to a multiplexed call.
 func IsCarried(ctx context.Context) bool {
 	_, ok := grpc.ServerTransportStreamFromContext(ctx).(*method)
 	return ok
@@ -225,7 +224,7 @@ func IsCarried(ctx context.Context) bool {
 // Method implements grpc.ServerTransportStream.
 func (m *method) Method() string { return m.name }
 
-// SetHeader implements grpc.ServerTransportStream. A call that is carried has no headers of its own.
+// SetHeader implements grpc.ServerTransportStream. Multiplexed calls have no response headers.
 func (*method) SetHeader(metadata.MD) error { return nil }
 
 // SendHeader implements grpc.ServerTransportStream.

@@ -13,8 +13,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Claim: calls that come with the end of others have their places: a client that gives up all that
-// it has under way, and goes on in the same message, is answered.
+// Claim: canceled calls free their slots for new calls in the same message.
 func TestServer_CanceledCallsMakeRoom(t *testing.T) {
 	n := (&node{save: func(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.SaveResponse, error) {
 		if r.GetAgent().GetName() == "stuck" {

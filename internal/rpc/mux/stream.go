@@ -30,20 +30,20 @@ const idleTime = 10 * time.Second
 type stream struct {
 	line    *Line
 	headers metadata.MD
-	// wake has room for one signal; a full channel means that the sender will look.
+	// wake has capacity 1 and signals the sender.
 	wake chan struct{}
 
 	// Guarded by Line.mu:
 
-	// calls are those without an answer, by number. waiting are those of them that were not
-	// sent, oldest first, and left the numbers of those whose callers have left since.
+	// calls holds the unanswered calls by number. waiting holds the unsent ones, oldest first.
+	// canceled lists sent calls whose cancellation has not been sent yet.
 	calls   map[uint64]*carried
 	waiting []*carried
 	left    []uint64
 	last    uint64
-	// closed: it takes no more calls.
+	// closed is set once the stream accepts no more calls.
 	closed bool
-	// used: it has taken a call since the sender last looked.
+	// used is set if a call was queued since the last idle check.
 	used bool
 }
 
@@ -51,9 +51,9 @@ func newStream(l *Line, headers metadata.MD) *stream {
 	return &stream{line: l, headers: headers, wake: make(chan struct{}, 1), calls: map[uint64]*carried{}}
 }
 
-// takesHeaders reports whether a call with these headers can go in the stream, whose calls all
-// have those of the first. All are of one client, and one that does not say which goes with
-// those that do.
+// acceptsHeaders reports whether a call with these headers can use the stream. All calls on a
+// stream share the headers of the first. A call without an instance header may join a stream that
+// has one, because both come from the same client.
 func (s *stream) takesHeaders(headers metadata.MD) bool {
 	more := 0
 	for key, values := range s.headers {
@@ -84,7 +84,7 @@ func (s *stream) wakeSender() {
 	}
 }
 
-// closeLocked lets the stream end once its calls have.
+// closeLocked stops accepting calls. The stream ends when its pending calls have finished.
 func (s *stream) closeLocked() {
 	s.closed = true
 	if s.line.open == s {
@@ -93,7 +93,7 @@ func (s *stream) closeLocked() {
 	s.wakeSender()
 }
 
-// leave gives up a call, and reports false if it has just ended.
+// abandon cancels c. It returns false if c has already finished.
 func (s *stream) leave(c *carried) bool {
 	s.line.mu.Lock()
 	defer s.line.mu.Unlock()
@@ -138,14 +138,14 @@ func (s *stream) run(conn *grpc.ClientConn) {
 	}
 }
 
-// answered ends the calls that m answers.
+// answered completes the calls whose responses are in m.
 func (s *stream) answered(m *hawserv1.ExchangeResponse, from *peer.Peer) {
 	s.line.mu.Lock()
 	defer s.line.mu.Unlock()
 	for _, a := range m.GetAnswers() {
 		c := s.calls[a.GetNumber()]
 		if c == nil {
-			continue // its caller has left
+			continue // the call was canceled
 		}
 		delete(s.calls, a.GetNumber())
 		c.answer, c.peer = a, from
@@ -159,7 +159,7 @@ func (s *stream) answered(m *hawserv1.ExchangeResponse, from *peer.Peer) {
 	}
 }
 
-// end ends the calls that have no answer. taken says that the node has taken the stream.
+// end fails all unanswered calls. taken indicates that the node had accepted the stream.
 func (s *stream) end(err error, taken bool) {
 	isRefused := !taken && isRefusal(err)
 	if errors.Is(err, io.EOF) {
@@ -180,17 +180,17 @@ func (s *stream) end(err error, taken bool) {
 	s.closeLocked()
 }
 
-// isRefusal reports whether a stream without any message ended because the node did not take
-// it, and so none of its calls.
+// isRefusal reports whether a stream that ended before any message was rejected by the node, in
+// which case none of its calls ran.
 func isRefusal(err error) bool {
-	switch status.Code(err) { //nolint:exhaustive // the others can come after calls were taken
+	switch status.Code(err) { //nolint:exhaustive // other codes can occur after calls were accepted
 	case codes.Unimplemented, codes.Unauthenticated, codes.PermissionDenied, codes.InvalidArgument:
 		return true
 	}
 	return wire.Detailed(err)
 }
 
-// unheard stands for a node that was sent something and has not answered.
+// unknownPeer is the peer of a call that was sent but got no response.
 var unheard = &peer.Peer{Addr: nowhere{}}
 
 type nowhere struct{}
@@ -201,7 +201,7 @@ func (nowhere) Network() string { return "tcp" }
 // String implements net.Addr.
 func (nowhere) String() string { return "unknown" }
 
-// send sends what waits until the stream ends, or nobody has used it for a while.
+// send sends queued calls until the stream ends or becomes idle.
 func (s *stream) send(ctx context.Context, out grpc.BidiStreamingClient[hawserv1.ExchangeRequest, hawserv1.ExchangeResponse]) {
 	idle := time.NewTimer(idleTime)
 	defer idle.Stop()
@@ -213,25 +213,25 @@ func (s *stream) send(ctx context.Context, out grpc.BidiStreamingClient[hawserv1
 			s.rest()
 			idle.Reset(idleTime)
 		case <-s.wake:
-			runtime.Gosched() // others that are about to call come along
+			runtime.Gosched() // let concurrent calls join the batch
 		}
 		for {
 			m, last := s.next()
 			if last {
-				_ = out.CloseSend() // Recv tells how it ended
+				_ = out.CloseSend() // Recv returns the final status
 				return
 			}
 			if m == nil {
 				break
 			}
 			if err := out.Send(m); err != nil {
-				return // Recv tells why
+				return // Recv returns the cause
 			}
 		}
 	}
 }
 
-// rest closes the stream if it has not been used since the last time.
+// closeIfIdle closes the stream if it was not used since the previous check.
 func (s *stream) rest() {
 	s.line.mu.Lock()
 	defer s.line.mu.Unlock()
@@ -241,7 +241,7 @@ func (s *stream) rest() {
 	s.used = false
 }
 
-// next returns the next message, nil for none, and whether none will follow.
+// next returns the next message to send, or nil, and reports whether the stream is finished.
 func (s *stream) next() (m *hawserv1.ExchangeRequest, last bool) {
 	s.line.mu.Lock()
 	defer s.line.mu.Unlock()
@@ -264,8 +264,8 @@ func (s *stream) next() (m *hawserv1.ExchangeRequest, last bool) {
 	return m, false
 }
 
-// plain is a connection whose streams do not pass the interceptors of its owner: these have
-// already seen each call that a stream carries, and expect none of this method.
+// bareConn opens streams without the connection's interceptors. They have already seen each
+// multiplexed call, and do not expect the Exchange method.
 type plain struct{ *grpc.ClientConn }
 
 // NewStream implements grpc.ClientConnInterface.
@@ -273,8 +273,8 @@ func (p plain) NewStream(ctx context.Context, desc *grpc.StreamDesc, method stri
 	return streamer()(ctx, desc, p.ClientConn, method, opts...)
 }
 
-// streamer returns what gRPC gives to the last interceptor to open a stream with. It works with
-// every connection.
+// streamer returns the function that gRPC passes to the last stream interceptor. It works with any
+// connection.
 var streamer = sync.OnceValue(func() (open grpc.Streamer) {
 	conn, err := grpc.NewClient("passthrough:///none", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithStreamInterceptor(
 		func(_ context.Context, _ *grpc.StreamDesc, _ *grpc.ClientConn, _ string, last grpc.Streamer, _ ...grpc.CallOption) (grpc.ClientStream, error) {

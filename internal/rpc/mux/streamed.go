@@ -15,8 +15,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Stream is a grpc.StreamClientInterceptor, for the last place in the chain of a connection. It
-// has calls carried whose answer is a stream, but mostly one message.
+// Stream is a grpc.StreamClientInterceptor. It must be the last one in the chain. It multiplexes
+// server-streaming calls that usually return a single message.
 func (l *Line) Stream(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
@@ -28,15 +28,15 @@ func (l *Line) Stream(
 	}}, nil
 }
 
-// Alone is an option for a call whose answer will be long: it does not go in a stream with others.
+// Alone returns a call option that disables multiplexing, for calls with a large response.
 func Alone() grpc.CallOption { return isAlone{} }
 
 type isAlone struct{ grpc.EmptyCallOption }
 
-// streamed is the stream of a call that is carried and, if need be, made alone. As any client's
-// stream it has one receiver.
+// streamingCall is a server-streaming call that is multiplexed first and falls back to a direct
+// call if necessary. Like any client stream, it allows one receiver.
 type streamed struct {
-	ctx    context.Context //nolint:containedctx // what grpc.ClientStream is made for
+	ctx    context.Context //nolint:containedctx // grpc.ClientStream requires it
 	line   *Line
 	conn   *grpc.ClientConn
 	method string
@@ -44,9 +44,10 @@ type streamed struct {
 	open   func() (grpc.ClientStream, error)
 
 	request any
-	// tried: it went in a stream with others, or could not. ended: that was all.
+	// tried is set once multiplexing was attempted. ended is set if that attempt completed the
+	// call.
 	tried, ended bool
-	// alone is the call's own stream, nil before there is one.
+	// direct is the fallback stream, or nil until it is opened.
 	alone grpc.ClientStream
 }
 
@@ -60,7 +61,7 @@ func (s *streamed) SendMsg(m any) error {
 func (s *streamed) RecvMsg(m any) error {
 	switch {
 	case s.alone != nil:
-		return s.alone.RecvMsg(m) //nolint:wrapcheck // gRPC's own
+		return s.alone.RecvMsg(m) //nolint:wrapcheck // passes gRPC's error through
 	case s.ended:
 		return io.EOF
 	case !s.tried:
@@ -75,17 +76,17 @@ func (s *streamed) RecvMsg(m any) error {
 	if s.alone, err = s.open(); err != nil {
 		return err
 	}
-	if err := s.alone.SendMsg(s.request); err != nil && !errors.Is(err, io.EOF) { // then RecvMsg tells why
-		return err //nolint:wrapcheck // gRPC's own
+	if err := s.alone.SendMsg(s.request); err != nil && !errors.Is(err, io.EOF) { // after io.EOF, RecvMsg returns the cause
+		return err //nolint:wrapcheck // passes gRPC's error through
 	}
 	if err := s.alone.CloseSend(); err != nil {
-		return err //nolint:wrapcheck // gRPC's own
+		return err //nolint:wrapcheck // passes gRPC's error through
 	}
-	return s.alone.RecvMsg(m) //nolint:wrapcheck // gRPC's own
+	return s.alone.RecvMsg(m) //nolint:wrapcheck // passes gRPC's error through
 }
 
-// goesOn reports whether more is to come after the answer to a call that was carried: a
-// transaction that takes its time is followed by a call of its own.
+// hasMore reports whether more messages follow the multiplexed response m. This is the case for an
+// undecided transaction, which a direct call then follows.
 func goesOn(m any) bool {
 	t, ok := m.(*hawserv1.TransactResponse)
 	return ok && !hawser.TxnState(t.GetTransaction().GetState()).Decided()
@@ -100,7 +101,7 @@ func (*streamed) CloseSend() error { return nil }
 // Header implements grpc.ClientStream.
 func (s *streamed) Header() (metadata.MD, error) {
 	if s.alone != nil {
-		return s.alone.Header() //nolint:wrapcheck // gRPC's own
+		return s.alone.Header() //nolint:wrapcheck // passes gRPC's error through
 	}
 	return nil, nil
 }

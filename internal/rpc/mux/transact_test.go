@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Transact tells each state in told, and then ends with err.
+// Transact sends each of n.states and then returns n.err.
 func (n *node) Transact(_ *hawserv1.TransactRequest, stream grpc.ServerStreamingServer[hawserv1.TransactResponse]) error {
 	n.begun.Add(1)
 	for _, state := range n.told {
@@ -27,16 +27,16 @@ func (n *node) Transact(_ *hawserv1.TransactRequest, stream grpc.ServerStreaming
 	return n.err
 }
 
-// The client is told how a transaction ends, or why there is none, whether the first message says
-// it, a later one, or the node is an earlier one.
+// The client receives a transaction's outcome or error, whether it is in the first message, in a
+// later one, or from an earlier release.
 func TestLine_Transact(t *testing.T) {
 	refusal := wire.ToStatus(&hawser.Error{Code: hawser.CodeNotFound, Op: "begin transaction"}, wire.Leader{})
 	for name, tt := range map[string]struct {
 		told    []hawser.TxnState
 		err     error
 		earlier bool
-		// want is what two calls are told each. begun and streams are how often both reach the
-		// handler, and in how many streams, with that of the exchange.
+		// want lists the states that each of two calls receives. begun and streams count the
+		// handler invocations and streams for both, including the Exchange stream.
 		want           []hawser.TxnState
 		begun, streams int64
 	}{

@@ -9,24 +9,25 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// These are the gRPC metadata keys under which a node, or what runs in its process, says for
-// whom it makes a call. Nobody else is believed.
+// These gRPC metadata keys identify the original caller of a forwarded call. The behalf keys are
+// trusted only from a node or from code in its process.
 const (
 	authorizationKey = "authorization"
 	behalfNameKey    = "hawser-behalf-name"
 	behalfFromKey    = "hawser-behalf-from"
 )
 
-// Behalf is for whom a call is made that somebody hands on.
+// Behalf identifies the original caller of a forwarded call.
 type Behalf struct {
-	// Name is the identity of a certificate that was verified, Address where the caller is; each
+	// Name is the identity from a verified certificate, and Address is the caller's address. Either
 	// may be empty.
 	Name, Address string
-	// Authorization are the caller's own headers of that name, which the node looks at itself.
+	// Authorization holds the caller's authorization headers, which the receiving node verifies
+	// itself.
 	Authorization []string
 }
 
-// OnBehalf returns a context whose calls are made for somebody.
+// OnBehalf returns a context whose outgoing calls are made on behalf of b.
 func OnBehalf(ctx context.Context, b Behalf) context.Context {
 	pairs := []string{behalfNameKey, b.Name, behalfFromKey, b.Address}
 	for _, header := range b.Authorization {
@@ -35,7 +36,7 @@ func OnBehalf(ctx context.Context, b Behalf) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, pairs...)
 }
 
-// BehalfOf returns for whom the call of a server's context is made, false if it does not say so.
+// BehalfOf returns the original caller of an incoming call, and reports whether the call names one.
 func BehalfOf(ctx context.Context) (b Behalf, ok bool) {
 	names, addresses := metadata.ValueFromIncomingContext(ctx, behalfNameKey), metadata.ValueFromIncomingContext(ctx, behalfFromKey)
 	if len(names) != 1 || len(addresses) != 1 {
@@ -44,7 +45,7 @@ func BehalfOf(ctx context.Context) (b Behalf, ok bool) {
 	return Behalf{Name: names[0], Address: addresses[0], Authorization: Authorization(ctx)}, true
 }
 
-// Authorization returns the headers in which the caller of a server's context proves who it is.
+// Authorization returns the authorization headers of an incoming call.
 func Authorization(ctx context.Context) []string {
 	return metadata.ValueFromIncomingContext(ctx, authorizationKey)
 }

@@ -13,14 +13,13 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// clusterKey is the gRPC metadata key under which a call names the cluster that it is
-// meant for, in hex digits.
+// clusterKey is the gRPC metadata key for the hex ID of the cluster that a call is meant for.
 const clusterKey = "hawser-cluster"
 
 // ClusterID is the random id of a cluster, zero for none.
 type ClusterID [16]byte
 
-// ClusterFromProto returns the id in a node's answer, zero for one that has another length.
+// ClusterFromProto converts the ID in a response. It returns zero if the length is wrong.
 func ClusterFromProto(id []byte) ClusterID {
 	if len(id) != len(ClusterID{}) {
 		return ClusterID{}
@@ -28,7 +27,7 @@ func ClusterFromProto(id []byte) ClusterID {
 	return ClusterID(id)
 }
 
-// ParseCluster reads what String returns. Errors match hawser.ErrInvalid.
+// ParseCluster parses the output of [ClusterID.String]. Errors match hawser.ErrInvalid.
 func ParseCluster(s string) (ClusterID, error) {
 	b, err := hex.DecodeString(s)
 	if id := ClusterFromProto(b); err == nil && !id.IsZero() {
@@ -43,7 +42,7 @@ func (id ClusterID) IsZero() bool { return id == ClusterID{} }
 // String returns 32 hex digits.
 func (id ClusterID) String() string { return hex.EncodeToString(id[:]) }
 
-// ForCluster returns a context whose calls name the cluster that they are meant for.
+// ForCluster returns a context whose outgoing calls name id as their target cluster.
 func ForCluster(ctx context.Context, id ClusterID) context.Context {
 	if id.IsZero() {
 		return ctx
@@ -59,22 +58,22 @@ func ForCluster(ctx context.Context, id ClusterID) context.Context {
 	return metadata.NewOutgoingContext(ctx, last.headers)
 }
 
-// named is a cluster with the metadata of calls that are meant for it. Nobody changes them.
+// clusterHeaders is a cluster ID with its outgoing metadata. It is immutable.
 type named struct {
 	id      ClusterID
 	headers metadata.MD
 }
 
-// lastNamed is the last one: the clients of a process mostly have the same cluster.
+// lastHeaders caches the most recent headers, because the clients in a process usually share one
+// cluster.
 var lastNamed atomic.Pointer[named]
 
-// MeantFor returns the cluster that the call of a server's context is meant for, zero if
-// the caller named none.
+// MeantFor returns the target cluster of an incoming call, or zero if the caller named none.
 func MeantFor(ctx context.Context) ClusterID {
 	values := metadata.ValueFromIncomingContext(ctx, clusterKey)
 	if len(values) == 0 {
 		return ClusterID{}
 	}
-	id, _ := ParseCluster(values[0]) // what is none is as no name
+	id, _ := ParseCluster(values[0]) // an invalid ID counts as none
 	return id
 }

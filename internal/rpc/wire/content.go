@@ -11,8 +11,7 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// ContentToProto returns c as a message, with its data if they are inline and
-// without a base.
+// ContentToProto converts c to a message without a base. It includes the data only if it is inline.
 func ContentToProto(c record.Content) *hawserv1.Payload {
 	p := &hawserv1.Payload{Encoding: hawserv1.Encoding(c.Encoding), Crc32C: c.CRC32C, Size: c.Size, Parts: c.Parts}
 	if c.Parts == 0 {
@@ -21,9 +20,8 @@ func ContentToProto(c record.Content) *hawserv1.Payload {
 	return p
 }
 
-// ContentFromProto returns the content in m, which is a delta if delta says so;
-// it aliases m. It checks nothing but the encoding: errors match
-// hawser.ErrInvalid.
+// ContentFromProto converts m to a keyframe, or to a delta if delta is set. The result aliases m.
+// It validates only the encoding. Errors match hawser.ErrInvalid.
 func ContentFromProto(m *hawserv1.Payload, delta bool) (record.Content, error) {
 	c := record.Content{Kind: record.Keyframe, Size: m.GetSize(), CRC32C: m.GetCrc32C(), Parts: m.GetParts(), Data: m.GetData()}
 	if delta {
@@ -42,13 +40,13 @@ func ContentFromProto(m *hawserv1.Payload, delta bool) (record.Content, error) {
 	return c, nil
 }
 
-// BaseToProto returns the message for the version that a delta starts from.
+// BaseToProto returns the message that identifies a delta's base version.
 func BaseToProto(number uint64, sha hawser.Hash) *hawserv1.Base {
 	return &hawserv1.Base{Number: number, Sha256: sha[:]}
 }
 
-// BaseFromProto returns number and hash of the version that a delta starts
-// from. Errors match hawser.ErrInvalid.
+// BaseFromProto returns the number and hash of a delta's base version. Errors match
+// hawser.ErrInvalid.
 func BaseFromProto(m *hawserv1.Base) (number uint64, sha hawser.Hash, err error) {
 	if m.GetNumber() == 0 || len(m.GetSha256()) != len(sha) {
 		return 0, sha, badPayload("the base needs a number from 1 and a SHA-256 of 32 bytes")
@@ -68,8 +66,8 @@ func ChainToProto(c record.Chain) *hawserv1.Chain {
 	return &hawserv1.Chain{KeyframeBytes: uint64(c.Keyframe), Deltas: uint32(c.Deltas), DeltaBytes: uint64(c.DeltaBytes)}
 }
 
-// ChainFromProto returns the chain in a node's answer; nil gives the zero
-// Chain, after which a keyframe is needed.
+// ChainFromProto converts the chain in a response. A nil m gives the zero Chain, which requires a
+// keyframe next.
 func ChainFromProto(m *hawserv1.Chain) record.Chain {
 	return record.Chain{Keyframe: int64(m.GetKeyframeBytes()), Deltas: int(m.GetDeltas()), DeltaBytes: int64(m.GetDeltaBytes())}
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Contents, bases and chains come back from their messages unchanged; data that
-// are kept in parts do not travel inline.
+// Contents, bases and chains round-trip. Multi-part data is not sent inline.
 func TestContent_RoundTrips(t *testing.T) {
 	for _, encoding := range []record.Encoding{record.Raw, record.Zstd} {
 		c := record.Content{Kind: record.Keyframe, Encoding: encoding, Size: 7, CRC32C: 9, Data: []byte("x")}
@@ -40,7 +39,7 @@ func TestContent_RoundTrips(t *testing.T) {
 	}
 }
 
-// What names no version or no known encoding is refused.
+// Invalid bases and unknown encodings are rejected.
 func TestContent_RefusesNonsense(t *testing.T) {
 	for _, m := range []*hawserv1.Base{nil, {Sha256: make([]byte, 32)}, {Number: 1}, {Number: 1, Sha256: make([]byte, 31)}} {
 		if _, _, err := BaseFromProto(m); !errors.Is(err, hawser.ErrInvalid) {

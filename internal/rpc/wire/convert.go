@@ -24,7 +24,7 @@ func AgentFromProto(m *hawserv1.Agent) (hawser.AgentID, error) {
 	return hawser.NewAgentID(m.GetNamespace(), m.GetName())
 }
 
-// agentFromNode returns the agent in a node's answer, which is canonical.
+// agentFromNode converts an agent in a response, which is already canonical.
 func agentFromNode(m *hawserv1.Agent) hawser.AgentID {
 	return hawser.AgentID{Namespace: m.GetNamespace(), Name: m.GetName()}
 }
@@ -64,7 +64,7 @@ func RulesToProto(r hawser.Retention) *hawserv1.RetentionRules {
 	return m
 }
 
-// RulesFromProto returns the rules in m; a negative time becomes none.
+// RulesFromProto converts retention rules. Negative durations become zero.
 func RulesFromProto(m *hawserv1.RetentionRules) hawser.Retention {
 	return hawser.Retention{
 		KeepLast: m.GetKeepLast(), KeepWithin: max(m.GetKeepWithin().AsDuration(), 0),
@@ -75,7 +75,7 @@ func RulesFromProto(m *hawserv1.RetentionRules) hawser.Retention {
 
 // VersionToProto returns v as a message.
 func VersionToProto(v hawser.Version) *hawserv1.Version {
-	all := &struct { // one allocation for what every version has
+	all := &struct { // one allocation for the fields that every version has
 		version hawserv1.Version
 		agent   hawserv1.Agent
 		created timestamppb.Timestamp
@@ -180,16 +180,16 @@ func AgentInfoFromProto(m *hawserv1.AgentInfo) hawser.Agent {
 	return a
 }
 
-// RequestToProto returns the part of id that is not in the request itself.
-// attempt is 0 for the first sending.
+// RequestToProto converts the fields of id that the request does not already contain. attempt is 0
+// for the first attempt.
 func RequestToProto(id hawser.RequestID, attempt uint32) *hawserv1.RequestID {
 	return &hawserv1.RequestID{
 		Nonce: id.Nonce[:], Generation: uint64(id.Generation), Seen: id.Seen, Attempt: attempt,
 	}
 }
 
-// RequestFromProto rebuilds the id of a request of this kind, agent and
-// condition. Errors match hawser.ErrInvalid.
+// RequestFromProto rebuilds a request ID from m and the request's kind, agent and expected version.
+// Errors match hawser.ErrInvalid.
 func RequestFromProto(m *hawserv1.RequestID, kind hawser.RequestKind, agent hawser.AgentID, expect *uint64) (hawser.RequestID, error) {
 	id := hawser.RequestID{
 		Kind: kind, Agent: agent, Generation: hawser.Generation(m.GetGeneration()), Seen: m.GetSeen(), Expect: expect,

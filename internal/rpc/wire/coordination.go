@@ -102,8 +102,7 @@ func EventToProto(e hawser.Event) *hawserv1.Event {
 	return m
 }
 
-// EventFromProto returns the event in a node's answer. Its kind may be one of a
-// newer node.
+// EventFromProto converts the event in a response. A newer node may send an unknown kind.
 func EventFromProto(m *hawserv1.Event) hawser.Event {
 	return hawser.Event{
 		Kind: hawser.EventKind(m.GetKind()), Revision: hawser.Revision(m.GetRevision()), Time: timeFromProto(m.GetTime()), Name: agentFromNode(m.GetName()),

@@ -38,7 +38,7 @@ func TestConvert_CoordinationRoundTrips(t *testing.T) {
 	}
 }
 
-// Claim: what cannot name a lease or a resource is refused as invalid.
+// Claim: malformed leases and resources are rejected as invalid.
 func TestConvert_CoordinationRefuses(t *testing.T) {
 	for _, b := range [][]byte{nil, make([]byte, 16), make([]byte, 15), make([]byte, 17)} {
 		if _, err := LeaseFromProto(b); !errors.Is(err, hawser.ErrInvalid) {

@@ -55,7 +55,7 @@ func AgentRollbackToProto(a hawser.AgentRollback) *hawserv1.AgentRollback {
 	}
 }
 
-// AgentRollbackFromProto returns what a node says of one agent.
+// AgentRollbackFromProto converts one agent's rollback result in a response.
 func AgentRollbackFromProto(m *hawserv1.AgentRollback) hawser.AgentRollback {
 	return hawser.AgentRollback{
 		Agent: agentFromNode(m.GetAgent()), Number: m.GetNumber(), Head: m.GetHead(), Made: m.GetMade(), Epoch: m.GetEpoch(),

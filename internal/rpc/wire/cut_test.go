@@ -11,8 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a cut, and what is said of an agent that is rolled back, come back from
-// their messages as they were.
+// Claim: cuts and agent rollback results round-trip.
 func TestConvert_CutRoundTrips(t *testing.T) {
 	at, id := time.Unix(1_700_000_000, 7).UTC(), hawser.AgentID{Namespace: "team", Name: "a"}
 	cut := hawser.Cut{

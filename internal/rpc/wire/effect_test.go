@@ -31,7 +31,7 @@ func TestConvert_EffectRoundTrips(t *testing.T) {
 	}
 }
 
-// Claim: a result that is gone is no empty result, for older clients and from older nodes.
+// Claim: a missing result is distinct from an empty result, also with older clients and nodes.
 func TestConvert_EffectResultGone(t *testing.T) {
 	m := EffectToProto(hawser.Effect{State: hawser.EffectDone, ResultGone: true})
 	if m.GetResultSize() == 0 {

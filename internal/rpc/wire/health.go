@@ -17,11 +17,12 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// HealthReport is a report with who makes it.
+// HealthReport is a health report together with the reporting instance.
 type HealthReport struct {
 	Lease hawser.LeaseID
 	Agent hawser.AgentID
-	// Token, in answers, is that of the claim, 0 while the instance waits.
+	// Token is set in responses to the claim's fencing token, or 0 while the instance waits for the
+	// claim.
 	Token uint64
 	hawser.HealthReport
 }
@@ -63,7 +64,7 @@ func HealthReportFromProto(m *hawserv1.HealthReport) (HealthReport, error) {
 	return r, nil
 }
 
-// healthReport reads what needs no check.
+// healthReport converts the report's fields without validating them. It omits the lease and agent.
 func healthReport(m *hawserv1.HealthReport) HealthReport {
 	r := HealthReport{Token: m.GetToken(), HealthReport: hawser.HealthReport{
 		Steps: m.GetSteps(), Waiting: m.GetWaiting(), Problem: m.GetProblem(), Limit: max(m.GetLimit().AsDuration(), 0), Took: max(m.GetTook().AsDuration(), 0),
@@ -92,7 +93,7 @@ func badReport(r *hawser.HealthReport) string {
 	return ""
 }
 
-// CheckMetricSet returns an error that matches hawser.ErrInvalid if the cluster refuses a set of metrics.
+// CheckMetricSet validates a set of metrics as the cluster does. Errors match hawser.ErrInvalid.
 func CheckMetricSet(agent hawser.AgentID, set map[string]float64) error {
 	why := ""
 	for name, value := range set {
@@ -139,7 +140,7 @@ func InstanceHealthFromProto(m *hawserv1.InstanceHealth) hawser.InstanceHealth {
 	return h
 }
 
-// healthState is unknown for one that only a newer node knows.
+// healthState converts s. States added by newer nodes become HealthUnknown.
 func healthState(s hawserv1.HealthState) hawser.HealthState {
 	if s < 0 || s > hawserv1.HealthState_HEALTH_STATE_HEALTHY {
 		return hawser.HealthUnknown

@@ -25,8 +25,7 @@ func sampleReport() HealthReport {
 	}
 }
 
-// Claim: reports and what they come to return from their messages unchanged, with every
-// field set.
+// Claim: health reports and evaluations round-trip with every field set.
 func TestConvert_HealthRoundTrips(t *testing.T) {
 	report := sampleReport()
 	if got, err := HealthReportFromProto(HealthReportToProto(report)); err != nil || !reflect.DeepEqual(got, report) {
@@ -60,8 +59,7 @@ func TestConvert_HealthRoundTrips(t *testing.T) {
 	}
 }
 
-// Claim: a report that names nobody, or has more in it than may be, is refused as
-// invalid.
+// Claim: a report without a lease or agent, or above a limit, is rejected as invalid.
 func TestConvert_HealthReportRefuses(t *testing.T) {
 	long := strings.Repeat("x", hawser.MaxProblem+1)
 	for name, spoil := range map[string]func(*HealthReport){

@@ -9,11 +9,12 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// InstanceKey is the gRPC metadata key under which a call names the instance that makes it. gRPC
-// encodes its value: it may hold any text.
+// InstanceKey is the gRPC metadata key for the calling instance. It is a binary key, so the value
+// may be any text.
 const InstanceKey = "hawser-instance-bin"
 
-// WithInstance returns a context whose calls name the instance that makes them, unless they name one.
+// WithInstance returns a context whose outgoing calls name instance as the caller, unless ctx
+// already names one.
 func WithInstance(ctx context.Context, instance string) context.Context {
 	if out, _ := metadata.FromOutgoingContext(ctx); instance == "" || len(out.Get(InstanceKey)) > 0 {
 		return ctx
@@ -21,7 +22,7 @@ func WithInstance(ctx context.Context, instance string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, InstanceKey, instance)
 }
 
-// Instance returns the instance that makes the call of a server's context, "" if it does not say so.
+// Instance returns the calling instance of an incoming call, or "" if it names none.
 func Instance(ctx context.Context) string {
 	if values := metadata.ValueFromIncomingContext(ctx, InstanceKey); len(values) > 0 {
 		return values[0]

@@ -8,8 +8,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// OpLimitSaves is the Op of the hawser.ErrOverloaded that refuses a save because of its agent's own limit.
-// Such a refusal says nothing about the load of the node.
+// OpLimitSaves is the Op of the hawser.ErrOverloaded returned when a save exceeds its agent's rate
+// limit. That error does not indicate that the node is overloaded.
 const OpLimitSaves = "limit saves of"
 
 // LimitsToProto returns l as a message.

@@ -11,21 +11,22 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// patienceKey is the gRPC metadata key under which a stream says for how many milliseconds its
-// caller waits while nothing moves.
+// idleTimeoutKey is the gRPC metadata key for a stream's idle timeout: the milliseconds that the
+// caller waits without progress.
 const patienceKey = "hawser-patience"
 
-// Hurried is the patience that stands for a caller who gives up a save below 10 MB/s, although it
-// moves. A node does not slow such a save below twice that rate.
+// Hurried is the idle timeout that marks a caller that abandons a save slower than 10 MB/s, even if
+// it is making progress. A node does not throttle such a save below twice that rate.
 const Hurried = 1200 * time.Millisecond
 
-// WithPatience returns a context whose calls tell the node how long their caller waits while nothing
-// moves. A deadline cannot say that: it would also end a call that moves.
+// WithPatience returns a context whose outgoing calls send the idle timeout d to the node. A
+// deadline cannot express this, because it would also end a call that is making progress.
 func WithPatience(ctx context.Context, d time.Duration) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, patienceKey, strconv.FormatInt(max(d.Milliseconds(), 0), 10))
 }
 
-// Patience returns what the caller of a server's context said by [WithPatience], but no more than most.
+// Patience returns the idle timeout of an incoming call, capped at limit. It returns limit if the
+// caller did not use [WithPatience].
 func Patience(ctx context.Context, most time.Duration) time.Duration {
 	if d, isSaid := PatienceOf(ctx); isSaid {
 		return min(d, most)
@@ -33,7 +34,8 @@ func Patience(ctx context.Context, most time.Duration) time.Duration {
 	return most
 }
 
-// PatienceOf returns what the caller of a server's context said first by [WithPatience], if it did.
+// PatienceOf returns the first idle timeout that the caller set with [WithPatience], and reports
+// whether there is one.
 func PatienceOf(ctx context.Context) (d time.Duration, isSaid bool) {
 	for _, value := range metadata.ValueFromIncomingContext(ctx, patienceKey) {
 		if millis, err := strconv.ParseUint(value, 10, 32); err == nil {

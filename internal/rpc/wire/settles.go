@@ -9,20 +9,19 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Settles reports whether err, met by a repetition of a request of this kind
-// that the state machine knows by its id, says what became of every attempt before:
-// each of these means that the request was not executed and cannot be any
-// more: the machine looks for the first outcome before it checks anything that
-// leads to these, and numbers, epochs, ids and consumed messages never come back. Other refusals
-// come from before the state machine, or cannot tell: what a fork or a rollback
-// did not find may come to be. It says nothing of calls
-// without such an id: a node that is not found may just have been removed by
-// the attempt before. Nodes that forward and clients that retry judge by it.
+// Settles reports whether err, returned for a retry of a request of this kind, proves that no
+// earlier attempt was executed or ever can be. Forwarding nodes and retrying clients rely on it.
+//
+// It applies only to requests that the state machine deduplicates by ID. The state machine looks up
+// an earlier outcome before any check that produces these errors, and version numbers, epochs, IDs
+// and consumed messages are never reused. Other errors either arise before the state machine or are
+// not final: a source that a fork or rollback did not find may be created later. For calls without
+// an ID, an error proves nothing; for example, a node may be not found because the previous attempt
+// removed it.
 func Settles(kind hawser.RequestKind, err error) bool {
-	switch hawser.CodeOf(err) { //nolint:exhaustive // few of many
+	switch hawser.CodeOf(err) { //nolint:exhaustive // other codes settle nothing
 	case hawser.CodeConflict:
-		// A transaction's vote that was taken is found before its condition is
-		// looked at.
+		// The state machine finds an already recorded vote before it checks the vote's condition.
 		conflict, ok := errors.AsType[*hawser.ConflictError](err)
 		return ok && (kind == hawser.RequestTxn || conflict.Permanent())
 	case hawser.CodeNotFound:

@@ -9,13 +9,13 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Of all codes only those of the state machine that no later state can undo
-// settle an open outcome; a conflict does if it is permanent.
+// Only state machine errors that no later state can undo settle an unknown outcome. A conflict does
+// so if it is permanent.
 func TestSettles_EveryCode(t *testing.T) {
 	kinds := []hawser.RequestKind{hawser.RequestSave, hawser.RequestDelete, hawser.RequestRollback, hawser.RequestFork}
 	want := map[hawser.Code]bool{hawser.CodeFenced: true, hawser.CodeRequestMismatch: true}
 	for _, kind := range kinds {
-		want[hawser.CodeNotFound] = kind == hawser.RequestDelete // there is no source yet, but it may come
+		want[hawser.CodeNotFound] = kind == hawser.RequestDelete // a missing source may be created later
 		want[hawser.CodeVersionGone] = kind == hawser.RequestRollback || kind == hawser.RequestFork
 		want[hawser.CodeMessageGone] = kind == hawser.RequestSave
 		for _, code := range hawser.Codes() {

@@ -15,7 +15,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// statusCodes is the one table from Hawser's codes to gRPC's.
+// statusCodes maps Hawser codes to gRPC codes.
 var statusCodes = map[hawser.Code]codes.Code{
 	hawser.CodeOK:               codes.OK,
 	hawser.CodeInternal:         codes.Internal,
@@ -55,8 +55,8 @@ var statusCodes = map[hawser.Code]codes.Code{
 	hawser.CodeEffectResultGone: codes.FailedPrecondition,
 }
 
-// bareCodes is what a status without detail means, which is one that the
-// transport made.
+// bareCodes maps the gRPC code of a status without a detail, which comes from the transport, to a
+// Hawser code.
 var bareCodes = map[codes.Code]hawser.Code{
 	codes.OK:                 hawser.CodeOK,
 	codes.Canceled:           hawser.CodeCanceled,
@@ -77,16 +77,15 @@ var bareCodes = map[codes.Code]hawser.Code{
 	codes.Unauthenticated:    hawser.CodeUnauthenticated,
 }
 
-// Leader says where the leader is; it travels with errors that send the
-// caller there.
+// Leader is the hint sent with errors that redirect the caller to the leader.
 type Leader struct {
 	ID      string
 	Address string
 }
 
-// ToStatus returns err as a gRPC status error with an ErrorDetail. It returns
-// nil for nil. Errors that are not Hawser's become internal, except the ends
-// of a context. The hint goes out with errors that advise to try the leader.
+// ToStatus converts err to a gRPC status error with an ErrorDetail. It returns nil for nil. Errors
+// that are not Hawser's become internal errors, except for context errors. hint is attached to
+// errors that should be retried on the leader.
 func ToStatus(err error, hint Leader) error {
 	if err == nil {
 		return nil
@@ -131,8 +130,8 @@ func ToStatus(err error, hint Leader) error {
 	return s.Err()
 }
 
-// CodeOf is the code that ToStatus gives an error: hawser.CodeOf, but that the
-// end of a context has the code of that.
+// CodeOf returns the code that ToStatus uses for err. It is like hawser.CodeOf, but maps context
+// errors to CodeDeadline and CodeCanceled.
 func CodeOf(err error) hawser.Code {
 	if err == nil {
 		return hawser.CodeOK
@@ -152,7 +151,7 @@ func CodeOf(err error) hawser.Code {
 	return code
 }
 
-// messageOf returns what e says beyond its code, operation and key.
+// messageOf returns e's message and cause, without its code, operation and key.
 func messageOf(e *hawser.Error) string {
 	switch {
 	case e.Err == nil:
@@ -164,10 +163,9 @@ func messageOf(e *hawser.Error) string {
 	}
 }
 
-// FromStatus returns the Hawser error that ToStatus was given, as far as it
-// crosses the network: same code, same typed error, same text, without the
-// chain of causes. A status without detail is translated by its code and
-// keeps the status as cause. It returns nil for nil.
+// FromStatus reverses ToStatus. The result has the same code, type and text as the original error,
+// but not its chain of causes. A status without a detail is converted by its gRPC code. It returns
+// nil for nil.
 func FromStatus(err error) error {
 	if err == nil {
 		return nil
@@ -221,10 +219,10 @@ func bare(s *status.Status) error {
 	return e
 }
 
-// contextCause makes errors.Is(err, context.DeadlineExceeded) work for an end
-// of time that a node or the transport noticed first.
+// contextCause returns the context error for code, or nil. It makes errors.Is(err,
+// context.DeadlineExceeded) work when a node or the transport noticed the deadline first.
 func contextCause(code hawser.Code) error {
-	switch code { //nolint:exhaustive // two of many
+	switch code { //nolint:exhaustive // other codes have no cause
 	case hawser.CodeDeadline:
 		return context.DeadlineExceeded
 	case hawser.CodeCanceled:
@@ -234,14 +232,14 @@ func contextCause(code hawser.Code) error {
 	}
 }
 
-// Detailed reports whether err is a status that Hawser's own code made, so
-// that its code can be trusted to say what was executed.
+// Detailed reports whether err is a status created by Hawser, whose code therefore reliably
+// indicates whether the call was executed.
 func Detailed(err error) bool {
 	s, ok := status.FromError(err)
 	return ok && detailOf(s) != nil
 }
 
-// HintOf returns where the status err says the leader is.
+// HintOf returns the leader hint in the status err.
 func HintOf(err error) Leader {
 	s, ok := status.FromError(err)
 	if !ok {
@@ -251,8 +249,8 @@ func HintOf(err error) Leader {
 	return Leader{ID: d.GetLeader(), Address: d.GetLeaderAddress()}
 }
 
-// Open reports whether err is a status that says that an attempt before may be
-// executed, whatever else it says: it names the request whose outcome is unknown.
+// Open reports whether the status err names a request with an unknown outcome. If so, an earlier
+// attempt may have been executed, whatever the code.
 func Open(err error) bool {
 	s, ok := status.FromError(err)
 	return ok && detailOf(s).GetRequestId() != ""

@@ -16,8 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Every code has a row in the table, crosses the network both ways and comes
-// back as itself, however deep it was wrapped.
+// Every code is in the table and round-trips through a status, however deeply it was wrapped.
 func TestStatus_EveryCodeComesBack(t *testing.T) {
 	for _, code := range hawser.Codes() {
 		t.Run(code.String(), func(t *testing.T) {
@@ -43,8 +42,8 @@ func TestStatus_EveryCodeComesBack(t *testing.T) {
 	}
 }
 
-// Every gRPC code that the transport may make by itself becomes some Hawser
-// error, is not taken for one of ours, and keeps the ends of a context.
+// Every transport status converts to a Hawser error, is not reported as detailed, and preserves
+// context errors.
 func TestStatus_BareStatuses(t *testing.T) {
 	for c := codes.Canceled; c <= codes.Unauthenticated; c++ {
 		in := status.Error(c, "from the transport")

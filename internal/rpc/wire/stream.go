@@ -9,14 +9,14 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Within is the stream of a server with another context, which an interceptor has made.
+// Within returns stream with its context replaced by ctx, for use in interceptors.
 func Within(ctx context.Context, stream grpc.ServerStream) grpc.ServerStream {
 	return within{stream, ctx}
 }
 
 type within struct {
 	grpc.ServerStream
-	ctx context.Context //nolint:containedctx // what grpc.ServerStream is made for
+	ctx context.Context //nolint:containedctx // grpc.ServerStream requires it
 }
 
 // Context implements grpc.ServerStream.

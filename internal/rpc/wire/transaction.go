@@ -71,8 +71,8 @@ func TxnFromProto(m *hawserv1.Transaction) hawser.TxnInfo {
 	return t
 }
 
-// TimeFromProto returns a moment on the cluster's clock in unix nanoseconds, 0
-// for none and for one that cannot be.
+// TimeFromProto converts a time on the cluster's clock to Unix nanoseconds. It returns 0 for a nil
+// or out-of-range time.
 func TimeFromProto(m *timestamppb.Timestamp) int64 {
 	if m == nil || !m.IsValid() {
 		return 0

@@ -50,7 +50,7 @@ func TestConvert_TransactionStatesAgree(t *testing.T) {
 	}
 }
 
-// Claim: times that cannot be on the cluster's clock are none.
+// Claim: out-of-range times convert to zero.
 func TestTimeFromProto_RefusesAbsurdTimes(t *testing.T) {
 	for _, m := range []*timestamppb.Timestamp{
 		nil, {Seconds: -1}, {Nanos: -1}, {Nanos: 2_000_000_000}, {Seconds: 1 << 62}, timestamppb.New(time.Date(2300, 1, 1, 0, 0, 0, 0, time.UTC)),

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package atomicfile writes small files so that a crash or a power cut leaves the
-// old bytes or the new ones, and makes names in a folder durable.
+// Package atomicfile replaces small files atomically, so that a crash or power failure leaves
+// either the old or the new contents. It also syncs directories.
 package atomicfile
 
 import (
@@ -15,17 +15,17 @@ import (
 	"runtime"
 )
 
-// ErrKept is in the error of a [WriteFile] that has left the old file as it was.
+// ErrKept is wrapped by errors of [WriteFile] that left the old file unchanged.
 var ErrKept = errors.New("the old file stays")
 
-// File is what this package needs of a file.
+// File is the subset of file methods that this package uses.
 type File interface {
 	io.WriteCloser
 	Sync() error
 }
 
-// FS is what this package needs of a file system. It names no type of package disk, whose
-// libraries a client does without.
+// FS is the subset of file system methods that this package uses. It does not refer to package
+// disk, so that clients do not depend on that package's libraries.
 type FS[F File] interface {
 	OpenFile(name string, flag int, perm fs.FileMode) (F, error)
 	Rename(from, to string) error
@@ -41,13 +41,13 @@ func (machine) OpenFile(name string, flag int, perm fs.FileMode) (*os.File, erro
 // Rename implements FS.
 func (machine) Rename(from, to string) error { return os.Rename(from, to) }
 
-// WriteFile replaces the file at path by data, with mode 0600: when it returns
-// nil the new bytes are durable under that name, and until then the old ones
-// are. It uses path with ".tmp" appended; one that a crash left is overwritten.
-// Two calls for one path must not overlap.
+// WriteFile atomically replaces the file at path with data, using mode 0600. The new contents are
+// durable once it returns nil; a crash before that leaves the old or the new contents. It writes to
+// path+".tmp" first and overwrites any such file left by a crash. Calls for the same path must not
+// run concurrently.
 func WriteFile(path string, data []byte) error { return WriteFileOn(machine{}, path, data) }
 
-// WriteFileOn is [WriteFile] on the file system files.
+// WriteFileOn is like [WriteFile] but uses the given file system.
 func WriteFileOn[F File](files FS[F], path string, data []byte) error {
 	tmp := path + ".tmp"
 	f, err := files.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -67,11 +67,10 @@ func WriteFileOn[F File](files FS[F], path string, data []byte) error {
 	return SyncDirOn(files, filepath.Dir(path))
 }
 
-// SyncDir makes the names in dir durable: of files that were made, renamed or
-// removed there.
+// SyncDir syncs dir, which makes earlier creations, renames and removals in it durable.
 func SyncDir(dir string) error { return SyncDirOn(machine{}, dir) }
 
-// SyncDirOn is [SyncDir] on the file system files.
+// SyncDirOn is like [SyncDir] but uses the given file system.
 func SyncDirOn[F File](files FS[F], dir string) error {
 	if runtime.GOOS == "windows" {
 		return nil // directories cannot be synced there, and the file system journals renames

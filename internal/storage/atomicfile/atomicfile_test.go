@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/atomicfile"
 )
 
-// A file is made, and replaced also over what a crash left behind; nobody else
-// may read it, and nothing but it stays.
+// WriteFile creates and replaces a file, even over a leftover temporary file. The file is private,
+// and no other file remains.
 func TestWriteFile(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "file")
@@ -37,7 +37,7 @@ func TestWriteFile(t *testing.T) {
 	}
 }
 
-// A file that cannot be written is an error, and the old one stays.
+// A failed write returns an error and keeps the old file.
 func TestWriteFile_Refused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	if err := atomicfile.WriteFile(path, []byte("old")); err != nil {

@@ -12,7 +12,7 @@ import (
 // Allocate implements File.
 func (f osFile) Allocate(size int64) error {
 	err := unix.FcntlFstore(f.Fd(), unix.F_PREALLOCATE, &unix.Fstore_t{Flags: unix.F_ALLOCATEALL, Posmode: unix.F_PEOFPOSMODE, Length: size})
-	if errors.Is(err, unix.EINVAL) { // the answer of some file systems that do not know the call
+	if errors.Is(err, unix.EINVAL) { // some file systems return this for an unsupported call
 		return errors.ErrUnsupported
 	}
 	if err != nil {

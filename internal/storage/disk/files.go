@@ -17,7 +17,7 @@ import (
 // Open opens a file for reading.
 func Open(files FS, path string) (File, error) { return files.OpenFile(path, os.O_RDONLY, 0) }
 
-// ReadFile returns the bytes of a file.
+// ReadFile returns the contents of a file.
 func ReadFile(files FS, path string) ([]byte, error) {
 	f, err := Open(files, path)
 	if err != nil {
@@ -27,17 +27,18 @@ func ReadFile(files FS, path string) ([]byte, error) {
 	return io.ReadAll(f)
 }
 
-// WriteFile replaces a small file as [atomicfile.WriteFile] does: a crash leaves the old bytes or the new ones.
+// WriteFile atomically replaces a small file; see [atomicfile.WriteFile].
 func WriteFile(files FS, path string, data []byte) error {
 	return atomicfile.WriteFileOn(files, path, data)
 }
 
-// SyncDir makes the names in dir durable, as [atomicfile.SyncDir] does.
+// SyncDir makes the entries of dir durable; see [atomicfile.SyncDir].
 func SyncDir(files FS, dir string) error { return atomicfile.SyncDirOn(files, dir) }
 
-// Settle makes sure that a file, which an earlier process wrote, shows only bytes that a power cut keeps.
-// If that process was killed before its sync, the bytes become durable. If its sync failed, Linux
-// still shows bytes that it will never write: they go. A missing file is no error.
+// Settle syncs a file written by an earlier process and drops its cached pages, so that reads
+// return only data that survives a power failure. If that process was killed before it synced, its
+// writes become durable. If its sync failed, Linux may still cache pages that it will never write,
+// and these are dropped. A missing file is not an error.
 func Settle(files FS, path string) error {
 	f, err := files.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -48,7 +49,7 @@ func Settle(files FS, path string) error {
 	return errors.Join(err, f.Close())
 }
 
-// MakeTempDir makes a private directory in parent, which must exist. Its name begins with prefix.
+// MakeTempDir creates a private directory in parent, which must exist. The name begins with prefix.
 func MakeTempDir(files FS, parent, prefix string) (string, error) {
 	if _, err := files.Stat(parent); err != nil {
 		return "", err
@@ -60,8 +61,8 @@ func MakeTempDir(files FS, parent, prefix string) (string, error) {
 	return dir, nil
 }
 
-// Space returns how many bytes the user may still write to the file system that holds path, and
-// how large that file system is.
+// Space returns the bytes available to the user and the total size of the file system that contains
+// path.
 func Space(files FS, path string) (free, total uint64, err error) {
 	usage, err := files.GetDiskUsage(path)
 	if err != nil {
@@ -70,8 +71,8 @@ func Space(files FS, path string) (free, total uint64, err error) {
 	return usage.AvailBytes, usage.TotalBytes, nil
 }
 
-// Walk calls visit for root and everything in it, a directory before its content. It follows no
-// link, leaves out what is not there any more, and ends at the first error.
+// Walk calls visit for root and everything below it, visiting each directory before its contents.
+// It does not follow symbolic links, skips missing entries, and stops at the first error.
 func Walk(files FS, root string, visit func(path string, entry fs.DirEntry) error) error {
 	info, err := files.Lstat(root)
 	if err != nil {

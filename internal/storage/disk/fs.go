@@ -12,13 +12,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// FS is a file system. It is the engine's, with the calls that the engine's lacks: files with a
-// mode, and files that must be new. Errors are those of package os, perhaps wrapped.
+// FS extends Pebble's file system interface with the calls it lacks, such as file modes and
+// exclusive creation. Errors are those of package os, possibly wrapped.
 type FS interface {
 	vfs.FS
 	// OpenFile is os.OpenFile.
 	OpenFile(name string, flag int, perm fs.FileMode) (File, error)
-	// OpenInside is OpenFile for a name in dir that another node has chosen. No link leads it out of dir.
+	// OpenInside is like OpenFile for an untrusted name in dir, such as a name sent by another
+	// node. The name cannot escape dir, even through a symbolic link.
 	OpenInside(dir, name string, flag int, perm fs.FileMode) (File, error)
 	// Lstat is os.Lstat.
 	Lstat(name string) (fs.FileInfo, error)
@@ -28,11 +29,11 @@ type FS interface {
 	Chmod(name string, mode fs.FileMode) error
 	// SameFile is os.SameFile, for results of Lstat, ReadDir and File.Stat.
 	SameFile(a, b fs.FileInfo) bool
-	// IsNative reports whether a library that opens a path by itself finds the files of this file system.
+	// IsNative reports whether paths refer to real files, so that a library can open them directly.
 	IsNative() bool
 }
 
-// File is a file or directory that [FS.OpenFile] has opened. Its methods are those of os.File.
+// File is a file or directory opened by [FS.OpenFile]. Its methods behave like those of os.File.
 type File interface {
 	io.ReadWriteCloser
 	io.ReaderAt
@@ -40,21 +41,22 @@ type File interface {
 	Stat() (fs.FileInfo, error)
 	Truncate(size int64) error
 	Sync() error
-	// Datasync is Sync without the metadata that a read does not need.
+	// Datasync is like Sync but skips metadata that is not needed to read the data.
 	Datasync() error
-	// Uncache has the system forget the synced bytes that it holds in memory, where it can.
+	// Uncache drops the file's synced pages from the page cache, where supported.
 	Uncache()
-	// Allocate makes an empty file size bytes long and sets their space aside, without writing
-	// them. Its error matches errors.ErrUnsupported where the system cannot do that.
+	// Allocate extends an empty file to size bytes and reserves the space without writing it. The
+	// error matches errors.ErrUnsupported if the system cannot preallocate.
 	Allocate(size int64) error
-	// Lock takes the file's lock until Close or the end of the process, or returns [ErrLocked] at once.
+	// Lock locks the file until Close or process exit. It returns [ErrLocked] immediately if the
+	// file is already locked.
 	Lock() error
 }
 
-// ErrLocked is the error for a lock that somebody else holds.
+// ErrLocked means that the file is already locked.
 var ErrLocked = errors.New("in use")
 
-// OS is the file system of the machine.
+// OS is the host's file system.
 var OS FS = osFS{vfs.Default}
 
 // OrOS returns files, or [OS] if files is nil.
@@ -97,7 +99,7 @@ func (osFS) SameFile(a, b fs.FileInfo) bool { return os.SameFile(a, b) }
 // IsNative implements FS.
 func (osFS) IsNative() bool { return true }
 
-// osFile has its other methods in a file for each operating system.
+// osFile implements File. Its remaining methods are in the platform-specific files.
 type osFile struct{ *os.File }
 
 func opened(f *os.File, err error) (File, error) {

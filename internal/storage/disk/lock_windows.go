@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Lock implements File. The range lies beyond the bytes of the file, so that others can read them.
+// Lock implements File. It locks a range past the end of the file, so that other processes can
+// still read the contents.
 func (f osFile) Lock() error {
 	at := windows.Overlapped{Offset: 1 << 30}
 	err := windows.LockFileEx(windows.Handle(f.Fd()), windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, &at)

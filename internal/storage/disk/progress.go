@@ -10,22 +10,23 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// Progress notes when the disk did something last. Everything in a node that writes to one
-// disk shares it. It is safe for concurrent use; the zero value is ready.
+// Progress records when the disk last completed an operation. All components of a node that write
+// to the same disk share one Progress. It is safe for concurrent use, and the zero value is ready
+// to use.
 //
-// A disk that writes ten megabytes a second needs half a minute for what a busy node holds in
-// memory, and a small write behind that waits as long. Such a node must go on. On a disk that
-// hangs no call returns, whatever it was for. So whoever waits for a call asks whether another
-// one has returned meanwhile.
+// A disk that writes 10 MB/s needs half a minute to flush the memory of a busy node, and a small
+// write queued behind the flush waits just as long. Such a node must keep running. On a hung disk,
+// no call returns at all. A caller that waits for an operation therefore checks whether any other
+// operation has completed in the meantime.
 type Progress struct {
-	// Pacer tells background work on the disk how long to rest.
+	// Pacer determines how long background work on the disk pauses.
 	Pacer flowcontrol.Pacer
 
 	mu   sync.Mutex
 	last time.Time
 }
 
-// Returned notes that a write or a sync has returned.
+// Returned records that a write or sync has completed.
 func (p *Progress) Returned() {
 	now := time.Now()
 	p.mu.Lock()
@@ -33,8 +34,7 @@ func (p *Progress) Returned() {
 	p.last = now
 }
 
-// Quiet returns for how long an operation that began at the given time has waited while
-// nothing returned.
+// Quiet returns the time since began or since the last completed operation, whichever is later.
 func (p *Progress) Quiet(began time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -45,17 +45,16 @@ func (p *Progress) Quiet(began time.Time) time.Duration {
 }
 
 const (
-	// stoodStill is how late a sleep ends only when the process did not run.
+	// stallThreshold is the oversleep above which the process is assumed to have been suspended.
 	stoodStill = time.Second
-	// maxNap is how long a sleep is at most: at the end of a longer one the process may run
-	// again although it has stood still for most of the time.
+	// maxSleep limits a single sleep. A longer sleep could end on time even though the process was
+	// suspended for most of it.
 	maxNap = time.Second
 )
 
-// Hangs waits until returned says that an operation, which began at the given time, has returned,
-// or until nothing has returned for the time limit. It reports whether the latter is so. After a
-// time in which the process itself stood still it gives the whole limit once more: calls may
-// have returned, and nobody could see it.
+// Hangs reports whether an operation that started at began is hung. It blocks until returned
+// reports true, or until no operation has completed for the duration limit. If the process itself
+// was suspended, the limit starts again, because operations may have completed unobserved.
 func (p *Progress) Hangs(began time.Time, limit time.Duration, returned func() bool) bool {
 	for !returned() {
 		left := limit - p.Quiet(began)

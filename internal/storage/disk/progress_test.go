@@ -13,14 +13,14 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Claim: an operation hangs when nothing at all returned for the limit, however long it takes
-// itself; and one that returns never did.
+// Claim: an operation is hung only if no operation completes within the limit, however long it
+// takes itself.
 func TestProgress_Hangs(t *testing.T) {
 	const limit = 10 * time.Second
 	for _, tt := range []struct {
 		name    string
-		others  time.Duration // another call returns so often, for others*8; 0 for never
-		returns time.Duration // the operation does after this; 0 for never
+		others  time.Duration // interval at which other calls complete, for others*8 in total; 0 for never
+		returns time.Duration // duration of the operation; 0 if it never returns
 		want    bool
 		after   time.Duration
 	}{

@@ -12,7 +12,7 @@ import (
 // Archive encrypts an archive as it is written.
 type Archive struct{ *tableWriter }
 
-// NewArchive begins an archive that secret opens. Close ends it.
+// NewArchive starts an archive encrypted with secret. The caller must call Close to finish it.
 func NewArchive(out io.WriterAt, secret Secret) (*Archive, error) {
 	h := newHeader(kindArchive, secret.id())
 	if _, err := out.WriteAt(h[:], 0); err != nil {
@@ -21,11 +21,12 @@ func NewArchive(out io.WriterAt, secret Secret) (*Archive, error) {
 	return &Archive{newTableWriter(out, h.aead(secret.key[:], ""))}, nil
 }
 
-// Close writes what is left. It does not close the file below.
+// Close writes any buffered data. It does not close the underlying file.
 func (a *Archive) Close() error { return a.finish() }
 
-// OpenArchive returns the content of an archive of size bytes, its size, and the id of its key, ""
-// for one that is not encrypted. Errors match [ErrLocked] if it needs another key.
+// OpenArchive opens an archive of size bytes. It returns the plaintext, its length, and the ID of
+// the key, which is empty for an unencrypted archive. The error matches [ErrLocked] if secrets
+// lacks the key.
 func OpenArchive(in io.ReaderAt, size int64, secrets Secrets) (content io.ReaderAt, length int64, key string, err error) {
 	h, err := readHeader(in)
 	if err != nil || !h.sealed() {

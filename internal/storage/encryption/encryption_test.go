@@ -38,7 +38,7 @@ func newTestKeys(t *testing.T, plain bool) *Keys {
 	return k
 }
 
-// noise returns n bytes that a seed determines.
+// noise returns n pseudo-random bytes for seed.
 func noise(seed uint64, n int) []byte {
 	b := make([]byte, n)
 	_, _ = rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)}).Read(b)
@@ -75,8 +75,8 @@ func readFileAt(k *Keys, path string) ([]byte, error) {
 	return b, errors.Join(err, f.Close())
 }
 
-// Claim: what was written is read, at any place and of any length, and is not on the disk.
-// Method: files of sizes around those of blocks, written in pieces, with syncs between them.
+// Claim: reads at any offset and length return the written data, and the plaintext is not on disk.
+// Method: write files with sizes near block boundaries in chunks, with syncs in between.
 func TestFile_ReadsWhatWasWritten(t *testing.T) {
 	k := newTestKeys(t, false)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -129,8 +129,8 @@ func TestFile_ReadsWhatWasWritten(t *testing.T) {
 	}
 }
 
-// Claim: a table with any byte changed, cut off or moved is refused. Method: each byte of a small one
-// is flipped, its records are exchanged within it and with another one, and it takes another's name.
+// Claim: a modified, truncated or moved table is rejected. Method: flip each byte of a small table,
+// swap records within it and with another table, and rename it.
 func TestFile_RefusesWhatWasChangedOrMoved(t *testing.T) {
 	k, dir := newTestKeys(t, false), t.TempDir()
 	one, two := filepath.Join(dir, "000001.sst"), filepath.Join(dir, "000002.sst")
@@ -179,7 +179,7 @@ func TestFile_RefusesWhatWasChangedOrMoved(t *testing.T) {
 	}
 }
 
-// Claim: of a stream that a crash has cut anywhere, whole writes are left, all before the cut.
+// Claim: a stream truncated at any offset yields all complete writes before that offset.
 func TestStream_EndsWithAWholeWrite(t *testing.T) {
 	k := newTestKeys(t, false)
 	path := filepath.Join(t.TempDir(), "1.wal")
@@ -200,7 +200,7 @@ func TestStream_EndsWithAWholeWrite(t *testing.T) {
 			whole++
 		}
 		torn := bytes.Clone(raw[:cut])
-		if cut < len(raw) { // what was there before follows
+		if cut < len(raw) { // stale data follows
 			torn = append(append(torn, raw[cut]^1), make([]byte, 100)...)
 		}
 		if err := os.WriteFile(path, torn, 0o600); err != nil {
@@ -215,7 +215,7 @@ func TestStream_EndsWithAWholeWrite(t *testing.T) {
 	}
 }
 
-// recorder remembers every record that was ever written to a file.
+// recorder records every write to a file.
 type recorder struct {
 	*os.File
 	records [][]byte
@@ -226,7 +226,7 @@ func (r *recorder) WriteAt(p []byte, off int64) (int, error) {
 	return r.File.WriteAt(p, off)
 }
 
-// Claim: no two writes to a file have the same nonce, also where the end of a table is written again.
+// Claim: no two writes to a file use the same nonce, even when a table's last block is rewritten.
 func TestWriter_NeverRepeatsANonce(t *testing.T) {
 	k := newTestKeys(t, false)
 	for _, name := range []string{"000001.sst", "MANIFEST-000001"} {
@@ -264,7 +264,7 @@ func TestWriter_NeverRepeatsANonce(t *testing.T) {
 	}
 }
 
-// Claim: a table whose writing was broken off goes on after its last whole block.
+// Claim: an interrupted table write resumes after the last complete block.
 func TestResume_GoesOnWithWhatThereIs(t *testing.T) {
 	k, dir := newTestKeys(t, false), t.TempDir()
 	path, aside := filepath.Join(dir, "000001.sst"), filepath.Join(dir, "aside")

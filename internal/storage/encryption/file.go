@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Raw is a file as the disk has it. What is only read needs no more than ReadAt and Close.
+// Raw is the underlying file on disk. A read-only file only needs ReadAt and Close to work.
 type Raw interface {
 	io.ReaderAt
 	io.WriterAt
@@ -25,8 +25,8 @@ type Raw interface {
 // Opener opens a file for reading and returns its size.
 type Opener func() (Raw, int64, error)
 
-// Covers reports whether a file with this name has states or log entries. Others are never
-// encrypted.
+// Covers reports whether a file with this name can contain states or log entries. Other files are
+// never encrypted.
 func Covers(name string) bool {
 	name = filepath.Base(name)
 	return isTable(name) || strings.HasSuffix(name, ".wal") || strings.HasSuffix(name, tmpSuffix) ||
@@ -49,8 +49,8 @@ const (
 	optionsPrefix = "OPTIONS-"
 )
 
-// boundName returns the name that a file is bound to. The engine writes its options to a
-// temporary file, which it then renames.
+// boundName returns the name to which a file's key is bound. For the engine's temporary options
+// file, this is the name after the rename.
 func boundName(path string) string {
 	name := filepath.Base(path)
 	if number, ok := strings.CutSuffix(name, tmpSuffix); ok {
@@ -59,7 +59,7 @@ func boundName(path string) string {
 	return name
 }
 
-// content is what a file holds.
+// content is the plaintext of a file.
 type content interface {
 	io.ReaderAt
 	length() (int64, error)
@@ -72,13 +72,13 @@ type plain struct {
 
 func (p plain) length() (int64, error) { return p.size, nil }
 
-// File is open for reading, encrypted or not. It is safe for concurrent use.
+// File reads a file that may or may not be encrypted. It is safe for concurrent use.
 type File struct {
 	keys   *Keys
 	path   string
 	opener Opener
 
-	mu      sync.RWMutex // held while the file is opened anew
+	mu      sync.RWMutex // locked for writing while the file is reopened
 	raw     Raw
 	content content
 }
@@ -98,13 +98,14 @@ func (k *Keys) Open(files disk.FS, path string) (*File, error) {
 	})
 }
 
-// OpenWith opens the file at path by open, perhaps again when its bytes are renewed.
+// OpenWith opens the file at path by calling open. It calls open again whenever the file is
+// re-encrypted.
 func (k *Keys) OpenWith(path string, open Opener) (*File, error) {
 	f := &File{keys: k, path: path, opener: open}
 	if k == nil {
 		return f, f.reopen()
 	}
-	k.names.RLock() // so that no other file takes its place before it is known
+	k.names.RLock() // prevents replacement of the file before it is registered
 	defer k.names.RUnlock()
 	if err := f.reopen(); err != nil {
 		return nil, err
@@ -119,7 +120,8 @@ func (k *Keys) OpenWith(path string, open Opener) (*File, error) {
 	return f, nil
 }
 
-// reopen reads what is at the path now. After an error it goes on with what it had.
+// reopen switches to the file that is currently at f.path. If that file cannot be opened, f keeps
+// the previous one.
 func (f *File) reopen() error {
 	raw, size, err := f.opener()
 	if err != nil {
@@ -139,7 +141,7 @@ func (f *File) reopen() error {
 	return nil
 }
 
-// unseal returns what raw holds.
+// decrypt returns a reader for the plaintext of raw.
 func (k *Keys) unseal(path string, raw Raw, size int64) (content, error) {
 	if !Covers(path) {
 		return plain{raw, size}, nil
@@ -152,7 +154,7 @@ func (k *Keys) unseal(path string, raw Raw, size int64) (content, error) {
 		switch _, mayBePlain := k.findOrNone(nil); {
 		case mayBePlain:
 			return plain{raw, size}, nil
-		case h == header{}: // a crash left nothing of it
+		case h == header{}: // a crash left the file empty
 			return plain{raw, 0}, nil
 		}
 		return nil, fmt.Errorf("%w: it is not encrypted, and all files of this node are", ErrDamaged)
@@ -172,7 +174,7 @@ func (k *Keys) unseal(path string, raw Raw, size int64) (content, error) {
 	return &table{in: raw, aead: with, size: size}, err
 }
 
-// findOrNone is find, also without keys.
+// findOrNone is like find but allows a nil receiver.
 func (k *Keys) findOrNone(id []byte) (key []byte, plain bool) {
 	if k == nil {
 		return nil, true
@@ -180,7 +182,7 @@ func (k *Keys) findOrNone(id []byte) (key []byte, plain bool) {
 	return k.find(id)
 }
 
-// readHeader returns the beginning of a file, with zeros after its end.
+// readHeader reads the header of a file, padded with zeros if the file is shorter.
 func readHeader(raw io.ReaderAt) (h header, err error) {
 	if _, err = raw.ReadAt(h[:], 0); errors.Is(err, io.EOF) {
 		err = nil
@@ -199,14 +201,14 @@ func (f *File) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Size returns how many bytes the content has.
+// Size returns the length of the plaintext.
 func (f *File) Size() (int64, error) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.content.length()
 }
 
-// Raw returns the file as the disk has it now.
+// Raw returns the current underlying file.
 func (f *File) Raw() Raw {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -216,7 +218,7 @@ func (f *File) Raw() Raw {
 // Close closes the file.
 func (f *File) Close() error {
 	if k := f.keys; k != nil {
-		k.names.RLock() // else it may be about to be opened again
+		k.names.RLock() // prevents a concurrent reopen
 		defer k.names.RUnlock()
 		path := filepath.Clean(f.path)
 		k.open.Lock()
@@ -231,7 +233,7 @@ func (f *File) Close() error {
 	return f.raw.Close()
 }
 
-// Size returns how many bytes the content of the file at path has.
+// Size returns the plaintext length of the file at path.
 func (k *Keys) Size(files disk.FS, path string) (int64, error) {
 	f, err := k.Open(files, path)
 	if err != nil {
@@ -241,7 +243,8 @@ func (k *Keys) Size(files disk.FS, path string) (int64, error) {
 	return size, errors.Join(err, f.Close())
 }
 
-// Removing calls remove, which removes files, while none of them is replaced.
+// Removing calls remove, which deletes files, and blocks re-encryption from replacing any file
+// until it returns.
 func (k *Keys) Removing(remove func() error) error {
 	if k != nil {
 		k.names.RLock()

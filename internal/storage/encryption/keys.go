@@ -18,12 +18,12 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// The file with the data keys, and its copy, which is written first:
+// Format of the keys file and of its copy, which is written first:
 //
 //	"hwskeys1"  id of the secret (8)  salt (32)  ciphertext  tag (16)
 //
-// The key is HKDF-SHA-256 of the secret and the salt, new for each write, so that the
-// nonce may be zero.
+// The encryption key is derived with HKDF-SHA-256 from the secret and the salt. Each write uses a
+// new salt, so a zero nonce is safe.
 const (
 	keysMagic = "hwskeys1"
 	keysHead  = len(keysMagic) + idSize + saltSize
@@ -32,11 +32,12 @@ const (
 	maxKeys   = 1 << 20
 )
 
-// ring is the content of the file.
+// keyring is the plaintext of the keys file.
 type ring struct {
-	// Plain: the node has files that are not encrypted yet. Later such a file is refused.
+	// Plain is set while the node still has unencrypted files. Once it is cleared, such files are
+	// rejected.
 	Plain bool `json:"plain,omitempty"`
-	// Keys are the data keys; the last one seals new files.
+	// Keys are the data keys. The last one encrypts new files.
 	Keys []dataKey `json:"keys"`
 }
 
@@ -56,16 +57,17 @@ func newDataKey() dataKey {
 	return dataKey{ID: b[:idSize], Key: b[idSize:]}
 }
 
-// Keys are the data keys of a node, with its open files. They are safe for concurrent use.
-// Nil keys encrypt nothing, and read what is not encrypted.
+// Keys holds a node's data keys and tracks its open files. It is safe for concurrent use. A nil
+// *Keys encrypts nothing and reads only unencrypted files.
 type Keys struct {
 	files disk.FS
 	dir   string
 
-	// names is held while a file takes the place of another, and shared while one is removed.
+	// names is write-locked while a file is replaced, and read-locked while a file is opened,
+	// closed or removed.
 	names sync.RWMutex
 
-	// mu is shared by whoever begins a file.
+	// mu guards secret and ring. It is read-locked while a file is created.
 	mu     sync.RWMutex
 	secret Secret
 	ring   ring
@@ -87,8 +89,8 @@ func Exist(files disk.FS, dir string) bool {
 	return false
 }
 
-// Load reads the keys of the data directory dir, nil if it has none. Errors match [ErrLocked]
-// if they need another secret.
+// Load reads the keys of the data directory dir. It returns nil if dir has no keys. The error
+// matches [ErrLocked] if secrets lacks the required secret.
 func Load(files disk.FS, dir string, secrets Secrets) (*Keys, error) {
 	if !Exist(files, dir) {
 		return nil, nil
@@ -128,10 +130,10 @@ func load(files disk.FS, dir, name string, secrets Secrets) (*Keys, error) {
 	return k, nil
 }
 
-// ErrLocked is an error about a missing or a wrong key.
+// ErrLocked means that the required key was not supplied.
 var ErrLocked = errors.New("it is encrypted")
 
-// locked says which key is missing among those that were given.
+// missingKeyError returns an error that names the required key and the supplied keys.
 func locked(id string, given Secrets) error {
 	if len(given) == 0 {
 		return fmt.Errorf("%w: give key %s with --encryption-key-file or --encryption-key-command", ErrLocked, id)
@@ -145,13 +147,15 @@ func newKeys(files disk.FS, dir string, secret Secret) *Keys {
 	return k
 }
 
-// Create makes the first keys of a data directory. Plain says that it has files already.
+// Create generates the first keys of a data directory. Set plain if the directory already contains
+// unencrypted files.
 func Create(files disk.FS, dir string, secrets Secrets, plain bool) (*Keys, error) {
 	k := newKeys(files, dir, secrets[0])
 	return k, k.change(secrets[0], ring{Plain: plain}.with(newDataKey()))
 }
 
-// change makes a ring durable, then uses it. The caller holds mu or has k alone.
+// change persists next and then starts using it. The caller must hold mu or have exclusive access
+// to k.
 func (k *Keys) change(secret Secret, next ring) error {
 	body, err := json.Marshal(next)
 	if err != nil {
@@ -175,7 +179,7 @@ func keysAEAD(secret Secret, b []byte) aead {
 	return newAEAD(derive(secret.key[:], b[keysHead-saltSize:keysHead], "hawser keys 1", keySize))
 }
 
-// CopyTo gives the data directory dir the same keys. Nil keys have nothing to copy.
+// CopyTo writes the same keys to the data directory dir. It does nothing if k is nil.
 func (k *Keys) CopyTo(dir string) (*Keys, error) {
 	if k == nil {
 		return nil, nil
@@ -186,8 +190,8 @@ func (k *Keys) CopyTo(dir string) (*Keys, error) {
 	return other, other.change(k.secret, k.ring)
 }
 
-// Use seals the keys with the first of secrets. If that is another one than before, new files
-// get a new data key, and changed is true.
+// Use makes secrets[0] the secret that encrypts the keys. If it differs from the current secret,
+// Use also generates a data key for new files and reports true.
 func (k *Keys) Use(secrets Secrets) (changed bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -197,8 +201,8 @@ func (k *Keys) Use(secrets Secrets) (changed bool, err error) {
 	return true, k.change(secrets[0], k.ring.with(newDataKey()))
 }
 
-// Next gives files that are made from now on another data key. Files of the same name that
-// were made before can then not take their place, once [Keys.Renew] has forgotten the old key.
+// Next generates a data key for new files. Once [Keys.Renew] has dropped the old key, an older file
+// can no longer be substituted for a new file of the same name.
 func (k *Keys) Next() error {
 	if k == nil {
 		return nil
@@ -208,28 +212,28 @@ func (k *Keys) Next() error {
 	return k.change(k.secret, k.ring.with(newDataKey()))
 }
 
-// SecretID returns the id of the operator's key in use.
+// SecretID returns the ID of the current secret.
 func (k *Keys) SecretID() string {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return k.secret.ID()
 }
 
-// IsSettled reports whether there is one data key, and no file may be plain.
+// IsSettled reports whether there is exactly one data key and unencrypted files are rejected.
 func (k *Keys) IsSettled() bool {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return len(k.ring.Keys) == 1 && !k.ring.Plain
 }
 
-// forget drops all data keys but the newest, and refuses files that are not encrypted from
-// now on. Nothing may need them.
+// dropOldKeys removes all data keys except the newest and stops accepting unencrypted files. No
+// file may still use an old key or be unencrypted.
 func (k *Keys) forget(newest []byte) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	last := k.ring.Keys[len(k.ring.Keys)-1]
 	if !bytes.Equal(last.ID, newest) || len(k.ring.Keys) == 1 && !k.ring.Plain {
-		return nil // another one has come meanwhile, or there is nothing to forget
+		return nil // a newer key was added concurrently, or there is nothing to drop
 	}
 	return k.change(k.secret, ring{Keys: []dataKey{last}})
 }
@@ -240,7 +244,8 @@ func (k *Keys) newest() []byte {
 	return k.ring.Keys[len(k.ring.Keys)-1].ID
 }
 
-// find returns a data key, and whether files may be plain.
+// find returns the data key with the given ID, or nil, and reports whether unencrypted files are
+// allowed.
 func (k *Keys) find(id []byte) (key []byte, plain bool) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()

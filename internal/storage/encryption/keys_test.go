@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Claim: keys are read in the forms in which people have them, and nothing prints them.
+// Claim: all common key formats parse, and keys are never printed.
 func TestParseSecrets_FormsAndErrors(t *testing.T) {
 	const encoded = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8"
 	for _, text := range []string{firstKey + "\n", "\ufeff" + encoded + "=\r\n", encoded, "'" + encoded + "' \r\n", ` "` + firstKey + `"`, inUTF16(firstKey), "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"} {
@@ -37,7 +37,7 @@ func TestParseSecrets_FormsAndErrors(t *testing.T) {
 	}
 }
 
-// inUTF16 returns ASCII text as shells of Windows write it into a file.
+// inUTF16 encodes ASCII text the way Windows shells write files.
 func inUTF16(text string) string {
 	encoded := "\xff\xfe"
 	for _, c := range []byte(text) {
@@ -46,7 +46,7 @@ func inUTF16(text string) string {
 	return encoded
 }
 
-// Claim: a command gives keys; its failure is told without what may be a key.
+// Claim: keys can come from a command, and its errors are reported with possible keys redacted.
 func TestSource_Command(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the commands are those of a POSIX shell")
@@ -64,7 +64,7 @@ func TestSource_Command(t *testing.T) {
 	}
 }
 
-// Claim: a key file that everybody may read is refused.
+// Claim: a world-readable key file is rejected.
 func TestSource_FileOfEverybody(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("files have no such modes")
@@ -76,7 +76,7 @@ func TestSource_FileOfEverybody(t *testing.T) {
 	if _, err := (Source{File: path}).Read(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chmod(path, 0o644); err != nil { //nolint:gosec // that is the claim
+	if err := os.Chmod(path, 0o644); err != nil { //nolint:gosec // the test needs this mode
 		t.Fatal(err)
 	}
 	if _, err := (Source{File: path}).Read(t.Context()); err == nil || !strings.Contains(err.Error(), "chmod 600") {
@@ -84,8 +84,8 @@ func TestSource_FileOfEverybody(t *testing.T) {
 	}
 }
 
-// Claim: keys open with the secret that sealed them, also from the copy of a damaged file; without
-// it the error names the key that is needed.
+// Claim: keys load with the secret that encrypted them, from the copy if the main file is damaged.
+// Without the secret, the error names the required key.
 func TestLoad_NeedsTheRightSecret(t *testing.T) {
 	dir := t.TempDir()
 	first, second := secrets(t, firstKey), secrets(t, secondKey)

@@ -16,10 +16,10 @@ const (
 	saltSize   = 32
 	headerSize = len(magic) + 1 + idSize + saltSize
 
-	headSize = 4 + 8 // of a record; it is the nonce
+	headSize = 4 + 8 // record header, which is also the nonce
 	tagSize  = 16
 	overhead = headSize + tagSize
-	// isLast marks the length of the last record of a table.
+	// isLast is set in the length field of a table's last record.
 	isLast = 1 << 31
 )
 
@@ -30,10 +30,10 @@ const (
 	kindStream  = 's'
 )
 
-// ErrDamaged is an error about bytes that are not what was sealed in this place.
+// ErrDamaged means that encrypted data was modified, moved or truncated.
 var ErrDamaged = errors.New("encrypted bytes were changed, moved or cut off")
 
-// header begins a sealed file.
+// header is the start of an encrypted file.
 type header [headerSize]byte
 
 func newHeader(kind byte, key []byte) (h header) {
@@ -50,7 +50,8 @@ func (h *header) key() []byte  { return h[len(magic)+1:][:idSize] }
 
 type aead = cipher.AEAD
 
-// aead returns what seals the records of the file with this header, whose name is place.
+// aead returns the cipher for the records of the file with this header. place is the name to which
+// the file is bound.
 func (h *header) aead(secret []byte, place string) aead {
 	bound := h[:headerSize-saltSize]
 	return newAEAD(derive(secret, h[headerSize-saltSize:], "hawser sealed file 1 "+string(bound)+place, keySize))
@@ -68,8 +69,8 @@ func newAEAD(key []byte) aead {
 	return gcm
 }
 
-// appendRecord seals data, which lies at place in its file. No two records of a file have
-// the same count.
+// appendRecord encrypts data as the record at position place and appends it to dst. count must be
+// unique within the file.
 func appendRecord(dst []byte, with aead, count uint64, place int64, data []byte, last bool) []byte {
 	length := uint32(len(data))
 	if last {
@@ -81,7 +82,7 @@ func appendRecord(dst []byte, with aead, count uint64, place int64, data []byte,
 	return with.Seal(dst, dst[at:], data, placeBytes(place))
 }
 
-// openRecord returns the data of a record, in its own memory.
+// openRecord decrypts record in place and returns the plaintext.
 func openRecord(with aead, record []byte, place int64) (data []byte, last bool, err error) {
 	if len(record) < overhead {
 		return nil, false, ErrDamaged

@@ -18,33 +18,36 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Share says how many bytes on the disk are under which key.
+// Share counts the bytes on disk by the key that encrypts them.
 type Share struct {
-	// Newest are under the newest data key, Older under others, Plain under none.
+	// Newest counts bytes encrypted with the newest data key, Older those encrypted with earlier
+	// keys, and Plain unencrypted bytes.
 	Newest, Older, Plain int64
 }
 
-// Rest returns the bytes that are still to be renewed.
+// Rest returns the number of bytes that still need re-encryption.
 func (s Share) Rest() int64 { return s.Older + s.Plain }
 
-// renewDir has the files that are about to take the place of others.
+// renewDir holds re-encrypted files until they replace the originals.
 const renewDir = "renew"
 
-// Renewal says what [Keys.Renew] does.
+// Renewal configures [Keys.Renew].
 type Renewal struct {
-	// Files are the folders, within the data directory, whose files are written anew.
+	// Files lists the directories whose files are re-encrypted, relative to the data directory.
 	Files []string
-	// Passing are those whose files go by themselves. A file may move from here to Files.
+	// Passing lists directories of short-lived files, which are counted but not rewritten. A file
+	// may move from one of these to a directory in Files.
 	Passing []string
-	// Rate bounds how fast it goes.
+	// Rate limits the bytes copied per second.
 	Rate *flowcontrol.Throttle
-	// Tell gets how far it is, after each file. May be nil.
+	// Tell receives the progress after each file. It may be nil.
 	Tell func(Share)
 }
 
-// Renew writes the node's files anew that are not under the newest data key, while others use
-// them, and returns what is left. When nothing is, it forgets the older keys. Each file keeps
-// its name and content: a crash leaves the old bytes or the new ones. Call it once at a time.
+// Renew re-encrypts every file that does not use the newest data key, while the files remain in
+// use, and returns the resulting byte counts. If no such file remains, it drops the older keys.
+// Each file keeps its name and plaintext, and a crash leaves either the old or the new file. Calls
+// must not run concurrently.
 func (k *Keys) Renew(ctx context.Context, r Renewal) (Share, error) {
 	tmp := filepath.Join(k.dir, renewDir)
 	if err := errors.Join(k.files.RemoveAll(tmp), k.files.MkdirAll(tmp, 0o700)); err != nil {
@@ -76,7 +79,7 @@ func (k *Keys) Renew(ctx context.Context, r Renewal) (Share, error) {
 			share.Older -= f.size
 		}
 	}
-	// Files move from the folders that come first to those that follow.
+	// Scan Passing first, so that a file that moves to Files during the scan is not missed.
 	share, _, err = k.survey(newest, slices.Concat(r.Passing, r.Files))
 	if err = errors.Join(failed, err); err == nil && share.Rest() == 0 {
 		err = k.forget(newest)
@@ -87,14 +90,15 @@ func (k *Keys) Renew(ctx context.Context, r Renewal) (Share, error) {
 	return share, err
 }
 
-// outdated is a file that is not under the newest key.
+// outdated is a file that is not encrypted with the newest key.
 type outdated struct {
 	path    string
 	size    int64
 	isPlain bool
 }
 
-// survey looks at the headers of all files in folders.
+// scan reads the header of every file in folders and returns the byte counts and the outdated
+// files.
 func (k *Keys) survey(newest []byte, folders []string) (share Share, files []outdated, err error) {
 	for _, folder := range folders {
 		err := disk.Walk(k.files, filepath.Join(k.dir, folder), func(path string, entry fs.DirEntry) error {
@@ -140,7 +144,7 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// renew writes the file at path anew, by way of tmp.
+// renew re-encrypts the file at path, using tmp as the temporary file.
 func (k *Keys) renew(ctx context.Context, path, tmp string, rate *flowcontrol.Throttle) error {
 	k.open.Lock()
 	w := k.open.writers[path]
@@ -172,7 +176,7 @@ func (k *Keys) renew(ctx context.Context, path, tmp string, rate *flowcontrol.Th
 	defer k.names.Unlock()
 	now, err := k.identify(path)
 	if err != nil || !k.files.SameFile(was, now) {
-		return err // it was removed meanwhile, or replaced
+		return err // the file was removed or replaced concurrently
 	}
 	if err := k.files.Rename(tmp, path); err != nil {
 		return err
@@ -183,7 +187,7 @@ func (k *Keys) renew(ctx context.Context, path, tmp string, rate *flowcontrol.Th
 	return k.reopen(path)
 }
 
-// identify describes the file at path, behind a link too, so that SameFile takes it.
+// statFile returns file information that SameFile accepts. It follows symbolic links.
 func (k *Keys) identify(path string) (fs.FileInfo, error) {
 	f, err := disk.Open(k.files, path)
 	if err != nil {
@@ -193,14 +197,14 @@ func (k *Keys) identify(path string) (fs.FileInfo, error) {
 	return info, errors.Join(err, f.Close())
 }
 
-// draft makes a file at tmp that is to take the place of path.
+// createReplacement creates a file at tmp that will replace path.
 func (k *Keys) draft(tmp, path string, create Creator) (*Writer, error) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return k.create(tmp, path, create)
 }
 
-// reopen has those who read the file at path let the old one go. The caller holds names.
+// reopen switches all readers of path to the new file. The caller must hold k.names.
 func (k *Keys) reopen(path string) error {
 	k.open.Lock()
 	var files []*File
@@ -215,11 +219,11 @@ func (k *Keys) reopen(path string) error {
 	return errors.Join(errs...)
 }
 
-// renew gives a file that is being written another key: it copies what there is, then, while
-// nobody writes, what has come since.
+// renew re-encrypts a file that is still being written. It copies the existing data, then blocks
+// writes while it copies the remainder.
 func (w *Writer) renew(ctx context.Context, tmp string, rate *flowcontrol.Throttle) error {
 	if w.table != nil {
-		return nil // it is complete soon, and renewed the next time
+		return nil // the table will be complete soon, and the next pass re-encrypts it
 	}
 	to, err := w.keys.draft(tmp, w.path, w.create)
 	if err != nil {
@@ -238,7 +242,7 @@ func (w *Writer) renew(ctx context.Context, tmp string, rate *flowcontrol.Thrott
 	return err
 }
 
-// replace has w go on in the file of to.
+// replace copies the remaining data to to, renames tmp over w's file, and continues writing there.
 func (w *Writer) replace(to *Writer, tmp string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -254,13 +258,13 @@ func (w *Writer) replace(to *Writer, tmp string) error {
 	w.keys.names.Lock()
 	defer w.keys.names.Unlock()
 	if _, err := w.keys.files.Lstat(w.path); err != nil {
-		return err // it was removed meanwhile
+		return err // the file was removed concurrently
 	}
 	if err := w.keys.files.Rename(tmp, w.path); err != nil {
 		return err
 	}
 	if w.err = disk.SyncDir(w.keys.files, filepath.Dir(w.path)); w.err != nil {
-		return w.err // a power cut may bring the old file back, without what would be written now
+		return w.err // a power failure could restore the old file and lose later writes
 	}
 	w.swap.Lock()
 	before := w.raw
@@ -269,8 +273,8 @@ func (w *Writer) replace(to *Writer, tmp string) error {
 	return errors.Join(before.Close(), w.keys.reopen(filepath.Clean(w.path)))
 }
 
-// copyTo copies content. Of what ends in zeros, as files do that have space set aside, it
-// leaves the last of them out.
+// copyTo copies the plaintext of from. For streams it omits trailing chunks of zeros, which
+// preallocated files have.
 func copyTo(ctx context.Context, to *Writer, from io.ReaderAt, rate *flowcontrol.Throttle) error {
 	buf := make([]byte, spanSize)
 	zeros := make([]byte, spanSize)
@@ -300,7 +304,7 @@ func copyTo(ctx context.Context, to *Writer, from io.ReaderAt, rate *flowcontrol
 			}
 		}
 		if isEnd {
-			return nil //nolint:nilerr // the end is no error
+			return nil //nolint:nilerr // EOF is not an error
 		}
 	}
 }

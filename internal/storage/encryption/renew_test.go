@@ -15,9 +15,9 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Claim: renewing gives plain and older files the newest key while they are read and written, loses
-// nothing, and makes older copies useless. Method: a reader and a writer work on files that are
-// renewed again and again.
+// Claim: Renew moves plain and outdated files to the newest key while they are in use, loses no
+// data, and invalidates older copies. Method: a reader and a writer use files that are re-encrypted
+// repeatedly.
 func TestRenew_WhileFilesAreUsed(t *testing.T) {
 	k := newTestKeys(t, true)
 	folder := filepath.Join(k.dir, "state")

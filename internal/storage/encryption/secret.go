@@ -19,27 +19,28 @@ import (
 const (
 	keySize = 32
 	idSize  = 8
-	// maxSecrets is how many keys a file may have: the newest, and those before it.
+	// maxSecrets is the maximum number of keys in a key file, counting the current key and its
+	// predecessors.
 	maxSecrets = 8
-	// secretPrefix begins what "hawser secret generate" prints.
+	// secretPrefix is the prefix of keys printed by "hawser secret generate".
 	secretPrefix = "hawser-secret-1:"
 )
 
-// Secret is a key of the operator's. It prints as its id.
+// Secret is a key supplied by the operator. Formatting a Secret prints only its ID.
 type Secret struct{ key *[keySize]byte }
 
-// ID names the key and reveals nothing of it.
+// ID identifies the key without revealing it.
 func (s Secret) ID() string { return hex.EncodeToString(s.id()) }
 
 func (s Secret) id() []byte { return derive(s.key[:], nil, "hawser key id 1", idSize) }
 
-// String returns the id, so that no log gets the key.
+// String returns the key's ID, so that the key never reaches a log.
 func (s Secret) String() string { return "key " + s.ID() }
 
-// GoString is String.
+// GoString returns the same text as String.
 func (s Secret) GoString() string { return s.String() }
 
-// Secrets are the operator's keys. The first one seals, and all of them open.
+// Secrets are the operator's keys. The first one encrypts, and any of them can decrypt.
 type Secrets []Secret
 
 // IDs returns the ids, separated by commas.
@@ -60,9 +61,9 @@ func (s Secrets) find(id []byte) (Secret, bool) {
 	return Secret{}, false
 }
 
-// ParseSecrets reads keys, one a line: what "hawser secret generate" prints, or 32
-// bytes in base64 or hexadecimal digits. Editors and shells may have put quotes and spaces
-// around them, and comments are allowed. Its errors hold no part of a key.
+// ParseSecrets parses one key per line: the output of "hawser secret generate", or 32 bytes in
+// base64 or hex. It ignores comments and surrounding quotes and spaces. Errors never contain key
+// material.
 func ParseSecrets(text []byte) (Secrets, error) {
 	var secrets Secrets
 	for line := range strings.Lines(string(config.PlainText(text))) {
@@ -109,7 +110,7 @@ func parseKey(line string) (*[keySize]byte, error) {
 	return (*[keySize]byte)(key), nil
 }
 
-// derive returns a key that belongs to info alone.
+// derive returns a key of size bytes that is unique to info, using HKDF-SHA-256.
 func derive(secret, salt []byte, info string, size int) []byte {
 	key, err := hkdf.Key(sha256.New, secret, salt, info, size)
 	if err != nil {

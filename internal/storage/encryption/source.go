@@ -20,24 +20,24 @@ import (
 )
 
 const (
-	// commandTimeout bounds a command that prints keys.
+	// commandTimeout limits the run time of the key command.
 	commandTimeout = 30 * time.Second
 	maxSecretText  = 4 << 10
 	maxComplaint   = 300
 )
 
-// Source says where the operator's keys are. At most one field is set.
+// Source specifies where to get the operator's keys. At most one field may be set.
 type Source struct {
-	// File has the keys.
+	// File is the path of a key file.
 	File string
-	// Command prints them; the shell runs it.
+	// Command is a shell command that prints the keys.
 	Command string
 }
 
-// IsSet reports whether there are keys.
+// IsSet reports whether a file or command is configured.
 func (s Source) IsSet() bool { return s != Source{} }
 
-// Read returns the keys, nil if s is not set. Its errors hold no part of a key.
+// Read returns the keys, or nil if s is not set. Errors never contain key material.
 func (s Source) Read(ctx context.Context) (Secrets, error) {
 	var text []byte
 	var err error
@@ -90,7 +90,7 @@ func readAll(r io.Reader) ([]byte, error) {
 	return text, err
 }
 
-// run returns what a command prints.
+// run runs a shell command and returns its standard output.
 func run(ctx context.Context, command string) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, commandTimeout, fmt.Errorf("it has printed no key for %v", commandTimeout))
 	defer cancel()
@@ -114,7 +114,7 @@ func run(ctx context.Context, command string) ([]byte, error) {
 	return readAll(&out)
 }
 
-// head keeps the beginning of what is written to it.
+// limitedBuffer keeps the first max bytes written to it and discards the rest.
 type head struct {
 	bytes.Buffer
 	max int
@@ -126,7 +126,7 @@ func (h *head) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// keyLike finds what may be a key in the complaint of a command.
+// keyLike matches text in a command's error output that could be a key.
 var keyLike = regexp.MustCompile(`[A-Za-z0-9+/_=-]{24,}`)
 
 func withoutKeys(complaint string) string {

@@ -16,34 +16,35 @@ import (
 )
 
 const (
-	// spanSize is about how much content is decrypted at once, and one entry of the index.
+	// spanSize is the approximate amount of plaintext that is decrypted at once. The index has one
+	// entry per span.
 	spanSize = 64 << 10
-	// maxWrite is the longest record of a stream.
+	// maxWrite is the maximum size of a stream record.
 	maxWrite = 1 << 30
 )
 
-// stream is a file that grows by records, one for each write. It is safe for concurrent use.
+// stream is an append-only encrypted file with one record per write. It is safe for concurrent use.
 type stream struct {
 	raw  Raw
 	aead aead
 
 	mu    sync.Mutex
 	count uint64
-	// spans begin about every spanSize bytes. They cover size bytes of content, which end at
-	// end in the file.
+	// spans indexes the records, with an entry about every spanSize bytes. It covers size bytes of
+	// plaintext, which end at file offset end.
 	spans     []span
 	size, end int64
-	// isWhole: there is nothing after end.
+	// fullyIndexed is set if no records follow end.
 	isWhole bool
 
-	cachedAt int64 // of the content that cached has
+	cachedAt int64 // plaintext offset of cached
 	cached   []byte
 	in       *bufio.Reader
 	body     bytes.Buffer
 	scratch  []byte
 }
 
-// span is where some records begin: in the content and in the file.
+// span is the start of a run of records, as a plaintext offset and a file offset.
 type span struct{ content, file int64 }
 
 func newStream(raw Raw, with aead, isNew bool) *stream {
@@ -70,7 +71,7 @@ func (s *stream) ReadAt(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
-// length returns the size of the content.
+// length returns the length of the plaintext.
 func (s *stream) length() (int64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,7 +79,7 @@ func (s *stream) length() (int64, error) {
 	return s.size, err
 }
 
-// find has cached hold the content at a place, if there is one.
+// find loads the span that contains plaintext offset at into s.cached, if there is one.
 func (s *stream) find(at int64) error {
 	for at >= s.size && !s.isWhole {
 		if err := s.extend(); err != nil {
@@ -102,7 +103,7 @@ func (s *stream) find(at int64) error {
 	return err
 }
 
-// extend reads the records that follow those known.
+// extend adds the next span of records to the index.
 func (s *stream) extend() error {
 	from := span{s.size, s.end}
 	data, end, err := s.read(from, spanSize)
@@ -117,8 +118,8 @@ func (s *stream) extend() error {
 	return nil
 }
 
-// read returns the content of records until there are size bytes, or fewer if the records
-// end before, and where the next one lies.
+// read decrypts records starting at from until it has size bytes or the records end. It also
+// returns the file offset of the next record.
 func (s *stream) read(from span, size int64) (data []byte, end int64, err error) {
 	data, end = s.cached[:0], from.file
 	s.cached = nil
@@ -135,14 +136,14 @@ func (s *stream) read(from span, size int64) (data []byte, end int64, err error)
 		}
 		content, _, err := openRecord(s.aead, record, from.content+int64(len(data)))
 		if err != nil || len(content) == 0 {
-			break // a crash has left half a record
+			break // a crash left a partial record
 		}
 		data, end = append(data, content...), end+int64(len(record))
 	}
-	return data, end, nil //nolint:nilerr // as above
+	return data, end, nil //nolint:nilerr // a partial record ends the stream
 }
 
-// next reads what may be a record.
+// next reads the next record, which may be incomplete or invalid.
 func (s *stream) next() ([]byte, error) {
 	s.body.Reset()
 	_, err := io.CopyN(&s.body, s.in, headSize)
@@ -182,5 +183,5 @@ func (s *stream) write(p []byte) error {
 	return nil
 }
 
-// maxScratch is the longest buffer that a stream keeps for its next write.
+// maxScratch is the size of the largest buffer that a stream keeps between writes.
 const maxScratch = 1 << 20

@@ -12,19 +12,20 @@ import (
 const (
 	blockSize  = 16 << 10
 	recordSize = blockSize + overhead
-	// readBlocks is how many blocks are read at once.
+	// readBlocks is the maximum number of blocks per read.
 	readBlocks = 16
 )
 
-// tableWriter writes blocks of one size. What it has not filled it writes again.
+// tableWriter writes fixed-size encrypted blocks. It rewrites a partial last block when more data
+// arrives.
 type tableWriter struct {
 	out     io.WriterAt
 	aead    aead
 	count   uint64
-	block   int64  // the number of the newest one
-	data    []byte // its content so far
+	block   int64  // index of the current block
+	data    []byte // plaintext of the current block
 	scratch []byte
-	// isWritten: the file has the newest block as its last one.
+	// isWritten is set if the current block is in the file, marked as the last one.
 	isWritten bool
 }
 
@@ -49,7 +50,7 @@ func (w *tableWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// finish has the file end with what was written.
+// finish writes the current block and marks it as the last one.
 func (w *tableWriter) finish() error {
 	if w.isWritten {
 		return nil
@@ -68,16 +69,16 @@ func (w *tableWriter) seal(last bool) error {
 
 func placeOf(block int64) int64 { return int64(headerSize) + block*recordSize }
 
-// table reads blocks. It is safe for concurrent use.
+// table reads fixed-size encrypted blocks. It is safe for concurrent use.
 type table struct {
 	in   io.ReaderAt
 	aead aead
-	size int64 // of the content
+	size int64 // plaintext length
 }
 
 var errShort = errors.Join(ErrDamaged, io.ErrUnexpectedEOF)
 
-// tableSize returns the size of the content of a file of size bytes.
+// tableSize returns the plaintext length of an encrypted table file of size bytes.
 func tableSize(size int64) (int64, error) {
 	records := size - int64(headerSize)
 	rest := records % recordSize
@@ -112,7 +113,7 @@ func (t *table) ReadAt(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
-// read reads what of p lies in a few blocks.
+// read fills as much of p as it can from at most readBlocks blocks.
 func (t *table) read(p []byte, off int64, buf []byte) (n int, err error) {
 	end := min(off+int64(len(p)), t.size)
 	first := off / blockSize
@@ -136,12 +137,12 @@ func (t *table) read(p []byte, off int64, buf []byte) (n int, err error) {
 	return n, nil
 }
 
-// last returns the number of the last block.
+// last returns the index of the last block.
 func (t *table) last() int64 { return max(0, (t.size-1)/blockSize) }
 
 func (t *table) length() (int64, error) { return t.size, nil }
 
-// begin hands what a table that was cut short begins with to take.
+// readIntactPrefix passes each intact leading block of a truncated table to take.
 func begin(in io.ReaderAt, with aead, take func([]byte) error) error {
 	record := make([]byte, recordSize)
 	for block := int64(0); ; block++ {
@@ -151,7 +152,7 @@ func begin(in io.ReaderAt, with aead, take func([]byte) error) error {
 		}
 		data, last, err := openRecord(with, record[:n], block)
 		if err != nil {
-			return nil //nolint:nilerr // here it was cut
+			return nil //nolint:nilerr // the table was truncated here
 		}
 		if err := take(data); err != nil || last {
 			return err

@@ -14,30 +14,30 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Creator makes an empty file.
+// Creator creates an empty file.
 type Creator func(path string) (Raw, error)
 
-// Writer writes a new file from its beginning to its end. Write, Sync and Close are for one
-// goroutine at a time; others may read meanwhile.
+// Writer writes a new file sequentially. Write, Sync and Close must not be called concurrently, but
+// other goroutines may read at the same time.
 type Writer struct {
 	keys   *Keys
 	path   string
 	create Creator
 
-	// mu is held by whatever changes the file.
+	// mu is held while the file is modified.
 	mu       sync.Mutex
 	isClosed bool
-	err      error // after which nothing is written
-	at       int64 // written so far
+	err      error // once set, all writes fail
+	at       int64 // plaintext bytes written
 	table    *tableWriter
 
-	// swap is held while another file takes the place of raw.
+	// swap is write-locked while raw is replaced.
 	swap   sync.RWMutex
 	raw    Raw
 	stream *stream
 }
 
-// Create makes the file at path, which must not exist.
+// Create creates the file at path, which must not exist.
 func (k *Keys) Create(files disk.FS, path string) (*Writer, error) {
 	return k.CreateWith(path, creator(files))
 }
@@ -46,13 +46,13 @@ func creator(files disk.FS) Creator {
 	return func(path string) (Raw, error) { return files.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600) }
 }
 
-// CreateWith makes the file at path by create, which may be called again for a file that is to
-// take its place.
+// CreateWith creates the file at path by calling create. Re-encryption may call create again for a
+// replacement file.
 func (k *Keys) CreateWith(path string, create Creator) (*Writer, error) {
 	if k == nil {
 		return k.create(path, path, create)
 	}
-	k.mu.RLock() // until the file says which key it needs, and Renew knows who writes it
+	k.mu.RLock() // held until the header names the key and the writer is registered for Renew
 	defer k.mu.RUnlock()
 	w, err := k.create(path, path, create)
 	if err == nil {
@@ -63,7 +63,8 @@ func (k *Keys) CreateWith(path string, create Creator) (*Writer, error) {
 	return w, err
 }
 
-// create makes a file at path that is bound to the name of place. The caller shares mu.
+// create creates a file at path whose key is bound to the name of place. The caller must hold k.mu
+// for reading.
 func (k *Keys) create(path, place string, create Creator) (*Writer, error) {
 	raw, err := create(path)
 	if err != nil {
@@ -110,7 +111,7 @@ func (w *Writer) write(p []byte) (n int, err error) {
 	return n, err
 }
 
-// WriteAt is Write for callers that say where, which must be the end.
+// WriteAt is like Write. off must be the current end of the file.
 func (w *Writer) WriteAt(p []byte, off int64) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -120,7 +121,7 @@ func (w *Writer) WriteAt(p []byte, off int64) (int, error) {
 	return w.write(p)
 }
 
-// ReadAt implements io.ReaderAt for all but tables.
+// ReadAt implements io.ReaderAt. Only encrypted streams support it.
 func (w *Writer) ReadAt(p []byte, off int64) (int, error) {
 	w.swap.RLock()
 	defer w.swap.RUnlock()
@@ -130,21 +131,21 @@ func (w *Writer) ReadAt(p []byte, off int64) (int, error) {
 	return w.stream.ReadAt(p, off)
 }
 
-// Size returns how many bytes were written.
+// Size returns the number of plaintext bytes written.
 func (w *Writer) Size() int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.at
 }
 
-// Raw returns the file as the disk has it now.
+// Raw returns the current underlying file.
 func (w *Writer) Raw() Raw {
 	w.swap.RLock()
 	defer w.swap.RUnlock()
 	return w.raw
 }
 
-// Sync makes durable what was written.
+// Sync makes the written data durable.
 func (w *Writer) Sync() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -162,23 +163,23 @@ func (w *Writer) Sync() error {
 	return w.raw.Sync()
 }
 
-// Close ends the file, without making it durable.
+// Close finishes and closes the file without syncing it.
 func (w *Writer) Close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.isClosed = true
-	defer w.forget() // when all is written
+	defer w.forget() // only after the last write
 	var err error
 	if w.table != nil && w.err == nil {
 		err = w.table.finish()
 	}
 	if space, ok := w.raw.(interface{ Truncate(int64) error }); ok && w.stream != nil {
-		err = space.Truncate(w.stream.end) // what was set aside for more
+		err = space.Truncate(w.stream.end) // release preallocated space
 	}
 	return errors.Join(err, w.raw.Close())
 }
 
-// forget lets Renew take the file for one that nobody writes.
+// unregister removes w from the open writers, so that Renew treats the file as complete.
 func (w *Writer) forget() {
 	if k := w.keys; k != nil {
 		k.open.Lock()
@@ -189,8 +190,9 @@ func (w *Writer) forget() {
 	}
 }
 
-// Resume goes on with a table whose writing was broken off, at path. It writes what there is to
-// have, and a new file that begins with that. The old one waits in the file aside meanwhile.
+// Resume continues an interrupted write of the table at path. It copies the intact prefix to have
+// and to a new file at path, and returns a writer for the new file. The old file is renamed to
+// aside during the copy and then removed.
 func (k *Keys) Resume(files disk.FS, path, aside string, have io.Writer) (*Writer, error) {
 	if err := files.Rename(path, aside); err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import "github.com/cockroachdb/pebble/v2"
 type Batch struct {
 	d *DB
 	b opaque
-	// err is the first error of a write, returned by Commit.
+	// err is the first write error. Commit returns it.
 	err     error
 	deletes uint64
 }
@@ -20,7 +20,7 @@ type Batch struct {
 //go:noinline
 func (d *DB) NewBatch() *Batch { return &Batch{d: d, b: pebbleDB(d).NewBatch()} }
 
-// Set sets key to the parts of value, one after the other.
+// Set sets key to the concatenation of the value slices.
 func (b *Batch) Set(key []byte, value ...[]byte) {
 	n := 0
 	for _, part := range value {
@@ -35,7 +35,7 @@ func (b *Batch) Set(key []byte, value ...[]byte) {
 	b.note(op.Finish())
 }
 
-// Delete removes key, if it is there.
+// Delete removes key if it exists.
 func (b *Batch) Delete(key []byte) {
 	b.deletes++
 	b.note(pebbleBatch(b).Delete(key, nil))
@@ -50,19 +50,19 @@ func (b *Batch) DeleteRange(from, to []byte) {
 	}
 }
 
-// Len is the number of bytes in the batch.
+// Len returns the size of the batch in bytes.
 //
 //go:noinline
 func (b *Batch) Len() int { return pebbleBatch(b).Len() }
 
-// Empty reports whether there is nothing in the batch.
+// Empty reports whether the batch has no writes.
 //
 //go:noinline
 func (b *Batch) Empty() bool { return pebbleBatch(b).Empty() }
 
-// Commit makes the writes visible, all at once. They are durable after the
-// next flush. An error is a *halt.Error, and whether the writes are visible
-// is then unknown. The batch must not be used any more.
+// Commit applies the writes atomically. They become durable at the next flush. Errors are of type
+// *halt.Error and leave it unknown whether the writes are visible. The batch must not be used after
+// Commit.
 func (b *Batch) Commit() error {
 	b.d.sinceFlush.Add(int64(b.Len()))
 	err := b.d.do("commit", func() error {

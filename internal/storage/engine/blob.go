@@ -19,20 +19,22 @@ import (
 )
 
 const (
-	// longValue is the least length of a value that goes to a blob file: a whole part of a large state.
+	// minBlobValue is the size from which values are stored in blob files. It equals one full part
+	// of a large state.
 	longValue  = 128 << 10
 	blobSuffix = ".blob"
 )
 
-// SeparateLongValues has the store write long values to blob files from now on. Merges then move
-// only references to them. Call it only when no older program will open the directory again: those
-// panic on a damaged blob file.
+// SeparateLongValues makes the store write large values to blob files, so that compactions move
+// only references to them. Call it only when no older release will open the directory again,
+// because older releases panic on a damaged blob file.
 func (d *DB) SeparateLongValues() { d.separates.Store(true) }
 
-// separation tells Pebble what to do with long values. A blob file is about as large as a table. It is
-// rewritten as soon as a merge has dropped one of its values, as a table would be.
+// separation returns Pebble's value separation policy. A blob file is about as large as a table.
+// Like a table, it is rewritten as soon as a compaction drops one of its values.
 func (d *DB) separation() pebble.ValueSeparationPolicy {
-	// It is always enabled, or a merge at the start would move long values back into tables.
+	// The policy is always enabled. Otherwise a compaction at startup would move large values back
+	// into tables.
 	policy := pebble.ValueSeparationPolicy{Enabled: true, MinimumSize: math.MaxInt32, MaxBlobReferenceDepth: math.MaxInt32}
 	if d.separates.Load() {
 		policy.MinimumSize = longValue
@@ -40,7 +42,8 @@ func (d *DB) separation() pebble.ValueSeparationPolicy {
 	return policy
 }
 
-// openPebble opens the store, and refuses it if blob files are missing. Pebble looks only for tables.
+// openPebble opens the store and fails if blob files are missing. Pebble itself checks only for
+// tables.
 func openPebble(d *DB, opts *pebble.Options) error {
 	names, err := opts.FS.List(d.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -55,14 +58,16 @@ func openPebble(d *DB, opts *pebble.Options) error {
 	d.db = db
 	d.isOpen.Store(true)
 	if needed := int(db.Metrics().BlobFiles.LiveCount); there < needed {
-		// Like every failed engine it stays open: Close would wait for a rewrite that has ended its goroutine.
+		// The failed engine stays open, as always: Close would wait for a rewrite whose goroutine
+		// has exited.
 		return d.fail(&halt.Error{Reason: halt.Damaged, Where: d.dir, Err: fmt.Errorf("%d of %d blob files are missing", needed-there, needed)})
 	}
 	return nil
 }
 
-// weighDeleted deletes the long values at the beginning of a deleted range once more, with their
-// lengths. Pebble leaves blob files out when it estimates what a range frees, and nobody would compact.
+// addSizedDeletes adds a sized point deletion for each large value at the start of a deleted range.
+// Pebble ignores blob files when it estimates the space that a range deletion frees, so without
+// these no compaction would be triggered.
 func (b *Batch) weighDeleted(from, to []byte) error {
 	it, err := pebbleDB(b.d).NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
@@ -78,17 +83,19 @@ func (b *Batch) weighDeleted(from, to []byte) error {
 	return errors.Join(err, it.Close())
 }
 
-// blobRewriting is told when a rewrite begins. If its file is missing it ends the goroutine, before Pebble panics.
+// onBlobRewriteBegin is called when Pebble starts to rewrite a blob file. If the file is missing,
+// it exits the goroutine before Pebble panics.
 func (d *DB) blobRewriting(files vfs.FS, info pebble.BlobFileRewriteInfo) {
 	name := files.PathJoin(d.dir, info.Input.DiskFileNum.String()+blobSuffix)
 	if _, err := files.Stat(name); errors.Is(err, fs.ErrNotExist) {
-		_ = d.blobError(name, err) // the latch keeps it
+		_ = d.blobError(name, err) // recorded in d.failure
 		runtime.Goexit()
 	}
 	d.rewriting.Store(&name)
 }
 
-// blobRewritten is told of every rewrite of a blob file. Pebble reports a failure nowhere else, and tries again.
+// onBlobRewriteEnd is called after every rewrite of a blob file. Pebble reports a failed rewrite
+// only here, and would retry it.
 func (d *DB) blobRewritten(info pebble.BlobFileRewriteInfo) {
 	d.rewriting.Store(nil)
 	if info.Err != nil {

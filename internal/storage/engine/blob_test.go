@@ -25,7 +25,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// openLong opens a store that separates long values, and flushes after some of them.
+// openWithBlobs opens a store that separates large values and flushes after a few of them.
 func openLong(t *testing.T, files vfs.FS, dir string) *DB {
 	t.Helper()
 	opts := small(files)
@@ -35,7 +35,7 @@ func openLong(t *testing.T, files vfs.FS, dir string) *DB {
 	return d
 }
 
-// longOf returns the long value of a key, which does not pack.
+// largeValue returns an incompressible large value for key.
 func longOf(key string) string {
 	var seed [32]byte
 	copy(seed[:], key)
@@ -58,7 +58,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// Claim: merges do not write long values again, and deleted ones count as garbage.
+// Claim: compactions do not rewrite large values, and deleted values count as garbage.
 func TestBlob_ValuesAreWrittenOnce(t *testing.T) {
 	const values = 64
 	d := openLong(t, vfs.NewMem(), "db")
@@ -70,7 +70,7 @@ func TestBlob_ValuesAreWrittenOnce(t *testing.T) {
 	if m := d.Metrics(); m.Compactions == 0 || m.FlushedBytes+m.CompactedBytes > values*longValue*21/20 {
 		t.Errorf("%d bytes flushed and %d written by %d merges, of %d", m.FlushedBytes, m.CompactedBytes, m.Compactions, values*longValue)
 	}
-	held, err := d.Snapshot() // or the store might compact before the test looks
+	held, err := d.Snapshot() // prevents a compaction before the test checks
 	must(t, err)
 	for i := 0; i < values; i += 2 {
 		deleteRange(t, d, fmt.Sprintf("p%02d", i), fmt.Sprintf("p%02d", i+1))
@@ -80,8 +80,9 @@ func TestBlob_ValuesAreWrittenOnce(t *testing.T) {
 	must(t, errors.Join(held.Close(), d.Close()))
 }
 
-// Claim: with long values a store, its checkpoints and what a power cut leaves have what was committed,
-// and a compaction leaves no byte of a deleted value. Method: random steps beside a map.
+// Claim: with large values, the store, its checkpoints and its state after a power failure contain
+// the committed data, and compaction erases deleted values. Method: compare random operations
+// against a map.
 func TestBlob_KeepsWhatWasCommitted(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
 	files, model := vfs.NewCrashableMem(), map[string]bool{}
@@ -114,7 +115,7 @@ func TestBlob_KeepsWhatWasCommitted(t *testing.T) {
 			other := openLong(t, files, dir)
 			check("a checkpoint", other)
 			must(t, errors.Join(other.Close(), files.RemoveAll(dir)))
-		case 5: // the cut meets the rewrites of blob files that the compaction has caused
+		case 5: // the power failure interrupts the blob rewrites that the compaction caused
 			must(t, errors.Join(d.Flush(), d.Compact(t.Context(), Range{From: []byte("p"), To: []byte("q")})))
 			files = files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(101), RNG: rng})
 			must(t, d.Close())
@@ -128,7 +129,7 @@ func TestBlob_KeepsWhatWasCommitted(t *testing.T) {
 	must(t, d.Close())
 }
 
-// blobStore makes a store with four long values in one blob file, and returns the file.
+// blobStore creates a store with four large values in one blob file and returns the file's path.
 func blobStore(t *testing.T, dir string) string {
 	t.Helper()
 	d := openLong(t, nil, dir)
@@ -157,8 +158,8 @@ func TestBlob_CompactionErases(t *testing.T) {
 	}
 }
 
-// Claim: damage in a blob file fails the engine and names the file, whether a read finds it or a
-// rewrite on a goroutine of Pebble, which would panic.
+// Claim: a damaged blob file fails the engine with the file's name, whether it is found by a read
+// or by a background rewrite, where Pebble would panic.
 func TestBlob_DamageFailsTheEngine(t *testing.T) {
 	flip := func(back int) func([]byte) []byte {
 		return func(b []byte) []byte { b[len(b)-back] ^= 1; return b }
@@ -182,7 +183,7 @@ func TestBlob_DamageFailsTheEngine(t *testing.T) {
 				if e, ok := errors.AsType[*halt.Error](err); !ok || e.Reason != halt.Damaged {
 					t.Errorf("a store without its blob file: %v", err)
 				}
-				dir = t.TempDir() // a leftover hides the loss at the start
+				dir = t.TempDir() // a leftover file hides the loss at startup
 				blob = blobStore(t, dir)
 				must(t, os.Rename(blob, filepath.Join(dir, "000999"+blobSuffix)))
 			}
@@ -201,7 +202,7 @@ func TestBlob_DamageFailsTheEngine(t *testing.T) {
 	}
 }
 
-// Claim: a flush or rewrite of a blob file that the disk refuses fails the engine, without a panic or a retry.
+// Claim: a disk error during a flush or blob rewrite fails the engine without a panic or retry.
 func TestBlob_RefusedCallFailsTheEngine(t *testing.T) {
 	for _, kind := range []errorfs.OpKind{errorfs.OpCreate, errorfs.OpFileWrite, errorfs.OpFileSyncData, errorfs.OpOpen, errorfs.OpFileReadAt} {
 		for _, from := range []int64{1, 3} { // the first call, or one in the middle of the file
@@ -243,7 +244,7 @@ func (slowSync) Write(b []byte) (int, error)            { return len(b), nil }
 func (slowSync) WriteAt(b []byte, _ int64) (int, error) { return len(b), nil }
 func (slowSync) SyncData() error                        { time.Sleep(time.Millisecond); return nil }
 
-// Claim: a blob file is written with rests only while the node commits and the flush keeps up.
+// Claim: blob file writes are paced only while the node is committing and the flush keeps up.
 func TestRestingFile(t *testing.T) {
 	d := mustOpen(t, "db", small(vfs.NewMem()))
 	defer d.Close()

@@ -20,19 +20,21 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// Pebble 2.1.7 panics, also on its own goroutines, when a blob file is damaged or cannot be read or
-// written. So the types of this file fail the engine first, and keep such errors from Pebble.
+// Pebble 2.1.7 panics, even on its own goroutines, when a blob file is damaged or cannot be read or
+// written. The types in this file therefore fail the engine first and hide such errors from Pebble.
 
-// blobFooter is the length of the end of a blob file, which begins with its checksum. A block ends with its checksum.
+// blobFooter is the length of a blob file's footer, which starts with its checksum. blobChecksum is
+// the length of a checksum. A block's checksum is at its end.
 const blobFooter, blobChecksum = 38, 4
 
-// restingFile is a new blob file. A flush writes megabytes of them at once, and every sync of the
-// log would wait behind these. So while the node commits, each piece is synced and followed by a rest.
+// pacedBlobFile is a blob file that is being written. A flush writes megabytes of blob files at
+// once, which would delay every sync of the Raft log. While the node is committing, each chunk is
+// therefore synced and followed by a pause.
 type restingFile struct {
 	vfs.File
 	d    *DB
 	name string
-	// piece counts the bytes since the last rest.
+	// unpaced counts the bytes written since the last pause.
 	piece int
 }
 
@@ -44,7 +46,7 @@ func (f *restingFile) Write(b []byte) (int, error) {
 	return n, f.rest(began, n)
 }
 
-// WriteAt implements io.WriterAt, by which an encrypted file is written.
+// WriteAt implements io.WriterAt, which the encryption layer uses.
 func (f *restingFile) WriteAt(b []byte, at int64) (int, error) {
 	began := time.Now()
 	n, err := f.File.WriteAt(b, at)
@@ -52,7 +54,8 @@ func (f *restingFile) WriteAt(b []byte, at int64) (int, error) {
 	return n, f.rest(began, n)
 }
 
-// rest follows a write of n bytes. Once the next memtable is full it does nothing, or writes might stall.
+// pause paces the file after a write of n bytes. It does nothing once the next memtable is full,
+// because writes could then stall.
 func (f *restingFile) rest(began time.Time, n int) error {
 	pacer := &f.d.disk.Pacer
 	if f.piece += n; f.piece < longValue || !pacer.IsBusy() || f.d.sinceFlush.Load() > f.d.opts.MemTableBytes {
@@ -64,7 +67,7 @@ func (f *restingFile) rest(began time.Time, n int) error {
 	return err
 }
 
-// check does not return after an error.
+// check fails the engine and blocks forever if err is not nil.
 func (f *restingFile) check(err error) {
 	if err != nil {
 		f.d.stop("write", f.name, err)
@@ -83,19 +86,19 @@ func (f *restingFile) SyncTo(length int64) (fullSync bool, err error) {
 	return fullSync, nil
 }
 
-// stop fails the engine, and blocks the goroutine for ever.
+// stop fails the engine and blocks the calling goroutine forever.
 func (d *DB) stop(what, name string, err error) {
-	_ = d.fail(d.classify(what+" "+name, err)) // the latch keeps it
+	_ = d.fail(d.classify(what+" "+name, err)) // recorded in d.failure
 	select {}
 }
 
-// checkedFS finds damage in blob files before Pebble does.
+// checkedFS detects damaged blob files before Pebble does.
 type checkedFS struct {
 	vfs.FS
 	d *DB
 }
 
-// Unwrap returns the file system below.
+// Unwrap returns the underlying file system.
 func (c *checkedFS) Unwrap() vfs.FS { return c.FS }
 
 // Open opens a file for reading.
@@ -146,20 +149,21 @@ func (f *checkedFile) read(p []byte, off int64) error {
 	if off == f.size-blobFooter {
 		sum, data = p[:blobChecksum], p[blobChecksum:]
 	}
-	// This is Pebble's checksum. Its own check searches for a flipped bit, which takes seconds in a long value.
+	// This is Pebble's checksum. On a mismatch, Pebble's own check searches for a flipped bit,
+	// which takes seconds for a large value.
 	if bits.RotateLeft32(crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)), 17)+0xa282ead8 != binary.LittleEndian.Uint32(sum) {
 		return fmt.Errorf("%w: the %d bytes at offset %d do not match their checksum", pebble.ErrCorruption, len(p), off)
 	}
 	return nil
 }
 
-// blobError fails the engine if err shows that a blob file is damaged, and then returns an error
-// that Pebble does not take for damage. It returns other errors as they are.
+// blobError fails the engine if err indicates a damaged blob file, and then returns an error that
+// Pebble does not recognize as corruption. It returns other errors unchanged.
 func (d *DB) blobError(name string, err error) error {
 	if !pebble.IsCorruptionError(err) && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return err
 	}
 	damage := &halt.Error{Reason: halt.Damaged, Where: name, Err: fmt.Errorf("stored bytes are damaged: %s", err.Error())}
-	_ = d.fail(damage) // the latch keeps it, or an earlier failure
+	_ = d.fail(damage) // d.failure records this or an earlier failure
 	return damage
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Claim: what is read again and again stays in the block cache, also after so much was
-// written that the memtables have their full size: they do not take the cache's memory.
+// Claim: frequently read blocks stay in the block cache even after the memtables have grown to full
+// size.
 func TestDB_MemTablesLeaveTheCacheItsSize(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), Options{MemTableBytes: 2 << 20, CacheBytes: 4 << 20})
 	defer func() { _ = d.Close() }()

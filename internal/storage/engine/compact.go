@@ -14,20 +14,20 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Range is the keys in [From, To).
+// Range is the key range [From, To).
 type Range struct{ From, To []byte }
 
-// Compact frees what was removed or overwritten in the keys of r, which must
-// not be empty: their tables are read and written anew. What is not flushed is
-// flushed before. It returns the error of ctx when that ends first; what is
-// under way then ends by itself, before the store is closed at the latest.
+// Compact reclaims the space of deleted and overwritten keys in r, which must not be empty. It
+// flushes unflushed data first and then rewrites the affected tables. If ctx ends first, Compact
+// returns ctx's error, and the running compaction finishes in the background before the store
+// closes.
 func (d *DB) Compact(ctx context.Context, r Range) error {
 	d.waiting.Add(1)
 	defer d.waiting.Add(-1)
 	return d.compact(ctx, r)
 }
 
-// compact is Compact for a caller that lets merges rest meanwhile.
+// compact is like Compact but leaves compaction pacing on.
 func (d *DB) compact(ctx context.Context, r Range) error {
 	var ended error
 	err := d.do("compact", func() error {
@@ -39,14 +39,13 @@ func (d *DB) compact(ctx context.Context, r Range) error {
 		return err
 	})
 	if err != nil {
-		return err // the compaction may still be writing ended
+		return err // do not read ended: the compaction may still write to it
 	}
 	return ended
 }
 
-// CompactAll frees everything that was removed or overwritten, and waits some
-// seconds for its files to go. Errors are
-// those of [DB.Compact].
+// CompactAll reclaims the space of all deleted and overwritten keys, and waits a few seconds for
+// obsolete files to be removed. It returns the same errors as [DB.Compact].
 func (d *DB) CompactAll(ctx context.Context) error {
 	if err := d.Flush(); err != nil {
 		return err
@@ -63,14 +62,15 @@ func (d *DB) CompactAll(ctx context.Context) error {
 	return d.awaitRemovals(ctx)
 }
 
-// removalPoll and removalWait say how often and how long awaitRemovals looks while nothing goes.
+// removalPoll is the poll interval of awaitRemovals. removalWait is how long it waits without
+// progress.
 const (
 	removalPoll = 10 * time.Millisecond
 	removalWait = 5 * time.Second
 )
 
-// awaitRemovals waits until the files that compactions replaced are gone, and the dropped values
-// in blob files. The store removes both a little later. Files that somebody still reads stay.
+// awaitRemovals waits until obsolete files and unreferenced blob values are removed, which Pebble
+// does shortly after a compaction. Files that are still being read remain.
 func (d *DB) awaitRemovals(ctx context.Context) error {
 	ticker := time.NewTicker(removalPoll)
 	defer ticker.Stop()
@@ -95,19 +95,18 @@ func (d *DB) awaitRemovals(ctx context.Context) error {
 	return d.check()
 }
 
-// wholePiece is what [DB.CompactAll] compacts at a time, so that it can be
-// given up in between.
+// compactAllStep is the number of bytes that [DB.CompactAll] compacts at a time, so that it can be
+// canceled between steps.
 const wholePiece = 64 << 20
 
-// Pieces cuts the keys into ranges that take about size bytes on disk each, or
-// one table where that is larger. Together they hold every key that was
-// flushed.
+// Pieces splits the key space into ranges of about size bytes on disk, or of one table if that is
+// larger. Together the ranges cover every flushed key.
 func (d *DB) Pieces(size uint64) ([]Range, error) {
 	levels, err := d.tables()
 	return cut(slices.Concat(levels...), size), err
 }
 
-// tables lists the tables of each level, the unsorted ones first.
+// tables lists the tables of each level, starting with L0.
 func (d *DB) tables() (levels [][]pebble.SSTableInfo, err error) {
 	if err := d.check(); err != nil {
 		return nil, err
@@ -122,8 +121,8 @@ func (d *DB) tables() (levels [][]pebble.SSTableInfo, err error) {
 	return levels, nil
 }
 
-// cut cuts where tables end. The tables of all levels overlap, so it goes by
-// the sizes of those that end before a cut.
+// splitRanges splits the key space at table ends. Tables of different levels overlap, so it
+// estimates a range's size from the tables that end in it.
 func cut(tables []pebble.SSTableInfo, size uint64) (pieces []Range) {
 	if len(tables) == 0 {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// fill sets keys from..to-1 to a KiB of noise each.
+// fill sets keys from..to-1 to 1 KiB of random data each.
 func fill(t *testing.T, d *DB, from, to int) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(1, uint64(from)))
@@ -35,7 +35,7 @@ func fill(t *testing.T, d *DB, from, to int) {
 	}
 }
 
-// eventually waits until the store's background work has made ok true.
+// eventually polls until ok reports true.
 func eventually(t *testing.T, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); !ok(); time.Sleep(time.Millisecond) {
@@ -45,8 +45,8 @@ func eventually(t *testing.T, ok func() bool) {
 	}
 }
 
-// Claim: compacting piece by piece gives back the disk of what was deleted, by
-// key and by range, and nothing else; the metrics say before how much it is.
+// Claim: compacting range by range reclaims exactly the space of point and range deletions, and the
+// metrics predict the amount.
 func TestDB_CompactFreesDisk(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), Options{MemTableBytes: 1 << 20})
 	defer func() { _ = d.Close() }()
@@ -108,7 +108,7 @@ func TestDB_GarbageIsEstimated(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := d.NewBatch()
-	for i := range 200 { // few enough for the store to leave them alone
+	for i := range 200 { // too few to trigger an automatic compaction
 		b.Delete(fmt.Appendf(nil, "k%06d", i*10))
 	}
 	if err := b.Commit(); err != nil {
@@ -124,8 +124,7 @@ func TestDB_GarbageIsEstimated(t *testing.T) {
 	eventually(t, func() bool { return d.Metrics().GarbageBytes == 0 })
 }
 
-// Claim: who gives up a compaction gets the error of the context, and the
-// store goes on.
+// Claim: a canceled compaction returns the context's error and leaves the store usable.
 func TestDB_CompactCanBeGivenUp(t *testing.T) {
 	d := mustOpen(t, "db", small(vfs.NewMem()))
 	defer func() { _ = d.Close() }()

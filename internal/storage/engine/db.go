@@ -34,22 +34,22 @@ type DB struct {
 	separates atomic.Bool
 	// isOpen is set once db may be used.
 	isOpen atomic.Bool
-	// waiting counts the callers that wait for a flush or a merge.
+	// waiting counts the callers that are waiting for a flush or compaction.
 	waiting atomic.Int64
-	// rewriting is the blob file that is being rewritten, nil for none.
+	// rewriting is the name of the blob file that is being rewritten, or nil.
 	rewriting atomic.Pointer[string]
-	// slow is when the disk was called slow last, nil for never.
+	// slow is the time of the last slow-disk event, or nil.
 	slow atomic.Pointer[time.Time]
-	// failed is closed, after failure was set, by failOnce.
+	// failOnce sets failure and then closes failed.
 	failOnce sync.Once
 	failed   chan struct{}
 	failure  error
-	// onFatal is told of the failure; nil for nobody.
+	// onFatal is called on failure. It may be nil.
 	onFatal atomic.Pointer[halt.Func]
 }
 
-// Open opens the store in dir, or makes it. Errors are *halt.Error values;
-// damaged files are an error, never a panic on the caller's goroutine.
+// Open opens or creates the store in dir. Errors are of type *halt.Error. Damaged files cause an
+// error, never a panic on the caller's goroutine.
 func Open(dir string, opts Options) (*DB, error) { return open(dir, opts, &disk.Progress{}) }
 
 func open(dir string, opts Options, progress *disk.Progress) (*DB, error) {
@@ -65,7 +65,7 @@ func open(dir string, opts Options, progress *disk.Progress) (*DB, error) {
 			d.cache.Unref()
 			return nil, d.classifyOpen(err)
 		}
-	case <-d.failed: // the opening goroutine may be blocked for ever
+	case <-d.failed: // the opening goroutine may be blocked forever
 		return nil, d.failure
 	}
 	return d, nil
@@ -74,8 +74,7 @@ func open(dir string, opts Options, progress *disk.Progress) (*DB, error) {
 // Dir returns the directory.
 func (d *DB) Dir() string { return d.dir }
 
-// Get returns a copy of the value of key in the newest state, and whether
-// there is one.
+// Get returns a copy of the current value of key and reports whether the key exists.
 func (d *DB) Get(key []byte) (value []byte, ok bool, err error) {
 	if err := d.check(); err != nil {
 		return nil, false, err
@@ -101,13 +100,13 @@ func get(d *DB, r pebble.Reader, key []byte) (out []byte, ok bool, err error) {
 	return out, true, nil
 }
 
-// Iter iterates over the keys in [lower, upper) of the newest state.
+// Iter returns an iterator over the current keys in [lower, upper).
 //
 //go:noinline
 func (d *DB) Iter(lower, upper []byte) (*Iterator, error) { return iter(d, pebbleDB(d), lower, upper) }
 
-// Durable returns copies of the values of keys as a power cut now would leave
-// them, all of one moment; nil for a key that would not be there.
+// Durable returns copies of the values that keys would have after a power failure now, all from one
+// consistent state. The value of a missing key is nil.
 func (d *DB) Durable(keys ...[]byte) ([][]byte, error) {
 	if err := d.check(); err != nil {
 		return nil, err
@@ -136,7 +135,7 @@ func (d *DB) Durable(keys ...[]byte) ([][]byte, error) {
 	return values, nil
 }
 
-// Flush returns when all that was committed before is durable.
+// Flush blocks until all earlier commits are durable.
 //
 //go:noinline
 func (d *DB) Flush() error {
@@ -145,9 +144,9 @@ func (d *DB) Flush() error {
 	return d.do("flush", pebbleDB(d).Flush)
 }
 
-// Checkpoint makes a durable copy of the store in dir, which must not exist,
-// by hard links where it can. It holds at least what was committed before the
-// call, and is an exact prefix of all commits.
+// Checkpoint creates a durable copy of the store in dir, which must not exist, using hard links
+// where possible. The copy is an exact prefix of all commits and includes every commit before the
+// call.
 //
 //go:noinline
 func (d *DB) Checkpoint(dir string) error {
@@ -161,35 +160,35 @@ func (d *DB) Checkpoint(dir string) error {
 	})
 }
 
-// Metrics are numbers about the store.
+// Metrics holds statistics of the store.
 type Metrics struct {
-	// DiskBytes is what the store occupies.
+	// DiskBytes is the disk space in use.
 	DiskBytes uint64
-	// MemTableBytes is what is not flushed yet.
+	// MemTableBytes is the size of the unflushed memtables.
 	MemTableBytes uint64
-	// FlushedBytes and CompactedBytes were written since Open.
+	// FlushedBytes and CompactedBytes count the bytes written since Open.
 	FlushedBytes, CompactedBytes uint64
 	// Compactions and Flushes since Open.
 	Compactions, Flushes int64
-	// GarbageBytes is the part of DiskBytes that deletes, as far as they are
-	// flushed, would give back if everything were compacted: an estimate.
+	// GarbageBytes estimates how much of DiskBytes a full compaction would reclaim from flushed
+	// deletes.
 	GarbageBytes uint64
-	// Deletes counts the deletes, of keys and of ranges, since Open.
+	// Deletes counts key and range deletions since Open.
 	Deletes uint64
-	// L0Tables are the tables not sorted in yet.
+	// L0Tables is the number of tables in level 0.
 	L0Tables int64
 	// CacheHits and CacheMisses of the block cache.
 	CacheHits, CacheMisses int64
 }
 
-// Metrics returns numbers about the store.
+// Metrics returns statistics of the store.
 func (d *DB) Metrics() Metrics {
 	if d.check() != nil {
 		return Metrics{}
 	}
 	m := pebbleDB(d).Metrics()
 	out := Metrics{
-		DiskBytes:     m.DiskSpaceUsage() - m.BlobFiles.Local.LiveSize + m.BlobFiles.LiveSize, // Local leaves out what was there at Open
+		DiskBytes:     m.DiskSpaceUsage() - m.BlobFiles.Local.LiveSize + m.BlobFiles.LiveSize, // Local omits files that existed at Open
 		MemTableBytes: m.MemTable.Size,
 		Compactions:   m.Compact.Count,
 		Flushes:       m.Flush.Count,
@@ -206,8 +205,8 @@ func (d *DB) Metrics() Metrics {
 	return out
 }
 
-// Close flushes and closes the store, on which every call fails from then on.
-// Snapshots and iterators must be closed before.
+// Close flushes and closes the store. All later calls fail. Snapshots and iterators must be closed
+// first.
 func (d *DB) Close() error {
 	if err := d.Flush(); err != nil {
 		return err
@@ -215,10 +214,10 @@ func (d *DB) Close() error {
 	return d.Discard()
 }
 
-// Discard closes the store without flushing: what was not flushed is lost.
+// Discard closes the store without flushing. Unflushed writes are lost.
 func (d *DB) Discard() error {
 	err := d.do("close engine", func() error {
-		d.closing.Store(true) // not for a failed store: it stays open, and would retry its background work for ever
+		d.closing.Store(true) // not set for a failed store, which stays open and would retry its background work forever
 		return errors.Join(d.moments.pass(), pebbleDB(d).Close())
 	})
 	if err == nil {

@@ -1,45 +1,42 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package engine is the ordered key-value store under the state machine. It
-// hides Pebble: nothing above it knows which store it is.
+// Package engine is the ordered key-value store under the state machine. It wraps Pebble, so that
+// no higher layer depends on it.
 //
 // # Durability
 //
-// There is no write-ahead log, because the raft log is one already. A committed [Batch] is in
-// memory; it becomes durable when the engine flushes, by itself or on [DB.Flush]. A crash leaves an
-// exact prefix of the committed batches, never a part of one. So if the caller puts the index of
-// the last applied log entry into every batch, the state after a crash matches that index exactly.
-// [DB.Durable] reads keys as a power cut now would leave them.
+// There is no write-ahead log, because the Raft log serves as one. A committed [Batch] is in memory
+// and becomes durable at the next flush, whether automatic or by [DB.Flush]. A crash leaves an
+// exact prefix of the committed batches, never a partial batch. If the caller writes the index of
+// the last applied log entry in every batch, the state after a crash therefore matches that index
+// exactly. [DB.Durable] reads keys as a power failure would leave them.
 //
-// # Long values
+// # Large values
 //
-// After [DB.SeparateLongValues], a flush writes values of 128 KiB and more to blob files, and tables
-// refer to them. Merges leave the values where they are. Snapshots, checkpoints, encryption and
-// compaction treat blob files like tables.
+// After [DB.SeparateLongValues], a flush writes values of 128 KiB or more to blob files, and tables
+// refer to them. Automatic compactions move only the references. Snapshots, checkpoints, encryption
+// and manual compaction treat blob files like tables.
 //
-// # Merges
+// # Pacing
 //
-// While the node commits short entries, merges and flushes rest after each 128 KiB that they write.
-// They do not rest once they are behind, or while a caller waits for them.
+// While the node commits small entries, compactions and flushes pause after every 128 KiB that they
+// write. They do not pause when they fall behind or while a caller waits for them.
 //
 // # Failure
 //
-// After the first error of a write, flush, compaction or manifest the engine
-// is failed for good: it calls Options.OnFatal once, every call returns that
-// error, and nothing is written any more. Nothing is retried, because a second
-// fsync may claim success for what the first one lost. Errors are *halt.Error
-// values: Damaged when stored bytes are not what was written, with the file
-// where it is known, Directory when the directory cannot be used, Hung when
-// the disk does not answer, else Engine.
+// The first error in a write, flush, compaction or manifest update fails the engine permanently. It
+// calls Options.OnFatal once, returns that error from every call, and stops writing. Nothing is
+// retried, because a second fsync may report success for data that the first one lost. Errors are
+// of type *halt.Error. The reason is Damaged for corrupt data (with the file name, if known),
+// Directory for an unusable directory, Hung for an unresponsive disk, and otherwise Engine.
 //
-// When the store fails beyond repair, the goroutine that hit the failure blocks for ever. Callers
-// still get their error. The process is expected to end. [DB.Close] of a failed engine leaves its
-// files and goroutines as they are.
+// After an unrecoverable failure, the goroutine that hit it blocks forever, but callers still get
+// the error. The process is expected to exit. [DB.Close] on a failed engine does not release its
+// files or goroutines.
 //
 // # Concurrency
 //
-// All methods of DB are safe for concurrent use, but one Batch belongs to one
-// goroutine, and so does one Iterator. Snapshots and iterators must be closed
-// before the DB is.
+// All methods of DB are safe for concurrent use. A Batch or Iterator must be used by one goroutine
+// at a time. Snapshots and iterators must be closed before the DB.
 package engine

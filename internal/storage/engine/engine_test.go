@@ -90,7 +90,7 @@ func TestIterator_Seeks(t *testing.T) {
 	}
 }
 
-// Batches are read back whole, a snapshot stays what it was, ranges are half open.
+// Committed batches are read back in full, snapshots do not change, and ranges are half-open.
 func TestDB_ReadsWhatWasCommitted(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), Options{})
 	set(t, d, "a", "1", "b", "2", "c", "3")
@@ -128,7 +128,7 @@ func TestDB_ReadsWhatWasCommitted(t *testing.T) {
 	}
 }
 
-// Close makes everything durable, Discard does not; Durable tells beforehand.
+// Close makes all writes durable and Discard does not. Durable predicts the result.
 func TestDB_DurableAfterFlushOnly(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	d := mustOpen(t, "db", small(fs))
@@ -170,9 +170,8 @@ func TestDB_DurableAfterFlushOnly(t *testing.T) {
 	}
 }
 
-// TestDB_PowerCutKeepsPrefix: batch n sets n to n and "last" to n. After a
-// power cut, "last" names exactly the batches that are there, and is not less
-// than Durable had said.
+// Batch n sets key n and "last" to n. After a power failure, "last" matches the surviving batches
+// exactly and is at least the value that Durable reported.
 func TestDB_PowerCutKeepsPrefix(t *testing.T) {
 	seed := testutil.Seed(t)
 	lost := 0
@@ -250,8 +249,8 @@ func countAfterCut(t *testing.T, opts Options) uint64 {
 
 func number(prefix string, n uint64) []byte { return binary.BigEndian.AppendUint64([]byte(prefix), n) }
 
-// A failing write is told once, to OnFatal and to every later call, and
-// nothing is written any more.
+// A write failure is passed to OnFatal once and returned by every later call, and the engine stops
+// writing.
 func TestDB_FailsForGood(t *testing.T) {
 	write := errorfs.OpFileWrite
 	if encrypting != nil {
@@ -296,8 +295,7 @@ func TestDB_FailsForGood(t *testing.T) {
 	}
 }
 
-// After a failed flush the store does not try again: the disk sees no write
-// that comes later than the failure.
+// A failed flush is not retried: the disk receives no write after the failure.
 func TestDB_DoesNotRetryFlush(t *testing.T) {
 	var on atomic.Bool
 	var writes atomic.Int64
@@ -314,7 +312,7 @@ func TestDB_DoesNotRetryFlush(t *testing.T) {
 	if err := d.Flush(); err == nil {
 		t.Fatal("the flush did not fail")
 	}
-	// Pebble alone tries thousands of times in this while.
+	// Unwrapped Pebble would retry thousands of times in this period.
 	for end := time.Now().Add(200 * time.Millisecond); time.Now().Before(end); runtime.Gosched() {
 		if n := writes.Load(); n != 1 {
 			t.Fatalf("%d files were tried", n)
@@ -322,7 +320,7 @@ func TestDB_DoesNotRetryFlush(t *testing.T) {
 	}
 }
 
-// A checkpoint is a store of its own with all that was committed before.
+// A checkpoint is an independent store that contains all earlier commits.
 func TestDB_Checkpoint(t *testing.T) {
 	dir := t.TempDir()
 	d := mustOpen(t, dir+"/db", Options{})
@@ -343,7 +341,7 @@ func TestDB_Checkpoint(t *testing.T) {
 	}
 }
 
-// A directory that is in use, missing or exists already is refused as such.
+// Open reports a directory that is in use, missing or already present.
 func TestOpen_Refuses(t *testing.T) {
 	dir := t.TempDir()
 	d := mustOpen(t, dir+"/db", Options{})
@@ -374,8 +372,8 @@ func TestOpen_Refuses(t *testing.T) {
 	}
 }
 
-// A home without its pointer, or whose store is missing, is damaged and not
-// new; leftovers go; a cut while it is made leaves something to make again.
+// A missing pointer file or store is reported as damage. Leftover stores are removed, and an
+// interrupted creation can be repeated.
 func TestHome_Open(t *testing.T) {
 	write := func(t *testing.T, fs vfs.FS, n uint64, status string) {
 		t.Helper()
@@ -387,7 +385,7 @@ func TestHome_Open(t *testing.T) {
 	for name, tc := range map[string]struct {
 		prepare func(t *testing.T, fs vfs.FS)
 		want    halt.Reason
-		key     bool // whether the key of before is there
+		key     bool // whether the previously written key exists
 	}{
 		"as it was":        {func(*testing.T, vfs.FS) {}, 0, true},
 		"leftover":         {func(t *testing.T, fs vfs.FS) { t.Helper(); mkdir(t, fs, "home/2") }, 0, true},
@@ -469,7 +467,7 @@ func TestHome_CreateIsAtomic(t *testing.T) {
 		_, d, err := OpenHome("home", small(fs))
 		after := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(101), RNG: rng})
 		if err == nil {
-			_ = d.Discard() // may fail: the disk is gone by now
+			_ = d.Discard() // may fail, because the disk has crashed
 		}
 		_, again, againErr := OpenHome("home", small(after))
 		if againErr != nil {
@@ -484,7 +482,7 @@ func TestHome_CreateIsAtomic(t *testing.T) {
 	}
 }
 
-// FuzzPointer: no panic, and one form a pointer.
+// FuzzPointer checks that parsing never panics and that each pointer has exactly one encoding.
 func FuzzPointer(f *testing.F) {
 	f.Add(formatPointer(1, statusReady))
 	f.Add(formatPointer(1<<63, statusNew))

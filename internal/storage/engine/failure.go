@@ -17,19 +17,19 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// hungAfter is how long one write or fsync may take, while no other returns, before the disk
-// counts as hung.
+// hungAfter is how long a write or fsync may take, with no other operation completing, before the
+// disk is considered hung.
 const hungAfter = 10 * time.Second
 
-// errClosed is what a closed engine answers.
+// errClosed is returned by calls on a closed engine.
 var errClosed = errors.New("the engine is closed")
 
 func errClosedHalt(dir string) error {
 	return &halt.Error{Reason: halt.Engine, Where: dir, Err: errClosed}
 }
 
-// fail latches the first failure. It may be called under the store's locks,
-// so it calls nothing of the store.
+// fail records the first failure, calls onFatal for it, and returns it. Pebble's locks may be held,
+// so fail must not call into Pebble.
 func (d *DB) fail(err error) error {
 	if d.latch(err) {
 		if f := d.onFatal.Load(); f != nil {
@@ -39,7 +39,7 @@ func (d *DB) fail(err error) error {
 	return d.failure
 }
 
-// tell sets whom to tell of a failure, at once if there is one already.
+// setOnFatal sets the failure callback. It calls f immediately if the engine has already failed.
 func (d *DB) tell(f halt.Func) {
 	if f == nil {
 		return
@@ -50,8 +50,8 @@ func (d *DB) tell(f halt.Func) {
 	}
 }
 
-// latch makes err what every call returns from now on, unless there is such
-// an error already; it reports whether err was the first.
+// setFailure makes every later call return err, unless a failure is already recorded. It reports
+// whether err was the first failure.
 func (d *DB) latch(err error) (first bool) {
 	d.failOnce.Do(func() {
 		d.failure, first = err, true
@@ -60,7 +60,7 @@ func (d *DB) latch(err error) (first bool) {
 	return first
 }
 
-// check returns the latched failure, or nil.
+// check returns the recorded failure, or nil.
 func (d *DB) check() error {
 	select {
 	case <-d.failed:
@@ -70,9 +70,8 @@ func (d *DB) check() error {
 	}
 }
 
-// do runs op, which may write, and returns early when the engine fails
-// meanwhile: op may then be blocked for ever. An error or panic of op is a
-// failure of the engine.
+// do runs op, which may write. If the engine fails in the meantime, do returns early, and op may
+// stay blocked forever. An error or panic in op fails the engine.
 func (d *DB) do(what string, op func() error) error {
 	if err := d.check(); err != nil {
 		return err
@@ -90,9 +89,8 @@ func (d *DB) do(what string, op func() error) error {
 	}
 }
 
-// read returns err of a read as the error to give to the caller. Damage fails
-// the engine; so does any other error but fs.ErrNotExist kinds, because a read
-// that fails once may have let a replica decide on less than it has.
+// read handles the result of a read. Any error fails the engine, because a failed read may have
+// made a replica decide on incomplete data.
 func (d *DB) read(what string, err error) error {
 	if err == nil {
 		return nil
@@ -100,12 +98,12 @@ func (d *DB) read(what string, err error) error {
 	return d.fail(d.classify(what, err))
 }
 
-// panicError is a panic of the store, which on damaged files it may do.
+// panicError wraps a panic in Pebble, which damaged files can cause.
 type panicError struct{ value any }
 
 func (e *panicError) Error() string { return fmt.Sprintf("panic: %v", e.value) }
 
-// Unwrap returns the error that the store panicked with, if it was one.
+// Unwrap returns the panic value if it is an error.
 func (e *panicError) Unwrap() error {
 	err, _ := e.value.(error)
 	return err
@@ -120,7 +118,7 @@ func guard(op func() error) (err error) {
 	return op()
 }
 
-// classify makes a *halt.Error of an error of the store.
+// classify converts a Pebble error to a *halt.Error.
 func (d *DB) classify(what string, err error) error {
 	if _, ok := errors.AsType[*halt.Error](err); ok {
 		return err
@@ -135,8 +133,8 @@ func (d *DB) classify(what string, err error) error {
 	return &halt.Error{Reason: reason, Where: where, Err: fmt.Errorf("%s: %w", what, err)}
 }
 
-// isDamage reports whether err of the open store says that files are not what was written.
-// What the operating system refuses, as on a full disk, never says so.
+// isDamage reports whether an error from an open store indicates corrupt files. Operating system
+// errors, such as a full disk, never do.
 func isDamage(err error) bool {
 	if halt.FromSystem(err) {
 		return false
@@ -145,8 +143,8 @@ func isDamage(err error) bool {
 	return panicked || pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist)
 }
 
-// classifyOpen is classify for errors of Open, where what the store cannot
-// read is damage unless the operating system says otherwise.
+// classifyOpen is like classify for errors of Open. Unreadable data counts as damage unless the
+// error came from the operating system.
 func (d *DB) classifyOpen(err error) error {
 	const what = "open engine"
 	if _, ok := errors.AsType[*halt.Error](err); ok {
@@ -166,14 +164,14 @@ func (d *DB) classifyOpen(err error) error {
 	return e
 }
 
-// backgroundError is told of every failed flush and compaction. It ends the
-// goroutine that tells it: the store would try again at once, and for ever.
-// Deferred calls let its locks go, so that readers do not hang.
+// backgroundError is called for every failed flush and compaction. It exits the calling goroutine,
+// because Pebble would otherwise retry immediately and forever. Deferred calls release Pebble's
+// locks, so readers do not hang.
 func (d *DB) backgroundError(err error) {
 	if errors.Is(err, pebble.ErrCancelledCompaction) || d.closing.Load() {
 		return
 	}
-	_ = d.fail(d.classify("background work", err)) // the latch keeps it
+	_ = d.fail(d.classify("background work", err)) // recorded in d.failure
 	runtime.Goexit()
 }
 
@@ -185,9 +183,9 @@ func (d *DB) dataCorruption(info pebble.DataCorruptionInfo) {
 	_ = d.fail(&halt.Error{Reason: reason, Where: info.Path, Err: fmt.Errorf("%s: %w", what, info.Details)})
 }
 
-// diskSlow is told every other second of an operation that takes longer than five. While others
-// return the disk is slow, not hung. Of one that it hears of so late for the first time it waits
-// for the next: this process may have stood still, and not the disk.
+// diskSlow is called every two seconds for an operation that has taken more than five. The disk is
+// slow, not hung, as long as other operations complete. The first event in a series never fails the
+// engine, because the process, rather than the disk, may have been stalled.
 func (d *DB) diskSlow(info pebble.DiskSlowInfo) {
 	now := time.Now()
 	before := d.slow.Swap(&now)
@@ -203,26 +201,26 @@ func (d *DB) writeStall(info pebble.WriteStallBeginInfo) {
 	d.opts.Logger.Warn("writes wait for compactions", "reason", info.Reason)
 }
 
-// logger gives the store's messages to slog.
+// logger adapts Pebble's logger interface to slog.
 type logger DB
 
-// Infof drops a message: the store tells of every flush and compaction.
+// Infof discards the message, because Pebble logs every flush and compaction.
 func (l *logger) Infof(string, ...any) {}
 
-// Errorf logs a message as a warning; what is fatal comes through Fatalf.
+// Errorf logs the message as a warning. Fatal errors arrive through Fatalf.
 func (l *logger) Errorf(format string, args ...any) {
 	l.opts.Logger.Warn("engine", "message", fmt.Sprintf(format, args...))
 }
 
-// Fatalf fails the engine and never returns: the store's state is undefined
-// after it, and it would go on writing.
+// Fatalf fails the engine and never returns, because Pebble would continue writing in an undefined
+// state.
 func (l *logger) Fatalf(format string, args ...any) {
 	d := (*DB)(l)
 	_ = d.fail(&halt.Error{Reason: halt.Engine, Where: d.dir, Err: newFatalError(format, args...)})
 	select {}
 }
 
-// fatalError is a message of the store that says why it cannot go on, with its cause.
+// fatalError is a fatal message from Pebble, with its cause.
 type fatalError struct {
 	message string
 	cause   error

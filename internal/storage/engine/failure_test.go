@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Claim: background work of a failed store ends at its next error, also after a call of Discard. Pebble
-// would read the statistics of a damaged table again and again, at a whole core.
+// Claim: a failed store's background work stops at its next error, even after Discard. Pebble would
+// otherwise use a full core to reread the statistics of a damaged table.
 func TestDB_DoesNotRetryAfterDiscard(t *testing.T) {
 	d := mustOpen(t, "db", small(vfs.NewMem()))
 	defer pebbleDB(d).Close()

@@ -14,16 +14,15 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// guardedFS fails the engine when a directory cannot be synced, and lets the
-// goroutine go no further: the store panics there, on a goroutine of its own,
-// where nobody could turn the panic into a reason to halt. It also notes each
-// write that returns, see disk.Progress.
+// guardedFS fails the engine and blocks the goroutine when a directory sync fails. Pebble would
+// otherwise panic on its own goroutine, where the panic cannot be converted to a halt reason. It
+// also records each completed write in disk.Progress.
 type guardedFS struct {
 	vfs.FS
 	d *DB
 }
 
-// Unwrap returns the file system below.
+// Unwrap returns the underlying file system.
 func (g *guardedFS) Unwrap() vfs.FS { return g.FS }
 
 // OpenDir opens a directory for syncing.
@@ -35,7 +34,7 @@ func (g *guardedFS) OpenDir(name string) (vfs.File, error) {
 	return &guardedDir{File: f, d: g.d, name: name}, nil
 }
 
-// Create makes a file.
+// Create creates a file.
 func (g *guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := g.syncBeforeMarker(name); err != nil {
 		return nil, err
@@ -60,10 +59,10 @@ func (g *guardedFS) Remove(name string) error {
 	return g.FS.Remove(name)
 }
 
-// syncBeforeMarker syncs the directory if name is a marker, an empty file whose name says which
-// manifest counts. The store makes a manifest, makes its marker, removes the old marker, and syncs
-// the directory only then. A file system that stores these changes in another order could be left
-// without a marker, or with a marker of no manifest.
+// syncBeforeMarker syncs the directory if name is a marker, an empty file whose name identifies the
+// current manifest. Pebble creates a manifest, creates its marker and removes the old marker before
+// it syncs the directory. A file system that reorders these changes could end up with no marker, or
+// with a marker for a missing manifest.
 func (g *guardedFS) syncBeforeMarker(name string) error {
 	if !strings.HasPrefix(g.PathBase(name), "marker.") {
 		return nil
@@ -75,12 +74,12 @@ func (g *guardedFS) syncBeforeMarker(name string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// OpenReadWrite opens a file to change it.
+// OpenReadWrite opens a file for reading and writing.
 func (g *guardedFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
 	return g.watched(name)(g.FS.OpenReadWrite(name, category, opts...))
 }
 
-// ReuseForWrite renames a file to write it anew.
+// ReuseForWrite renames a file and opens it for overwriting.
 func (g *guardedFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	return g.watched(newname)(g.FS.ReuseForWrite(oldname, newname, category))
 }
@@ -90,7 +89,7 @@ func (g *guardedFS) Rename(oldname, newname string) error {
 	return g.d.refused(oldname, g.FS.Rename(oldname, newname))
 }
 
-// watched returns a function that takes the results of opening the file name.
+// watched returns a function that wraps the result of opening name in a watchedFile.
 func (g *guardedFS) watched(name string) func(vfs.File, error) (vfs.File, error) {
 	return func(f vfs.File, err error) (vfs.File, error) {
 		if err != nil {
@@ -100,7 +99,7 @@ func (g *guardedFS) watched(name string) func(vfs.File, error) (vfs.File, error)
 	}
 }
 
-// watchedFile notes each write and sync that returns.
+// watchedFile records each completed write and sync.
 type watchedFile struct {
 	vfs.File
 	d    *DB
@@ -137,7 +136,7 @@ type guardedDir struct {
 	name string
 }
 
-// Sync syncs the directory, or does not return.
+// Sync syncs the directory. On error it fails the engine and blocks forever.
 func (g *guardedDir) Sync() error {
 	if err := g.File.Sync(); err != nil {
 		_ = g.d.fail(&halt.Error{Reason: halt.Engine, Where: g.name, Err: fmt.Errorf("sync directory: %w", err)})

@@ -17,22 +17,21 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Home is a directory that holds one store at a time and can put another in
-// its place, at once and durably.
+// Home is a directory that holds one active store and can replace it atomically and durably.
 //
-//	<dir>/current   names the store in use: "hawser-state 1 <n> ready <crc>"
-//	<dir>/<n>/      the stores; all but the one named are leftovers
+//	<dir>/current   names the active store: "hawser-state 1 <n> ready <crc>"
+//	<dir>/<n>/      the stores; all except the active one are leftovers
 //
-// While the first store is being made, current says "new" instead of "ready":
-// a missing pointer beside stores, or a pointer to a missing store, is damage
-// and never mistaken for a new directory.
+// While the first store is being created, current contains "new" instead of "ready". Stores without
+// a pointer file, or a pointer to a missing store, are therefore reported as damage and never
+// mistaken for a new directory.
 type Home struct {
 	fs   vfs.FS
 	dir  string
 	opts Options
 	disk disk.Progress
 	n    uint64
-	// staged is store n+1 while it waits for Switch, else nil.
+	// staged is store n+1 between Stage and Switch, and otherwise nil.
 	staged *DB
 }
 
@@ -45,8 +44,8 @@ const (
 	statusNew, statusReady = "new", "ready"
 )
 
-// OpenHome opens the store of dir, making both if there is neither, and
-// removes leftovers. Errors are *halt.Error values.
+// OpenHome opens the active store in dir and removes leftover stores. It creates dir and the store
+// if necessary. Errors are of type *halt.Error.
 func OpenHome(dir string, opts Options) (*Home, *DB, error) {
 	h := &Home{fs: opts.FS, dir: dir, opts: opts}
 	if h.fs == nil {
@@ -64,7 +63,7 @@ func (h *Home) open() (*DB, error) {
 	if err := h.makeDir(h.dir); err != nil {
 		return nil, err
 	}
-	if err := h.syncDir(h.dir); err != nil { // the process before may have died between renaming the pointer and its sync
+	if err := h.syncDir(h.dir); err != nil { // the previous process may have died after renaming the pointer but before the sync
 		return nil, err
 	}
 	stores, err := h.stores()
@@ -94,7 +93,7 @@ func (h *Home) open() (*DB, error) {
 	return open(h.path(n), h.opts, &h.disk)
 }
 
-// create makes the first store.
+// create creates the first store.
 func (h *Home) create() (*DB, error) {
 	if err := h.writePointer(h.n, statusNew); err != nil {
 		return nil, err
@@ -111,16 +110,16 @@ func (h *Home) create() (*DB, error) {
 	return db, nil
 }
 
-// Disk returns what notes the writes of all stores that the home opened.
+// Disk returns the progress tracker shared by all stores that h opens.
 func (h *Home) Disk() *disk.Progress { return &h.disk }
 
-// Stage moves the store in src, which is closed and on the same file system,
-// to the place of the next one and opens it. After Switch it is the one in
-// use; until then a crash leaves the present one, and a failure of the staged
-// one is told to its callers only, not to Options.OnFatal.
+// Stage moves the store in src into the directory as the next store and opens it. The store must be
+// closed and on the same file system. It becomes active at Switch. Until then, a crash leaves the
+// current store active, and failures of the staged store are returned to callers but not passed to
+// Options.OnFatal.
 func (h *Home) Stage(src string) (*DB, error) {
 	next := h.path(h.n + 1)
-	if err := h.fs.RemoveAll(next); err != nil { // of a Stage that failed
+	if err := h.fs.RemoveAll(next); err != nil { // left by a failed Stage
 		return nil, err
 	}
 	if err := h.syncTree(src); err != nil {
@@ -142,8 +141,8 @@ func (h *Home) Stage(src string) (*DB, error) {
 	return db, nil
 }
 
-// Switch durably makes the staged store the one in use. The one before stays
-// where it is until [Home.Remove] or the next OpenHome.
+// Switch durably makes the staged store the active one. The previous store remains on disk until
+// [Home.Remove] or the next [OpenHome].
 func (h *Home) Switch() error {
 	if h.staged == nil {
 		return errors.New("nothing is staged")
@@ -157,13 +156,13 @@ func (h *Home) Switch() error {
 	return nil
 }
 
-// Unstage forgets the staged store, which is closed, and removes it.
+// Unstage removes the staged store, which must be closed.
 func (h *Home) Unstage() error {
 	h.staged = nil
 	return h.removeAll(h.path(h.n + 1))
 }
 
-// Remove removes a store that is closed and not in use any more.
+// Remove removes a closed, inactive store.
 func (h *Home) Remove(dir string) error {
 	if dir == h.path(h.n) {
 		return fmt.Errorf("store %s is in use", dir)
@@ -175,7 +174,7 @@ func (h *Home) removeAll(dir string) error {
 	return h.opts.Keys.Removing(func() error { return h.fs.RemoveAll(dir) })
 }
 
-// makeDir makes dir and what is missing above it, durably.
+// makeDir durably creates dir and any missing parents.
 func (h *Home) makeDir(dir string) error {
 	parent := h.fs.PathDir(dir)
 	if parent != dir {
@@ -274,7 +273,7 @@ func (h *Home) syncTree(dir string) error {
 			return err
 		}
 		if info.IsDir() {
-			continue // a store has none
+			continue // a store has no subdirectories
 		}
 		f, err := h.fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
 		if err != nil {

@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simdisk"
 )
 
-// during returns the disk before each change that is made while do runs.
+// during returns a copy of the disk from before each change made while do runs.
 func during(d *simdisk.Disk, do func()) []*simdisk.Disk {
-	var mu sync.Mutex // stores make changes of their own
+	var mu sync.Mutex // stores also write from background goroutines
 	var all []*simdisk.Disk
 	d.Watch(func(string) {
 		mu.Lock()
@@ -30,9 +30,8 @@ func during(d *simdisk.Disk, do func()) []*simdisk.Disk {
 	return all
 }
 
-// Claim: a process is killed in the middle of a switch, and the power fails while the next one
-// starts: it removes the other store, and moves the marker of its own to a new manifest. The pointer
-// names a whole store then.
+// Claim: the pointer names an intact store after a kill during Switch followed by a power failure
+// during the next start. That start removes the other store and moves the marker to a new manifest.
 func TestHome_PowerCutInTheStartAfterAKill(t *testing.T) {
 	testutil.Medium(t)
 	d := simdisk.New(1)
@@ -70,8 +69,9 @@ func TestHome_PowerCutInTheStartAfterAKill(t *testing.T) {
 	}
 }
 
-// Claim: a start with a compaction due fails without a panic if the disk is full when the store
-// writes its options. Method: the disk just before each table of some flushes and their compaction.
+// Claim: a start with a pending compaction fails without a panic if the disk is full when Pebble
+// writes its options. Method: start from the disk state before each table of several flushes and
+// their compaction.
 func TestHome_FullDiskInAStartThatCompacts(t *testing.T) {
 	d := simdisk.New(1)
 	_, db, err := OpenHome("/home", small(d.FS()))

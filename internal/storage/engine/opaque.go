@@ -5,13 +5,13 @@ package engine
 
 import "github.com/cockroachdb/pebble/v2"
 
-// opaque holds a value of Pebble in a field of one of our types.
+// opaque hides a Pebble value in a field of one of this package's types.
 //
 // The compiler compiles all generic code that a package can reach through the types it imports,
-// unexported fields and method signatures included. Pebble has 800 such functions, which would
-// cost every package and test above the engine two seconds. So our types and their methods do
-// not name Pebble's large types, and a short exported method that uses one is marked go:noinline.
-// TestDependencies_PebbleIsCompiledOnce holds this.
+// including unexported fields and method signatures. Pebble has 800 such functions, which would add
+// two seconds to the build of every package and test above the engine. This package's types and
+// methods therefore do not name Pebble's large types, and short exported methods that use one are
+// marked go:noinline. TestDependencies_PebbleIsCompiledOnce enforces this.
 type opaque any
 
 func pebbleDB(d *DB) *pebble.DB { return d.db.(*pebble.DB) }

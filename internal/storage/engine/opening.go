@@ -11,15 +11,17 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// opening keeps a failed start from ending in a panic. The store may start a compaction before it
-// makes its empty log and writes its options. If these fail, as on a full disk, it closes its caches
-// under that compaction. The store holds one lock for these writes and while a compaction begins.
+// openState prevents a failed Open from panicking. Pebble may start a compaction before it creates
+// its empty log and writes its options file. If those writes fail, for example on a full disk,
+// Pebble closes its caches while the compaction uses them. Pebble holds the same lock during these
+// writes and while a compaction begins.
 type opening struct {
 	isOver, hasFailed, hasCompacted atomic.Bool
 }
 
-// refused is told the result of a call that makes or writes the file name, and returns it. It does
-// not return if the store would then close what a compaction uses: the engine fails at once instead.
+// checkOpenError inspects and returns the result of creating or writing the file name. If the error
+// would make Pebble close resources that a compaction is using, it fails the engine and blocks
+// forever instead.
 func (d *DB) refused(name string, err error) error {
 	if err == nil || d.opening.isOver.Load() || !strings.HasSuffix(name, ".dbtmp") && !strings.HasSuffix(name, ".log") {
 		return err
@@ -32,7 +34,7 @@ func (d *DB) refused(name string, err error) error {
 	return err
 }
 
-// compactionBegin ends the goroutine of a compaction that comes after the start has failed.
+// compactionBegin exits the goroutine of a compaction that starts after Open has failed.
 func (d *DB) compactionBegin(pebble.CompactionInfo) {
 	d.opening.hasCompacted.Store(true)
 	if d.opening.hasFailed.Load() {

@@ -16,46 +16,44 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// formatVersion is the on-disk format. Raising it is one way: a binary that
-// knows a lower one only cannot open the directory any more.
+// formatVersion is the on-disk format. Raising it is irreversible: a binary that supports only a
+// lower version can no longer open the directory.
 const formatVersion = pebble.FormatValueSeparation
 
 const (
 	defaultCacheBytes    = 64 << 20
 	defaultMemTableBytes = 32 << 20
-	// A stalled write stalls every replica's apply loop, so writes stop late:
-	// six memtables and 40 levels of unsorted tables are far more than a
-	// working compactor lets gather.
+	// A write stall blocks every replica's apply loop, so these limits are high. Healthy
+	// compactions stay far below six memtables and 40 L0 sublevels.
 	stopWritesMemTables = 6
 	stopWritesL0        = 40
-	// compactL0 is twice how many levels of unsorted tables, each the size of a memtable, may gather
-	// before they are sorted in. With half of that, a short save cost a quarter more.
+	// compactL0 is twice the number of L0 sublevels, each the size of a memtable, that triggers a
+	// compaction. At half this value, a small save cost 25% more.
 	compactL0       = 8
 	bloomBitsPerKey = 10
 )
 
-// FS is the part of a node's [disk.FS] that a store uses; nil is the operating system's.
+// FS is the subset of [disk.FS] that a store uses. Nil means the host's file system.
 type FS = vfs.FS
 
 // Options configures [Open]. The zero value is ready to use.
 type Options struct {
-	// Logger gets what an operator cares about; nil discards it.
+	// Logger receives messages for operators. Nil discards them.
 	Logger *slog.Logger
-	// CacheBytes is the block cache; 0 for 64 MiB.
+	// CacheBytes is the size of the block cache. Zero means 64 MiB.
 	CacheBytes int64
-	// MemTableBytes is the size of one memtable; 0 for 32 MiB. More means
-	// fewer and larger files, and longer log replay after a crash.
+	// MemTableBytes is the size of one memtable. Zero means 32 MiB. Larger memtables produce fewer,
+	// larger files and a longer log replay after a crash.
 	MemTableBytes int64
-	// FS is the file system; nil for the operating system's.
+	// FS is the file system. Nil means the host's.
 	FS FS
-	// Keys encrypt the store; nil leaves it plain.
+	// Keys encrypts the store. Nil disables encryption.
 	Keys *encryption.Keys
-	// OnFatal is told the error after which the engine does nothing any more;
-	// nil tells nobody but the callers.
+	// OnFatal is called with the error that permanently failed the engine. It may be nil.
 	OnFatal halt.Func
-	// ErrorIfMissing refuses to make a new store, ErrorIfExists to open an old one.
+	// ErrorIfMissing makes Open fail if the store does not exist, and ErrorIfExists if it does.
 	ErrorIfMissing, ErrorIfExists bool
-	// ReadOnly opens a store that nobody else has open, without changing it.
+	// ReadOnly opens the store without modifying it. The store must not be open elsewhere.
 	ReadOnly bool
 }
 
@@ -72,9 +70,8 @@ func (o Options) filled() Options {
 	return o
 }
 
-// cacheSize returns what Pebble's cache needs so that CacheBytes are left for blocks. It
-// counts the memtables in: the one that is written and the one that is flushed or kept for
-// the next turn.
+// cacheSize returns the Pebble cache size that leaves CacheBytes for blocks. Pebble charges two
+// memtables to the cache: the active one, and one that is being flushed or kept for reuse.
 func (o Options) cacheSize() int64 {
 	if o.ReadOnly {
 		return o.CacheBytes
@@ -113,7 +110,7 @@ func pebbleOptions(d *DB, cache *pebble.Cache) *pebble.Options {
 	}
 	p.Experimental.ValueSeparationPolicy = d.separation
 	if o.FS == nil || o.FS == FS(disk.OS) {
-		p.WithFSDefaults() // watches for writes that do not return
+		p.WithFSDefaults() // detects stalled writes
 	}
 	files := p.FS
 	p.EventListener.BlobFileRewriteBegin = func(info pebble.BlobFileRewriteInfo) { d.blobRewriting(files, info) }

@@ -10,24 +10,27 @@ import (
 )
 
 const (
-	// mergeCategory and flushCategory are Pebble's names for the writes of a merge and of a flush.
+	// compactionCategory and flushCategory are Pebble's write categories for compactions and
+	// flushes.
 	mergeCategory vfs.DiskWriteCategory = "pebble-compaction"
 	flushCategory vfs.DiskWriteCategory = "pebble-memtable-flush"
-	// hurryL0 is the number of levels of unsorted tables from which merges do not rest.
+	// unpacedL0 is the number of L0 sublevels at which compactions stop pausing.
 	hurryL0 = 12
-	// flushShare is the share of a flush; see [rests.share].
+	// flushPauseFactor is the result of writePacer.factor for a flush.
 	flushShare = 4
 )
 
-// rests paces the writing of one table. All replicas flush and merge at the same time, so no majority
-// is quick meanwhile. They therefore rest while short commands are being committed.
+// writePacer paces the writing of one table. All replicas flush and compact at the same time, so
+// unpaced writes would slow down every quorum. The writes therefore pause while small commands are
+// being committed.
 type rests struct {
 	d        *DB
 	category vfs.DiskWriteCategory
 	rested   time.Time
 }
 
-// rest follows each piece of the table. It does nothing while a caller waits for a flush or a merge.
+// pause is called after each chunk of the table. It does not sleep while a caller waits for a flush
+// or compaction.
 func (r *rests) rest() {
 	if r == nil {
 		return
@@ -39,8 +42,8 @@ func (r *rests) rest() {
 	r.rested = time.Now()
 }
 
-// share returns the factor for the pacer's usual rest. A merge rests less the more unsorted tables
-// wait. A flush rests until the next memtable is half full.
+// factor returns the multiplier for the pacer's normal pause. A compaction pauses less as L0
+// sublevels accumulate. A flush pauses only until the next memtable is half full.
 func (r *rests) share() int {
 	switch {
 	case r.category == mergeCategory:

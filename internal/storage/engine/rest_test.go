@@ -15,8 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Claim: merges and flushes rest only while the node commits and nobody waits for them. A flush hurries
-// before the next memtable is full.
+// Claim: compactions and flushes pause only while the node is committing and no caller waits for
+// them. A flush stops pausing before the next memtable is full.
 func TestRests(t *testing.T) {
 	d := mustOpen(t, "db", small(vfs.NewMem()))
 	defer d.Close()
@@ -44,7 +44,7 @@ func TestRests(t *testing.T) {
 	})
 }
 
-// categories notes for what Pebble creates tables.
+// categories records the write category of each table that Pebble creates.
 type categories struct {
 	vfs.FS
 	seen sync.Map
@@ -62,7 +62,7 @@ func (c *categories) Create(name string, category vfs.DiskWriteCategory) (vfs.Fi
 	return c.FS.Create(name, category)
 }
 
-// Claim: Pebble calls the writes of merges, and no others, by mergeCategory, and those of flushes by flushCategory.
+// Claim: Pebble uses compactionCategory for compactions only, and flushCategory for flushes.
 func TestRests_Categories(t *testing.T) {
 	fs := &categories{FS: vfs.NewMem()}
 	d := mustOpen(t, "db", small(fs))
@@ -89,8 +89,8 @@ func TestRests_Categories(t *testing.T) {
 	}
 }
 
-// Claim: a merge rests less with each level of unsorted tables, and a caller of Flush or Checkpoint
-// counts as waiting while its table is written.
+// Claim: a compaction pauses less with each L0 sublevel, and a caller of Flush or Checkpoint counts
+// as waiting while its table is written.
 func TestRests_Hurry(t *testing.T) {
 	var d *DB
 	var waiting atomic.Int64

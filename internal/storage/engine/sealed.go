@@ -15,16 +15,16 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// sealedFS encrypts the files of a store. To the store they look as if they were plain.
+// encryptedFS encrypts a store's files transparently.
 type sealedFS struct {
 	vfs.FS
 	keys *encryption.Keys
 }
 
-// Unwrap returns the file system below.
+// Unwrap returns the underlying file system.
 func (s *sealedFS) Unwrap() vfs.FS { return s.FS }
 
-// Create makes a file.
+// Create creates a file.
 func (s *sealedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if !encryption.Covers(name) {
 		return s.FS.Create(name, category)
@@ -61,8 +61,8 @@ func (s *sealedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	return &sealedFile{File: f}, nil
 }
 
-// checkManifest refuses a list of tables that is empty: the store would take itself for a new one,
-// and remove every table. It uses no list before its beginning is durable.
+// checkManifest rejects an empty manifest, which would make Pebble treat the store as new and
+// remove every table. Pebble never uses a manifest before its first record is durable.
 func checkManifest(f *encryption.File) error {
 	size, err := f.Size()
 	if err == nil && size == 0 {
@@ -74,7 +74,7 @@ func checkManifest(f *encryption.File) error {
 	return nil
 }
 
-// Stat describes a file, with the size of its content.
+// Stat returns file information with the plaintext size.
 func (s *sealedFS) Stat(name string) (vfs.FileInfo, error) {
 	info, err := s.FS.Stat(name)
 	if err != nil || info.IsDir() || !encryption.Covers(name) {
@@ -98,7 +98,8 @@ func (s *sealedFS) RemoveAll(name string) error {
 	return s.keys.Removing(func() error { return s.FS.RemoveAll(name) })
 }
 
-// OpenReadWrite opens a file to change it. One that is encrypted is written only once.
+// OpenReadWrite opens a file for reading and writing. It fails for encrypted files, which are
+// written only once.
 func (s *sealedFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
 	if encryption.Covers(name) {
 		return nil, fmt.Errorf("%s is encrypted, and cannot be written again: %w", name, errors.ErrUnsupported)
@@ -106,7 +107,7 @@ func (s *sealedFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, op
 	return s.FS.OpenReadWrite(name, category, opts...)
 }
 
-// corruption has the store recognise damage.
+// corruption wraps encryption.ErrDamaged so that Pebble recognizes it as corruption.
 func corruption(err error) error {
 	if errors.Is(err, encryption.ErrDamaged) {
 		return fmt.Errorf("%w: %w", pebble.ErrCorruption, err)
@@ -114,13 +115,13 @@ func corruption(err error) error {
 	return err
 }
 
-// sizedInfo is a description with the size of the content.
+// sizedInfo is file information with the plaintext size.
 type sizedInfo struct {
 	vfs.FileInfo
 	size int64
 }
 
-// Size returns the size of the content.
+// Size returns the plaintext size.
 func (i sizedInfo) Size() int64 { return i.size }
 
 func statContent(raw encryption.Raw, size int64) (vfs.FileInfo, error) {
@@ -132,7 +133,7 @@ func statContent(raw encryption.Raw, size int64) (vfs.FileInfo, error) {
 	return sizedInfo{info, size}, err
 }
 
-// sealedFile is open for reading.
+// encryptedFile is an encrypted file opened for reading.
 type sealedFile struct {
 	*encryption.File
 	at int64
@@ -166,7 +167,8 @@ func (f *sealedFile) Stat() (vfs.FileInfo, error) {
 	return statContent(f.Raw(), size)
 }
 
-// Prefetch has the operating system read ahead. Places in the file are about those of the content.
+// Prefetch asks the operating system to read ahead. Plaintext offsets are close enough to file
+// offsets for this purpose.
 func (f *sealedFile) Prefetch(offset, length int64) error {
 	if raw, ok := f.Raw().(vfs.File); ok {
 		return raw.Prefetch(offset, length)
@@ -174,7 +176,7 @@ func (f *sealedFile) Prefetch(offset, length int64) error {
 	return nil
 }
 
-// Fd returns none: whoever has it could read what is encrypted.
+// Fd returns vfs.InvalidFd, because reads from the descriptor would bypass decryption.
 func (*sealedFile) Fd() uintptr                        { return vfs.InvalidFd }
 func (*sealedFile) Write([]byte) (int, error)          { return 0, errors.ErrUnsupported }
 func (*sealedFile) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
@@ -183,19 +185,19 @@ func (*sealedFile) Sync() error                        { return errors.ErrUnsupp
 func (*sealedFile) SyncData() error                    { return errors.ErrUnsupported }
 func (*sealedFile) SyncTo(int64) (bool, error)         { return false, errors.ErrUnsupported }
 
-// sealedWriter is a new file.
+// encryptedWriter is an encrypted file that is being written.
 type sealedWriter struct{ *encryption.Writer }
 
-// Read is not possible.
+// Read is not supported.
 func (*sealedWriter) Read([]byte) (int, error) { return 0, errors.ErrUnsupported }
 
 // Stat describes the file.
 func (w *sealedWriter) Stat() (vfs.FileInfo, error) { return statContent(w.Raw(), w.Size()) }
 
-// SyncData is Sync, which leaves metadata out where it can.
+// SyncData calls Sync, which already skips metadata where possible.
 func (w *sealedWriter) SyncData() error { return w.Sync() }
 
-// SyncTo has the operating system begin to write a part, and promises nothing.
+// SyncTo starts writeback of the first length bytes. It does not guarantee durability.
 func (w *sealedWriter) SyncTo(length int64) (fullSync bool, err error) {
 	if raw, ok := w.Raw().(vfs.File); ok {
 		_, err = raw.SyncTo(length)
@@ -203,7 +205,7 @@ func (w *sealedWriter) SyncTo(length int64) (fullSync bool, err error) {
 	return false, err
 }
 
-// Fd returns the descriptor. The store asks whether there is one, to use SyncTo.
+// Fd returns the underlying descriptor. Pebble uses SyncTo only if there is one.
 func (w *sealedWriter) Fd() uintptr {
 	if raw, ok := w.Raw().(vfs.File); ok {
 		return raw.Fd()
@@ -211,7 +213,7 @@ func (w *sealedWriter) Fd() uintptr {
 	return vfs.InvalidFd
 }
 
-// Preallocate sets space aside.
+// Preallocate reserves space in the file.
 func (w *sealedWriter) Preallocate(offset, length int64) error {
 	if raw, ok := w.Raw().(vfs.File); ok {
 		return raw.Preallocate(offset, length)

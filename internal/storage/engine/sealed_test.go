@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// encrypting are the keys of the stores that small opens.
+// encrypting holds the keys for stores opened with the options from small.
 var encrypting *encryption.Keys
 
 func newKeys(t *testing.T, dir string, plain bool) *encryption.Keys {
@@ -36,8 +36,8 @@ func newKeys(t *testing.T, dir string, plain bool) *encryption.Keys {
 	return keys
 }
 
-// Claim: an encrypted store keeps the promises of a plain one, power cuts included. Method: the
-// tests of those promises, with keys.
+// Claim: an encrypted store gives the same guarantees as a plain one, including after power
+// failures. Method: rerun those tests with keys.
 func TestSealed_KeepsThePromisesOfAPlainStore(t *testing.T) {
 	encrypting = newKeys(t, t.TempDir(), false)
 	defer func() { encrypting = nil }()
@@ -107,7 +107,7 @@ func filesWith(t *testing.T, dir, text string) (found []string) {
 	return found
 }
 
-// Claim: a plain store is encrypted while it is written and read, and nothing of it is left in clear.
+// Claim: a plain store can be encrypted while in use, and no plaintext remains.
 func TestSealed_EncryptsAPlainStoreInUse(t *testing.T) {
 	dir := t.TempDir()
 	state := filepath.Join(dir, "state")
@@ -144,7 +144,7 @@ func TestSealed_EncryptsAPlainStoreInUse(t *testing.T) {
 		if err := keys.Next(); err != nil {
 			t.Fatal(err)
 		}
-		for rest := int64(1); rest > 0 && !t.Failed(); { // tables in the making wait for the next turn
+		for rest := int64(1); rest > 0 && !t.Failed(); { // incomplete tables need another pass
 			share, err := keys.Renew(t.Context(), renewal)
 			if err != nil {
 				t.Fatal(err)
@@ -171,7 +171,7 @@ func TestSealed_EncryptsAPlainStoreInUse(t *testing.T) {
 	}
 }
 
-// Claim: a table with a flipped bit, and a table in the place of another, stop the node as damage does.
+// Claim: a table with a flipped bit and a table swapped for another are both reported as damage.
 func TestSealed_DamageIsFound(t *testing.T) {
 	for name, harm := range map[string]func(t *testing.T, tables []string){
 		"a flipped bit": func(t *testing.T, tables []string) {

@@ -11,15 +11,15 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// settleL0 is the number of unsorted tables from which [DB.Settle] works.
+// settleL0 is the number of L0 tables at which [DB.Settle] starts moving tables.
 const settleL0 = 100
 
-// Settle moves unsorted tables that overlap no other table to the sorted ones, without rewriting
-// them. Call it every few seconds. Errors are those of [DB.Compact].
+// Settle moves L0 tables that overlap no other table to a lower level without rewriting them. Call
+// it every few seconds. It returns the same errors as [DB.Compact].
 //
-// Keys that only ascend, as those of new contents do, make such tables, and Pebble leaves them where
-// they are. Once it has 500 unsorted tables it merges after every flush, and takes the other keys
-// first. It then rewrites a whole level for each flush, not for every fourth.
+// Ascending keys, such as those of new contents, produce such tables, and Pebble leaves them in L0.
+// At 500 L0 tables, Pebble compacts after every flush and picks the other keys first. It then
+// rewrites a whole level for every flush instead of every fourth.
 func (d *DB) Settle(ctx context.Context) error {
 	if d.Metrics().L0Tables < settleL0 {
 		return nil

@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Claim: once there are many unsorted tables, Settle moves those that overlap no other table, and
-// rewrites nothing. Method: each flush writes two new keys, and two tables have the same keys.
+// Claim: with many L0 tables, Settle moves the non-overlapping ones without rewriting them. Method:
+// each flush writes two new keys, and two tables share their keys.
 func TestSettle(t *testing.T) {
 	d := mustOpen(t, "db", small(vfs.NewMem()))
 	defer d.Close()

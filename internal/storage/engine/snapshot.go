@@ -10,30 +10,30 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Snapshot is the state of one moment. It costs nothing to take and keeps
-// what it shows on disk until it is closed.
+// Snapshot is a point-in-time view of the store. It is cheap to create, and keeps its data on disk
+// until it is closed.
 type Snapshot struct {
 	d *DB
 	s *moment
 }
 
-// moment is a snapshot of Pebble. All who read between two commits share one, since Pebble
-// looks for compactions whenever one is closed.
+// sharedSnapshot is a reference-counted Pebble snapshot. All readers between two commits share one,
+// because Pebble checks for compactions whenever a snapshot is closed.
 type moment struct {
 	snapshot opaque
-	users    int // guarded by moments.mu
+	users    int // guarded by snapshotCache.mu
 	once     sync.Once
-	made     any // by once, with err
+	made     any // set with err by once
 	err      error
 }
 
-// moments has the newest moment, until the next commit.
+// snapshotCache holds the newest shared snapshot until the next commit.
 type moments struct {
 	mu     sync.Mutex
-	newest *moment // nil if nobody has read since the last commit
+	newest *moment // nil if no snapshot was taken since the last commit
 }
 
-// Snapshot returns the newest state.
+// Snapshot returns a snapshot of the current state.
 func (d *DB) Snapshot() (*Snapshot, error) {
 	if err := d.check(); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (d *DB) Snapshot() (*Snapshot, error) {
 	return &Snapshot{d: d, s: d.moments.newest}, nil
 }
 
-// pass ends the newest moment: something was written since, or the store closes.
+// invalidate retires the newest snapshot after a write or when the store closes.
 func (m *moments) pass() error {
 	m.mu.Lock()
 	past := m.newest
@@ -60,7 +60,7 @@ func (m *moments) pass() error {
 	return nil
 }
 
-// leave is called once by each user of a moment.
+// release drops one reference to a snapshot, and closes the snapshot if it is retired and unused.
 func (m *moments) leave(left *moment) error {
 	m.mu.Lock()
 	left.users--
@@ -72,7 +72,7 @@ func (m *moments) leave(left *moment) error {
 	return nil
 }
 
-// Get returns a copy of the value of key, and whether there is one.
+// Get returns a copy of the value of key and reports whether the key exists.
 func (s *Snapshot) Get(key []byte) (value []byte, ok bool, err error) {
 	if err := s.d.check(); err != nil {
 		return nil, false, err
@@ -85,14 +85,15 @@ func (s *Snapshot) Iter(lower, upper []byte) (*Iterator, error) {
 	return iter(s.d, pebbleSnapshot(s.s), lower, upper)
 }
 
-// Once returns what the first call makes of the moment. All snapshots of the moment share it, so
-// nobody may change it, and all callers must want the same.
+// Once calls produce on first use and returns the cached result afterwards. All snapshots taken
+// between two commits share the result, so callers must not modify it and must all pass an
+// equivalent function.
 func (s *Snapshot) Once(produce func() (any, error)) (any, error) {
 	s.s.once.Do(func() { s.s.made, s.s.err = produce() })
 	return s.s.made, s.s.err
 }
 
-// Close releases the snapshot; a failed engine releases nothing any more.
+// Close releases the snapshot. On a failed engine it only returns the failure.
 func (s *Snapshot) Close() error {
 	if err := s.d.check(); err != nil {
 		return err
@@ -100,7 +101,7 @@ func (s *Snapshot) Close() error {
 	return s.d.moments.leave(s.s)
 }
 
-// Iterator walks over keys in ascending order. Use it so:
+// Iterator iterates over keys in ascending order:
 //
 //	for it.Next() {
 //		... it.Key(), it.Value() ...
@@ -128,8 +129,8 @@ func iter(d *DB, r pebble.Reader, lower, upper []byte) (*Iterator, error) {
 	return i, nil
 }
 
-// Next moves to the next key, the first one at first. It returns false at the
-// end and after an error, which Close returns.
+// Next advances to the next key, or to the first key on the first call. It returns false at the end
+// or after an error, which Close returns.
 //
 //go:noinline
 func (i *Iterator) Next() (more bool) {
@@ -141,8 +142,8 @@ func (i *Iterator) Next() (more bool) {
 	})
 }
 
-// Seek moves to key, or to the first one after it if that is not there, and returns what Next
-// does. It is cheap if key comes soon after the last one.
+// Seek moves to the first key at or after key, and reports whether there is one. It is cheap if key
+// is shortly after the current position.
 //
 //go:noinline
 func (i *Iterator) Seek(key []byte) (more bool) {
@@ -178,7 +179,7 @@ func (i *Iterator) Value() (value []byte) {
 	return value
 }
 
-// Close releases the iterator and returns the first error it met.
+// Close releases the iterator and returns the first error that occurred.
 func (i *Iterator) Close() error {
 	err := guard(func() error { return errors.Join(pebbleIterator(i).Error(), pebbleIterator(i).Close()) })
 	if i.err != nil {

@@ -11,9 +11,8 @@ import (
 	"testing"
 )
 
-// Claim: a snapshot has everything that was committed before it was taken, and nothing of what
-// came later, though to Pebble all between two commits are one. When everybody has closed
-// theirs none is left: Pebble would refuse to close.
+// Claim: a snapshot contains exactly the earlier commits, although snapshots between two commits
+// share one Pebble snapshot. None is leaked, which would make Pebble's Close fail.
 func TestSnapshot_SharesItsMoment(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), small(nil))
 	set(t, d, "n", "000")
@@ -31,7 +30,7 @@ func TestSnapshot_SharesItsMoment(t *testing.T) {
 			t.Errorf("after commit %d a snapshot has %q, %v", before, first, err)
 		}
 		made, _ := s.Once(func() (any, error) { return string(first), nil })
-		for range 10 { // commits go on meanwhile
+		for range 10 { // concurrent with commits
 			runtime.Gosched()
 		}
 		if again, _, err := s.Get([]byte("n")); err != nil || string(again) != string(first) || made != string(first) {
@@ -53,7 +52,7 @@ func TestSnapshot_SharesItsMoment(t *testing.T) {
 		committed.Store(int64(n) + 1)
 	}
 	readers.Wait()
-	if err := read(); err != nil { // the newest moment stays for the next reader
+	if err := read(); err != nil { // the newest snapshot stays cached for the next reader
 		t.Error(err)
 	}
 	if err := d.Close(); err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// refuse answers one call of a disk with errno, the n-th that match selects, and all later ones.
+// errorInjector returns errno from the n-th disk call that match selects, and from all later ones.
 type refuse struct {
 	match func(errorfs.OpKind) bool
 	errno syscall.Errno
@@ -36,8 +36,8 @@ func (r *refuse) wrap(fs vfs.FS) vfs.FS {
 	}))
 }
 
-// Claim: whichever call the operating system refuses while a store is opened, new or old, the
-// store is not taken for damaged, and it opens with all it had once the cause is gone.
+// Claim: no operating system error while opening a new or existing store is reported as damage, and
+// the store opens intact once the cause is gone.
 func TestOpenHome_RefusedCallsAreNoDamage(t *testing.T) {
 	writes := func(k errorfs.OpKind) bool { return k.ReadOrWrite() == errorfs.OpIsWrite }
 	for name, tt := range map[string]struct {
@@ -64,8 +64,8 @@ func TestOpenHome_RefusedCallsAreNoDamage(t *testing.T) {
 	}
 }
 
-// refusedAt opens a store on a disk that refuses its n-th call, and then one that does not. It
-// reports whether there was such a call.
+// openFailingAt opens a store on a disk that fails its n-th call, and then on a healthy disk. It
+// reports whether the n-th call happened.
 func refusedAt(t *testing.T, n int64, match func(errorfs.OpKind) bool, errno syscall.Errno, old bool) bool {
 	t.Helper()
 	mem := vfs.NewCrashableMem()
@@ -106,7 +106,7 @@ func refusedAt(t *testing.T, n int64, match func(errorfs.OpKind) bool, errno sys
 	return true
 }
 
-// Claim: an operation that takes long is a reason to stop only when no other returns.
+// Claim: a slow operation fails the engine only if no other operation completes.
 func TestDB_SlowDiskIsNotHung(t *testing.T) {
 	for _, progress := range []bool{true, false} {
 		d := &DB{opts: Options{}.filled(), disk: &disk.Progress{}, failed: make(chan struct{})}

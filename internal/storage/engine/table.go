@@ -9,15 +9,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// tableBuffer is how many bytes of a new table are written at a time.
+// tableBuffer is the size of the write buffer for a new table.
 const tableBuffer = 128 << 10
 
-// tableFile is a new table. Pebble writes each block of 4 KiB, and what follows it, with a
-// system call of its own; here they go together. Nobody reads a table before it is closed.
+// tableFile buffers the writes to a new table. Pebble would otherwise make separate system calls
+// for each 4 KiB block and its trailer. A table is never read before it is closed.
 type tableFile struct {
 	vfs.File
 	held []byte
-	// rests may be nil.
+	// pacer may be nil.
 	rests *rests
 }
 
@@ -53,7 +53,7 @@ func (f *tableFile) Stat() (vfs.FileInfo, error) {
 	return f.File.Stat()
 }
 
-// Sync makes what was written durable.
+// Sync makes the written data durable.
 func (f *tableFile) Sync() error {
 	if err := f.flush(); err != nil {
 		return err
@@ -61,7 +61,7 @@ func (f *tableFile) Sync() error {
 	return f.File.Sync()
 }
 
-// SyncData is Sync without metadata.
+// SyncData is like Sync but skips metadata.
 func (f *tableFile) SyncData() error {
 	if err := f.flush(); err != nil {
 		return err
@@ -69,7 +69,7 @@ func (f *tableFile) SyncData() error {
 	return f.File.SyncData()
 }
 
-// SyncTo has the operating system begin to write.
+// SyncTo flushes the buffer and starts writeback.
 func (f *tableFile) SyncTo(length int64) (fullSync bool, err error) {
 	if err := f.flush(); err != nil {
 		return false, err

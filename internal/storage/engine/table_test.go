@@ -20,8 +20,7 @@ func (f *countedFile) Write(b []byte) (int, error) {
 	return f.File.Write(b)
 }
 
-// Claim: the blocks of a table are written together, and all of them before it is synced, looked
-// at or closed.
+// Claim: table writes are buffered, and the buffer is flushed before Sync, Stat and Close.
 func TestTableFile_WritesTogether(t *testing.T) {
 	fs := vfs.NewMem()
 	for name, end := range map[string]func(*tableFile) error{
@@ -37,7 +36,7 @@ func TestTableFile_WritesTogether(t *testing.T) {
 		}
 		counted := &countedFile{File: under}
 		f := &tableFile{File: counted}
-		for range 48 { // one and a half times what is held
+		for range 48 { // 1.5 times the buffer size
 			if _, err := f.Write(make([]byte, 4<<10)); err != nil {
 				t.Fatal(err)
 			}
