@@ -3,12 +3,7 @@
 
 // Package async has helpers for goroutines, timers and parallel calls.
 //
-// A [Group] runs work in the background until its owner closes.
-//
-// [Sleep] waits for a time, unless a context ends first.
-//
-// [PollEach] asks several nodes one question at the same time.
-//
-// [VirtualTime] says whether the process runs in the virtual time of testing/synctest, which the
-// kernel's clocks do not follow.
+// A [Group] runs background goroutines until it is closed. [Sleep] is a cancelable sleep.
+// [PollEach] calls several nodes in parallel. [VirtualTime] indicates that the process uses the
+// virtual time of testing/synctest, which kernel clocks do not follow.
 package async

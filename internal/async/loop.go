@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// Group is the goroutines of one owner. The zero value is ready. Safe for concurrent use.
+// Group manages the background goroutines of one component. The zero value is ready to use, and it
+// is safe for concurrent use.
 type Group struct {
 	once    sync.Once
 	ctx     context.Context //nolint:containedctx // the lifetime of the group
@@ -17,7 +18,7 @@ type Group struct {
 	running sync.WaitGroup
 }
 
-// Context returns the context that Close ends.
+// Context returns the context that Close cancels.
 func (g *Group) Context() context.Context {
 	g.once.Do(func() { g.ctx, g.cancel = context.WithCancel(context.Background()) })
 	return g.ctx
@@ -31,7 +32,7 @@ func (g *Group) Go(f func(ctx context.Context)) {
 	g.running.Go(func() { f(g.Context()) })
 }
 
-// Every runs f in a goroutine: at once, and then at each tick of d.
+// Every starts a goroutine that calls f immediately and then every d.
 func (g *Group) Every(d time.Duration, f func(ctx context.Context)) {
 	g.Go(func(ctx context.Context) {
 		f(ctx)
@@ -39,7 +40,8 @@ func (g *Group) Every(d time.Duration, f func(ctx context.Context)) {
 	})
 }
 
-// Close ends the context and waits for the goroutines. It may be called again, and without Go.
+// Close cancels the context and waits for the goroutines. It is safe to call repeatedly, or on an
+// unused Group.
 func (g *Group) Close() {
 	g.Context()
 	g.cancel()
@@ -56,7 +58,7 @@ func Every(ctx context.Context, d time.Duration, f func()) {
 			return
 		case <-ticker.C:
 		}
-		if ctx.Err() == nil { // both may have come at once
+		if ctx.Err() == nil { // select may have picked the tick although ctx is done
 			f()
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// A group runs its work at once and at each tick. Close waits for work that is under way.
+// Group.Every runs its function immediately and at each tick. Close waits for a running call.
 func TestGroup_CloseJoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g Group
@@ -31,9 +31,9 @@ func TestGroup_CloseJoins(t *testing.T) {
 	})
 }
 
-// Claim: nothing is called after the context has ended, also when a tick came meanwhile.
+// Claim: f is not called after the context is done, even if a tick is pending.
 func TestEvery_EndsWithItsContext(t *testing.T) {
-	for range 20 { // a select of two takes either
+	for range 20 { // select picks randomly between ready cases
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			calls := 0

@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// Answer is what one node has answered, or why it has not.
+// Answer is one node's result or error.
 type Answer[T any] struct {
 	Node  string
 	Value T
 	Err   error
 }
 
-// PollEach asks all nodes at once, and yields one answer for each node, in the order of arrival. The
-// context of ask ends after timeout, or when the caller leaves the loop; ask must then return soon.
-// No call of ask outlives the loop.
+// PollEach calls ask for all nodes in parallel and yields one Answer per node, in order of arrival.
+// The context passed to ask is canceled after timeout or when the caller leaves the loop, and ask
+// must then return promptly. No call of ask outlives the loop.
 func PollEach[T any](ctx context.Context, timeout time.Duration, nodes []string, ask func(ctx context.Context, node string) (T, error)) iter.Seq[Answer[T]] {
 	return func(yield func(Answer[T]) bool) {
 		var asking sync.WaitGroup
@@ -42,8 +42,8 @@ func PollEach[T any](ctx context.Context, timeout time.Duration, nodes []string,
 	}
 }
 
-// PollAll is [PollEach] for a caller that waits for all nodes. It returns the answers by node, and leaves
-// out the nodes for which ask has failed.
+// PollAll is like [PollEach] but waits for all nodes. It returns the results by node and omits the
+// nodes that failed.
 func PollAll[T any](ctx context.Context, timeout time.Duration, nodes []string, ask func(ctx context.Context, node string) (T, error)) map[string]T {
 	values := make(map[string]T, len(nodes))
 	for a := range PollEach(ctx, timeout, nodes, ask) {

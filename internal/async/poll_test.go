@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// slow answers after the time that a node's name says.
+// slow returns after the duration given by the node's name.
 func slow(ctx context.Context, node string) (time.Duration, error) {
 	d, err := time.ParseDuration(node)
 	if err == nil && !Sleep(ctx, d) {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Sleep waits for d or until ctx ends, and reports whether ctx still lasts.
+// Sleep waits for d or until ctx is done. It returns false if ctx is done.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	if d > 0 {
 		timer := time.NewTimer(d)

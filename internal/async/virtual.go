@@ -3,5 +3,5 @@
 
 package async
 
-// VirtualTime is true in a simulation, which sets it before it starts a client.
+// VirtualTime indicates that time is simulated. A simulation sets it before starting any client.
 var VirtualTime bool

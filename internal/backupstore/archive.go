@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Write makes an archive in a place: fill writes it. The first secret encrypts it, if there is
-// one. After an error nothing is left.
+// Write creates an archive in p with the contents that fill writes, encrypted with the first secret
+// if there is one. On error it discards the partial file.
 func Write(ctx context.Context, p Place, name string, secrets encryption.Secrets, fill func(io.Writer) error) error {
 	if _, ok := NewFile(name, 0); !ok {
 		return fmt.Errorf("%q is not the name of an archive", name)
@@ -29,7 +29,7 @@ func Write(ctx context.Context, p Place, name string, secrets encryption.Secrets
 	return up.Commit()
 }
 
-// Encrypt has fill write an archive to up, encrypted with the first secret, if there is one.
+// Encrypt calls fill to write an archive to up, encrypted with the first secret if there is one.
 func Encrypt(up io.Writer, secrets encryption.Secrets, fill func(io.Writer) error) error {
 	if len(secrets) == 0 {
 		return fill(up)
@@ -44,7 +44,7 @@ func Encrypt(up io.Writer, secrets encryption.Secrets, fill func(io.Writer) erro
 	return sealed.Close()
 }
 
-// sequence writes at consecutive places, as archives are written.
+// sequentialWriter adapts an io.Writer to io.WriterAt for consecutive offsets.
 type sequence struct {
 	out io.Writer
 	at  int64
@@ -60,7 +60,7 @@ func (s *sequence) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Open opens an archive, encrypted or not, which the returned function closes.
+// Open opens an archive, decrypting it if necessary. The returned function closes it.
 func Open(ctx context.Context, p Place, name string, secrets encryption.Secrets) (*snapshot.Archive, func() error, error) {
 	f, err := p.Open(ctx, name)
 	if err != nil {
@@ -73,7 +73,7 @@ func Open(ctx context.Context, p Place, name string, secrets encryption.Secrets)
 	return a, f.Close, nil
 }
 
-// Read reads an archive, encrypted or not, of size bytes.
+// Read opens an archive of size bytes, decrypting it if necessary.
 func Read(in io.ReaderAt, size int64, secrets encryption.Secrets) (*snapshot.Archive, error) {
 	content, length, _, err := encryption.OpenArchive(in, size, secrets)
 	if err != nil {
@@ -82,11 +82,12 @@ func Read(in io.ReaderAt, size int64, secrets encryption.Secrets) (*snapshot.Arc
 	return snapshot.Open(content, length)
 }
 
-// Verify reads all of an archive and rebuilds its versions. Rest is as in [Purge].
+// Verify reads a whole archive and rebuilds its versions. It calls pause as described for
+// [Purge.Rest].
 func Verify(ctx context.Context, a *snapshot.Archive, rest func(context.Context, int64) error) error {
 	before := int64(0)
 	report, err := a.Verify(ctx, func(done, _ int64) {
-		_ = rest(ctx, done-before) // that ctx has ended Verify sees itself
+		_ = rest(ctx, done-before) // Verify checks ctx itself
 		before = done
 	})
 	if err != nil {

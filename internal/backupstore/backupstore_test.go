@@ -55,7 +55,7 @@ func names(t *testing.T, dir string) []string {
 	return names
 }
 
-// Names sort by time, and nothing but exactly such a name is taken for an archive.
+// Names sort by time, and only exact archive names are recognized.
 func TestNewFile(t *testing.T) {
 	name := backupstore.Name(ours, noon)
 	if name != "20261220T120000Z-3f2a9c1d.hawser" || name >= backupstore.Name(theirs, noon.Add(time.Second)) {
@@ -74,7 +74,7 @@ func TestNewFile(t *testing.T) {
 	}
 }
 
-// An archive is there whole or not at all, encrypted or not, and never takes the place of another.
+// Write is atomic, with or without encryption, and never overwrites an archive.
 func TestWrite(t *testing.T) {
 	dir := t.TempDir()
 	p := backupstore.Directory(dir)
@@ -127,8 +127,8 @@ func TestWrite(t *testing.T) {
 	}
 }
 
-// Old archives go, the oldest first and a span at a time, except for the three newest good ones and all
-// that are newer. Other files stay, also those of other clusters.
+// Prune removes expired archives, oldest first and one span at a time, except the three newest
+// valid ones and everything newer. It ignores other files and other clusters.
 func TestPrune(t *testing.T) {
 	dir := t.TempDir()
 	p := backupstore.Directory(dir)
@@ -174,7 +174,7 @@ func TestPrune(t *testing.T) {
 	}
 }
 
-// An archive has the key of the nodes only if their first key encrypts it.
+// HasKey is true only for an archive encrypted with the first secret.
 func TestHasKey(t *testing.T) {
 	secrets, err := encryption.ParseSecrets([]byte("000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n202122232425262728292a2b2c2d2e2f303132333435363738393a3b3c3d3e3f"))
 	if err != nil {

@@ -15,11 +15,11 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/atomicfile"
 )
 
-// partial stands in the names of unfinished files between the later name and some digits.
+// partial separates the final name from a random suffix in the name of an unfinished file.
 const partial = ".partial-"
 
-// Directory is a [Place] on a file system. It must exist: a folder that is made because
-// nothing is mounted there would take archives that nobody finds again.
+// Directory is a [Place] on a file system. The directory must already exist. Creating it would hide
+// a missing mount and put archives where they would not be found again.
 type Directory string
 
 // String implements Place.
@@ -103,7 +103,7 @@ type directoryContent struct {
 // Size implements Content.
 func (c directoryContent) Size() int64 { return c.size }
 
-// directoryUpload is readable by its owner alone.
+// directoryUpload is an [Upload] to a temporary file that only its owner can read.
 type directoryUpload struct {
 	*os.File
 	path string
@@ -120,7 +120,7 @@ func (u *directoryUpload) checkFree() error {
 func (u *directoryUpload) Commit() error {
 	err := u.Sync()
 	if err = errors.Join(err, u.Close()); err == nil {
-		err = u.checkFree() // somebody else may have made one meanwhile
+		err = u.checkFree() // another writer may have created the file in the meantime
 	}
 	if err == nil {
 		err = os.Rename(u.Name(), u.path)

@@ -14,16 +14,16 @@ const (
 	extension  = ".hawser"
 )
 
-// ClusterOf returns the part of a cluster's id that names of archives have.
+// ClusterOf returns the short form of a cluster ID that archive names use.
 func ClusterOf(id [16]byte) string { return fmt.Sprintf("%x", id[:4]) }
 
-// Name returns the name of an archive that is begun at a time, such as
+// Name returns the name of an archive started at the given time, such as
 // 20261220T180000Z-3f2a9c1d.hawser.
 func Name(cluster string, at time.Time) string {
 	return at.UTC().Format(timeLayout) + "-" + cluster + extension
 }
 
-// parse returns what a name says, and whether it is one of [Name].
+// parse splits a name produced by [Name], and reports whether name has that form.
 func parse(name string) (cluster string, at time.Time, ok bool) {
 	stamp, rest, _ := strings.Cut(name, "-")
 	cluster, _ = strings.CutSuffix(rest, extension)

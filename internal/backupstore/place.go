@@ -12,60 +12,60 @@ import (
 	"time"
 )
 
-// Place is where archives lie. Its methods may be called from any goroutine. Errors name the
-// place and hold no secret.
+// Place is a storage location for archives. It is safe for concurrent use. Errors name the location
+// and never contain secrets.
 type Place interface {
-	// String returns the address that a person gave, without secrets.
+	// String returns the configured address without secrets.
 	fmt.Stringer
 	// List returns the files with names of archives, in any order.
 	List(ctx context.Context) ([]File, error)
-	// Create begins a file. Its name must be free.
+	// Create starts writing a file, which must not exist.
 	Create(ctx context.Context, name string) (Upload, error)
 	// Open opens a complete file.
 	Open(ctx context.Context, name string) (Content, error)
-	// Remove removes a file of [Place.List]. That it is gone already is no error.
+	// Remove removes a file returned by [Place.List]. A missing file is not an error.
 	Remove(ctx context.Context, f File) error
 }
 
-// Upload is a file that is being written. It gets its name by Commit.
+// Upload is a file that is being written. It appears under its name at Commit.
 type Upload interface {
 	io.Writer
 	// Commit makes the file durable and visible.
 	Commit() error
-	// Discard removes what was written, also after the context of Create has ended.
+	// Discard removes the partial file. It works even after the context passed to Create is done.
 	Discard() error
 }
 
-// Content is a complete file. Close ends it.
+// Content is an open, complete file. The caller must close it.
 type Content interface {
 	io.ReaderAt
 	io.Closer
 	Size() int64
 }
 
-// File is an archive, or an unfinished one.
+// File describes a complete or unfinished archive.
 type File struct {
 	Name string
-	// Cluster and At are of its name: whose archive it is, and when it was begun.
+	// Cluster and At are the cluster and start time encoded in Name.
 	Cluster string
 	At      time.Time
 	Size    int64
-	// Unfinished names the upload of a file that has no content yet, "" for a complete one.
-	// Changed is when it last grew, by the clock of the place. Unmeasured says why the place does
-	// not tell whether it grows, nil if it does.
+	// Unfinished identifies the upload of an incomplete file, and is empty for a complete one.
+	// Changed is when the upload last grew, by the storage's clock. Unmeasured is the error, if
+	// any, that prevented measuring the upload.
 	Unfinished string
 	Changed    time.Time
 	Unmeasured error
 }
 
-// NewFile returns the file with a name, and whether that is the name of an archive.
+// NewFile returns the File for name, and reports whether name is an archive name.
 func NewFile(name string, size int64) (File, bool) {
 	cluster, at, ok := parse(name)
 	return File{Name: name, Cluster: cluster, At: at, Size: size}, ok
 }
 
-// List returns the archives of a cluster, the newest first, and the unfinished ones. An empty
-// cluster stands for all.
+// List returns a cluster's complete and unfinished archives, newest first. An empty cluster selects
+// all clusters.
 func List(ctx context.Context, p Place, cluster string) (complete, unfinished []File, err error) {
 	files, err := p.List(ctx)
 	for _, f := range files {
@@ -83,11 +83,11 @@ func List(ctx context.Context, p Place, cluster string) (complete, unfinished []
 	return complete, unfinished, err
 }
 
-// leeway is how far a name may be ahead of the clock.
+// leeway is the allowed clock skew for archive dates.
 const leeway = time.Minute
 
-// SplitAt splits files, the newest first, into those with a date in the future and the rest. A wrong
-// clock has named the former: their dates say nothing about their age.
+// SplitAt splits files, sorted newest first, into those dated in the future and the rest. Future
+// dates come from a wrong clock and do not indicate a file's age.
 func SplitAt(files []File, now time.Time) (future, past []File) {
 	n := 0
 	for n < len(files) && files[n].At.After(now.Add(leeway)) {

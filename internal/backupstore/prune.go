@@ -12,29 +12,30 @@ import (
 )
 
 const (
-	// Spared is how many good archives stay whatever their dates.
+	// Spared is the number of valid archives that are kept regardless of age.
 	Spared = 3
-	// mostTried is how many archives are tried to find them.
+	// maxChecked is the maximum number of archives that are checked to find them.
 	mostTried = 10
 )
 
-// Prune says which archives go. A date alone never empties a place, because every clock can be wrong.
+// Prune is a policy for removing old archives. It never removes all archives based on dates alone,
+// because any clock can be wrong.
 type Prune struct {
-	// Before is the time before which archives are too old.
+	// Before is the cutoff. Archives started earlier have expired.
 	Before time.Time
-	// Span bounds one call: it removes only archives that were begun within Span of the oldest.
+	// Span limits one call to removing archives started within Span of the oldest.
 	Span time.Duration
-	// Gap is the longest usual time from one archive to the next. An archive with a longer gap after it
-	// is the only one with the data of all that time, so it stays until the next one is too old.
+	// Gap is the longest normal interval between archives. An archive followed by a longer gap is
+	// the only backup for that period, so it is kept until its successor expires.
 	Gap time.Duration
-	// Check returns why an archive is not good. It is to verify all bytes if thorough is set: few
-	// archives will be left then.
+	// Check returns an error if an archive is invalid. It must verify all bytes if thorough is set,
+	// which means that few archives will remain.
 	Check func(f File, thorough bool) error
 }
 
-// In removes archives that are too old, the oldest first. The three newest good archives stay, and all
-// that are newer. Files are those of one cluster, the newest first, and none is of the future. Left
-// counts those that stay only because of Span.
+// In removes expired archives from place, oldest first. It keeps the three newest valid archives
+// and everything newer. files must belong to one cluster, be sorted newest first, and have no
+// future dates. left counts the archives kept only because of Span.
 func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left int, err error) {
 	young := slices.IndexFunc(files, func(f File) bool { return f.At.Before(p.Before) })
 	if young > 0 && files[young-1].At.Sub(files[young].At) > p.Gap {
@@ -48,7 +49,7 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 		return 0, 0, err
 	}
 	old := files[max(young, stay):]
-	var oldest time.Time // of those that went: an archive that cannot go does not hold up the others
+	var oldest time.Time // date of the oldest removed archive, so that a failed removal does not block the others
 	for i, f := range slices.Backward(old) {
 		if removed > 0 && f.At.Sub(oldest) >= p.Span {
 			return removed, i + 1, err
@@ -66,7 +67,7 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 	return removed, 0, err
 }
 
-// spare returns how many of the newest files have to stay.
+// spare returns how many of the newest files must be kept.
 func (p Prune) spare(files []File, thorough bool) (int, error) {
 	var faults []error
 	for i, f := range files {

@@ -16,14 +16,14 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Purge says which agents must not be in archives.
+// Purge removes deleted agents from existing archives.
 type Purge struct {
-	// Gone reports whether an agent must not be in the archive with a header.
+	// Gone reports whether an agent must be removed from the archive with the given header.
 	Gone func(snapshot.Header, hawser.AgentID) (bool, error)
-	// Secrets open the archive. The first one encrypts the new one, if there is one.
+	// Secrets decrypts the old archive. The first secret, if any, encrypts the new one.
 	Secrets encryption.Secrets
-	// Rest is called with the bytes that were written or verified since the last call. It may
-	// wait, and returns an error if ctx has ended. Nil never waits.
+	// Rest is called with the number of bytes written or verified since its last call. It may sleep
+	// to throttle the work, and returns an error if ctx is done. Nil disables throttling.
 	Rest func(context.Context, int64) error
 }
 
@@ -34,10 +34,11 @@ func (p Purge) rest(ctx context.Context, n int64) error {
 	return p.Rest(ctx, n)
 }
 
-// An agent has some bytes in the table of an archive. The node rests after so many agents.
+// A scan pauses every pauseEvery agents, counting entryBytes for each agent's entry in the
+// archive's table.
 const entryBytes, restAfter = 20, 1024
 
-// holds reports whether an archive has an agent that must not be in it.
+// hasPurged reports whether an archive contains a purged agent.
 func (p Purge) holds(ctx context.Context, a *snapshot.Archive) (bool, error) {
 	n := 0
 	for e, err := range a.Agents("", "") {
@@ -56,10 +57,10 @@ func (p Purge) holds(ctx context.Context, a *snapshot.Archive) (bool, error) {
 	return false, nil
 }
 
-// In takes agents out of an archive, and returns the file that has all others, which is f if
-// there is nothing to do. It writes a new archive, verifies it, and then removes the old one, so
-// that there is always a whole one, also after a crash: who calls it again ends the work. The name
-// of the new one tells a time that is a second later or earlier, in the order of all names.
+// In removes purged agents from the archive f and returns the resulting file, or f itself if it
+// contains none. It writes and verifies a new archive before removing the old one, so a complete
+// archive exists even after a crash, and calling In again finishes the work. The new name is one
+// second earlier or later, which preserves the order of archives.
 func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) {
 	a, done, err := Open(ctx, place, f.Name, p.Secrets)
 	if err != nil {
@@ -82,7 +83,8 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 		}
 		return f, fmt.Errorf("%s cannot be written anew without the agents that were purged: %w", f.Name, err)
 	}
-	// Where two nodes do the same, the other one may have removed it, and named another archive so.
+	// Another node doing the same work may have removed f and reused its name for a different
+	// archive.
 	was, closeIt, err := Open(ctx, place, f.Name, p.Secrets)
 	if errors.Is(err, fs.ErrNotExist) {
 		return next, nil
@@ -97,8 +99,8 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 	return next, place.Remove(ctx, f)
 }
 
-// next returns the file that is to take the place of f, and whether it is there: made before a
-// crash, or by another node. It lies between the same archives.
+// next returns the file that replaces f, which has the same position in the order of archives. made
+// reports whether it already exists, written before a crash or by another node.
 func (p Purge) next(ctx context.Context, place Place, f File, of snapshot.Header) (next File, made bool, err error) {
 	complete, _, err := List(ctx, place, f.Cluster)
 	if err != nil {
@@ -123,7 +125,7 @@ func (p Purge) next(ctx context.Context, place Place, f File, of snapshot.Header
 	return free, false, err
 }
 
-// write writes the agents of an archive that may stay.
+// write copies a to out without the purged agents.
 func (p Purge) write(ctx context.Context, a *snapshot.Archive, out io.Writer) error {
 	var unknown error
 	gone := func(id hawser.AgentID) bool {
@@ -147,18 +149,17 @@ type writer func([]byte) (int, error)
 // Write implements io.Writer.
 func (w writer) Write(b []byte) (int, error) { return w(b) }
 
-// made reports whether a file is what became of the archive with a header, before a crash or by
-// another node.
+// isPurgedCopy reports whether the file name is a purged copy of the archive with the given header.
 func (p Purge) made(ctx context.Context, place Place, name string, of snapshot.Header) (bool, error) {
 	a, done, err := Open(ctx, place, name, p.Secrets)
 	if err != nil {
-		return false, nil //nolint:nilerr // whatever it is, it stays
+		return false, nil //nolint:nilerr // an unreadable file is left alone
 	}
 	holds, err := p.holds(ctx, a)
 	return a.Header() == of && !holds, errors.Join(err, done())
 }
 
-// verify reads an archive, and returns its size in the place.
+// verify verifies an archive and returns its stored size.
 func (p Purge) verify(ctx context.Context, place Place, name string) (size int64, err error) {
 	f, err := place.Open(ctx, name)
 	if err != nil {

@@ -88,8 +88,8 @@ func purge(secrets encryption.Secrets, name string) backupstore.Purge {
 	return backupstore.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return id.Name == name, nil }}
 }
 
-// A purged archive stays between its neighbours, and is encrypted as they are. Where seconds are
-// taken, that is told, and nothing changes.
+// A purged archive keeps its position and encryption. If both adjacent names are taken, Purge
+// returns an error and changes nothing.
 func TestPurge(t *testing.T) {
 	secrets, err := encryption.ParseSecrets([]byte("000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"))
 	if err != nil {
@@ -132,7 +132,7 @@ func TestPurge(t *testing.T) {
 
 var errDead = errors.New("the node is dead")
 
-// mortal is a place whose user dies before so many calls.
+// mortal is a Place that simulates a crash after a given number of calls.
 type mortal struct {
 	backupstore.Directory
 	left int
@@ -200,8 +200,8 @@ func (u mortalUpload) Discard() error {
 	return u.Upload.Discard()
 }
 
-// Whenever the node dies, there is a whole archive with the other agents. The next node ends the
-// work, with one archive. Method: a place whose user dies before each of its calls.
+// A complete archive with the remaining agents survives a crash at any point, and a retry leaves
+// exactly one. Method: crash before each call to the Place.
 func TestPurge_Killed(t *testing.T) {
 	for calls := 0; ; calls++ {
 		p := backupstore.Directory(t.TempDir())
@@ -234,7 +234,7 @@ func TestPurge_Killed(t *testing.T) {
 	}
 }
 
-// shared is a directory in which somebody else works, too.
+// shared is a directory with a second, concurrent writer.
 type shared struct {
 	backupstore.Directory
 	opens func(name string)
@@ -245,7 +245,7 @@ func (s shared) Open(ctx context.Context, name string) (backupstore.Content, err
 	return s.Directory.Open(ctx, name)
 }
 
-// Claim: when another node has given the name of the old archive to another one, that stays.
+// Claim: an archive that another node wrote under the old name is not removed.
 func TestPurge_NameOfAnother(t *testing.T) {
 	p := backupstore.Directory(t.TempDir())
 	f := withAgents(t, p, noon, nil, "a", "b")
@@ -269,8 +269,8 @@ func TestPurge_NameOfAnother(t *testing.T) {
 	}
 }
 
-// Claim: while it is not known whether an agent was purged, the archive stays as it is. Method: the
-// answer fails once, first while the archive is looked through, then while it is written anew.
+// Claim: the archive is unchanged if Gone fails. Method: fail once during the scan and once during
+// the rewrite.
 func TestPurge_Unknown(t *testing.T) {
 	errRead := errors.New("the store cannot be read")
 	for fails := 1; fails <= 3; fails++ {

@@ -1,11 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package config reads configuration text and values in the forms that people write.
+// Package config reads configuration files and values in the forms that users write.
 //
-// It takes text as editors, shells and spreadsheets save it. Those of
-// Windows mark it with a byte order mark, or write UTF-16.
-//
-// It reads settings as shells, files of variables and platforms write them, and writes
-// them as a shell reads them.
+// It accepts text with a byte order mark or in UTF-16, as Windows editors and shells save it. It
+// also removes the quotes, comments and white space that shells and env files leave in values, and
+// quotes values for a shell.
 package config

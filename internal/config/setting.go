@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Text returns what a variable of the environment says. Those who set it from a file, such as
-// docker --env-file, leave quotes and the end of the line in it. If there is a file of exactly
-// that name, that is meant.
+// Text returns the value of an environment variable without surrounding quotes and white space,
+// which tools such as docker --env-file leave in. If a file with the exact original name exists,
+// Text returns the value unchanged.
 func Text(value string) string {
 	tidied := tidy(value)
 	if tidied != value {
@@ -27,7 +27,7 @@ func Text(value string) string {
 	return tidied
 }
 
-// Truth is [Text] for true and false, which some write as yes and no.
+// Truth is like [Text] for booleans. It maps yes and on to "true", and no and off to "false".
 func Truth(value string) string {
 	tidied := tidy(value)
 	switch strings.ToLower(tidied) {
@@ -39,9 +39,9 @@ func Truth(value string) string {
 	return tidied
 }
 
-// InHome returns a path that begins with ~/ as a shell does. Shells do not where it follows an
-// equals sign, as in --data-dir=~/data, and neither does who reads variables from a file. If
-// there is a directory of the name ~, that is meant.
+// InHome expands a leading ~/ to the home directory. Shells do not expand it after an equals sign,
+// as in --data-dir=~/data, and neither do env files. If a directory named ~ exists, InHome returns
+// path unchanged.
 func InHome(path string) string {
 	rest, isShort := strings.CutPrefix(path, "~/")
 	home, err := os.UserHomeDir()
@@ -88,9 +88,9 @@ func Split(lists ...string) []string {
 // hostAndPort matches an address that has no other parts.
 var hostAndPort = regexp.MustCompile(`^([\w.-]+|\[[[:xdigit:]:.]+\])(:\d{1,5})?$`)
 
-// Addresses splits lists of addresses as [Split] does, and drops repeated ones. Of a URL, as
-// Kubernetes and many configurations write addresses, it takes the host and port. An invalid
-// address that may contain a secret is replaced by [Hidden], so that errors can quote the result.
+// Addresses splits lists of addresses like [Split] and removes duplicates. It reduces a URL to its
+// host and port. An invalid address that may contain a secret is replaced by [Hidden], so that
+// errors can quote the result.
 func Addresses(lists ...string) []string {
 	var addresses []string
 	items := Split(lists...)
@@ -109,5 +109,5 @@ func Addresses(lists ...string) []string {
 	return addresses
 }
 
-// ShellQuote returns a word as a shell reads it. A whole command comes from [hawser.Suggest].
+// ShellQuote quotes word for a shell. Use [hawser.Suggest] to build a whole command.
 func ShellQuote(word string) string { return string(hawser.Suggest("", nil, word)) }

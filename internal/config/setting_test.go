@@ -11,8 +11,7 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// Claim: a value is taken as it is meant, whatever has set the variable, and a file that has
-// such a name is that file.
+// Claim: quotes and line endings are removed from a value, unless a file has exactly that name.
 func TestText_QuotesAndEnds(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.Mkdir(`"data"`, 0o700); err != nil {
@@ -32,8 +31,7 @@ func TestText_QuotesAndEnds(t *testing.T) {
 	}
 }
 
-// Claim: a path in the home directory is found where no shell has written it out, and a
-// directory that is called ~ stays what it was.
+// Claim: ~/ is expanded unless a directory named ~ exists.
 func TestInHome(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", "/home/a")
@@ -50,7 +48,7 @@ func TestInHome(t *testing.T) {
 	}
 }
 
-// Claim: addresses may stand on lines of their own.
+// Claim: addresses may be on separate lines.
 func TestAddresses(t *testing.T) {
 	if got := config.Addresses("a:1, b:2\nc:3", "a:1 ,,", "tcp://d:4 http://a:1/"); !slices.Equal(got, []string{"a:1", "b:2", "c:3", "d:4"}) {
 		t.Errorf("addresses %q", got)

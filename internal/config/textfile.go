@@ -12,8 +12,8 @@ import (
 	"unicode/utf8"
 )
 
-// PlainText returns text in UTF-8 without a byte order mark. It knows the encoding by that
-// mark alone and returns everything else as it is. Its result may share memory with text.
+// PlainText converts text to UTF-8 without a byte order mark. It detects the encoding only by the
+// mark, and returns unmarked text unchanged. The result may alias text.
 func PlainText(text []byte) []byte {
 	if rest, marked := bytes.CutPrefix(text, []byte("\ufeff")); marked {
 		return rest
@@ -39,8 +39,8 @@ func FromUTF16(text []byte) []byte {
 	return []byte(string(utf16.Decode(units)))
 }
 
-// UTF8 is [PlainText] for text whose bytes all matter. It returns an error for another encoding, such as
-// Windows-1252 or UTF-16 without a byte order mark, and for damaged UTF-16.
+// UTF8 is a strict form of [PlainText]. It returns an error for other encodings, such as
+// Windows-1252 or UTF-16 without a byte order mark, and for invalid UTF-16.
 func UTF8(text []byte) ([]byte, error) {
 	plain := PlainText(text)
 	isWide := len(text) >= 2 && text[0]^text[1] == 1 && text[0] >= 0xfe

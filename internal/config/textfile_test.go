@@ -9,8 +9,7 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// Claim: a text is the same however it was saved, and bytes that carry no mark stay as
-// they are.
+// Claim: all supported encodings give the same text, and unmarked bytes are unchanged.
 func TestPlain(t *testing.T) {
 	for saved, want := range map[string]string{
 		"": "", "Köln": "Köln", "\ufeffKöln": "Köln", "\ufeff": "", "K\xf6ln": "K\xf6ln",

@@ -3,18 +3,17 @@
 
 // Package flowcontrol limits concurrency and rates, and adapts timeouts to load.
 //
-// [Places] divides a fixed number of places among identities, so that no identity can take all.
+// [Places] divides a fixed number of slots among identities, so that no identity can take them all.
 //
-// A [Pacer] keeps the background work of a node from slowing down its saves.
+// A [Pacer] keeps a node's background work from slowing down its saves. Backups, verification,
+// catch-up and retention work in small chunks and pause after each one. The pause is as long as the
+// chunk took, or several times as long while commits are slower than usual, so the pace adapts to
+// the disk and CPU. Background work always makes progress, and does not pause while nothing is
+// being committed.
 //
-// Archives, verification, nodes that catch up and retention move many bytes. They work in small
-// pieces and rest after each one: the rest is as long as the piece took, or several times as long
-// while commits are slower than usual. The pace therefore follows disk and processor. Background
-// work always goes on, and does not rest while nothing is committed.
+// A [Throttle] limits the byte rate of bulk work, to leave disk, network and CPU capacity for more
+// urgent work.
 //
-// A [Throttle] holds work that moves many bytes to a rate, so that it leaves
-// disk, line and processor to what is more urgent.
-//
-// [Patience] learns how long a node takes to answer, as TCP does for its segments. A caller
-// that abandons a busy node sends the same work elsewhere, and so increases the load.
+// [Patience] estimates a node's response time, like TCP's retransmission timer. A fixed timeout
+// would make callers abandon a busy node and resend the work elsewhere, which increases the load.
 package flowcontrol

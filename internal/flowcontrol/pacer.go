@@ -9,28 +9,28 @@ import (
 )
 
 const (
-	// idleAfter is the time without a commit after which background work need not rest.
+	// idleAfter is the time since the last commit after which background work stops pausing.
 	idleAfter = 50 * time.Millisecond
-	// maxShare is the most that work rests, in times that it took, maxRest in all.
+	// A pause is at most maxPauseFactor times the duration of the work, and at most maxPause.
 	maxShare = 4
 	maxRest  = 100 * time.Millisecond
-	// smooth is how many commits make up what they take of late, forget the time in which
-	// what they usually take may double.
+	// smoothing is the window of the moving average, in commits. baselineDoubling is the time in
+	// which the baseline may double.
 	smooth = 16
 	forget = time.Minute
 )
 
-// Pacer knows how long the commits of a node take and tells background work how long to
-// rest. It is safe for concurrent use; the zero value is ready.
+// Pacer tracks a node's commit latency and computes pauses for background work. It is safe for
+// concurrent use, and the zero value is ready to use.
 type Pacer struct {
 	mu   sync.Mutex
 	last time.Time
-	// recent is what commits take of late, usual the least that recent was, or a little more
-	// the longer that is ago.
+	// recent is the moving average of commit latency. baseline is the minimum of recent, and drifts
+	// upward over time.
 	recent, usual time.Duration
 }
 
-// Committed notes that a short entry was written to the log and synced, which took so long.
+// Committed records the time taken to write and sync a small log entry.
 func (p *Pacer) Committed(took time.Duration) {
 	now := time.Now()
 	p.mu.Lock()
@@ -46,11 +46,10 @@ func (p *Pacer) Committed(took time.Duration) {
 	p.last = now
 }
 
-// IsBusy reports whether short entries are being committed.
+// IsBusy reports whether small entries are being committed.
 func (p *Pacer) IsBusy() bool { return p.Rest(time.Nanosecond) > 0 }
 
-// Rest returns how long to rest after background work that took so long. A nil Pacer has nothing
-// to rest for.
+// Rest returns how long to pause after background work of duration took. A nil Pacer returns 0.
 func (p *Pacer) Rest(took time.Duration) time.Duration {
 	if p == nil {
 		return 0

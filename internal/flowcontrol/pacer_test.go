@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// commit reports commits that take so long each, one after the other, for a while.
+// commit records back-to-back commits of duration took for the given period.
 func commit(p *Pacer, took, during time.Duration) {
 	for end := time.Now().Add(during); time.Now().Before(end); {
 		time.Sleep(took)
@@ -17,8 +17,8 @@ func commit(p *Pacer, took, during time.Duration) {
 	}
 }
 
-// Claim: background work rests only beside commits, longer while they are slower than usual,
-// within bounds; what lasts becomes usual.
+// Claim: background work pauses only during commits, and longer while they are slow, within limits.
+// A lasting slowdown becomes the baseline.
 func TestPacer_Rest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const piece = 10 * time.Millisecond

@@ -9,19 +9,19 @@ import (
 )
 
 const (
-	// least is the time that a node has for an answer when it has been quick, most when it has
-	// not.
+	// minTimeout and maxTimeout bound the adaptive timeout.
 	least = 500 * time.Millisecond
 	most  = 4 * time.Second
 )
 
-// Patience is what one node has taught. The zero value knows nothing. Safe for concurrent use.
+// Patience is an adaptive timeout based on one node's response times. The zero value is ready to
+// use, and it is safe for concurrent use.
 type Patience struct {
 	mu            sync.Mutex
 	usual, spread time.Duration
 }
 
-// Answered takes note of the time that an answer took.
+// Answered records the latency of a response.
 func (p *Patience) Answered(after time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -30,8 +30,8 @@ func (p *Patience) Answered(after time.Duration) {
 	p.spread += (off.Abs() - p.spread) / 4
 }
 
-// Missed takes note that no answer came within a limit: the next one gets twice the time. Of calls
-// that were under way together only the first counts.
+// Missed records that a call timed out after limit, which doubles the timeout. Of several
+// concurrent calls, only the first has an effect.
 func (p *Patience) Missed(limit time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -40,7 +40,7 @@ func (p *Patience) Missed(limit time.Duration) {
 	}
 }
 
-// Limit is the time that a node has for its next answer.
+// Limit returns the timeout for the next call.
 func (p *Patience) Limit() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

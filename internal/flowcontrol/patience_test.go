@@ -30,7 +30,7 @@ func TestPatience(t *testing.T) {
 	expect("a busy node, whose slowest answers still count", time.Second, 2*time.Second)
 	repeat(&p, time.Millisecond)
 	expect("a node that is quick again", 500*time.Millisecond, 500*time.Millisecond)
-	for range 64 { // calls that were under way together
+	for range 64 { // concurrent calls
 		p.Missed(500 * time.Millisecond)
 	}
 	expect("a node that did not answer once", time.Second, time.Second)

@@ -5,21 +5,21 @@ package flowcontrol
 
 import "context"
 
-// Room grants the memory for the restores that a server makes for one request.
+// Room is the memory budget for the restores that a server performs for one request.
 type Room interface {
-	// Restoring takes room for a state and for the work of putting it together, in bytes, or returns why
-	// there is none. The caller calls done when the work is over, and says whether it keeps the state.
+	// Restoring reserves state bytes for a state and work bytes for rebuilding it, or returns an
+	// error. The caller must call done after rebuilding, with keeps set if it retains the state.
 	Restoring(state, work int) (done func(keeps bool), err error)
 }
 
 type roomKey struct{}
 
-// WithRoom returns a context whose restores ask room before they receive a state.
+// WithRoom returns a context whose restores reserve memory from room before they receive a state.
 func WithRoom(ctx context.Context, room Room) context.Context {
 	return context.WithValue(ctx, roomKey{}, room)
 }
 
-// RoomOf returns what [WithRoom] was given, or nil.
+// RoomOf returns the budget set by [WithRoom], or nil.
 func RoomOf(ctx context.Context) Room {
 	room, _ := ctx.Value(roomKey{}).(Room)
 	return room

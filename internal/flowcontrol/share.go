@@ -5,7 +5,8 @@ package flowcontrol
 
 import "sync"
 
-// Places counts who holds places. Make one with [NewPlaces]. It is safe for concurrent use.
+// Places is a non-blocking semaphore that divides its slots fairly among identities. Create one
+// with [NewPlaces]. It is safe for concurrent use.
 type Places struct {
 	weight int
 
@@ -14,19 +15,19 @@ type Places struct {
 	held map[string]int
 }
 
-// NewPlaces returns most places. An identity gets another place while it holds fewer than weight times
-// as many as are free. With a weight of 3 the first identity can take three quarters, and the second
-// three quarters of the rest.
+// NewPlaces returns a semaphore with size slots. An identity can take another slot while it holds
+// fewer than weight times the number of free slots. With a weight of 3, the first identity can take
+// three quarters, and the second three quarters of the rest.
 func NewPlaces(most, weight int) *Places {
 	return &Places{weight: weight, free: most, held: map[string]int{}}
 }
 
-// Take takes n places, all or none, and reports whether the identity got them. The empty identity stands
-// for all callers of a cluster without access control, and may take every place.
+// Take acquires n slots or none, and reports whether it succeeded. The empty identity represents
+// all callers of a cluster without access control, and may take every slot.
 func (p *Places) Take(identity string, n int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	before := n - 1 // the last of the places decides
+	before := n - 1 // apply the rule to the last of the n slots
 	if p.free < n || identity != "" && int64(p.held[identity]+before) >= int64(p.weight)*int64(p.free-before) {
 		return false
 	}
@@ -35,7 +36,7 @@ func (p *Places) Take(identity string, n int) bool {
 	return true
 }
 
-// Release gives back n places that the identity has taken.
+// Release returns n slots held by identity.
 func (p *Places) Release(identity string, n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

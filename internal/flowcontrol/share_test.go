@@ -5,7 +5,8 @@ package flowcontrol
 
 import "testing"
 
-// Claim: each identity leaves places for the next, the empty identity may take the rest, and released places are free again.
+// Claim: each identity leaves slots for the next, the empty identity may take the rest, and
+// released slots are free again.
 func TestPlaces(t *testing.T) {
 	p := NewPlaces(64, 3)
 	for _, step := range []struct {

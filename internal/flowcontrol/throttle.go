@@ -12,31 +12,30 @@ import (
 )
 
 const (
-	// burst is for how long a Throttle that was idle lets everything pass.
+	// burst is the maximum credit that an idle Throttle accumulates.
 	burst = 50 * time.Millisecond
-	// maxPiece is how long the work for what passes at a time may take. If more time went
-	// by, somebody was waited for.
+	// maxChunkTime caps the time between calls that counts as work. Any excess was spent waiting
+	// for something else.
 	maxPiece = 10 * time.Millisecond
 )
 
-// Throttle holds bytes to a rate. Make one with [NewThrottle]. It is safe for
-// concurrent use.
+// Throttle limits a byte rate. Create one with [NewThrottle]. It is safe for concurrent use.
 type Throttle struct {
 	rate  int64 // bytes per second
 	pacer *Pacer
 
 	mu   sync.Mutex
-	next time.Time // when what was let pass will be paid for
-	last time.Time // when something was let pass last
+	next time.Time // when the bytes admitted so far are paid off
+	last time.Time // when bytes were last admitted
 }
 
-// NewThrottle returns a Throttle for a rate above 0. What it lets pass also rests as the pacer says.
+// NewThrottle returns a Throttle for a positive rate. It also applies the pauses of p.
 func NewThrottle(bytesPerSecond int64, p *Pacer) *Throttle {
 	return &Throttle{rate: bytesPerSecond, pacer: p}
 }
 
-// Wait returns when n more bytes may pass, or with ctx's cause; they count then
-// too.
+// Wait blocks until n more bytes are allowed. If ctx is done, it returns the cause, and the bytes
+// still count.
 func (t *Throttle) Wait(ctx context.Context, n int64) error {
 	t.mu.Lock()
 	now := time.Now()

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// Claim: the bytes of all who share a Throttle pass at its rate, but for a
-// burst at first; what was idle saves up no more than another burst.
+// Claim: all users of a Throttle share its rate after an initial burst, and idle time earns at most
+// one burst.
 func TestThrottle_Rate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		throttle := NewThrottle(1000, &Pacer{})
@@ -38,8 +38,8 @@ func TestThrottle_Rate(t *testing.T) {
 	})
 }
 
-// Claim: while others commit, the work for what passes rests for as long as it took; time in
-// which somebody else was waited for does not count.
+// Claim: during commits, throttled work pauses for as long as it took, excluding time spent
+// waiting.
 func TestThrottle_Rests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p Pacer
@@ -58,8 +58,8 @@ func TestThrottle_Rests(t *testing.T) {
 	})
 }
 
-// Claim: who waits leaves with the cause when the context ends, at once when it
-// has ended before, also where there is nothing to wait for.
+// Claim: Wait returns the context's cause as soon as the context is done, even if no delay is
+// needed.
 func TestThrottle_ContextEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		throttle := NewThrottle(1, &Pacer{})

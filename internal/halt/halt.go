@@ -1,13 +1,12 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package halt names the reasons for which a node stops itself.
+// Package halt defines the fatal errors for which a node stops itself.
 //
-// A replica that goes on after a failed fsync, a damaged file or a command
-// that it does not understand diverges from the others, and nobody notices.
-// Whoever finds such a thing makes an [Error] and hands it to the node, which
-// stops serving at once; the command line turns the reason into the process's
-// exit code, so that a supervisor and an operator can tell the cases apart.
+// A replica that continued after a failed fsync, a damaged file or an unknown command would
+// silently diverge from the others. A component that detects such a fault passes an [Error] to the
+// node, which stops serving immediately. The command line uses the reason as the exit code, so that
+// supervisors and operators can distinguish the cases.
 package halt
 
 import (
@@ -15,43 +14,43 @@ import (
 	"fmt"
 )
 
-// Reason is why a node stops. Its value is the process's exit code: append only.
+// Reason classifies a fatal error. Its value is the process's exit code, so only append new ones.
 type Reason int
 
 // The reasons.
 const (
-	// Directory: the data directory cannot be used: in use, of another node
-	// or cluster, not writable. Nothing was changed.
+	// Directory means that the data directory is in use, not writable, or belongs to another node
+	// or cluster. Nothing was changed.
 	Directory Reason = 10 + iota
-	// Log: the raft log could not be written or read.
+	// Log means that the Raft log could not be written or read.
 	Log
-	// Stable: term and vote could not be written or read.
+	// Stable means that the term and vote could not be written or read.
 	Stable
-	// Engine: the engine under the state machine failed.
+	// Engine means that the storage engine failed.
 	Engine
-	// Hung: a write or fsync did not return in time.
+	// Hung means that a write or fsync did not return in time.
 	Hung
-	// Damaged: stored bytes do not match their checksum, or files are missing.
-	// The node never votes again with this directory.
+	// Damaged means that stored data fails its checksum or files are missing. The node never votes
+	// again with this directory.
 	Damaged
-	// Level: the cluster uses features that this binary does not know.
+	// Level means that the cluster uses features that this binary does not support.
 	Level
-	// Removed: the node is no longer a member of the cluster.
+	// Removed means that the node is no longer a member of the cluster.
 	Removed
-	// Entry: a committed log entry that is intact makes no sense. Every
-	// replica meets it; it is a defect of the node that wrote it.
+	// Entry means that a committed log entry is intact but invalid. This is a bug in the node that
+	// wrote it, and affects every replica.
 	Entry
-	// Diverged: the state is not what a majority of the voters has. The node
-	// never votes again with this directory.
+	// Diverged means that the state differs from that of a majority of voters. The node never votes
+	// again with this directory.
 	Diverged
-	// RolledBack: the data directory is an old copy: other members know of more
-	// that the node has acknowledged. It never votes again with this directory.
+	// RolledBack means that the data directory is an old copy: it lacks entries that other members
+	// know the node acknowledged. The node never votes again with this directory.
 	RolledBack
-	// Contradicted: the cluster has other entries where this node's are known to
-	// be committed. The directory holds what the cluster has lost, and must be kept.
+	// Contradicted means that the cluster's log conflicts with entries that this node knows to be
+	// committed. The directory contains data that the cluster has lost, and must be kept.
 	Contradicted
-	// Superseded: the cluster was recovered without this directory, and another one has
-	// taken its place. The node never votes again with this directory.
+	// Superseded means that the cluster was recovered without this directory and replaced by a new
+	// cluster. The node never votes again with this directory.
 	Superseded
 )
 
@@ -62,7 +61,7 @@ var names = map[Reason]string{
 	Superseded: "the cluster was recovered without this node",
 }
 
-// String returns the reason in words.
+// String returns a short description of the reason.
 func (r Reason) String() string {
 	if s, ok := names[r]; ok {
 		return s
@@ -78,8 +77,8 @@ type Error struct {
 	Reason Reason
 	// Where is the file or part concerned.
 	Where string
-	// Hint says what to do next. Where it is empty, Error adds what to do about an
-	// error of the operating system.
+	// Hint is advice for the operator. If it is empty, Error adds standard advice for operating
+	// system errors.
 	Hint string
 	Err  error
 }
@@ -118,6 +117,6 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Func takes the error for which a node stops. It returns at once, may be
-// called from any goroutine and more than once; the first call counts.
+// Func receives a fatal error. It must not block, and may be called repeatedly from any goroutine.
+// Only the first call takes effect.
 type Func func(error)

@@ -9,26 +9,24 @@ import (
 	"syscall"
 )
 
-// FromSystem reports whether err says that the operating system refused or failed a call:
-// the disk is full, a file belongs to another user, a read failed. Such an error says
-// nothing about the bytes on the disk, so it is never a reason to give a directory up. A
-// file that is missing does not count: what was stored is gone then.
+// FromSystem reports whether err is an operating system error, such as a full disk, a permission
+// error or a failed read. Such an error does not imply damaged data, so it is never a reason to
+// abandon a directory. A missing file is excluded, because it does mean data loss.
 func FromSystem(err error) bool {
 	_, ok := errors.AsType[syscall.Errno](err)
 	return ok && !errors.Is(err, fs.ErrNotExist)
 }
 
-// unusable reports whether err says that a directory or file cannot be used as it is set up.
+// unusable reports whether err is a permission error or a read-only file system.
 func unusable(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
 }
 
-// Full reports whether err says that there is no room left on the disk.
+// Full reports whether err means that the disk or quota is full.
 func Full(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// Opening returns the reason for which a node stops that could not open its files: Directory
-// where err says that it may not use them, Damaged where err does not come from the system,
-// else reason.
+// Opening classifies an error from opening a node's files. It returns Directory for a permission or
+// read-only error, reason for other operating system errors, and Damaged otherwise.
 func Opening(err error, reason Reason) Reason {
 	switch {
 	case unusable(err):
@@ -39,7 +37,7 @@ func Opening(err error, reason Reason) Reason {
 	return Damaged
 }
 
-// advice says what to do about an error of the operating system, "" if there is nothing to say.
+// advice returns operator advice for an operating system error, or "".
 func advice(err error) string {
 	switch {
 	case errors.Is(err, fs.ErrPermission):

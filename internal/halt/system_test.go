@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// Claim: what the operating system refuses is no damage and comes with an advice, unless the
-// one who stops the node has a better one; a missing or altered file is damage.
+// Claim: an operating system error is not damage, and gets standard advice unless a hint is set. A
+// missing or modified file is damage.
 func TestOpening(t *testing.T) {
 	_, missing := os.Open("/none/such")
 	for _, tt := range []struct {

@@ -3,17 +3,16 @@
 
 // Package loadgen generates load and synthetic agent histories for benchmarks.
 //
-// It has many clients make calls at once, and counts how long the calls take. The
-// commands of "hawser bench", the comparison in the folder tools/bench and the trials share it.
+// It runs many concurrent clients and records call latencies. It is shared by "hawser bench", the
+// comparison in tools/bench and the trials.
 //
-// [GenerateTrace] makes synthetic histories of agents for tests, benchmarks and
-// demonstrations: the sequence of whole states that an agent would save.
+// [GenerateTrace] produces the sequence of states that an agent would save, for tests, benchmarks
+// and demonstrations.
 //
-// The shape is measured from real runs of several agents: a state is JSON that
-// holds the whole message history; a step adds 2.6 KB at the median and 179 KB
-// once in a hundred; small fields near the front change at every step; long
-// runs condense their history 3 to 7 times by cutting 60 to 770 KB out of its
-// middle; states reach 2.8 MB and compress about six-fold.
+// Its shape is based on real runs of several agents. A state is JSON that holds the whole message
+// history. A step adds 2.6 KB at the median and 179 KB at the 99th percentile, and changes a few
+// small fields near the front. Long runs condense their history 3 to 7 times by cutting 60 to 770
+// KB from the middle. States reach 2.8 MB and compress about six-fold.
 //
-// Histories are deterministic: one seed gives the same bytes everywhere.
+// Histories are deterministic: a seed gives the same bytes everywhere.
 package loadgen

@@ -17,11 +17,11 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/histogram"
 )
 
-// Call makes the nth call of a client. All clients call it at once.
+// Call makes a client's nth call. It is called concurrently for different clients.
 type Call func(ctx context.Context, client, n int) error
 
-// Tally counts calls. Its Histogram has the times of the calls that succeeded. Its methods may be
-// called from any goroutine. The zero value is empty.
+// Tally counts calls. Its Histogram holds the latencies of successful calls. It is safe for
+// concurrent use, and the zero value is empty.
 type Tally struct {
 	histogram.Histogram
 	failed  atomic.Uint64
@@ -54,9 +54,9 @@ func (t *Tally) Err() error {
 	return nil
 }
 
-// Run has each client make one call after another. After warmUp, Run calls during, and counts the
-// calls until during returns or ctx ends. Run cancels the calls that are then under way, and does not
-// count them. It returns for how long it counted.
+// Run has each client make calls back to back. After warmUp, it calls during and counts calls until
+// during returns or ctx is done. Calls still in flight are canceled and not counted. It returns the
+// length of the measurement.
 func (t *Tally) Run(ctx context.Context, clients int, call Call, warmUp time.Duration, during func()) time.Duration {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
@@ -79,20 +79,20 @@ func (t *Tally) Run(ctx context.Context, clients int, call Call, warmUp time.Dur
 	return max(0, time.Since(begin))
 }
 
-// Times are the times of calls in milliseconds. The JSON keys are stable: add, never rename.
+// Times holds call latencies in milliseconds. The JSON keys are stable: add, never rename.
 type Times struct {
 	P50 float64 `json:"p50_ms"`
 	P99 float64 `json:"p99_ms"`
 	Max float64 `json:"max_ms"`
 }
 
-// Times returns the times of the calls that succeeded.
+// Times returns the latencies of the successful calls.
 func (t *Tally) Times() Times {
 	return Times{P50: Millis(t.Quantile(0.5)), P99: Millis(t.Quantile(0.99)), Max: Millis(t.Max())}
 }
 
-// Each calls f with each number below n, and runs at most atOnce calls at a time. It begins no
-// further call after an error or the end of ctx, and returns the first error.
+// Each calls f for each number below n, with at most atOnce concurrent calls. It starts no new call
+// after an error or once ctx is done, and returns the first error.
 func Each(ctx context.Context, n, atOnce int, f func(i int) error) error {
 	group, going := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)

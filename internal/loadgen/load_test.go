@@ -32,7 +32,8 @@ func TestTally_Run(t *testing.T) {
 	})
 }
 
-// Claim: Each keeps its bound, stops after an error, and does not report success after its context has ended.
+// Claim: Each respects its concurrency limit, stops after an error, and does not report success
+// once its context is done.
 func TestEach(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()

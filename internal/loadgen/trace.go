@@ -13,7 +13,7 @@ import (
 
 const (
 	kilobyte = 1 << 10
-	// maxState is the size at which a history is condensed in any case.
+	// maxState is the size at which a history is always condensed.
 	maxState = 2800 * kilobyte
 	// longRun is the number of steps from which a run condenses its history.
 	longRun              = 100
@@ -23,13 +23,13 @@ const (
 	minPrompt, maxPrompt = 6 * kilobyte, 30 * kilobyte
 )
 
-// growth is the distribution of what a step adds, as quantiles; between them
-// the logarithm of the size is linear.
+// growth gives quantiles of the bytes that a step adds. Sizes between them are interpolated
+// logarithmically.
 var growth = []struct{ quantile, bytes float64 }{
 	{0, 400}, {0.1, 1.1 * kilobyte}, {0.5, 2.6 * kilobyte}, {0.75, 5.4 * kilobyte}, {0.9, 11 * kilobyte}, {0.99, 179 * kilobyte}, {1, 888 * kilobyte},
 }
 
-// history is a run under way.
+// history is the generator state of one run.
 type history struct {
 	rng      *rand.Rand
 	text     *text
@@ -40,7 +40,7 @@ type history struct {
 	condense map[int]bool
 }
 
-// GenerateTrace returns the states of one run, one a step. Each is the caller's own.
+// GenerateTrace returns the states of one run, one per step. The caller owns each slice.
 func GenerateTrace(seed uint64, steps int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		h := newHistory(seed, steps)
@@ -66,7 +66,7 @@ func newHistory(seed uint64, steps int) *history {
 	return h
 }
 
-// advance adds what one step says and does.
+// advance appends the messages of one step.
 func (h *history) advance(step int) {
 	if h.condense[step] {
 		h.cut(logUniform(h.rng, minCut, maxCut))
@@ -80,7 +80,7 @@ func (h *history) advance(step int) {
 	h.add("tool", total-say, h.text.output)
 }
 
-// grow draws what a step adds.
+// grow returns a random number of bytes for a step to add.
 func (h *history) grow() int {
 	q := h.rng.Float64()
 	for i := 1; ; i++ {
@@ -101,8 +101,8 @@ func (h *history) add(role string, n int, write func(b []byte, end int) []byte) 
 	h.size += len(b)
 }
 
-// cut takes about n bytes out of the middle and leaves a summary, as far as
-// there is a middle.
+// cut replaces about n bytes in the middle of the history with a summary, if the history is long
+// enough.
 func (h *history) cut(n int) {
 	first := 2
 	last, removed := first, 0
@@ -120,7 +120,7 @@ func (h *history) cut(n int) {
 	h.messages = append(h.messages, tail...)
 }
 
-// state returns the whole state: what changes stands before what stays.
+// state returns the whole state, with the changing fields before the messages.
 func (h *history) state(step int) []byte {
 	b := make([]byte, 0, h.size+len(h.messages)+2*kilobyte)
 	b = fmt.Appendf(b, `{"schema":"agentstate/1","agent":"synthetic","run":"%016x","step":%d,`, h.run, step)

@@ -11,8 +11,7 @@ import (
 	"regexp"
 )
 
-// stateFile is the name of one state: its number, padded, so that names sort
-// as numbers do.
+// stateFile matches the name of a state file: a zero-padded number, so that names sort numerically.
 var stateFile = regexp.MustCompile(`^\d{4,}\.json$`)
 
 // LoadTrace returns the states in a directory, 0001.json and so on, in that order.

@@ -14,7 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// The measured shape of synthetic histories lies in the bands of real ones.
+// The statistics of synthetic histories are within the ranges of real ones.
 func TestGenerate_Shape(t *testing.T) {
 	var sizes, grown []int
 	var packed, unpacked int
@@ -103,7 +103,7 @@ func TestGenerate_States(t *testing.T) {
 	}
 }
 
-// One seed is one history, another seed another.
+// The same seed gives the same history, and different seeds give different ones.
 func TestGenerate_IsDeterministic(t *testing.T) {
 	a := slices.Collect(GenerateTrace(3, 30))
 	b := slices.Collect(GenerateTrace(3, 30))

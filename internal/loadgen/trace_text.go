@@ -11,16 +11,16 @@ import (
 
 const (
 	vocabulary = 3000
-	// remembered is how much of the newest output can be printed again.
+	// maxRecent is the number of bytes of recent output that can be repeated.
 	remembered = 256 * kilobyte
 )
 
-// text writes what looks, to a compressor, like prose and tool output. What it
-// writes needs no escaping in JSON: line ends are escaped already.
+// text generates text that compresses like prose and tool output. The text is already escaped for
+// JSON.
 type text struct {
 	rng   *rand.Rand
 	words []string
-	// past is the newest output; agents read the same files again and again.
+	// past holds recent output. It is repeated because agents often reread the same files.
 	past []byte
 }
 
@@ -39,8 +39,7 @@ func newText(rng *rand.Rand) *text {
 	return t
 }
 
-// word returns a word; as in real text, the n-th most frequent is about n
-// times as rare as the first.
+// word returns a random word with a Zipf distribution, as in real text.
 func (t *text) word() string {
 	return t.words[int(math.Pow(vocabulary, t.rng.Float64()))%vocabulary]
 }
@@ -59,8 +58,8 @@ func (t *text) prose(b []byte, end int) []byte {
 	return trim(b, end)
 }
 
-// output appends what a tool prints until b has end bytes: lines of one form,
-// often lines that were printed before.
+// output appends tool output until b has end bytes: similar lines, often repeated from earlier
+// output.
 func (t *text) output(b []byte, end int) []byte {
 	begin := len(b)
 	for len(b) < end {
@@ -78,12 +77,12 @@ func (t *text) output(b []byte, end int) []byte {
 	return b
 }
 
-// again appends a piece of what was printed before.
+// repeat appends a piece of earlier output.
 func (t *text) again(b []byte) []byte {
 	n := min(kilobyte+t.rng.IntN(3*kilobyte), len(t.past))
 	from := t.rng.IntN(len(t.past) - n + 1)
 	piece := t.past[from : from+n]
-	for len(piece) > 0 && piece[0] != ' ' { // not into the middle of an escape
+	for len(piece) > 0 && piece[0] != ' ' { // do not start inside an escape sequence
 		piece = piece[1:]
 	}
 	return append(trim(append(b, piece...), len(b)+len(piece)), ' ')

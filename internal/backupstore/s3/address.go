@@ -17,26 +17,27 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// Scheme begins the addresses of buckets.
+// Scheme is the prefix of bucket addresses.
 const Scheme = "s3://"
 
-// address is what an address and the environment say.
+// address is a bucket's configuration, from its URL and the environment.
 type address struct {
 	bucket string
 	// prefix is "" or ends with a slash.
 	prefix string
-	// endpoint is the URL of the storage, "" for Amazon's.
+	// endpoint is the URL of the service. It is empty for Amazon S3.
 	endpoint, region string
-	// pathStyle puts the bucket into the path of a request, and not before the endpoint's host.
+	// pathStyle puts the bucket name in the request path instead of the host name.
 	pathStyle bool
 	keys      keySource
 }
 
-// hostedDomains are of vendors that refuse path style: Alibaba, Tencent and Huawei.
+// hostedDomains lists vendors that reject path style: Alibaba, Tencent and Huawei.
 var hostedDomains = []string{".aliyuncs.com", ".myqcloud.com", ".myhuaweicloud.com"}
 
-// usesPathStyle returns the style for an endpoint, "" for Amazon's, unless the address has chosen one.
-// Path style is the default, because it needs no DNS name for each bucket.
+// usesPathStyle reports whether to use path style for endpoint, which is empty for Amazon S3. A
+// non-empty chosen overrides the result. Path style is the default for other endpoints, because it
+// needs no DNS name per bucket.
 func usesPathStyle(endpoint *url.URL, chosen string) (bool, error) {
 	if chosen != "" {
 		pathStyle, err := strconv.ParseBool(chosen)
@@ -49,9 +50,10 @@ func usesPathStyle(endpoint *url.URL, chosen string) (bool, error) {
 	return host != "" && !slices.ContainsFunc(hostedDomains, func(domain string) bool { return strings.HasSuffix(host, domain) }), nil
 }
 
-// parseAddress reads s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE&path-style=BOOL.
-// What it does not say comes from the variables that AWS' own tools read. Errors do not repeat the address:
-// somebody may have written a key into it.
+// parseAddress parses
+// s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE&path-style=BOOL. Missing settings
+// come from the standard AWS environment variables. Errors do not quote the address, because it may
+// contain a key.
 func parseAddress(text string, getenv func(string) string) (address, error) {
 	variable := func(name string) string { return cleanKey(getenv(name)) }
 	u, err := url.Parse(strings.TrimSpace(text))
@@ -99,7 +101,7 @@ func parseAddress(text string, getenv func(string) string) (address, error) {
 	return a, nil
 }
 
-// String returns the address without what stands after the ?.
+// String returns the address without its query.
 func (a address) String() string {
 	return strings.TrimSuffix(fmt.Sprintf("%s%s/%s", Scheme, a.bucket, a.prefix), "/")
 }

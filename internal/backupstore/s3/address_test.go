@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// An address and the variables of AWS' tools say where the bucket is and who calls. What is wrong
-// is refused without repeating it.
+// The address and the AWS variables determine the bucket and credentials. Errors do not quote
+// invalid input.
 func TestParseAddress(t *testing.T) {
 	t.Setenv("HOME", "/home/a")
 	env := map[string]string{"AWS_REGION": "eu-west-1", "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "s3cr3t"}

@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	// callTimeout bounds a call that moves little, moveTimeout one that sends or reads a part.
+	// callTimeout limits a small request, and transferTimeout a request that transfers a part.
 	callTimeout = time.Minute
 	moveTimeout = 10 * time.Minute
-	// keysGood is how long keys are used until they are read again.
+	// credentialsTTL is the time for which credentials are cached.
 	keysGood = time.Minute
 )
 
@@ -37,8 +37,9 @@ type Bucket struct {
 
 var _ backupstore.Place = (*Bucket)(nil)
 
-// New returns the bucket with an address, s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE&path-style=BOOL,
-// of which all after the ? may be missing. It calls nobody.
+// New returns the bucket at an address of the form
+// s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE&path-style=BOOL. The query is
+// optional. New makes no network calls.
 func New(text string, getenv func(string) string) (*Bucket, error) {
 	a, err := parseAddress(text, getenv)
 	if err != nil {
@@ -57,7 +58,7 @@ func (a address) open(by http.RoundTripper) *Bucket {
 				AccessKeyID: k.id, SecretAccessKey: k.secret, SessionToken: k.session, CanExpire: true, Expires: time.Now().Add(keysGood),
 			}, err
 		})),
-		// Not all storages know the newer checksums. Archives have their own.
+		// Not all services support the newer checksums, and archives have their own.
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 	}
@@ -93,7 +94,7 @@ func transport() http.RoundTripper {
 	return t
 }
 
-// key returns the key of a file, nil for none.
+// key returns the object key for the file name.
 func (b *Bucket) key(name string) *string { return aws.String(b.prefix + name) }
 
 func (b *Bucket) fault(what string, err error) error {
@@ -147,7 +148,7 @@ func (b *Bucket) abort(ctx context.Context, name, upload string) error {
 	return b.fault("remove the unfinished "+name, err)
 }
 
-// codeOf returns the code with which the storage has refused a call, "" for other errors.
+// codeOf returns the service's error code in err, or "" if there is none.
 func codeOf(err error) string {
 	if e, ok := errors.AsType[smithy.APIError](err); ok {
 		return e.ErrorCode()
@@ -155,17 +156,17 @@ func codeOf(err error) string {
 	return ""
 }
 
-// isGone reports whether a call was about an upload that is not there.
+// isGone reports whether err means that the upload does not exist.
 func isGone(err error) bool { return codeOf(err) == "NoSuchUpload" }
 
-// within calls f with a context that ends after d.
+// withTimeout calls f with a context that expires after d.
 func within[T any](ctx context.Context, d time.Duration, f func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	return f(ctx)
 }
 
-// part returns what names a part that was sent.
+// part returns the descriptor of an uploaded part.
 func part(number int32, etag *string) types.CompletedPart {
 	return types.CompletedPart{PartNumber: &number, ETag: etag}
 }

@@ -17,27 +17,28 @@ import (
 )
 
 const (
-	// leastAhead is read at least, mostAhead at most, by each call. It doubles while the reader
-	// goes on where it was.
+	// Each request reads between minReadAhead and maxReadAhead bytes. The size doubles while reads
+	// are sequential.
 	leastAhead = 256 << 10
 	mostAhead  = 8 << 20
-	// keptRuns is how many results of calls are kept: an archive is read at a few places.
+	// maxCachedRuns is the number of fetched ranges to cache. An archive is read at a few offsets
+	// at a time.
 	keptRuns = 4
 )
 
 // content reads an archive.
 type content struct {
-	ctx    context.Context //nolint:containedctx // an io.ReaderAt takes none
+	ctx    context.Context //nolint:containedctx // ReadAt takes no context
 	bucket *Bucket
 	name   string
 	size   int64
 	etag   *string
 
 	mu   sync.Mutex
-	runs []run // the one that was used last is the last
+	runs []run // most recently used last
 }
 
-// run is some consecutive bytes.
+// run is a cached byte range.
 type run struct {
 	at   int64
 	data []byte
@@ -88,7 +89,7 @@ func (c *content) ReadAt(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
-// findLocked returns a run with the byte at an offset.
+// findLocked returns a run that contains offset off, fetching it if necessary.
 func (c *content) findLocked(off int64) (run, error) {
 	ahead := int64(leastAhead)
 	for i, r := range c.runs {

@@ -1,11 +1,11 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package s3 keeps archives in a bucket of Amazon S3, or of a storage that speaks its protocol.
+// Package s3 stores archives in a bucket of Amazon S3 or a compatible service.
 //
-// A [Bucket] is a backupstore.Place. It calls the endpoint of its address and nobody else: it does
-// not ask the metadata service of a cloud for credentials. An archive is sent in parts of
-// 32 MiB, one at a time, and read with some read-ahead, so memory is bounded whatever the size.
+// A [Bucket] is a backupstore.Place. It contacts only its configured endpoint, and never asks a
+// cloud metadata service for credentials. Archives are uploaded in 32 MiB parts, one at a time, and
+// read with limited read-ahead, so memory use is bounded.
 //
-// The package starts no goroutine of its own.
+// The package starts no goroutines.
 package s3

@@ -24,23 +24,23 @@ var (
 	settingLine = regexp.MustCompile(`^(\w+)\s*[=:](.*)`)
 )
 
-// keys are what proves who calls.
+// keys holds AWS credentials.
 type keys struct{ id, secret, session string }
 
-// String keeps them out of logs.
+// String hides the credentials from logs.
 func (keys) String() string { return "(credentials)" }
 
-// GoString is String.
+// GoString returns the same text as String.
 func (k keys) GoString() string { return k.String() }
 
-// keySource says where keys are: here, or in a file as AWS' tools have it. The file is read each
-// time, so that new keys count without a restart.
+// keySource holds static credentials or names an AWS credentials file. The file is read each time,
+// so that new keys take effect without a restart.
 type keySource struct {
-	own           *keys // a pointer, since fmt shows what is in fields
+	own           *keys // a pointer, so that fmt does not print the values
 	file, profile string
 }
 
-// read returns the keys. Errors hold nothing of the file but its name.
+// read returns the credentials. Errors never quote the file's contents.
 func (s keySource) read() (keys, error) {
 	if s.own != nil {
 		return *s.own, s.own.check()

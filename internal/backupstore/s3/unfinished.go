@@ -13,21 +13,23 @@ import (
 	"github.com/hawserdb/hawser/internal/backupstore"
 )
 
-// maxUploadPages bounds a list of uploads, which may be that of all users of the bucket. A page has 1,000.
+// maxUploadPages limits a listing of uploads, which may include those of every user of the bucket.
+// A page has 1,000 entries.
 const maxUploadPages = 10
 
-// unfinished returns the archives that are being sent, or were when their writer died.
+// unfinished returns the archives whose upload is in progress or was abandoned.
 func (b *Bucket) unfinished(ctx context.Context) ([]backupstore.File, error) {
 	files, err := b.uploads(ctx, b.prefix)
 	if err == nil && len(files) == 0 && b.prefix != "" && b.endpoint != "" {
-		files, err = b.uploads(ctx, "") // MinIO takes a prefix for a whole key, and finds nothing
+		files, err = b.uploads(ctx, "") // MinIO treats the prefix as a whole key and finds nothing
 	}
 	if err != nil {
 		return nil, b.fault("list unfinished archives", err)
 	}
 	var open []backupstore.File
 	for _, f := range files {
-		// No error of one upload fails the list: a leftover would stop all archives.
+		// An error for one upload must not fail the listing, or a leftover upload would block all
+		// backups.
 		if err := b.measure(ctx, &f); !isGone(err) {
 			f.Unmeasured = err
 			open = append(open, f)
@@ -36,8 +38,8 @@ func (b *Bucket) unfinished(ctx context.Context) ([]backupstore.File, error) {
 	return open, ctx.Err()
 }
 
-// uploads lists the uploads of archives among the keys with a prefix. It finds none if the storage
-// does not show them: archives can be written without that.
+// uploads lists the archive uploads under prefix. It returns none if the service does not allow
+// listing them, because backups work without that.
 func (b *Bucket) uploads(ctx context.Context, prefix string) (files []backupstore.File, err error) {
 	in := &s3.ListMultipartUploadsInput{Bucket: &b.bucket}
 	if prefix != "" {
@@ -47,7 +49,7 @@ func (b *Bucket) uploads(ctx context.Context, prefix string) (files []backupstor
 		page, err := within(ctx, callTimeout, func(ctx context.Context) (*s3.ListMultipartUploadsOutput, error) {
 			return b.client.ListMultipartUploads(ctx, in)
 		})
-		// Some servers say "gone" of a bucket without uploads.
+		// Some servers return NoSuchUpload for a bucket without uploads.
 		if code := codeOf(err); isGone(err) || code == "AccessDenied" || code == "NotImplemented" {
 			break
 		}
@@ -69,7 +71,7 @@ func (b *Bucket) uploads(ctx context.Context, prefix string) (files []backupstor
 	return files, nil
 }
 
-// measure finds out how long an unfinished archive is, and when it grew last.
+// measure sets the size of the unfinished archive f and the time when it last grew.
 func (b *Bucket) measure(ctx context.Context, f *backupstore.File) error {
 	parts := s3.NewListPartsPaginator(b.client, &s3.ListPartsInput{Bucket: &b.bucket, Key: b.key(f.Name), UploadId: &f.Unfinished})
 	for parts.HasMorePages() {

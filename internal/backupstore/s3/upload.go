@@ -20,19 +20,19 @@ import (
 )
 
 const (
-	// partSize is the same for all parts but the last, which some storages demand.
+	// partSize is the size of every part except the last. Some services require equal sizes.
 	partSize = 32 << 20
-	// maxParts is what the protocol allows: 312 GiB in all.
+	// maxParts is the protocol's limit, which gives 312 GiB in total.
 	maxParts = 10_000
 )
 
 // upload sends an archive part by part.
 type upload struct {
-	ctx    context.Context //nolint:containedctx // an io.Writer takes none
+	ctx    context.Context //nolint:containedctx // Write takes no context
 	bucket *Bucket
 	name   string
 	id     string
-	// data is the beginning of the next part, parts are those that were sent.
+	// data buffers the next part. parts lists the uploaded parts.
 	data  []byte
 	parts []types.CompletedPart
 }
@@ -74,7 +74,7 @@ func (u *upload) send() error {
 		return u.bucket.fault("write "+u.name, fmt.Errorf("it is longer than %d GiB, the most that a bucket takes; use a directory", int64(maxParts)*partSize>>30))
 	}
 	number := int32(len(u.parts) + 1) //nolint:gosec // at most maxParts
-	// Object Lock demands a checksum, and MD5 is the one that all storages know.
+	// Object Lock requires a checksum, and MD5 is the only one that all services support.
 	sum := md5.Sum(u.data) //nolint:gosec // see above
 	sent, err := within(u.ctx, moveTimeout, func(ctx context.Context) (*s3.UploadPartOutput, error) {
 		return u.bucket.client.UploadPart(ctx, &s3.UploadPartInput{

@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// The bucket is in the path, except for vendors that refuse that, or if the address says so. A
-// refusal of path style says what to do. Method: every host name leads to one server of the test.
+// Path style is used unless the vendor rejects it or the address disables it. The error for a
+// rejected path style includes the fix. Method: resolve every host name to one test server.
 func TestBucket_PathStyle(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.Host, "backups.") {

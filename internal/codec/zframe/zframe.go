@@ -115,7 +115,7 @@ func UnpackTo(w io.Writer, r io.Reader, size uint64) error {
 	return out.finish()
 }
 
-// exactWriter passes left bytes to w and rejects any more.
+// exactWriter passes left bytes to w and rejects further writes.
 type exactly struct {
 	w    io.Writer
 	left uint64

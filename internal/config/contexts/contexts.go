@@ -1,15 +1,14 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package contexts stores the clusters that a person works with, by name: their addresses and the
-// files with the credentials. The command line, the Go client and the packages for Python and
-// TypeScript read the same file.
+// Package contexts stores a user's named clusters, with their addresses and credential files. The
+// command line, the Go client and the Python and TypeScript packages read the same file.
 //
-// A context is a set of the variables that all of them take from the environment:
+// A context supplies values for the environment variables that these clients read. For example,
 //
 //	{"use": "prod", "contexts": {"prod": {"endpoints": "a:7420,b:7420", "token_file": "/home/a/token"}}}
 //
-// stands for HAWSER_ENDPOINTS and HAWSER_TOKEN_FILE. Tokens themselves are never in the file.
+// sets HAWSER_ENDPOINTS and HAWSER_TOKEN_FILE. The file never contains tokens.
 package contexts
 
 import (
@@ -29,25 +28,25 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/atomicfile"
 )
 
-// Variable names the context to use.
+// Variable is the environment variable that selects a context.
 const Variable = "HAWSER_CONTEXT"
 
-// Keys are what a context may say.
+// Keys lists the settings that a context can contain.
 var Keys = []string{"endpoints", "url", "cluster", "namespace", "tls_ca", "tls_client_cert", "tls_client_key", "token_file"}
 
-// File is the content of the file.
+// File is the parsed contexts file.
 type File struct {
-	// Use names the context that is used where nothing else says which cluster is meant.
+	// Use names the default context, which applies if nothing else selects a cluster.
 	Use      string                       `json:"use,omitempty"`
 	Contexts map[string]map[string]string `json:"contexts"`
 }
 
-// maxFile is far more than anybody has clusters.
+// maxFile is the maximum size of the file in bytes.
 const maxFile = 1 << 20
 
 var nameForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// CheckName refuses a name that a context cannot have.
+// CheckName returns an error if name is not a valid context name.
 func CheckName(name string) error {
 	if !nameForm.MatchString(name) {
 		return fmt.Errorf("context %q: must be 1 to 63 letters, digits, dots, dashes and underscores, and begin with a letter or digit", name)
@@ -55,8 +54,8 @@ func CheckName(name string) error {
 	return nil
 }
 
-// Path returns where the file of the person is whose environment this is, "" if that does not
-// tell.
+// Path returns the location of the user's contexts file, or "" if the environment does not
+// determine one.
 func Path(getenv func(string) string) string {
 	dir := getenv("XDG_CONFIG_HOME")
 	if dir == "" && runtime.GOOS == "windows" {
@@ -71,7 +70,7 @@ func Path(getenv func(string) string) string {
 	return filepath.Join(dir, "hawser", "contexts.json")
 }
 
-// Read reads a file. One that is not there is empty.
+// Read reads a contexts file. A missing file counts as empty.
 func Read(path string) (File, error) {
 	f := File{Contexts: map[string]map[string]string{}}
 	if path == "" {
@@ -119,10 +118,10 @@ func (f File) Write(path string) error {
 	return nil
 }
 
-// Environment returns getenv with what a context says. One that is named, by name or by the
-// environment, comes before the variables. The one in use comes after them, and only if
-// neither isPlaced nor a variable says where the cluster is: a token never goes to a cluster
-// that it was not meant for.
+// Environment returns a getenv function that includes a context's settings. A context selected by
+// name or by [Variable] overrides the environment. The default context only fills in unset
+// variables, and only if neither the caller (hasEndpoints) nor the environment specifies a cluster
+// address. This prevents sending a token to the wrong cluster.
 func Environment(getenv func(string) string, name string, isPlaced bool) (func(string) string, error) {
 	if name == "" {
 		name = config.Text(getenv(Variable))
@@ -150,7 +149,7 @@ func Environment(getenv func(string) string, name string, isPlaced bool) (func(s
 			said = context[strings.ToLower(key)]
 		}
 		if isNamed && variable == "HAWSER_TOKEN" && context["token_file"] != "" {
-			return "" // which would win over the file
+			return "" // the variable would override the token file
 		}
 		if own := getenv(variable); config.Text(own) != "" && (!isNamed || said == "") {
 			return own
@@ -159,7 +158,7 @@ func Environment(getenv func(string) string, name string, isPlaced bool) (func(s
 	}, nil
 }
 
-// Names returns the names in their order.
+// Names returns the sorted context names.
 func (f File) Names() []string {
 	names := make([]string, 0, len(f.Contexts))
 	for name := range f.Contexts {

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
-// Claim: a context that is named wins over the environment, and the one in use does not: it
-// counts only where nothing says which cluster is meant.
+// Claim: an explicitly selected context overrides the environment. The default context applies only
+// if nothing else selects a cluster.
 func TestEnvironment_WhoWins(t *testing.T) {
 	home := t.TempDir()
 	env := map[string]string{"XDG_CONFIG_HOME": home}
@@ -64,7 +64,7 @@ func TestEnvironment_WhoWins(t *testing.T) {
 	}
 }
 
-// Claim: the file is its owner's alone, and one that others may write is refused.
+// Claim: the file is private to its owner, and a file writable by others is rejected.
 func TestRead_Permissions(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "hawser", "contexts.json")
 	if f, err := contexts.Read(path); err != nil || len(f.Names()) != 0 {

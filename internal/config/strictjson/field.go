@@ -11,14 +11,14 @@ import (
 	"sync"
 )
 
-// field is a field of a struct as JSON sees it.
+// field describes a struct field for JSON decoding.
 type field struct {
 	name                string
 	typ                 reflect.Type
 	isRequired, isExact bool
 }
 
-// known maps the types that were decoded to their []field.
+// fieldCache maps each decoded reflect.Type to its []field.
 var known sync.Map
 
 // fieldsOf returns the fields of a struct, and nil for any other type.

@@ -1,14 +1,14 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package strictjson decodes JSON that people and their scripts write. It takes a byte order mark,
-// and refuses what encoding/json would silently give another meaning:
+// Package strictjson decodes JSON written by users and their scripts. It accepts a byte order mark,
+// and rejects input that encoding/json would silently misinterpret:
 //
 //   - text that is not UTF-8, and anything after the value;
-//   - a key that comes twice, also in another case if both spellings fill one field;
+//   - duplicate keys, including keys that differ in case but set the same field;
 //   - a missing or null value for a field with the tag required;
-//   - half of a surrogate pair in a field with the tag exact. Names have this tag. Other text
-//     gets U+FFFD instead, because JavaScript programs cut text in the middle of an emoji.
+//   - an unpaired surrogate in a field with the tag exact, which names have. Other strings get
+//     U+FFFD instead, because JavaScript programs often truncate text in the middle of an emoji.
 package strictjson
 
 import (
@@ -24,7 +24,7 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// Unknown says what Decode does with a key for which a struct has no field.
+// Unknown selects how Decode handles a key that matches no struct field.
 type Unknown bool
 
 // The ways to treat an unknown key.
@@ -33,8 +33,8 @@ const (
 	IgnoreUnknown Unknown = true
 )
 
-// Decode fills the value that into points to. It reports whether the text sets anything: an empty
-// text, null, {} and an object of nulls do not. After an error, into may be partly filled.
+// Decode decodes text into the value that into points to. It reports whether text sets anything;
+// empty text, null, {} and an object of nulls do not. After an error, into may be partly filled.
 func Decode(text []byte, into any, unknown Unknown) (isSet bool, err error) {
 	text, err = config.UTF8(text)
 	if err != nil {
@@ -65,7 +65,7 @@ func Decode(text []byte, into any, unknown Unknown) (isSet bool, err error) {
 
 const spaces = " \t\r\n"
 
-// scanner walks JSON that is known to be valid, beside the type that it was decoded into.
+// scanner walks valid JSON together with the type that it was decoded into.
 type scanner struct{ rest []byte }
 
 // peek skips spaces and separators, and returns the next byte.
@@ -122,7 +122,7 @@ func (s *scanner) object(t reflect.Type) (isSet bool, err error) {
 	return isSet, checkRequired(fields, seen)
 }
 
-// quoted takes the next string, with its quotes.
+// quoted consumes and returns the next string, including its quotes.
 func (s *scanner) quoted() []byte {
 	end := 1
 	for ; s.rest[end] != '"'; end++ {
@@ -144,7 +144,7 @@ func unquote(quoted []byte) string {
 	return text
 }
 
-// hasHalfPair reports whether decoding a string gives a U+FFFD that its writer did not write.
+// hasLoneSurrogate reports whether decoding quoted produces a U+FFFD that is not in the input.
 func hasHalfPair(quoted []byte) bool {
 	const replacement = string(utf8.RuneError)
 	decoded := strings.Count(unquote(quoted), replacement)

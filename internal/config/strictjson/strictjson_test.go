@@ -18,7 +18,7 @@ type order struct {
 	Raw    json.RawMessage   `json:"raw"`
 }
 
-var texts = map[string]string{ // with a part of the error, empty for none
+var texts = map[string]string{ // maps input to a substring of the error; empty for success
 	`{"on":false}`:                                  "",
 	"\ufeff {\"on\" : true }\r\n":                   "",
 	"\xff\xfe" + wide(`{"on":true}`):                "",
@@ -49,7 +49,7 @@ var texts = map[string]string{ // with a part of the error, empty for none
 
 func wide(ascii string) string { return strings.Join(strings.Split(ascii, ""), "\x00") + "\x00" }
 
-// Claim: Decode takes what has one meaning, and says what is wrong with the rest.
+// Claim: Decode accepts unambiguous input and returns a descriptive error otherwise.
 func TestDecode(t *testing.T) {
 	for text, want := range texts {
 		_, err := Decode([]byte(text), new(order), RefuseUnknown)

@@ -20,10 +20,10 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// early is how long before now a certificate begins, for clocks that are behind.
+// backdate is subtracted from a certificate's start time, to tolerate slow clocks.
 const early = time.Hour
 
-// Made is a certificate with its key, both in PEM form.
+// Made is a generated certificate and its key, both in PEM form.
 type Made struct {
 	Certificate, Key []byte
 	Ends             time.Time
@@ -35,7 +35,7 @@ type Authority struct {
 	key         crypto.Signer
 }
 
-// NewAuthority makes an authority that is called name, and valid for the time given.
+// NewAuthority creates a self-signed CA certificate with the given name and lifetime.
 func NewAuthority(name string, valid time.Duration) (Made, error) {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
@@ -44,7 +44,7 @@ func NewAuthority(name string, valid time.Duration) (Made, error) {
 	return sign(template, valid, nil)
 }
 
-// OpenAuthority returns the authority whose certificate and key are in two files.
+// OpenAuthority loads a CA from its certificate and key files.
 func OpenAuthority(certFile, keyFile string) (*Authority, error) {
 	pair, err := KeyPair(certFile, keyFile)
 	if err != nil {
@@ -57,8 +57,8 @@ func OpenAuthority(certFile, keyFile string) (*Authority, error) {
 	return &Authority{pair.Leaf, key}, nil
 }
 
-// Node makes the certificate of the node with a name, for the host names and IP addresses by
-// which clients reach it. This machine's own, localhost and so on, are always among them.
+// Node issues a certificate for the named node that is valid for the given host names and IP
+// addresses. It always includes localhost and the loopback addresses.
 func (a *Authority) Node(name string, hosts []string, valid time.Duration) (Made, error) {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, URIs: []*url.URL{{Scheme: "hawser", Opaque: "node/" + name}},
@@ -75,7 +75,7 @@ func (a *Authority) Node(name string, hosts []string, valid time.Duration) (Made
 	return sign(template, valid, a)
 }
 
-// Client makes the certificate by which a client proves that it is name.
+// Client issues a client certificate for the identity name.
 func (a *Authority) Client(name string, valid time.Duration) (Made, error) {
 	if err := auth.CheckIdentity(name); err != nil {
 		return Made{}, err
@@ -94,7 +94,8 @@ func (a *Authority) Client(name string, valid time.Duration) (Made, error) {
 	return made, nil
 }
 
-// sign makes a key and a certificate of template for it. by is nil for one that signs itself.
+// sign generates a key and a certificate from template, signed by the authority by, or self-signed
+// if by is nil.
 func sign(template *x509.Certificate, valid time.Duration, by *Authority) (Made, error) {
 	now := time.Now()
 	template.NotBefore, template.NotAfter = now.Add(-early), now.Add(valid)

@@ -3,16 +3,16 @@
 
 // Package tlsutil reads and creates TLS certificates and keys.
 //
-// It reads certificates and keys from files as people save them: with a byte
-// order mark, in UTF-16, on one line, with other text around them, in any order, with the key
-// beside the certificate, or in binary form. For a file that holds something else, errors say what that is.
+// It accepts files in the forms that users save: with a byte order mark, in UTF-16, on one line,
+// surrounded by other text, in any order, with the key and certificate together, or as binary
+// certificates. If a file contains something else, the error names it.
 //
-// An [Authority] makes certificates for people who have no certificate authority. It creates an
-// authority, which then signs a certificate for each node and each client.
+// An [Authority] is a minimal certificate authority for users who have none. It signs a certificate
+// for each node and each client.
 //
-// All keys are ECDSA on P-256, which every client takes. A certificate says in its first URI what
-// it is for: hawser:node/NAME or hawser:client/NAME. A node's certificate works as a server and as
-// a client certificate. A client's certificate works only as a client certificate.
+// All generated keys are ECDSA on P-256, which every client supports. A certificate's first URI
+// gives its purpose: hawser:node/NAME or hawser:client/NAME. A node certificate works for both
+// servers and clients, and a client certificate only for clients.
 //
-// Nothing here writes a file or remembers what was made.
+// The package writes no files and keeps no record of issued certificates.
 package tlsutil

@@ -13,16 +13,15 @@ import (
 	"slices"
 )
 
-// KeyPair returns the certificate and the key of two files, which may be one and the same or
-// change places. The certificate that belongs to the key comes first, then those that have
-// signed it. Errors name the file and what is wrong with it.
+// KeyPair loads a certificate and its key. The two files may be the same or swapped. The chain
+// starts with the key's certificate, followed by its issuers. Errors name the file and the problem.
 func KeyPair(certFile, keyFile string) (*tls.Certificate, error) {
 	a, certErr := open(certFile)
 	b, keyErr := open(keyFile)
 	if err := errors.Join(certErr, keyErr); err != nil {
 		return nil, err
 	}
-	if len(a.certificates) == 0 && len(b.keys) == 0 { // else one of them is what it should be
+	if len(a.certificates) == 0 && len(b.keys) == 0 { // the files are swapped
 		a, b = b, a
 	}
 	if err := errors.Join(a.checkCertificates(), b.checkKeys()); err != nil {
@@ -42,8 +41,7 @@ func KeyPair(certFile, keyFile string) (*tls.Certificate, error) {
 	return nil, fmt.Errorf("the key in %s belongs to no certificate in %s: %w", b.path, a.path, last)
 }
 
-// chain returns leaf, the certificates that have signed it, each behind the one that it has
-// signed, and then the others.
+// chain returns leaf, then its issuers in order, then the remaining certificates.
 func chain(leaf *x509.Certificate, blocks []*pem.Block) [][]byte {
 	ordered := [][]byte{leaf.Raw}
 	var others []*x509.Certificate
@@ -67,8 +65,8 @@ func chain(leaf *x509.Certificate, blocks []*pem.Block) [][]byte {
 	return ordered
 }
 
-// Pool returns the certificates of a file. It leaves out those that cannot be parsed, if
-// others can.
+// Pool returns the certificates in a file as a pool. It skips unparsable certificates if at least
+// one is valid.
 func Pool(path string) (*x509.CertPool, error) {
 	certificates, err := Certificates(path)
 	if err != nil {
@@ -81,7 +79,7 @@ func Pool(path string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// Certificates is [Pool] as a list in the order of the file, which has at least one.
+// Certificates is like [Pool] but returns a non-empty slice in file order.
 func Certificates(path string) ([]*x509.Certificate, error) {
 	f, err := open(path)
 	if err != nil {

@@ -17,10 +17,10 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// maxFile is far more than all authorities of a system need.
+// maxFile is the maximum file size, far above that of a system CA bundle.
 const maxFile = 16 << 20
 
-// file is a file's content by kind.
+// file holds the PEM blocks of a file, grouped by kind.
 type file struct {
 	path         string
 	certificates []*pem.Block
@@ -75,8 +75,8 @@ func parse(path string, text []byte) *file {
 // boundary is the first or last line of a block, with the space around it.
 var boundary = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
 
-// plain returns text with each boundary on a line of its own. Variables of the environment
-// and JSON often bring a file with \n for the ends of its lines, or with spaces.
+// normalizePEM puts each PEM boundary on its own line. Files passed through environment variables
+// or JSON often have a literal \n or a space in place of each line break.
 func plain(text []byte) []byte {
 	text = config.PlainText(text)
 	for _, end := range []string{`\r`, `\n`} {
@@ -85,7 +85,7 @@ func plain(text []byte) []byte {
 	return boundary.ReplaceAll(text, []byte("\n$1\n"))
 }
 
-// checkCertificates returns an error that says what f holds if that is no certificate.
+// checkCertificates returns an error that describes f's contents if f has no certificate.
 func (f *file) checkCertificates() error {
 	switch {
 	case len(f.certificates) > 0:
@@ -98,7 +98,7 @@ func (f *file) checkCertificates() error {
 	return f.unknown("certificate", "openssl pkcs12 -nodes -in FILE")
 }
 
-// checkKeys returns an error that says what f holds if that is no key that can be used.
+// checkKeys returns an error that describes f's contents if f has no usable key.
 func (f *file) checkKeys() error {
 	for _, key := range f.keys {
 		if key.Type == "ENCRYPTED PRIVATE KEY" || key.Headers["DEK-Info"] != "" {

@@ -94,8 +94,8 @@ var saved = map[string]func(string) string{
 	},
 }
 
-// Claim: however the files were saved, the certificate of the key comes first and its signers
-// follow in order, and the same file gives the authorities.
+// Claim: for every file format, the key's certificate comes first and its issuers follow in order.
+// The same file also loads as a CA pool.
 func TestKeyPair_HoweverSaved(t *testing.T) {
 	root := issue(t, "root", nil)
 	middle := issue(t, "middle", root)

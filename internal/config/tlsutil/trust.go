@@ -9,13 +9,13 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// Trust returns what a client needs to trust the certificates in a file, or those of the
-// system for "system". It is nil, which stands for plain text, for no file. The file may be
-// one of the home directory, as [config.InHome] has it.
+// Trust returns a client TLS configuration that trusts the certificates in file, or the system
+// roots if file is "system". It returns nil, meaning no TLS, if file is empty. The path is expanded
+// by [config.InHome].
 func Trust(file string) (*tls.Config, error) {
 	switch file {
 	case "":
-		return nil, nil //nolint:nilnil // no TLS is an answer
+		return nil, nil //nolint:nilnil // nil means no TLS
 	case "system":
 		return &tls.Config{MinVersion: tls.VersionTLS12}, nil
 	}

@@ -16,27 +16,29 @@ import (
 const (
 	// forever is longer than any request.
 	forever = 100 * 365 * 24 * time.Hour
-	// strangerBody is the longest body that is read from a caller who will be refused.
+	// maxUnauthenticatedBody is the size of the largest body buffered for an unauthenticated
+	// caller.
 	strangerBody = 64 << 10
 )
 
-// Caller is who sends a request.
+// Caller identifies the sender of a request.
 type Caller struct {
 	// Identity is empty while access control is off.
 	Identity string
 	IsAdmin  bool
-	// Refusal says why the caller is a stranger. It is nil for a caller who has proved an identity, or needs none.
+	// Refusal is the authentication error. It is nil if the caller is authenticated or needs no
+	// identity.
 	Refusal error
 }
 
 type callerKey struct{}
 
-// WithCaller returns a context that tells [Enter] who calls.
+// WithCaller returns a context that carries c for [Enter].
 func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
-// CallerOf returns what [WithCaller] was given, or the zero Caller.
+// CallerOf returns the Caller set by [WithCaller], or the zero Caller.
 func CallerOf(ctx context.Context) Caller {
 	c, _ := ctx.Value(callerKey{}).(Caller)
 	return c
@@ -52,12 +54,12 @@ var (
 	}
 )
 
-// Enter gives a request a place until leave is called. A stream is a request that waits for
-// something to happen. The error matches hawser.ErrOverloaded if the caller has used its share.
+// Enter acquires a slot for a request until leave is called. isStream marks a long-running request
+// that waits for events. The error matches hawser.ErrOverloaded if the caller has used its share.
 //
-// A stranger gets no place, and Enter reads its body first, so that it holds nothing while it sends
-// slowly. If that body is long, the error is the caller's Refusal.
-// A request that did not come through a [Room] always enters.
+// An unauthenticated caller gets no slot. Enter buffers its body first, so that a slow sender holds
+// no resources, and returns the caller's Refusal if the body is too large. A request that did not
+// arrive through a [Room] is always admitted.
 func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(), err error) {
 	c, ok := r.Context().Value(connKey{}).(*conn)
 	who := CallerOf(r.Context())
@@ -67,7 +69,7 @@ func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(),
 	case who.Refusal != nil:
 		body, err := io.ReadAll(io.LimitReader(r.Body, strangerBody+1))
 		if err != nil || len(body) > strangerBody {
-			_, _ = io.Copy(io.Discard, r.Body) // many clients read no answer before they have sent all
+			_, _ = io.Copy(io.Discard, r.Body) // many clients read the response only after sending the whole body
 			return nil, who.Refusal
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
@@ -83,7 +85,8 @@ func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(),
 	return func() { release(); c.keep(grace) }, nil
 }
 
-// take takes what a request needs. It waits a moment for a place, because most requests are short.
+// acquire takes the slots that a request needs. It waits briefly for a free slot, because most
+// requests are short.
 func (r *Room) take(who Caller, isStream bool) (release func(), err error) {
 	if isStream && !r.streams.Take(who.Identity, 1) {
 		return nil, errStreams

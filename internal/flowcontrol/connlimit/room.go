@@ -1,17 +1,18 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package connlimit bounds the connections of the HTTP port, so that no caller can block the others.
+// Package connlimit limits the connections of the HTTP port, so that no caller can block the
+// others.
 //
-// A connection is safe while it carries a request that has a place ([Enter]) or a probe
-// ([Probe]). Every other connection is closed when a new one needs its room: an idle one, a
-// silent one, and one whose caller has not proved who it is.
+// A connection is safe from eviction while it carries a request that holds a slot ([Enter]) or a
+// probe ([Probe]). Any other connection, whether idle, silent or unauthenticated, may be closed to
+// admit a new one.
 //
-// Up to 32 connections have no places. Probes and administrators get in through that
-// reserve. Streams leave up to 64 places to short requests, and package flowcontrol divides streams and
-// places among identities.
+// Up to 32 connections are reserved and have no slots, so that probes and administrators can always
+// connect. Streams leave up to 64 slots for short requests, and package flowcontrol divides streams
+// and slots among identities.
 //
-// The package starts no goroutine.
+// The package starts no goroutines.
 package connlimit
 
 import (
@@ -26,21 +27,21 @@ import (
 )
 
 const (
-	// grace is how long a connection stays although it is not safe: its request may be on the way,
-	// or the end of its answer.
+	// grace protects a connection that has no active request, because a request or the end of a
+	// response may be in transit.
 	grace = 250 * time.Millisecond
-	// probeTime is how long a probe keeps its connection safe.
+	// probeTime is the maximum time for which a probe protects its connection.
 	probeTime = 2 * time.Second
-	// lookEvery is how often a waiting connection or request looks for room.
+	// pollInterval is the interval at which a waiting connection or request checks for capacity.
 	lookEvery = 2 * time.Millisecond
 )
 
-// Room is a listener with a bounded number of connections. Make one with [New].
+// Room is a listener with a limited number of connections. Create one with [New].
 type Room struct {
 	net.Listener
 	most            int
 	places, streams *flowcontrol.Places
-	// isCrowded says that a new connection waits for room.
+	// isCrowded is set while a new connection waits for capacity.
 	isCrowded, isClosed atomic.Bool
 	began               time.Time
 
@@ -48,7 +49,7 @@ type Room struct {
 	open map[*conn]struct{} // guarded by mu
 }
 
-// New returns l with at most so many connections, and one more that waits for room.
+// New wraps l to allow at most limit open connections, plus one that is waiting.
 func New(l net.Listener, most int) *Room {
 	most = max(most, 3)
 	places := most - eighth(most, 32)
@@ -58,14 +59,15 @@ func New(l net.Listener, most int) *Room {
 	}
 }
 
-// eighth returns an eighth of n, from 1 to most.
+// eighth returns n/8, clamped to the range 1 to limit.
 func eighth(n, most int) int { return min(max(n/8, 1), most) }
 
-// conn is a connection of a Room. Its remote address leads back to it, through whatever wraps it.
+// conn is a connection of a [Room]. Its remote address points back to it, so that it can be found
+// through any wrapper.
 type conn struct {
 	net.Conn
 	room *Room
-	// safeUntil is a time.Duration since the room began.
+	// safeUntil is a time.Duration relative to the listener's creation.
 	safeUntil atomic.Int64
 }
 
@@ -85,10 +87,10 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// keep keeps the connection safe for d from now.
+// keep protects the connection from eviction for d from now.
 func (c *conn) keep(d time.Duration) { c.safeUntil.Store(int64(time.Since(c.room.began) + d)) }
 
-// Accept implements net.Listener. If the room is full, Accept waits until it can close a connection.
+// Accept implements net.Listener. At the limit, it waits until it can evict a connection.
 func (r *Room) Accept() (net.Conn, error) {
 	raw, err := r.Listener.Accept()
 	if err != nil {
@@ -113,7 +115,8 @@ func (r *Room) Close() error {
 	return r.Listener.Close()
 }
 
-// add reports whether c got room. If necessary, add closes the connection that has been unsafe longest.
+// add registers c and reports whether there was capacity. At the limit, it evicts the connection
+// that has been unprotected longest.
 func (r *Room) add(c *conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -129,7 +132,7 @@ func (r *Room) add(c *conn) bool {
 			return false
 		}
 		delete(r.open, idlest)
-		_ = idlest.Conn.Close() // does not wait; the server learns of it when it reads or writes
+		_ = idlest.Conn.Close() // does not block; the server notices at its next read or write
 	}
 	c.keep(grace)
 	r.open[c] = struct{}{}
@@ -138,7 +141,7 @@ func (r *Room) add(c *conn) bool {
 
 type connKey struct{}
 
-// WithConn is a ConnContext of http.Server, by which requests find their connection.
+// WithConn is an http.Server ConnContext function that lets requests find their connection.
 func WithConn(ctx context.Context, c net.Conn) context.Context {
 	if a, ok := c.RemoteAddr().(addr); ok {
 		return context.WithValue(ctx, connKey{}, a.conn)
@@ -146,8 +149,9 @@ func WithConn(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// Begin must come first for every request. While others wait for room, it has the answer close the
-// connection: the caller then connects again, and does not meet a connection that was cut.
+// Begin must be called first for every request. While other connections are waiting, it sets
+// "Connection: close" on the response, so that the client reconnects instead of reusing an evicted
+// connection.
 func Begin(w http.ResponseWriter, r *http.Request) {
 	if c, ok := r.Context().Value(connKey{}).(*conn); ok {
 		if c.keep(grace); c.room.isCrowded.Load() {
@@ -156,7 +160,8 @@ func Begin(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Probe keeps the connection of a probe or scrape safe until leave is called, but for two seconds at most.
+// Probe protects the connection of a probe or scrape until leave is called, for at most two
+// seconds.
 func Probe(r *http.Request) (leave func()) {
 	c, ok := r.Context().Value(connKey{}).(*conn)
 	if !ok {

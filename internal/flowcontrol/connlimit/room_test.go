@@ -15,9 +15,9 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-const most = 16 // 14 places, 13 of them for streams
+const most = 16 // 14 slots, 13 of them for streams
 
-// serve serves paths of the form /identity/kind. The kinds stream and slow answer and then stay.
+// serve serves paths of the form /identity/kind. The kinds stream and slow respond and then block.
 func serve(t *testing.T) (address string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -51,8 +51,9 @@ func serve(t *testing.T) (address string) {
 	return l.Addr().String()
 }
 
-// get sends a request on a connection of its own, which stays open, and returns the answer. It repeats a
-// request whose connection was cut, as clients do: a starved machine may need longer than the grace.
+// get sends a request on a new connection, which stays open, and returns the response. Like a real
+// client, it retries if the connection is closed, because a busy machine can exceed the grace
+// period.
 func get(t *testing.T, address, path string) *http.Response {
 	t.Helper()
 	c := &http.Client{Transport: &http.Transport{ResponseHeaderTimeout: 30 * time.Second}}
@@ -74,7 +75,8 @@ func enters(t *testing.T, address, path string) bool {
 	return get(t, address, path).StatusCode == http.StatusOK //nolint:bodyclose // at the end of the test
 }
 
-// Claim: connections without a place give way to new ones, whatever they have sent. A stream keeps its connection.
+// Claim: connections without a slot are evicted for new ones, whatever they have sent. A stream
+// keeps its connection.
 func TestRoom_UnsafeConnectionsGiveWay(t *testing.T) {
 	for name, sent := range map[string]string{
 		"silent":            "",
@@ -111,8 +113,8 @@ func TestRoom_UnsafeConnectionsGiveWay(t *testing.T) {
 	}
 }
 
-// Claim: one identity cannot take all streams, streams leave room for short requests, and probes and
-// administrators get in when all places are taken.
+// Claim: one identity cannot take all streams, streams leave slots for short requests, and probes
+// and administrators are admitted when all slots are taken.
 func TestRoom_SharesAndReserve(t *testing.T) {
 	address, streams := serve(t), 0
 	for enters(t, address, "/a/stream") {

@@ -1,9 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package evaluator says what the results of checks, and a counter of steps, come to. It
-// has no clock and no goroutine: times are passed in, so that an instance can judge
-// itself and a leader can judge instances by the same rules.
+// Package evaluator derives a health state from check results and a step counter. It has no clock
+// or goroutine. Callers pass in the time, so an instance and the leader can apply the same rules.
 package evaluator
 
 import (
@@ -14,29 +13,29 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// maxResults is how many results a judge keeps, the newest.
+// maxResults is the maximum number of results that are kept.
 const maxResults = 100
 
-// Limits say what is a failure. Zero values are the defaults that are named.
+// Limits holds the failure thresholds. Zero values select the defaults.
 type Limits struct {
-	// Failures in a row fail a check; 3. As many good results in a row end that, whatever
-	// came before.
+	// Failures is the number of consecutive failures that makes a check unhealthy. The same number
+	// of consecutive successes ends the outage. The default is 3.
 	Failures int
-	// Rate is the part of the results within Window that fails a check if they are
-	// MinSample or more, those up to the end of the last outage left out; 0.5 within 5
-	// minutes.
+	// Rate is the fraction of failures within Window that makes a check unhealthy, given at least
+	// MinSample results. Results from before the end of the last outage are excluded. The defaults
+	// are 0.5 and 5 minutes.
 	Rate   float64
 	Window time.Duration
-	// MinSample is how many results there must be within Window for a rate and a trend;
-	// 10: if all of those are good, 0.72 of many would be at least, with 95 % confidence.
+	// MinSample is the number of results within Window needed for a rate and a trend. The default
+	// is 10, for which all successes imply a success rate of at least 0.72 with 95% confidence.
 	MinSample int
-	// ResponseTime is how long a check may take: one that takes longer has failed; 5 s.
+	// ResponseTime is the duration above which a check counts as failed. The default is 5 s.
 	ResponseTime time.Duration
-	// Progress is how long the counter of steps may stand still; 0 is for ever.
+	// Progress is the maximum time without a change of the step counter. Zero means no limit.
 	Progress time.Duration
 }
 
-// withDefaults returns the limits with their defaults, or what is wrong with them.
+// withDefaults fills in the defaults and validates the limits.
 func (l Limits) withDefaults() (Limits, error) {
 	l.Failures = cmp.Or(l.Failures, 3)
 	l.Rate = cmp.Or(l.Rate, 0.5)
@@ -58,58 +57,58 @@ func (l Limits) withDefaults() (Limits, error) {
 	return l, nil
 }
 
-// Result is what came of one run of a check.
+// Result is the outcome of one run of a check.
 type Result struct {
-	// At is when it ended, and Took how long it took.
+	// At is when the check finished, and Took is its duration.
 	At   time.Time     `json:"at"`
 	Took time.Duration `json:"took_ns"`
-	// Problem is what was wrong, "" for nothing.
+	// Problem describes the failure. It is empty on success.
 	Problem string `json:"problem,omitempty"`
 }
 
-// Verdict is what results and steps come to at one time.
+// Verdict is the evaluation of results and steps at one point in time.
 type Verdict struct {
-	// Failing: it is not well, for Reasons, one for each limit that is exceeded.
+	// Failing is set if any limit is exceeded. Reasons has one entry for each such limit.
 	Failing bool     `json:"failing"`
 	Reasons []string `json:"reasons,omitempty"`
-	// Failures are those in a row, up to now.
+	// Failures is the current number of consecutive failures.
 	Failures int `json:"failures"`
-	// Idle is for how long there was no step, declared waits left out; 0 before the
-	// first, and without a limit.
+	// Idle is the time since the last step, excluding declared waits. It is 0 before the first
+	// step, or if there is no Progress limit.
 	Idle  time.Duration      `json:"idle_ns,omitempty"`
 	Trend hawser.HealthTrend `json:"trend"`
 	// Last is the newest result, nil if there is none.
 	Last *Result `json:"last,omitempty"`
 }
 
-// Judge holds results and steps up to limits. It reads no clock. Times may be passed in
-// out of order by a little: what is newest is what was noted last. It is not safe for
-// concurrent use. Make one with [New].
+// Judge evaluates results and steps against limits. It never reads the clock. Times may be slightly
+// out of order; the result recorded last counts as the newest. It is not safe for concurrent use.
+// Create one with [New].
 type Judge struct {
 	limits Limits
-	// base is the time of the first result: the others are kept by how long after it
-	// they came, which is half the size.
+	// base is the time of the first result. Results store an offset from it, which halves their
+	// size.
 	base     time.Time
 	results  []kept // a ring once it is full; the oldest is at next
 	next     int
 	keep     int
-	text     int // bytes of the problems that are kept
+	text     int // total bytes of stored problem texts
 	progress progress
 }
 
-// kept is a result as it is kept.
+// storedResult is the compact form of a Result.
 type kept struct {
 	after, took time.Duration
 	problem     string
 }
 
-// keptSize is what a result takes, in bytes, without its text.
+// storedResultSize is the size of a storedResult in bytes, excluding its text.
 const keptSize = 32
 
-// Size is about what the results take, in bytes.
+// Size returns the approximate memory use of the results in bytes.
 func (j *Judge) Size() int { return cap(j.results)*keptSize + j.text }
 
-// New returns a judge that knows nothing yet. Errors match hawser.ErrInvalid.
+// New returns an evaluator with no results. Errors match hawser.ErrInvalid.
 func New(limits Limits) (*Judge, error) {
 	limits, err := limits.withDefaults()
 	if err != nil {
@@ -118,8 +117,8 @@ func New(limits Limits) (*Judge, error) {
 	return &Judge{limits: limits, keep: maxResults}, nil
 }
 
-// Keep has no more than the newest n results kept from now on, at least as many as a
-// sample needs and at most 100.
+// Keep sets the number of results to keep. n is raised to at least MinSample and Failures, and
+// capped at 100.
 func (j *Judge) Keep(n int) {
 	n = min(max(n, j.limits.MinSample, j.limits.Failures), maxResults)
 	if n == j.keep {
@@ -136,11 +135,11 @@ func (j *Judge) Keep(n int) {
 	j.keep, j.results, j.next = n, ordered, 0
 }
 
-// at returns a result that is kept, the oldest first.
+// at returns the i-th oldest stored result.
 func (j *Judge) at(i int) *kept { return &j.results[(j.next+i)%len(j.results)] }
 
-// Note notes a result. If it took too long, that is a problem of it. The newest 100
-// are kept.
+// Note records a result. A result slower than ResponseTime counts as a failure. At most the newest
+// 100 are kept.
 func (j *Judge) Note(r Result) {
 	if r.Problem == "" && r.Took > j.limits.ResponseTime {
 		r.Problem = fmt.Sprintf("took %v, more than %v", r.Took.Round(time.Millisecond), j.limits.ResponseTime)
@@ -172,7 +171,7 @@ func (j *Judge) result(k *kept) Result {
 	return Result{At: j.base.Add(k.after), Took: k.took, Problem: k.problem}
 }
 
-// Passed reports whether one of the results that are kept is good.
+// Passed reports whether any stored result is a success.
 func (j *Judge) Passed() bool {
 	for i := range j.results {
 		if j.results[i].problem == "" {
@@ -182,21 +181,21 @@ func (j *Judge) Passed() bool {
 	return false
 }
 
-// Expect sets how long the counter of steps may stand still; 0 is for ever.
+// Expect sets the Progress limit. Zero means no limit.
 func (j *Judge) Expect(progress time.Duration) { j.limits.Progress = max(progress, 0) }
 
-// Step notes the counter of steps. Progress is watched from the first call on, and
-// shown by any change of the counter.
+// Step records the step counter. The first call starts progress monitoring, and any change of the
+// counter counts as progress.
 func (j *Judge) Step(at time.Time, counter uint64) { j.progress.step(at, counter) }
 
-// Wait notes that no step is to be expected until Resume is called as often as Wait:
-// for a message, for example. The limit does not run meanwhile, however long that is.
+// Wait suspends the Progress limit, for example while the agent waits for a message. The limit
+// resumes once Resume has been called as often as Wait.
 func (j *Judge) Wait(at time.Time) { j.progress.wait(at) }
 
 // Resume ends a Wait.
 func (j *Judge) Resume(at time.Time) { j.progress.resume(at) }
 
-// Verdict judges what was noted, as of now.
+// Verdict evaluates the recorded results and steps as of now.
 func (j *Judge) Verdict(now time.Time) Verdict {
 	b := j.weigh(now)
 	v := Verdict{Failures: b.inARow, Trend: b.trend(j.limits.MinSample), Idle: b.idle}
@@ -221,8 +220,8 @@ func (v *Verdict) because(format string, args ...any) {
 	v.Reasons = append(v.Reasons, fmt.Sprintf(format, args...))
 }
 
-// State is that of the [Verdict], without its texts: unhealthy if it fails, else as the
-// trend is.
+// State returns the state of the [Verdict] without building its texts: unhealthy if it is failing,
+// and otherwise the trend's state.
 func (j *Judge) State(now time.Time) hawser.HealthState {
 	b := j.weigh(now)
 	if b.streak || b.rate || b.stalled {
@@ -231,10 +230,10 @@ func (j *Judge) State(now time.Time) hawser.HealthState {
 	return b.state(j.limits.MinSample)
 }
 
-// balance is what there is to judge, and which limits are exceeded.
+// summary holds the counts for an evaluation and the limits that are exceeded.
 type balance struct {
 	good, sample, inARow int
-	// isBack: an outage has ended, and the sample is what came after it.
+	// recovered is set if an outage has ended and the sample covers only later results.
 	isBack                bool
 	idle                  time.Duration
 	streak, rate, stalled bool
@@ -251,14 +250,14 @@ func (j *Judge) weigh(now time.Time) balance {
 	return b
 }
 
-// count counts the results within the window, those of them that are good, and the failures
-// since the last good one. As many failures in a row as fail a check are an outage. As many
-// good results in a row end it, and what came before them does not count any more: an outage
-// that is over would else be a failure rate for as long as it has lasted.
+// count counts the results in the window, the successes among them, and the current consecutive
+// failures. Limits.Failures consecutive failures start an outage, and the same number of
+// consecutive successes ends it. Results before those successes are then ignored, or a past outage
+// would keep the failure rate high for as long as it had lasted.
 func (j *Judge) count(now time.Time) (b balance) {
 	from := now.Sub(j.base) - j.limits.Window
 	isOut := false
-	well, recent := 0, 0 // good results in a row, and those of them within the window
+	well, recent := 0, 0 // consecutive successes, and those among them in the window
 	for _, part := range [2][]kept{j.results[j.next:], j.results[:j.next]} {
 		for i := range part {
 			isGood, counts := part[i].problem == "", part[i].after > from

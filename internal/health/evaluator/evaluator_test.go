@@ -19,8 +19,8 @@ var epoch = time.Unix(1_700_000_000, 0)
 // at is some time after the epoch.
 func at(d time.Duration) time.Time { return epoch.Add(d) }
 
-// noted returns a judge of results, one a second: "." is good, "x" is not, "s" is slow,
-// "l" takes just as long as it may. The first one comes at the epoch.
+// noted returns an evaluator with one result per second, starting at the epoch: "." is a success,
+// "x" a failure, "s" too slow, and "l" exactly at the limit.
 func noted(t *testing.T, limits Limits, results string) *Judge {
 	t.Helper()
 	j, err := New(limits)
@@ -42,15 +42,15 @@ func noted(t *testing.T, limits Limits, results string) *Judge {
 	return j
 }
 
-// Claim: a check fails by three failures in a row, or by half of at least ten results
-// within the window; what takes more than 5 s is a failure. Each says why.
+// Claim: a check fails after three consecutive failures, or if half of at least ten results in the
+// window failed. A result slower than 5 s is a failure. Each case gives a reason.
 func TestJudge_Results(t *testing.T) {
 	for name, c := range map[string]struct {
 		limits  Limits
 		results string
-		now     time.Duration // 0: when the last one came
+		now     time.Duration // 0 means the time of the last result
 		inARow  int
-		reasons []string // what each begins with
+		reasons []string // expected prefixes
 	}{
 		"nothing":                        {results: ""},
 		"all is well":                    {results: "...................."},
@@ -110,9 +110,8 @@ func TestJudge_KeepsAHundred(t *testing.T) {
 	}
 }
 
-// Claim: what does not move its counter within the limit is stalled; any change of the
-// counter is progress; declared waits do not count, however long they are, overlap,
-// and begin or end out of turn.
+// Claim: a counter that does not change within the limit is stalled, and any change is progress.
+// Declared waits are excluded, even if they are long, overlapping or out of order.
 func TestJudge_Progress(t *testing.T) {
 	s := time.Second
 	for name, c := range map[string]struct {
@@ -172,8 +171,8 @@ func TestJudge_Progress(t *testing.T) {
 	}
 }
 
-// Claim: the trend is healthy from 0.95 on, degrading from 0.7 on, and not known of
-// less than ten.
+// Claim: the trend is healthy from 0.95, degrading from 0.7, and unknown with fewer than ten
+// results.
 func TestTrend(t *testing.T) {
 	for _, c := range []struct {
 		good, sample int
@@ -227,8 +226,8 @@ func TestWilson(t *testing.T) {
 	}
 }
 
-// Claim: the confidence means something: whatever the true share is from one half on, the lower end lies
-// at or below it in at least 95 % of all samples of 10, 30 and 100 results. Method: the binomial distribution itself.
+// Claim: for any true rate of at least 0.5, the lower bound is at or below it in at least 95% of
+// samples of size 10, 30 and 100. Method: sum the binomial distribution.
 func TestWilson_Confidence(t *testing.T) {
 	for _, n := range []int{10, 30, 100} {
 		lowest := 1.0
@@ -265,8 +264,8 @@ func TestNew_Refuses(t *testing.T) {
 	}
 }
 
-// Claim: a judge that is told to keep fewer results keeps the newest, in order, never
-// fewer than a sample takes, and can be told to keep more again.
+// Claim: Keep retains the newest results in order, never fewer than a sample needs, and the limit
+// can be raised again.
 func TestJudge_Keep(t *testing.T) {
 	j := noted(t, Limits{Window: time.Hour}, strings.Repeat(".", 130))
 	for _, c := range []struct{ keep, more, first, len int }{
@@ -295,9 +294,8 @@ func TestJudge_Keep(t *testing.T) {
 	}
 }
 
-// Claim: an outage of any length is over as soon as it was noticed, after three results;
-// what it was like before that does not count any more, and what follows is judged from
-// the first result on.
+// Claim: an outage of any length ends after three successes. Earlier results are then ignored, and
+// later ones are evaluated immediately.
 func TestJudge_Recovers(t *testing.T) {
 	for results, want := range map[string]hawser.HealthState{
 		"xxx":                                    hawser.HealthUnhealthy,

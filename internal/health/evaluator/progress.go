@@ -5,13 +5,13 @@ package evaluator
 
 import "time"
 
-// progress says for how long a counter has stood still, waits left out.
+// progress measures the time since a counter last changed, excluding waits.
 type progress struct {
 	watched bool
 	counter uint64
-	// since is when the counter changed last, moved on by what was waited since.
+	// since is the time of the last change, advanced by the duration of later waits.
 	since time.Time
-	// waits are those under way, the first of which began at waiting.
+	// waits counts the active waits, and waiting is when the first of them began.
 	waits   int
 	waiting time.Time
 }
@@ -22,7 +22,7 @@ func (p *progress) step(at time.Time, counter uint64) {
 	}
 	p.watched, p.counter, p.since = true, counter, at
 	if p.waits > 0 {
-		p.waiting = at // what was waited before is no part of what follows
+		p.waiting = at // time waited before this step no longer counts
 	}
 }
 
@@ -41,7 +41,7 @@ func (p *progress) resume(at time.Time) {
 	}
 }
 
-// idle is never negative.
+// idle returns the time without progress. It is never negative.
 func (p *progress) idle(now time.Time) time.Duration {
 	if !p.watched {
 		return 0

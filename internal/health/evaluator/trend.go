@@ -9,13 +9,13 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// What part of the results is good of what is healthy, and of what is degrading.
+// Minimum success rates for the healthy and degrading states.
 const (
 	healthyShare   = 0.95
 	degradingShare = 0.7
 )
 
-// trend says what the results come to.
+// trend returns the health trend of the results.
 func (b *balance) trend(minSample int) hawser.HealthTrend {
 	t := hawser.HealthTrend{State: b.state(minSample), Sample: b.sample, AtLeast: wilson(b.good, b.sample)}
 	if b.sample > 0 {
@@ -24,8 +24,8 @@ func (b *balance) trend(minSample int) hawser.HealthTrend {
 	return t
 }
 
-// state is that of the share of good results. After an outage few results will do: they are
-// as many as it took to notice that.
+// state maps the success rate to a health state. After an outage, a sample smaller than minSample
+// is enough, as it was to detect the outage.
 func (b *balance) state(minSample int) hawser.HealthState {
 	share := float64(b.good) / float64(max(b.sample, 1))
 	switch {
@@ -39,14 +39,13 @@ func (b *balance) state(minSample int) hawser.HealthState {
 	return hawser.HealthUnhealthy
 }
 
-// z is the 97.5 % quantile of the normal distribution, for 95 % between both ends.
+// z is the 97.5% quantile of the normal distribution, for a two-sided 95% interval.
 const z = 1.959963984540054
 
-// wilson returns the lower end of the score interval of E. B. Wilson, "Probable
-// Inference, the Law of Succession, and Statistical Inference", Journal of the American
-// Statistical Association 22 (1927), with 95 % between both ends. Unlike the plain
-// interval around the share, it says something of few results, and of results that are
-// all good.
+// wilson returns the lower bound of the 95% Wilson score interval (E. B. Wilson, "Probable
+// Inference, the Law of Succession, and Statistical Inference", Journal of the American Statistical
+// Association 22, 1927). Unlike the normal approximation, it is meaningful for small samples and
+// for samples without failures.
 func wilson(good, sample int) float64 {
 	if sample == 0 {
 		return 0

@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package iforest is the isolation forest (Liu, Ting and Zhou, "Isolation Forest", ICDM 2008) by
-// which client/anomaly and the leader judge vectors of metrics. It has no clock and no goroutine.
-// The same seed and vectors give the same forest, on machines of one kind.
+// Package iforest implements the isolation forest (Liu, Ting and Zhou, "Isolation Forest", ICDM
+// 2008) that client/anomaly and the leader use to detect anomalous metric vectors. It has no clock
+// or goroutine. The same seed and vectors give the same forest on machines of the same
+// architecture.
 package iforest

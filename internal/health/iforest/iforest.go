@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// MaxSubsample is the most vectors of a tree.
+	// MaxSubsample is the maximum number of vectors per tree.
 	MaxSubsample = 1024
-	// maxCauses is how many metrics are named for one anomaly.
+	// maxCauses is the maximum number of metrics reported for one anomaly.
 	maxCauses = 5
 )
 
-// Config says how a forest is made. All fields except Seed are required; anomaly.Config explains them.
+// Config configures training. All fields except Seed are required; see anomaly.Config.
 type Config struct {
 	Metrics                    []string
 	MinTrain, Trees, Subsample int
@@ -26,20 +26,20 @@ type Config struct {
 	Seed                       uint64
 }
 
-// Verdict is what a forest finds of one vector; anomaly.Verdict explains the fields.
+// Verdict is the evaluation of one vector; see anomaly.Verdict.
 type Verdict struct {
 	Score, Threshold float64
 	Anomaly          bool
 	Causes           []Cause
 }
 
-// Cause is a metric that makes a vector odd; anomaly.Cause explains the fields.
+// Cause is a metric that makes a vector anomalous; see anomaly.Cause.
 type Cause struct {
 	Metric              string
 	Value, Median, Drop float64
 }
 
-// Why says in words what makes a vector odd, "" if it is not odd.
+// Why describes the main cause of an anomaly. It returns "" for a normal vector.
 func (v Verdict) Why() string {
 	switch {
 	case !v.Anomaly:
@@ -51,33 +51,32 @@ func (v Verdict) Why() string {
 	return fmt.Sprintf("%s is %.6g, its median %.6g", c.Metric, c.Value, c.Median)
 }
 
-// Forest is what was learned from some vectors. It does not change.
+// Forest is a trained isolation forest. It is immutable.
 type Forest struct {
 	names []string // of the metrics
 	trees []tree
-	// scale is the sum of the paths of a vector whose score is one half.
+	// scale is the total path length, over all trees, that gives a score of 0.5.
 	scale float64
-	// threshold is the score above which no more than the contamination is to lie of what
-	// comes.
+	// threshold is the score that at most the Contamination fraction of future vectors should
+	// exceed.
 	threshold float64
 	medians   []float64 // by metric
-	ranges    []span    // by metric, of values that are not new
+	ranges    []span    // by metric; values outside the range are novel
 }
 
 // span is a range of values, both ends included.
 type span struct{ low, high float64 }
 
-// anything is the span of a metric that had too few values.
+// unbounded is the range of a metric with too few training values.
 var anything = span{math.Inf(-1), math.Inf(1)}
 
-// Train makes a forest of vectors that follow each other, len(cfg.Metrics) values
-// each; a value that is missing is NaN. The number tells it from other forests of the same
-// seed.
+// Train builds a forest from concatenated vectors of len(cfg.Metrics) values each. Missing values
+// are NaN. number distinguishes forests with the same seed.
 func Train(cfg Config, vectors []float64, number uint64) *Forest {
 	width := len(cfg.Metrics)
 	count := len(vectors) / width
 	known := complete(vectors, width, min(cfg.MinTrain, count), rand.New(rand.NewPCG(cfg.Seed, ^number)))
-	sample := min(cfg.Subsample, max(2, count*4/5)) // every tree leaves some out, who judge it
+	sample := min(cfg.Subsample, max(2, count*4/5)) // leave some vectors out of every tree, for out-of-bag scores
 	g := newGrower(vectors, width, sample, rand.New(rand.NewPCG(cfg.Seed, number)))
 	f := &Forest{names: cfg.Metrics, trees: make([]tree, cfg.Trees), scale: float64(cfg.Trees) * averagePaths[sample], medians: medians(vectors, width)}
 	paths, judges := make([]float64, count), make([]float64, count)
@@ -93,11 +92,12 @@ func Train(cfg Config, vectors []float64, number uint64) *Forest {
 	return f
 }
 
-// Metrics returns the names of the values of a vector. Do not change them.
+// Metrics returns the metric names in vector order. The caller must not modify them.
 func (f *Forest) Metrics() []string { return f.names }
 
-// Judge judges a vector, which has a value for each metric at least. NaN is a value that is missing,
-// and counts as usual. A vector with a value that is new is always an anomaly.
+// Judge evaluates a vector, which must have at least one value per metric. A NaN is a missing value
+// and is replaced by the median. A vector with a value far outside the training range is always an
+// anomaly.
 func (f *Forest) Judge(vector []float64) Verdict {
 	if slices.ContainsFunc(vector, math.IsNaN) {
 		vector = slices.Clone(vector)
@@ -114,7 +114,7 @@ func (f *Forest) Judge(vector []float64) Verdict {
 	return v
 }
 
-// news counts the values of a vector that are new.
+// countNovel counts the values of vector that are outside f.ranges.
 func (f *Forest) news(vector []float64) (news int) {
 	for i, r := range f.ranges {
 		if vector[i] < r.low || vector[i] > r.high {
@@ -124,8 +124,8 @@ func (f *Forest) news(vector []float64) (news int) {
 	return news
 }
 
-// scores returns the score of each vector by the trees that do not know it, as of one that is
-// yet to come: by those that do it would be lower.
+// scores returns each training vector's out-of-bag score, using only the trees that were not built
+// from it. The other trees would score it lower than a future vector.
 func (f *Forest) scores(vectors, paths, judges []float64, average float64) []float64 {
 	width := len(f.medians)
 	scores := make([]float64, len(paths))
@@ -139,24 +139,23 @@ func (f *Forest) scores(vectors, paths, judges []float64, average float64) []flo
 	return scores
 }
 
-// threshold returns a score above which at most a part of what is to come lies, by the scores
-// of what came, which it sorts. These are a sample: of 100 vectors 10 may lie above the score
-// of which in truth 15 % do. So fewer may than the part, by the 95 % quantile of the normal
-// distribution.
+// threshold returns a score that at most the fraction part of future vectors should exceed. It
+// sorts scores. The scores are only a sample: 10 of 100 may exceed a score that 15% of the
+// population does. The allowed count is therefore reduced by a one-sided 95% confidence margin.
 func threshold(part float64, scores []float64) float64 {
 	const quantile, rounding = 1.645, 1e-9
 	slices.Sort(scores)
 	n := float64(len(scores))
-	if part*n < 1 { // one of what is to come may lie above all of them: only what is far above counts
+	if part*n < 1 { // too few samples: a normal vector may exceed them all, so require a clear margin
 		return (1 + scores[len(scores)-1]) / 2
 	}
 	above := int(max(0, part*n-quantile*math.Sqrt(n*part*(1-part))))
 	return scores[len(scores)-1-above] + rounding
 }
 
-// complete puts something in place of the values that are missing, and reports which metrics
-// are known: those that have enough values. Of these the missing ones are drawn from the
-// others; the others are 0 throughout, so that no tree splits by them.
+// fillMissing replaces missing values and reports which metrics have enough values. For those
+// metrics it draws replacements from the present values. It sets the other metrics to 0, so that no
+// tree splits on them.
 func complete(vectors []float64, width, enough int, random *rand.Rand) (known []bool) {
 	known = make([]bool, width)
 	var values []float64
@@ -183,8 +182,8 @@ func complete(vectors []float64, width, enough int, random *rand.Rand) (known []
 	return known
 }
 
-// ranges returns what is not new of each metric: what lies no farther from the values that it
-// had than these from each other. Of one that was always the same everything else is new.
+// ranges returns each metric's expected range: the observed range, extended by its own width on
+// both sides. For a constant metric, every other value is novel.
 func ranges(vectors []float64, width int, known []bool) []span {
 	found := make([]span, width)
 	for metric := range found {
@@ -201,10 +200,10 @@ func ranges(vectors []float64, width int, known []bool) []span {
 	return found
 }
 
-// score returns the anomaly score of the paper, equation 2: 2 to the power of
-// -E(h(x)) / c(n). It is above 0 and below 1: near 1 for what is soon alone, one half
-// where paths are as long as the average, and below it where vectors lie close. Trees know
-// nothing of values that are new: by such a metric one split would do, by more of them less.
+// score returns the anomaly score from equation 2 of the paper: 2 to the power of -E(h(x)) / c(n).
+// It lies between 0 and 1: near 1 for easily isolated vectors, 0.5 for average path lengths, and
+// lower in dense regions. The trees cannot detect novel values, so k novel values count as a path
+// of length 1/k.
 func (f *Forest) score(vector []float64) float64 {
 	if news := f.news(vector); news > 0 {
 		return math.Exp2(-float64(len(f.trees)) / (float64(news) * f.scale))
@@ -216,7 +215,7 @@ func (f *Forest) score(vector []float64) float64 {
 	return math.Exp2(-sum / f.scale)
 }
 
-// causes returns the metrics that make a vector odd, those that do most first.
+// causes returns the metrics that make a vector anomalous, strongest first.
 func (f *Forest) causes(names []string, vector []float64, score float64) []Cause {
 	var causes []Cause
 	changed := slices.Clone(vector)
@@ -232,8 +231,7 @@ func (f *Forest) causes(names []string, vector []float64, score float64) []Cause
 	return slices.Clip(causes[:min(len(causes), maxCauses)])
 }
 
-// medians returns the median of each metric; of an even number of values, the greater
-// of the two in the middle.
+// medians returns the median of each metric, using the upper middle value for an even count.
 func medians(vectors []float64, width int) []float64 {
 	found := make([]float64, width)
 	values := make([]float64, len(vectors)/width)

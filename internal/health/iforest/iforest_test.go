@@ -90,9 +90,8 @@ func TestForest_ByHand(t *testing.T) {
 	}
 }
 
-// Claim: a tree parts what can be parted, never higher than the logarithm of its
-// sample, and accounts for what is left together by c(n). Two vectors have a path of
-// 1, so a score of one half; vectors that are alike stay together at the root.
+// Claim: a tree splits all separable vectors up to its height limit and adds c(n) for the rest. Two
+// vectors have path length 1 and score 0.5. Equal vectors stay in the root.
 func TestGrow_SmallTrees(t *testing.T) {
 	grow := func(sample int, values ...float64) tree {
 		return newGrower(values, 1, sample, rand.New(rand.NewPCG(1, 1))).grow()
@@ -104,11 +103,11 @@ func TestGrow_SmallTrees(t *testing.T) {
 	if alike := grow(4, 7, 7, 7, 7); len(alike) != 1 || math.Abs(alike.path([]float64{7})-13.0/6) > 1e-12 {
 		t.Errorf("of vectors that are alike: %+v", alike)
 	}
-	// The odd one is parted first, whatever is drawn; the others cannot be.
+	// The outlier is always isolated first, and the other vectors cannot be split.
 	if odd := grow(4, 7, 7, 9, 7); odd.path([]float64{9}) != 1 || math.Abs(odd.path([]float64{7})-(1+5.0/3)) > 1e-12 {
 		t.Errorf("of vectors of which one is another: %+v", odd)
 	}
-	// Neighbours among the numbers, and the greatest there are.
+	// Adjacent floats and extreme values.
 	for _, pair := range [][2]float64{{1, math.Nextafter(1, 2)}, {-math.MaxFloat64, math.MaxFloat64}, {0, math.SmallestNonzeroFloat64}, {-math.SmallestNonzeroFloat64, 0}} {
 		if got := grow(2, pair[0], pair[1]); len(got) != 3 || got.path(pair[:1]) != 1 || got.path(pair[1:]) != 1 {
 			t.Errorf("of %v: %+v", pair, got)
@@ -126,8 +125,7 @@ func TestGrow_SmallTrees(t *testing.T) {
 	}
 }
 
-// Claim: the value between two lies above the one and not above the other, also where
-// it must be rounded.
+// Claim: between returns a value above low and at most high, even with rounding.
 func TestBetween(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 100_000 {
@@ -165,10 +163,10 @@ func gaussians(random *rand.Rand, count, width int, centers ...float64) []float6
 	return vectors
 }
 
-// Claim: scores have the properties of the paper's section 2: between 0 and 1; one
-// half if all vectors are alike, and about that in the mean if none stands out; well
-// below in the middle of a crowd; growing towards 1 with the distance from it. Ten
-// percent of what is learned from are above the threshold, none if all are alike.
+// Claim: scores have the properties in section 2 of the paper. They lie between 0 and 1, are 0.5
+// for identical vectors, average about 0.5 without outliers, are well below 0.5 inside a cluster,
+// and approach 1 with distance. Ten percent of the training vectors exceed the threshold, or none
+// if all are equal.
 func TestTrain_Properties(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 3))
 	cfg := testConfig(2)
@@ -205,8 +203,8 @@ func TestTrain_Properties(t *testing.T) {
 	}
 }
 
-// auc returns the area under the ROC curve: the chance that an odd one has a greater
-// score than another, by ranks (Mann and Whitney).
+// auc returns the area under the ROC curve: the probability that an outlier scores higher than a
+// normal vector, computed from ranks (Mann and Whitney).
 func auc(odd, usual []float64) float64 {
 	type scored struct {
 		score float64
@@ -228,7 +226,7 @@ func auc(odd, usual []float64) float64 {
 		}
 		for i := first; i < end; i++ {
 			if all[i].odd {
-				ranks += float64(first+end+1) / 2 // the mean rank of those that are equal
+				ranks += float64(first+end+1) / 2 // the mean rank of ties
 			}
 		}
 		first = end
@@ -237,7 +235,7 @@ func auc(odd, usual []float64) float64 {
 	return (ranks - n*(n+1)/2) / n / float64(len(usual))
 }
 
-// Claim: the measure above is right.
+// Claim: auc is correct.
 func TestAUC(t *testing.T) {
 	for _, c := range []struct {
 		odd, usual []float64
@@ -254,8 +252,8 @@ func TestAUC(t *testing.T) {
 	}
 }
 
-// outlier returns a vector that is spread evenly over a box around the centers, and at
-// least so far from each.
+// outlier returns a vector drawn uniformly from a box around the centers, at a distance of at least
+// apart from each.
 func outlier(random *rand.Rand, width int, apart float64, centers []float64) []float64 {
 	for {
 		v, nearest := make([]float64, width), math.Inf(1)
@@ -275,11 +273,10 @@ func outlier(random *rand.Rand, width int, apart float64, centers []float64) []f
 	}
 }
 
-// Claim: outliers among clusters are found, with an AUC of 0.95 or more, whatever the
-// seed. Method: 1,900 vectors in Gaussian clusters of deviation 1, 100 spread evenly
-// around them and at least 4 from each center, all learned from; eight sets of each
-// kind. Of those that may also lie inside a cluster, where nothing tells them from it,
-// fewer are found: their figure is for comparison.
+// Claim: outliers among clusters are detected with an AUC of at least 0.95 for every seed. Method:
+// train on 1,900 vectors in Gaussian clusters of deviation 1 and 100 uniform outliers at least 4
+// from each center, with eight sets of each kind. Outliers that may fall inside a cluster are
+// harder to detect, and their AUC is only for comparison.
 func TestTrain_FindsOutliers(t *testing.T) {
 	testutil.Medium(t)
 	const sets = 8
@@ -319,10 +316,9 @@ func TestTrain_FindsOutliers(t *testing.T) {
 	}
 }
 
-// Claim: the metric that makes a vector odd is named first, also if its scale is
-// another than the others'; of two that do, both are named before others nearly as
-// often. Method: 6 metrics, one or two of them 8 deviations off, the others as they
-// happen to be, so that now and then one of them is odd by itself.
+// Claim: the anomalous metric is reported first, regardless of its scale. With two anomalous
+// metrics, both come first almost as often. Method: shift one or two of 6 random metrics by 8
+// deviations; the others are occasionally anomalous by chance.
 func TestCauses_NameTheMetric(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 5))
 	const width, rounds = 6, 1000
@@ -362,7 +358,7 @@ func TestCauses_NameTheMetric(t *testing.T) {
 
 const benchVectors = 10_000
 
-// What one score and one attribution cost, and one forest with its threshold.
+// These benchmarks measure scoring, attribution and training.
 func BenchmarkScore(b *testing.B) {
 	vectors := gaussians(rand.New(rand.NewPCG(6, 6)), benchVectors, 8, -5, 0, 5)
 	cfg := testConfig(8)

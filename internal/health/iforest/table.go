@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// Table returns sets of metrics as vectors that follow each other, with the names of their values.
-// Of more than limit names, it takes those of the newest sets, which come last.
+// Table converts metric sets, oldest first, to concatenated vectors and their metric names. If
+// there are more than limit names, it prefers those in the newest sets.
 func Table(sets []map[string]float64, limit int) (metrics []string, vectors []float64) {
 	for _, set := range slices.Backward(sets) {
 		for _, name := range slices.Sorted(maps.Keys(set)) {

@@ -8,14 +8,13 @@ import (
 	"math/rand/v2"
 )
 
-// averagePaths holds c(n) of the paper, equation 1: the average length of the path of
-// an unsuccessful search in a binary search tree of n keys,
+// averagePaths holds c(n) from equation 1 of the paper, the average path length of an unsuccessful
+// search in a binary search tree of n keys:
 //
 //	c(n) = 2 H(n-1) - 2 (n-1) / n
 //
-// with the harmonic numbers themselves. The paper estimates them by ln(i) + 0.5772,
-// which is poor where it is used most, in leaves of few vectors: it gives 0.15 for
-// c(2), which is 1.
+// It uses exact harmonic numbers. The paper's estimate ln(i) + 0.5772 is poor for small leaves,
+// where it is used most: it gives 0.15 for c(2) instead of 1.
 var averagePaths = func() (c [MaxSubsample + 1]float64) {
 	harmonic := 0.0
 	for n := 2; n < len(c); n++ {
@@ -28,13 +27,13 @@ var averagePaths = func() (c [MaxSubsample + 1]float64) {
 // leaf is the metric of a node that does not split.
 const leaf = -1
 
-// node is one of a tree.
+// node is a node of an isolation tree.
 type node struct {
-	// at is where it splits; in a leaf, the length of the path to it and on through
-	// what the limit of height has cut off.
+	// at is the split value. In a leaf, it is the depth plus the estimated depth of the subtree cut
+	// off by the height limit.
 	at     float64
 	metric int32
-	// left is the child of vectors below at; the one of the others comes after it.
+	// left is the index of the child for values below at. The right child follows it.
 	left int32
 }
 
@@ -54,15 +53,15 @@ func (t tree) path(vector []float64) float64 {
 	return n.at
 }
 
-// grower makes trees. It is used by one goroutine.
+// treeBuilder builds trees. It is not safe for concurrent use.
 type grower struct {
 	vectors []float64 // one after the other, width values each
 	width   int
 	sample  int // how many vectors are in a tree
 	random  *rand.Rand
 
-	rows    []int32 // all vectors, in an order that changes
-	metrics []int32 // all metrics, in an order that changes
+	rows    []int32 // vector indexes, shuffled in place
+	metrics []int32 // metric indexes, shuffled in place
 }
 
 func newGrower(vectors []float64, width, sample int, random *rand.Rand) *grower {
@@ -76,18 +75,18 @@ func newGrower(vectors []float64, width, sample int, random *rand.Rand) *grower 
 	return g
 }
 
-// grow makes a tree from vectors that are drawn at random, none twice.
+// grow builds a tree from a random sample of the vectors, drawn without replacement.
 func (g *grower) grow() tree {
 	for i := range g.sample {
 		j := i + g.random.IntN(len(g.rows)-i)
 		g.rows[i], g.rows[j] = g.rows[j], g.rows[i]
 	}
 	t := make(tree, 1, 2*g.sample-1)
-	limit := bits.Len(uint(g.sample - 1)) // of height: the logarithm, rounded up
+	limit := bits.Len(uint(g.sample - 1)) // height limit: log2 of the sample size, rounded up
 	return g.fill(t, 0, g.rows[:g.sample], 0, limit)
 }
 
-// fill makes node at of the rows that come to it, and all below it.
+// fill builds the subtree at index at from rows.
 func (g *grower) fill(t tree, at int, rows []int32, depth, limit int) tree {
 	if depth < limit {
 		if metric, value, ok := g.choose(rows); ok {
@@ -103,9 +102,8 @@ func (g *grower) fill(t tree, at int, rows []int32, depth, limit int) tree {
 	return t
 }
 
-// choose returns a random metric of those in which the rows differ, and a random
-// value of it that parts them: some are below it, and some are not. It is not ok if
-// they are all alike.
+// choose picks a random metric in which the rows differ, and a random value that splits them into
+// two non-empty groups. It returns false if all rows are equal.
 func (g *grower) choose(rows []int32) (metric int32, value float64, ok bool) {
 	for i := range g.metrics {
 		j := i + g.random.IntN(len(g.metrics)-i)
@@ -118,9 +116,9 @@ func (g *grower) choose(rows []int32) (metric int32, value float64, ok bool) {
 	return leaf, 0, false
 }
 
-// between returns the value that lies part of the way from low to high: above low, and
-// at most high. It does not overflow, and it is rounded the same way on machines that
-// would multiply and add at once.
+// between interpolates between low and high by the fraction part. The result is greater than low
+// and at most high. It does not overflow, and rounds identically on machines with fused
+// multiply-add.
 func between(low, high, part float64) float64 {
 	value := float64(low*(1-part)) + float64(high*part)
 	if value <= low || value > high {
@@ -129,7 +127,7 @@ func between(low, high, part float64) float64 {
 	return value
 }
 
-// span returns the least and the greatest value of a metric.
+// span returns the minimum and maximum of a metric over rows.
 func (g *grower) span(rows []int32, metric int32) (low, high float64) {
 	low = g.value(rows[0], metric)
 	high = low
@@ -140,7 +138,7 @@ func (g *grower) span(rows []int32, metric int32) (low, high float64) {
 	return low, high
 }
 
-// part moves the rows that are below a value to the front, and returns how many.
+// partition moves the rows whose metric is below value to the front, and returns their count.
 func (g *grower) part(rows []int32, metric int32, value float64) int {
 	below := 0
 	for i, row := range rows {

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fdlimit knows how many files the process may open. A node that
-// cannot open a file of its log stops, so everything else that takes files,
-// connections included, has to leave it enough.
+// Package fdlimit divides the process's limit on open files among a node's components. A node halts
+// if it cannot open a log file, so all other users of descriptors, including connections, must
+// leave enough free.
 package fdlimit

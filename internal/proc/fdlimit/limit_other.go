@@ -7,5 +7,5 @@ package fdlimit
 
 import "math"
 
-// Limit returns math.MaxInt32: the system limits no files.
+// Limit returns math.MaxInt32, because this system has no limit on open files.
 func Limit() int { return math.MaxInt32 }

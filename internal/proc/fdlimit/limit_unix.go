@@ -10,9 +10,8 @@ import (
 	"syscall"
 )
 
-// Limit returns how many files the process may have open, math.MaxInt32 if
-// nothing limits them. The Go runtime has raised the soft limit to the hard one
-// at the start of the process.
+// Limit returns the limit on open files, or math.MaxInt32 if there is none. The Go runtime raises
+// the soft limit to the hard limit at startup.
 func Limit() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {

@@ -3,20 +3,18 @@
 
 package fdlimit
 
-// Where the limit is high these are the most that each takes; where it is low
-// they get a part of it.
+// Each component gets 1/share of the limit, up to its maximum.
 const (
 	maxTables, tableShare = 1000, 4
 	maxHTTP, httpShare    = 2048, 16
-	// others is more than the rest of a node ever has open: up to 150 files of
-	// the log, 128 streams of gossip, 128 connections and handshakes of the peer
-	// port, and a few dozen others.
+	// reserved exceeds what the rest of a node ever has open: up to 150 log files, 128 gossip
+	// streams, 128 peer connections and handshakes, and a few dozen others.
 	others = 448
-	// leastClients get in however low the limit is.
+	// minClients is the number of client connections allowed even under a very low limit.
 	leastClients = 64
 )
 
-// Tables returns how many files of its tables the engine keeps open.
+// Tables returns the number of table files that the engine may keep open.
 func Tables(limit int) int { return min(maxTables, limit/tableShare) }
 
 // HTTP returns how many connections the HTTP API, probes and scrapers may have.

@@ -5,8 +5,8 @@ package fdlimit
 
 import "testing"
 
-// Whatever the limit, clients never get what the node needs itself, and some
-// always get in.
+// For any limit, clients leave the node the descriptors it needs, and some clients are always
+// allowed.
 func TestClients_LeaveTheNodeItsFiles(t *testing.T) {
 	for limit := 64; limit < 1<<20; limit += 61 {
 		clients := Clients(limit)

@@ -1,14 +1,12 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package freeport chooses loopback ports for nodes that are stopped and
-// started again, by many processes at once.
+// Package freeport allocates loopback ports for nodes that are restarted, safely across concurrent
+// processes.
 //
-// A port that was free a moment ago may be taken when a node wants it: by the
-// outgoing connection of anybody, or by another process that chooses as we do.
-// So the ports lie below those that systems give to outgoing connections, and
-// are divided in blocks, each of which belongs to the one process that listens
-// on its first port (as in Consul's sdk/freeport).
+// A port that was just free may be taken by an outgoing connection or by another process before a
+// node binds it. The ports are therefore below the ephemeral range and divided into blocks. A
+// process owns a block by listening on its first port, as in Consul's sdk/freeport.
 package freeport
 
 import (
@@ -23,20 +21,19 @@ import (
 const (
 	firstPort = 20000
 	blocks    = 20
-	blockSize = 500 // the first is the lock
+	blockSize = 500 // the first port of a block is its lock
 )
 
-// process is the block of this process, which it keeps until it ends.
+// process is this process's block, which it holds until it exits.
 var process block
 
-// Take returns n different ports on 127.0.0.1 that are free for TCP and UDP
-// and which no other process is given. A port is given again after some
-// hundreds of others. It is safe for concurrent use.
+// Take returns n distinct ports on 127.0.0.1 that are free for TCP and UDP, and that Take gives to
+// no other process. A port is reused after several hundred others. It is safe for concurrent use.
 func Take(n int) ([]int, error) { return process.take(n) }
 
 type block struct {
 	mu   sync.Mutex
-	lock net.Listener // on port first, nil until the first take
+	lock net.Listener // listens on the block's first port; nil until the first take
 	next int          // offset of the port that is tried next
 }
 
@@ -60,7 +57,7 @@ func (b *block) take(n int) (ports []int, err error) {
 	return nil, fmt.Errorf("find %d free ports: only %d of %d to %d are free", n, len(ports), first+1, first+blockSize-1)
 }
 
-// hold makes a block ours that is nobody's.
+// hold locks a free block, unless b already has one.
 func (b *block) hold() error {
 	if b.lock != nil {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Processes get ports that differ, and each holds its block against the others.
+// Different processes get different ports, and each holds its block exclusively.
 func TestTake_BlocksAreOnesOwn(t *testing.T) {
 	// The test holds only a few blocks, because the tests of other packages need theirs meanwhile.
 	seen := map[int]bool{}

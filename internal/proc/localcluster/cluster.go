@@ -21,10 +21,10 @@ import (
 type Config struct {
 	// Path is the hawser executable.
 	Path string
-	// Nodes are where its nodes live, by [Plan] or [PlanFree].
+	// Nodes is the layout of the nodes, from [Plan] or [PlanFree].
 	Nodes []Node
-	// Founders is how many of them, the first ones, found the cluster; the others
-	// join it, when they are started one by one. 0 means all.
+	// Founders is the number of leading nodes that bootstrap the cluster. The others join when they
+	// are started individually. Zero means all.
 	Founders int
 	// SecretFile holds the cluster secret.
 	SecretFile string
@@ -32,9 +32,9 @@ type Config struct {
 	Args []string
 	// Env is the environment of the nodes; nil inherits.
 	Env []string
-	// Within returns the command that runs node i as its last arguments, such as
-	// nsenter; nil runs it directly. The command must become the node:
-	// whatever signals the process signals the node.
+	// Within returns a wrapper command for node i, such as nsenter, to which the node's command
+	// line is appended. The wrapper must exec the node, so that signals reach it. Nil runs nodes
+	// directly.
 	Within func(i int) []string
 }
 
@@ -44,10 +44,10 @@ type Cluster struct {
 
 	mu        sync.Mutex // guards all below, and cfg.Nodes
 	paths     []string   // the executable of each node
-	processes []*Process // the newest of each node, nil before its first start
+	processes []*Process // each node's latest process; nil before its first start
 }
 
-// NewCluster returns a cluster of which no node runs yet.
+// NewCluster returns a cluster without starting any node.
 func NewCluster(cfg Config) *Cluster {
 	if cfg.Founders == 0 {
 		cfg.Founders = len(cfg.Nodes)
@@ -58,23 +58,23 @@ func NewCluster(cfg Config) *Cluster {
 
 func (c *Cluster) founders() []Node { return c.Nodes()[:c.cfg.Founders] }
 
-// Nodes returns where the nodes live. The caller must not change it.
+// Nodes returns the layout of the nodes. The caller must not modify it.
 func (c *Cluster) Nodes() []Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.cfg.Nodes
 }
 
-// Move has the peers of node i reach it at other addresses from its next start on.
+// Move changes the peer and gossip addresses of node i, starting with its next start.
 func (c *Cluster) Move(i int, peer, gossip string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	nodes := slices.Clone(c.cfg.Nodes) // others read what Nodes returned
+	nodes := slices.Clone(c.cfg.Nodes) // callers of Nodes may still read the old slice
 	nodes[i].Peer, nodes[i].Gossip = peer, gossip
 	c.cfg.Nodes = nodes
 }
 
-// Endpoints returns the client addresses of the founders.
+// Endpoints returns the client addresses of the bootstrap nodes.
 func (c *Cluster) Endpoints() []string {
 	endpoints := make([]string, c.cfg.Founders)
 	for i, n := range c.founders() {
@@ -105,14 +105,14 @@ func (c *Cluster) Args(i int) []string {
 	return append(args, c.cfg.Args...)
 }
 
-// Use says with which executable node i is started from now on.
+// Use sets the executable for future starts of node i.
 func (c *Cluster) Use(i int, path string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.paths[i] = path
 }
 
-// Start starts node i. Its data directory is made if need be.
+// Start starts node i, creating its data directory if necessary.
 func (c *Cluster) Start(i int) error {
 	n := c.Nodes()[i]
 	if err := os.MkdirAll(filepath.Dir(n.Dir), 0o700); err != nil {
@@ -135,8 +135,7 @@ func (c *Cluster) Start(i int) error {
 	return nil
 }
 
-// StartAll starts every founder. When one cannot be started the others are
-// killed.
+// StartAll starts all bootstrap nodes. If one fails to start, it kills the others.
 func (c *Cluster) StartAll() error {
 	for i := range c.founders() {
 		if err := c.Start(i); err != nil {
@@ -153,12 +152,11 @@ func (c *Cluster) Process(i int) *Process {
 	return c.processes[i]
 }
 
-// readyPoll is the time between two questions whether a node is ready.
+// readyPoll is the interval between readiness checks.
 const readyPoll = 50 * time.Millisecond
 
-// Ready waits until node i says that it is ready. It fails at once when the
-// process ends, with the end of its log, and when ctx ends, with what the
-// node said last.
+// Ready waits until node i reports that it is ready. If the process exits, the error includes the
+// end of its log. If ctx is done, the error includes the node's last response.
 func (c *Cluster) Ready(ctx context.Context, i int) error {
 	n, p := c.Nodes()[i], c.Process(i)
 	if p == nil {
@@ -181,7 +179,7 @@ func (c *Cluster) Ready(ctx context.Context, i int) error {
 	}
 }
 
-// ReadyAll waits for every founder.
+// ReadyAll waits until all bootstrap nodes are ready.
 func (c *Cluster) ReadyAll(ctx context.Context) error {
 	for i := range c.founders() {
 		if err := c.Ready(ctx, i); err != nil {
@@ -211,13 +209,12 @@ func ask(ctx context.Context, url string) error {
 	return nil
 }
 
-// StopAll ends every running node gracefully and kills those that still run
-// when ctx ends.
+// StopAll stops all nodes gracefully, and kills any that are still running when ctx is done.
 func (c *Cluster) StopAll(ctx context.Context) error {
 	return c.each(func(p *Process) error { return p.Stop(ctx) })
 }
 
-// KillAll ends every running node at once.
+// KillAll kills all running nodes.
 func (c *Cluster) KillAll() error {
 	return c.each((*Process).Kill)
 }

@@ -1,17 +1,16 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package localcluster runs Hawser nodes as child processes on loopback, for
-// "hawser dev", "hawser demo" and the tests that need real processes.
+// Package localcluster runs Hawser nodes as child processes on loopback, for "hawser dev", "hawser
+// demo" and tests that need real processes.
 //
-// A [Process] is one child. It holds the writing end of the child's stdin, so
-// that a child started with --stop-with-stdin ends gracefully when its parent
-// asks ([Process.Stop]) and also when its parent dies in any way. Children
-// run in their own process group: an interrupt typed at the terminal reaches
-// the parent only, which then decides in which order they end.
+// A [Process] is one child. It holds the write end of the child's stdin, so a child started with
+// --stop-with-stdin exits gracefully on [Process.Stop] and also if the parent dies. Each child has
+// its own process group, so a terminal interrupt reaches only the parent, which then controls the
+// shutdown order.
 //
-// A [Cluster] is a few of them with addresses, data directories and log files
-// laid out by [Plan]. It restarts nothing by itself.
+// A [Cluster] is a set of processes with addresses, data directories and log files laid out by
+// [Plan]. It never restarts a node automatically.
 //
-// Each Process owns one goroutine, which waits for the child and ends with it.
+// Each Process has one goroutine, which waits for the child to exit.
 package localcluster

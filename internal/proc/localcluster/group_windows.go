@@ -5,7 +5,7 @@ package localcluster
 
 import "syscall"
 
-// ownGroup keeps a child from the console's Ctrl-C.
+// ownGroup shields a child from the console's Ctrl-C.
 func ownGroup() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 }

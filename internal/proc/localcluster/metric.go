@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// maxMetrics is how many bytes of a node's metrics are read at most.
+// maxMetrics limits the bytes read from a node's metrics endpoint.
 const maxMetrics = 4 << 20
 
 // Metric asks the node at an HTTP address for the value of one metric.

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
-// Node is where one node of a local cluster lives.
+// Node holds the name, paths and addresses of one node of a local cluster.
 type Node struct {
 	Name string
 	// Dir is its data directory, Log the file with its output.
@@ -22,23 +22,23 @@ type Node struct {
 	Client, Peer, Gossip, HTTP string
 }
 
-// Ports that the addresses of a node have apart, as in the defaults 7420,
-// 7421, 7422 and 7480, and that two nodes have apart.
+// Offsets of a node's ports from its client port, matching the defaults 7420, 7421, 7422 and 7480,
+// and the distance between nodes.
 const (
 	peerOffset   = 1
 	gossipOffset = 2
 	httpOffset   = 60
 	nodeStep     = 10
-	// MaxPlanned is the most nodes of a plan: with a seventh, the addresses
-	// of two nodes would meet.
+	// MaxPlanned is the maximum number of nodes in a plan. A seventh node's ports would collide
+	// with the first's.
 	MaxPlanned = 6
 )
 
 // DefaultBasePort is the client port of the first node of a plan.
 const DefaultBasePort = 7420
 
-// Plan lays out nodes n1, n2, ... under dir, on loopback, node i with its
-// ports at basePort + 10*(i-1). Errors say what number is out of range.
+// Plan lays out nodes n1, n2, ... under dir on loopback. The ports of node i start at basePort +
+// 10*(i-1). It returns an error if nodes or basePort is out of range.
 func Plan(dir string, nodes, basePort int) ([]Node, error) {
 	if nodes < 1 || nodes > MaxPlanned {
 		return nil, fmt.Errorf("%d nodes: a local cluster has 1 to %d", nodes, MaxPlanned)
@@ -54,7 +54,7 @@ func Plan(dir string, nodes, basePort int) ([]Node, error) {
 	return plan, nil
 }
 
-// PlanFree is Plan with ports of [freeport].
+// PlanFree is like [Plan] but takes its ports from [freeport].
 func PlanFree(dir string, nodes int) ([]Node, error) {
 	ports, err := freeport.Take(nodes * 4)
 	if err != nil {

@@ -86,7 +86,7 @@ func TestPlanHosts(t *testing.T) {
 	}
 }
 
-// The nodes after the founders join: they found nothing, and nobody waits for them.
+// Nodes after the bootstrap nodes only join, and the cluster does not wait for them.
 func TestCluster_Founders(t *testing.T) {
 	c := NewCluster(Config{Path: "hawser", Nodes: PlanHosts("dir", []string{"a", "b", "c", "d"}), Founders: 3})
 	if got := len(c.Endpoints()); got != 3 {

@@ -25,13 +25,12 @@ type Command struct {
 	Env []string
 	// Log is the file to which its output is appended.
 	Log string
-	// Output takes its standard output instead, unless it is nil. Done is closed
-	// after it has got all.
+	// Output, if not nil, receives standard output instead. It has received everything before Done
+	// is closed.
 	Output io.Writer
 }
 
-// Process is one running or ended child. Its methods may be called from any
-// goroutine.
+// Process is a running or exited child. It is safe for concurrent use.
 type Process struct {
 	cmd  *exec.Cmd
 	log  string
@@ -39,7 +38,7 @@ type Process struct {
 	err  error         // how it ended; written before done is closed
 
 	closeStdin func() error
-	// stopped and killed are that somebody has asked for the end.
+	// stopped and killed record calls of Stop and Kill.
 	stopped, killed atomic.Bool
 }
 
@@ -109,14 +108,13 @@ func (p *Process) ExitCode() int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// AskedToStop and AskedToEnd report whether the child was asked to end, gracefully or at
-// all; a child that has ended by itself before was not told anything by that.
+// AskedToStop reports whether [Process.Stop] was called, even if the child had already exited.
 func (p *Process) AskedToStop() bool { return p.stopped.Load() }
 
-// AskedToEnd is that or [Process.Kill].
+// AskedToEnd reports whether [Process.Stop] or [Process.Kill] was called.
 func (p *Process) AskedToEnd() bool { return p.stopped.Load() || p.killed.Load() }
 
-// Signal sends a signal to the child. A child that has ended is no error.
+// Signal sends a signal to the child. It is not an error if the child has exited.
 func (p *Process) Signal(sig os.Signal) error {
 	if err := p.cmd.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("signal process %d: %w", p.PID(), err)
@@ -124,8 +122,8 @@ func (p *Process) Signal(sig os.Signal) error {
 	return nil
 }
 
-// Stop closes the child's stdin, which asks a node to end gracefully, and
-// waits. When ctx ends first it kills the child and returns ctx's error.
+// Stop closes the child's stdin, which makes a node shut down gracefully, and waits for it to exit.
+// If ctx is done first, it kills the child and returns ctx's error.
 func (p *Process) Stop(ctx context.Context) error {
 	p.stopped.Store(true)
 	// A failed close means that the child is gone already.
@@ -138,7 +136,7 @@ func (p *Process) Stop(ctx context.Context) error {
 	}
 }
 
-// Kill ends the child at once, as a power cut would, and waits for it.
+// Kill kills the child immediately and waits for it to exit.
 func (p *Process) Kill() error {
 	p.killed.Store(true)
 	err := p.cmd.Process.Kill()
@@ -150,7 +148,7 @@ func (p *Process) Kill() error {
 	return nil
 }
 
-// Tail returns up to maxBytes from the end of the child's log, cut at a line.
+// Tail returns up to maxBytes from the end of the child's log, starting at a line boundary.
 func (p *Process) Tail(maxBytes int64) string {
 	f, err := os.Open(p.log)
 	if err != nil {

@@ -20,8 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// childMode makes the test binary play a child: it is started by the tests
-// with this variable set.
+// childMode is the environment variable that makes the test binary act as a child process.
 const childMode = "HAWSER_PROCS_TEST_CHILD"
 
 func TestMain(m *testing.M) {
@@ -43,7 +42,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// serveReady answers 503 to the first question and 200 from then on.
+// serveReady returns 503 to the first request and 200 afterwards.
 func serveReady() {
 	i := slices.Index(os.Args, "--http-addr")
 	if i < 0 {
@@ -59,8 +58,7 @@ func serveReady() {
 	}))
 }
 
-// Claim: once a child is done, its output has got all that the child wrote, also
-// what it wrote last.
+// Claim: Output has received everything that the child wrote by the time Done is closed.
 func TestProcess_OutputIsComplete(t *testing.T) {
 	var out strings.Builder
 	p, err := Start(Command{
@@ -97,8 +95,7 @@ func within(t *testing.T) context.Context {
 	return ctx
 }
 
-// Claim: Stop ends a child through its stdin, without a signal, and the log
-// holds what it said.
+// Claim: Stop ends a child through its stdin, without a signal, and the log contains its output.
 func TestProcess_StopIsGraceful(t *testing.T) {
 	p := child(t, "graceful")
 	if p.ExitCode() != -1 || p.Err() != nil {
@@ -118,7 +115,7 @@ func TestProcess_StopIsGraceful(t *testing.T) {
 	}
 }
 
-// Claim: a child that does not end in time is killed, and Stop says so.
+// Claim: Stop kills a child that does not exit in time, and returns an error.
 func TestProcess_StopKillsAfterTheDeadline(t *testing.T) {
 	p := child(t, "stubborn")
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -235,8 +232,8 @@ func TestCluster_ReadyEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// Claim: nodes that found a cluster together all name all of them; a single
-// one joins nobody.
+// Claim: every bootstrap node is given all the bootstrap addresses, and a single node gets no
+// --join.
 func TestCluster_Args(t *testing.T) {
 	three := strings.Join(local(t, "", 3).Args(1), " ")
 	for _, want := range []string{"server --stop-with-stdin", "--name n2", "--bootstrap-expect 3", "--join 127.0.0.1:", "--cluster-secret-file secret", "--voters 3"} {

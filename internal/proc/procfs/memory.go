@@ -12,22 +12,22 @@ import (
 	"strings"
 )
 
-// Files is the root below which the files of the kernel lie, "/" outside of tests.
+// Files is the root directory of the proc and sys file systems. It is "/" except in tests.
 type Files string
 
-// Cgroup is the control group that counts the memory of a process, of version 1 or 2. It can be
-// asked when the process has ended.
+// Cgroup is the version 1 or 2 control group that accounts for a process's memory. It remains
+// usable after the process exits.
 type Cgroup struct {
 	files Files
 	names
-	name string // of the group, from the root of those that are seen
+	name string // path of the group, relative to the visible root
 }
 
-// names are those of the files of a version.
+// cgroupFiles holds the file names of one cgroup version.
 type names struct {
 	dir, taken, kills, pressure string
 	limits                      []string
-	// cached are the fields of memory.stat with what the kernel takes back before it ends a
+	// cached lists the memory.stat fields for memory that the kernel reclaims before it kills a
 	// process.
 	cached []string
 }
@@ -43,8 +43,8 @@ var (
 	}
 )
 
-// GroupOf returns the group of a process, by its id or "self". Lines of its list are
-// "4:memory:/some/group", or "0::/some/group" of version 2.
+// GroupOf returns the cgroup of a process, given its PID or "self". It parses lines such as
+// "4:memory:/some/group" (version 1) and "0::/some/group" (version 2).
 func (f Files) GroupOf(process string) Cgroup {
 	g := Cgroup{f, version2, "/"}
 	for line := range strings.Lines(f.read(path.Join("proc", process, "cgroup"))) {
@@ -63,26 +63,27 @@ func (f Files) GroupOf(process string) Cgroup {
 	return g
 }
 
-// Memory is what is known of a group's memory.
+// Memory describes a cgroup's memory usage.
 type Memory struct {
-	// Taken is what its processes take of Limit, cached files left out. Without a limit of its
-	// own, or of a group around it, that is the machine's; IsBounded says that it has one.
+	// Taken is the memory in use, excluding the page cache, and Limit is its limit. IsBounded is
+	// set if the cgroup or an ancestor has a limit. Otherwise both values are for the whole
+	// machine.
 	Taken, Limit uint64
 	IsBounded    bool
-	// Kills counts the processes of the group that the kernel has ended for want of memory.
+	// Kills counts the OOM kills in the cgroup.
 	Kills uint64
-	// Stalled is the share of the last 10 s in which none of them could work for want of memory.
+	// Stalled is the fraction of the last 10 s in which all processes were stalled on memory.
 	Stalled float64
 }
 
-// Memory returns that of now.
+// Memory returns the current memory usage.
 func (g Cgroup) Memory() Memory {
 	machine := g.files.read("proc/meminfo")
 	m := Memory{Limit: 1024 * field(machine, "MemTotal:")}
 	m.Taken = m.Limit - min(m.Limit, 1024*field(machine, "MemAvailable:"))
 	within := g.name
 	for within != "/" && g.files.read(path.Join(g.dir, within, g.taken)) == "" {
-		within = path.Dir(within) // from inside of a container the group has another name
+		within = path.Dir(within) // inside a container, the group is mounted under a different path
 	}
 	m.Kills = field(cmp.Or(g.files.read(path.Join(g.dir, within, g.kills)), g.files.read("proc/vmstat")), "oom_kill")
 	m.Stalled = stalled(cmp.Or(g.files.read(path.Join(g.dir, within, g.pressure)), g.files.read("proc/pressure/memory")))
@@ -103,7 +104,7 @@ func (g Cgroup) Memory() Memory {
 	}
 }
 
-// read returns a file, "" for one that cannot be read.
+// read returns the contents of a file, or "" on error.
 func (f Files) read(name string) string {
 	data, err := os.ReadFile(filepath.Join(string(f), filepath.FromSlash(name)))
 	if err != nil {
@@ -125,14 +126,14 @@ func (f Files) number(name string) uint64 {
 func field(text, name string) uint64 {
 	for line := range strings.Lines(text) {
 		if words := strings.Fields(line); len(words) > 1 && words[0] == name {
-			n, _ := strconv.ParseUint(words[1], 10, 64) // 0 for nonsense
+			n, _ := strconv.ParseUint(words[1], 10, 64) // 0 if invalid
 			return n
 		}
 	}
 	return 0
 }
 
-// stalled returns the share in a line such as "full avg10=12.50 avg60=...".
+// stalled returns the avg10 value, as a fraction, from a line such as "full avg10=12.50 avg60=...".
 func stalled(pressure string) float64 {
 	_, full, _ := strings.Cut(pressure, "full avg10=")
 	percent, _, _ := strings.Cut(full, " ")

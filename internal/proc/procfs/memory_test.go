@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
-// Claim: a process has the tightest limit of its control groups, of both versions and however
-// they are seen, or the machine's; cached files do not count.
+// Claim: Memory reports the lowest limit of a process's cgroups, or the machine's memory, for both
+// cgroup versions and any mount layout. The page cache is excluded.
 func TestGroup_Memory(t *testing.T) {
 	const (
 		machine = "MemTotal: 1000 kB\nMemFree: 1 kB\nMemAvailable: 400 kB\n"

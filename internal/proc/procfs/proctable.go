@@ -15,19 +15,19 @@ import (
 // tick is the unit of times in /proc on every architecture that Go supports.
 const tick = 10 * time.Millisecond
 
-// Process is one at the moment in which it was read.
+// Process is a snapshot of a process's status.
 type Process struct {
 	ID, Parent, Group int
-	// State is a letter: "T" is one that was stopped by a signal.
+	// State is the one-letter process state, such as "T" for stopped by a signal.
 	State string
-	// Started is in ticks since the machine's start. With it a process is told from a later one
-	// that has its ID.
+	// Started is the start time in ticks since boot. It distinguishes the process from a later one
+	// with the same ID.
 	Started string
-	// Computed is the processor time of the process, and of the children that it has waited for.
+	// Computed is the CPU time of the process and its reaped children.
 	Computed time.Duration
 }
 
-// Runs is false for one that has ended, and for which nobody has waited.
+// Runs reports whether the process exists and is not a zombie.
 func (p Process) Runs() bool { return p.State != "" && p.State != "Z" && p.State != "X" }
 
 // Processes lists all processes.
@@ -46,7 +46,7 @@ func Processes() iter.Seq[Process] {
 	}
 }
 
-// Computed returns the processor time of a process and its descendants.
+// Computed returns the CPU time of a process and its descendants.
 func Computed(id int) (sum time.Duration) {
 	for _, p := range Family(id) {
 		sum += p.Computed
@@ -56,7 +56,7 @@ func Computed(id int) (sum time.Duration) {
 
 // Listens reports whether a process or one of its descendants listens on a TCP port.
 func Listens(id int) bool {
-	const state, inode, listen = 3, 9, "0A" // two columns of the tables, and a state
+	const state, inode, listen = 3, 9, "0A" // two column indexes, and the LISTEN state
 	listening := map[string]bool{}
 	for _, table := range []string{"net/tcp", "net/tcp6"} {
 		data, _ := os.ReadFile(file(id, table)) // no table, no sockets
@@ -92,7 +92,7 @@ func Family(id int) (all []Process) {
 	return all
 }
 
-// FindProcess returns a process.
+// FindProcess returns the process with the given ID, and reports whether it exists.
 func FindProcess(id int) (p Process, found bool) {
 	stat, err := os.ReadFile(file(id, "stat"))
 	if err != nil {
@@ -101,15 +101,16 @@ func FindProcess(id int) (p Process, found bool) {
 	return parse(id, string(stat))
 }
 
-// parse reads "PID (NAME) STATE PARENT GROUP ...", where the start is the 20th after the name.
+// parse parses "PID (NAME) STATE PARENT GROUP ...". The start time is the 20th field after the
+// name.
 func parse(id int, stat string) (p Process, ok bool) {
-	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:]) // a name may have anything in it
+	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:]) // the name may contain any character
 	if len(fields) < 20 {
 		return p, false
 	}
 	p = Process{ID: id, State: fields[0], Started: fields[19]}
 	for _, field := range fields[11:15] {
-		ticks, _ := strconv.ParseInt(field, 10, 64) // 0 for nonsense
+		ticks, _ := strconv.ParseInt(field, 10, 64) // 0 if invalid
 		p.Computed += time.Duration(ticks) * tick
 	}
 	var err1, err2 error
@@ -121,13 +122,12 @@ func parse(id int, stat string) (p Process, ok bool) {
 // Arguments returns the command line of a process, nil for one that has ended.
 func Arguments(id int) []string { return words(id, "cmdline") }
 
-// Environ returns the environment with which a process was started, nothing for one of
-// another user's.
+// Environ returns the initial environment of a process. It is empty for another user's process.
 func Environ(id int) map[string]string {
 	env := map[string]string{}
 	for _, variable := range words(id, "environ") {
 		name, value, _ := strings.Cut(variable, "=")
-		if _, known := env[name]; !known { // the first counts
+		if _, known := env[name]; !known { // the first definition wins
 			env[name] = value
 		}
 	}

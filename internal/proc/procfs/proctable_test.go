@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// Claim: a process is found with its parent, its arguments and its environment, alone and
-// among all; one that has ended is known as such until somebody waits for it.
+// Claim: FindProcess and Processes report a process with its parent, arguments and environment. An
+// exited process is reported as a zombie until it is reaped.
 func TestFind(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux has /proc")
@@ -59,7 +59,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// Claim: a name may have anything in it, and what is cut short is no process.
+// Claim: a process name may contain any character, and a truncated line is rejected.
 func TestParse(t *testing.T) {
 	const after = " S 7 8 8 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 123456 1 1"
 	p, ok := parse(9, "9 (a) Z 1 2 (b))"+after)

@@ -62,8 +62,7 @@ func (d *DB) CompactAll(ctx context.Context) error {
 	return d.awaitRemovals(ctx)
 }
 
-// removalPoll is the poll interval of awaitRemovals. removalWait is how long it waits without
-// progress.
+// removalPoll is the poll interval of awaitRemovals, and removalWait its timeout without progress.
 const (
 	removalPoll = 10 * time.Millisecond
 	removalWait = 5 * time.Second

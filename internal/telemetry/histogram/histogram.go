@@ -56,8 +56,7 @@ func bucketTop(i int) uint64 {
 	return first + (1<<exponent - 1)
 }
 
-// Quantile returns the duration that the share q of all does not exceed, 0
-// when there are none.
+// Quantile returns the q-quantile of the durations, or 0 if there are none.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	want := uint64(math.Ceil(q * float64(h.count.Load())))
 	var seen uint64

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// Claim: buckets rise with the value, know it to within 1 %, and hold every
-// duration there is.
+// Claim: buckets are monotonic, accurate to 1%, and cover every duration.
 func TestHistogram_Buckets(t *testing.T) {
 	last := -1
 	for v := uint64(0); v < math.MaxInt64/3; v = v + v/200 + 1 {

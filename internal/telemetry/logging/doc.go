@@ -1,10 +1,10 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package logging lets libraries that log through hclog or the standard
-// logger write to the process's one slog handler.
+// Package logging routes the output of libraries that use hclog or the standard logger to the
+// process's slog handler.
 //
-// Levels stay with the handler: a library's SetLevel does nothing. Records
-// keep the library's call site as their source. Both bridges are safe for
-// concurrent use and start no goroutine.
+// The handler controls the level, and a library's SetLevel does nothing. Records from hclog keep
+// the library's call site as their source. Both adapters are safe for concurrent use and start no
+// goroutines.
 package logging

@@ -18,16 +18,16 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// parent is the key under which the context of a trace travels.
+// parent is the gRPC metadata key for the trace context.
 const parent = "traceparent"
 
-// scope names what makes the spans.
+// scope is the instrumentation scope name.
 const scope = "github.com/hawserdb/hawser"
 
-// Tracer makes spans of calls. Nil makes none.
+// Tracer creates spans for calls. A nil Tracer creates none.
 type Tracer struct{ tracer trace.Tracer }
 
-// New returns a Tracer whose spans go to provider, nil for a nil provider.
+// New returns a Tracer that uses provider, or nil if provider is nil.
 func New(provider trace.TracerProvider) *Tracer {
 	if provider == nil {
 		return nil
@@ -35,8 +35,7 @@ func New(provider trace.TracerProvider) *Tracer {
 	return &Tracer{provider.Tracer(scope)}
 }
 
-// Call is a grpc.UnaryClientInterceptor: it makes a span of a call that is sent, within that of
-// the caller.
+// Call is a grpc.UnaryClientInterceptor that creates a client span as a child of the caller's span.
 func (t *Tracer) Call(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	if t == nil || !isRecorded(ctx) {
 		return invoke(ctx, method, req, reply, conn, opts...)
@@ -60,8 +59,8 @@ func (t *Tracer) CallStream(ctx context.Context, desc *grpc.StreamDesc, conn *gr
 	return s, finished(span, err)
 }
 
-// Serve begins the span of a call that arrives in a trace. The span is nil for other calls; req is
-// nil for a stream.
+// Serve starts the server span for an incoming call. The span is nil if the call is not traced. req
+// is nil for a stream.
 func (t *Tracer) Serve(ctx context.Context, method string, req any) (context.Context, trace.Span) {
 	ctx, ok := t.incoming(ctx)
 	if !ok {
@@ -75,7 +74,7 @@ func (t *Tracer) Serve(ctx context.Context, method string, req any) (context.Con
 // End ends a span of [Tracer.Serve] with the status of its call.
 func End(span trace.Span, err error) {
 	if span != nil {
-		_ = finished(span, err) // it is err
+		_ = finished(span, err) // returns err unchanged
 		span.End()
 	}
 }
@@ -87,10 +86,11 @@ func (t *Tracer) start(ctx context.Context, method string, kind trace.SpanKind) 
 		attribute.String("rpc.system", "grpc"), attribute.String("rpc.service", service), attribute.String("rpc.method", call)))
 }
 
-// isRecorded reports whether the caller records a trace.
+// isRecorded reports whether ctx belongs to a sampled trace.
 func isRecorded(ctx context.Context) bool { return trace.SpanContextFromContext(ctx).IsSampled() }
 
-// incoming returns ctx with the trace in which a call arrived, and whether that is recorded.
+// incoming extracts the trace context of an incoming call, and reports whether the trace is
+// sampled.
 func (t *Tracer) incoming(ctx context.Context) (context.Context, bool) {
 	if t == nil || len(metadata.ValueFromIncomingContext(ctx, parent)) == 0 {
 		return ctx, false
@@ -100,7 +100,7 @@ func (t *Tracer) incoming(ctx context.Context) (context.Context, bool) {
 	return ctx, isRecorded(ctx)
 }
 
-// outgoing returns ctx with metadata that name its span.
+// outgoing injects ctx's span into its outgoing metadata.
 func outgoing(ctx context.Context) context.Context {
 	headers, _ := metadata.FromOutgoingContext(ctx)
 	if headers == nil {
@@ -110,7 +110,7 @@ func outgoing(ctx context.Context) context.Context {
 	return metadata.NewOutgoingContext(ctx, headers)
 }
 
-// finished notes how a call ended.
+// recordError records err on span and returns it.
 func finished(span trace.Span, err error) error {
 	if err != nil {
 		s := status.Convert(err)
@@ -120,14 +120,14 @@ func finished(span trace.Span, err error) error {
 	return err
 }
 
-// setAgent notes the agent that a request is about.
+// setAgent adds the request's agent, if any, to the span's attributes.
 func setAgent(span trace.Span, req any) {
 	if r, ok := req.(interface{ GetAgent() *hawserv1.Agent }); ok && r.GetAgent() != nil {
 		span.SetAttributes(attribute.String("hawser.namespace", r.GetAgent().GetNamespace()), attribute.String("hawser.agent", r.GetAgent().GetName()))
 	}
 }
 
-// carrier has OpenTelemetry read and write metadata.
+// carrier adapts gRPC metadata for OpenTelemetry propagators.
 type carrier metadata.MD
 
 // Get implements propagation.TextMapCarrier.

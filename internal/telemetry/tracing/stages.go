@@ -10,14 +10,14 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Stage is a part of a call that is over.
+// Stage is a completed phase of a call.
 type Stage struct {
 	Name  string
 	Since time.Time
 }
 
-// Stages makes a span of each stage within that of the call. One ends when the next one begins,
-// the last one at end.
+// Stages creates a child span for each stage. Each stage ends when the next begins, and the last
+// one at end.
 func (t *Tracer) Stages(ctx context.Context, end time.Time, stages ...Stage) {
 	if t == nil || !trace.SpanFromContext(ctx).IsRecording() {
 		return

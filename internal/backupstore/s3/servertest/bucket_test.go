@@ -67,8 +67,8 @@ func list(t *testing.T, b *s3.Bucket) (complete, unfinished []backupstore.File) 
 	return complete, unfinished
 }
 
-// A file of several parts comes back as it was, wherever it is read. It is unfinished until its
-// end, and then nobody replaces it. Nothing is left of one that was given up.
+// A multi-part file reads back correctly at any offset. It is listed as unfinished until committed,
+// and cannot be overwritten afterwards. A discarded upload leaves nothing.
 func TestBucket_Files(t *testing.T) {
 	b := open(t, "backups/hawser", serve(t))
 	content := make([]byte, 70<<20)
@@ -124,7 +124,7 @@ func TestBucket_Files(t *testing.T) {
 		t.Errorf("a missing one: %v", err)
 	}
 
-	// What a dead writer has left is removed like a file.
+	// An abandoned upload is removed like a file.
 	if _, err := b.Create(t.Context(), backupstore.Name(ours, time.Now().Add(time.Hour))); err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +168,7 @@ func TestBucket_OfACluster(t *testing.T) {
 	})
 	c.Eventually("it is removed when it is old", func() error {
 		if _, err := c.Client().Agent("a").Save(t.Context(), []byte(time.Now().String()), client.Overwrite()); err != nil {
-			return err // only changes make newer archives
+			return err // a new archive is written only after a change
 		}
 		f, err := b.Open(t.Context(), first.Name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -178,7 +178,7 @@ func TestBucket_OfACluster(t *testing.T) {
 	})
 }
 
-// Errors say what is wrong and hold no credentials. Without any, nobody is asked for them.
+// Errors name the problem and contain no credentials. Missing credentials cause no network lookup.
 func TestBucket_Errors(t *testing.T) {
 	endpoint := serve(t)
 	_, err := open(t, "missing", endpoint).List(t.Context())

@@ -20,7 +20,8 @@ import (
 
 var minio = flag.String("minio", "", "the program of a MinIO server, for TestBucket_MinIO")
 
-// A real MinIO takes signatures and checksums for a bucket with Object Lock, and shows leftover uploads.
+// A real MinIO accepts the signatures and checksums for a bucket with Object Lock, and lists
+// leftover uploads.
 func TestBucket_MinIO(t *testing.T) {
 	if *minio == "" {
 		t.Skip("needs -minio PROGRAM; conda-forge has it as minio-server")

@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/backupstore"
 )
 
-// An agent that is deleted for good vanishes from the archives that are in a bucket already.
+// A purged agent is removed from the existing archives in a bucket.
 func TestBucket_Purge(t *testing.T) {
 	b := open(t, "backups/hawser", serve(t))
 	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
@@ -40,7 +40,7 @@ func TestBucket_Purge(t *testing.T) {
 		for _, f := range complete {
 			a, done, openErr := backupstore.Open(t.Context(), b, f.Name, nil)
 			if openErr != nil {
-				return all, have, openErr // it was written anew since
+				return all, have, openErr // it was rewritten after the listing
 			}
 			if e, err := a.Agent(agent.ID()); err == nil && e.Live != 0 {
 				have++
@@ -53,7 +53,7 @@ func TestBucket_Purge(t *testing.T) {
 	c.Eventually("two archives have the agent", func() error {
 		_, have, err := holding()
 		if err == nil && have < 2 {
-			_, err = c.Client().Agent("other").Save(t.Context(), []byte(time.Now().String()), client.Overwrite()) // only a change makes another
+			_, err = c.Client().Agent("other").Save(t.Context(), []byte(time.Now().String()), client.Overwrite()) // a new archive is written only after a change
 			err = errors.Join(fmt.Errorf("%d have it", have), err)
 		}
 		return err

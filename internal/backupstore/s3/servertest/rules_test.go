@@ -16,7 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/backupstore"
 )
 
-// A rule is what one vendor demands. It returns the code of its refusal, "" for none, and may change the request.
+// A rule simulates one vendor's requirement. It returns an error code, or "" to accept the request,
+// and may modify the request.
 type rule func(r *http.Request) (code string)
 
 // serveWith starts a server that enforces a rule.
@@ -45,8 +46,8 @@ func refuseIf(is bool, code string) string {
 	return ""
 }
 
-// Under the rules of each vendor an archive is written beside a leftover upload, which is seen as far as
-// the key may see it.
+// Under each vendor's rules, an archive can be written next to a leftover upload, which is listed
+// if the credentials permit.
 func TestBucket_RulesOfVendors(t *testing.T) {
 	for name, test := range map[string]struct {
 		enforce            rule
