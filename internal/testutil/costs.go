@@ -15,12 +15,12 @@ import (
 
 var write = flag.Bool("costs.write", false, "write what work costs now instead of comparing with it")
 
-// tolerance is the part of a limit by which a count may differ from it: a hundred allocations
-// are not always the same, five fsyncs are.
+// A count may differ from its limit by 1/tolerance. Large counts such as allocations vary slightly,
+// but small ones such as fsyncs must match exactly.
 const tolerance = 20
 
-// CheckCosts fails the test if a count differs from the one in file, in either direction: what has
-// become cheaper shall stay so.
+// CheckCosts fails the test if a count differs from its limit in file. A decrease also fails, so
+// that improvements are recorded and kept.
 func CheckCosts(t testing.TB, file string, now map[string]int) {
 	t.Helper()
 	if *write {
@@ -42,7 +42,7 @@ func CheckCosts(t testing.TB, file string, now map[string]int) {
 	}
 }
 
-// ChangedCosts returns a line for each count that is not as its limit.
+// ChangedCosts returns a line for each count that is new, missing or outside the tolerance.
 func ChangedCosts(limits, now map[string]int) []string {
 	all := maps.Clone(limits)
 	maps.Copy(all, now)

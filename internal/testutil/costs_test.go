@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// Claim: a count may be a twentieth off, so a small one not at all; dearer, cheaper, new and
-// missing ones are named.
+// Claim: a count may differ by 5%, so small counts must match exactly. Higher, lower, new and
+// missing counts are reported.
 func TestChanged(t *testing.T) {
 	limits := map[string]int{"allocations": 100, "bytes": 1000, "fsyncs": 1, "keys": 5, "messages": 2}
 	now := map[string]int{"allocations": 105, "bytes": 1051, "keys": 4, "messages": 2, "reads": 3}

@@ -3,12 +3,13 @@
 
 // Package testutil provides test sizes, random seeds and cost limits.
 //
-// It marks the tests that "make test" leaves out. "make long" runs all of them except the trials.
+// [Medium], [Long] and [Trial] mark the tests that "make test" skips. "make long" runs all of them
+// except the trials.
 //
-// [Seed] gives randomised tests their seed. The Makefile sets TEST_SEED from the
-// commit's hash, so one commit always runs the same cases. Without the variable each test
-// draws a seed.
+// [Seed] returns the seed for a randomized test. The Makefile sets TEST_SEED from the commit's
+// hash, so a commit always runs the same cases. Without the variable, each test picks a random
+// seed.
 //
-// [CheckCosts] compares what work costs with committed limits: allocations, bytes, fsyncs,
-// messages, whatever can be counted and does not depend on the machine. `make costs` writes them.
+// [CheckCosts] compares machine-independent counts, such as allocations, bytes, fsyncs and
+// messages, with committed limits. "make costs" updates the limits.
 package testutil

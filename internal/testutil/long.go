@@ -16,8 +16,8 @@ func Medium(t testing.TB) {
 	}
 }
 
-// Long marks a test that needs more than eight seconds. CI runs a share of these tests, one at a
-// time. Call Test in the test function itself, where .ci/long finds it.
+// Long marks a test that needs more than eight seconds. CI runs a subset of these tests, one at a
+// time. Call Long directly in the test function, where .ci/long finds it.
 func Long(t testing.TB) {
 	t.Helper()
 	if testing.Short() || os.Getenv("LONG_TESTS") == "off" { //nolint:forbidigo // go test has no second flag like -short
@@ -25,8 +25,8 @@ func Long(t testing.TB) {
 	}
 }
 
-// Trial marks a rehearsal or a measurement that has its own target in trials.mk. Only that target
-// runs it: .ci/long looks for Test.
+// Trial marks a drill or measurement that has its own target in trials.mk. Only that target runs
+// it, because .ci/long searches for calls of [Long].
 func Trial(t testing.TB) {
 	t.Helper()
 	Long(t)

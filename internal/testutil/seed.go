@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// given is read before TestMain, which may clear the environment.
+// envSeed is read before TestMain, which may clear the environment.
 var given = os.Getenv("TEST_SEED") //nolint:forbidigo // tests have no other common setting
 
 // Seed returns the seed of a test, and logs how to repeat the test with it.

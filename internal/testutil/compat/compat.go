@@ -1,11 +1,12 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package compat compares what is built with what was released. Each released commit has a
-// folder of recordings in internal/testutil/compat/testdata. A list there holds one promise a line: a
-// function, a flag, a field of a message. Later versions keep every line.
+// Package compat checks the current build against earlier releases. Each released commit has a
+// directory of recordings in internal/testutil/compat/testdata. A list there has one line per
+// compatibility promise, such as a function, a flag or a message field. Later versions must keep
+// every line.
 //
-// "make released" records the checked-out commit. Nobody edits a recording.
+// "make released" records the checked-out commit. Never edit a recording.
 package compat
 
 import (
@@ -38,8 +39,8 @@ func Dir(t testing.TB) string {
 	return ""
 }
 
-// Files returns the recording with this name of each release that has it. The test fails if
-// no release has it.
+// Files returns the paths of the recording name in all releases that have it. It fails the test if
+// there are none.
 func Files(t testing.TB, name string) []string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(Dir(t), "*", name))
@@ -74,7 +75,8 @@ func Write(t testing.TB, name string, data []byte) {
 	}
 }
 
-// Keep fails the test for each line that a release has in its list with this name, and now lacks.
+// Keep fails the test for each line of a release's list name that is missing from now. While a
+// release is being recorded, it writes now as that list instead.
 func Keep(t testing.TB, name string, now []string) {
 	t.Helper()
 	if Writing() {
@@ -88,7 +90,7 @@ func Keep(t testing.TB, name string, now []string) {
 	}
 }
 
-// Missing returns the lines of a list that now lacks.
+// Missing returns the lines of list that are not in now.
 func Missing(list []byte, now []string) []string {
 	have := make(map[string]bool, len(now))
 	for _, line := range now {

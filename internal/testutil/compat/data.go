@@ -33,7 +33,7 @@ func WriteData(t testing.TB, dir string) {
 	Write(t, dataFile, packed.Bytes())
 }
 
-// Data returns a temporary copy of the data directory that a node of a released commit left.
+// Data returns a temporary copy of the data directory recorded for a released commit.
 func Data(t testing.TB, commit string) string {
 	t.Helper()
 	unpacked, err := zstd.NewReader(bytes.NewReader(Read(t, filepath.Join(Dir(t), commit, dataFile))))

@@ -19,10 +19,10 @@ import (
 	"testing"
 )
 
-// Source is a package as its files say, tests left out.
+// Source is a parsed and type-checked package, without its tests.
 type Source struct {
 	Package *types.Package
-	// Names and Files are the files, in the same order.
+	// Names holds the file name of each element of Files.
 	Names []string
 	Files []*ast.File
 	Types map[ast.Expr]types.TypeAndValue

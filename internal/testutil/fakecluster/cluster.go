@@ -1,12 +1,13 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fakecluster puts a script between a client under test and one real node in memory.
+// Package fakecluster injects scripted faults between a client under test and one real in-memory
+// node.
 //
-// The client sees any number of nodes. Each passes its calls to the real node, which alone knows
-// the rules, unless a [Fault] answers instead. The test says which node leads or is down, and the
-// headers of the answers say the same. No call takes virtual time. Streams are answered whole, so
-// watches do not work.
+// The client sees any number of nodes. Each forwards its calls to the real node, unless a [Fault]
+// answers instead. The test controls which node is the leader and which are down, and the response
+// headers reflect this. Calls take no virtual time. Response streams are buffered until they end,
+// so watches do not work.
 //
 // A Cluster is safe for concurrent use.
 package fakecluster
@@ -30,11 +31,11 @@ import (
 
 // Cluster is a set of addresses in front of one real node. Make one with [Start].
 type Cluster struct {
-	// ID is the id of the cluster. Continues is that of the cluster whose place it has taken,
-	// if any, and may be changed while no client has a connection.
+	// ID is the cluster's ID. Continues is the ID of the cluster that it replaced, if any, and may
+	// be changed while no client is connected.
 	ID, Continues wire.ClusterID
-	// CarriesRestores lets a short restore share the stream of other calls although a fault is set.
-	// Otherwise the client must repeat it alone, so that a fault meets each restore once.
+	// CarriesRestores allows small restores to be multiplexed even while a fault is set. By default
+	// the client must fall back to a direct call, so that the fault sees each restore once.
 	CarriesRestores bool
 
 	real *grpc.ClientConn
@@ -43,20 +44,20 @@ type Cluster struct {
 	nodes  []*node
 	leader int // -1 for none
 	term   uint64
-	// generations is what clients see added to the generation of the real node.
+	// generations is added to the real node's generation in responses.
 	generations uint64
 	executions  map[hawser.Nonce]int
 	fault       Fault
 }
 
-// node is one address.
+// node is one fake node.
 type node struct {
 	cluster *Cluster
 	index   int
-	// advertised is the client address that the node tells of itself.
+	// advertised is the client address that the node reports.
 	advertised string
 	listener   *bufconn.Listener // nil while it is down
-	// successor is who has the address now, nil for this node.
+	// successor is the node that has taken over this address, or nil.
 	successor *node
 	server    *grpc.Server
 	exchanges *mux.Server
@@ -65,8 +66,8 @@ type node struct {
 
 const buffer = 256 << 10
 
-// Start returns a running cluster of n nodes at the addresses of [Cluster.Endpoints], led by the
-// first. It ends with the test.
+// Start starts a cluster of n nodes, with the first as leader. [Cluster.Endpoints] returns their
+// addresses. It stops when the test ends.
 func Start(t testing.TB, n int) *Cluster {
 	t.Helper()
 	c := &Cluster{term: 1, executions: map[hawser.Nonce]int{}}
@@ -92,7 +93,7 @@ func (c *Cluster) Endpoints() []string {
 	return endpoints
 }
 
-// DialOptions make a client reach the nodes.
+// DialOptions returns the options that a client needs to reach the nodes.
 func (c *Cluster) DialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithContextDialer(c.Dial)}
 }
@@ -135,8 +136,8 @@ func (c *Cluster) StartNode(i int) {
 	go func() { _ = server.Serve(listener) }() // ends with the server
 }
 
-// StopNode breaks all connections of a node and refuses new ones. If it led,
-// the cluster has no leader until [Cluster.Lead].
+// StopNode closes all connections of node i and refuses new ones. If it was the leader, the cluster
+// has none until [Cluster.Lead].
 func (c *Cluster) StopNode(i int) {
 	c.mu.Lock()
 	n := c.nodes[i]
@@ -159,7 +160,7 @@ func (c *Cluster) Stop() {
 	}
 }
 
-// Lead makes a node the leader, -1 for none.
+// Lead makes node i the leader. Pass -1 for no leader.
 func (c *Cluster) Lead(i int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -167,15 +168,15 @@ func (c *Cluster) Lead(i int) {
 	c.term++
 }
 
-// Advertise makes a node tell another client address than it has.
+// Advertise sets the client address that node i reports.
 func (c *Cluster) Advertise(i int, advertised string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nodes[i].advertised = advertised
 }
 
-// GiveAway makes new connections to the address of a node reach a node of another cluster;
-// nil ends that.
+// GiveAway redirects new connections for node i to a node of the cluster to. A nil cluster removes
+// the redirect.
 func (c *Cluster) GiveAway(i int, to *Cluster, node int) {
 	if to != nil {
 		to.Advertise(node, address(i))
@@ -188,14 +189,14 @@ func (c *Cluster) GiveAway(i int, to *Cluster, node int) {
 	}
 }
 
-// Blackhole makes new connections to a node hang, or no longer.
+// Blackhole sets whether new connections to node i hang.
 func (c *Cluster) Blackhole(i int, hang bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nodes[i].blackhole = hang
 }
 
-// NewGeneration begins another life of the cluster, with the same state.
+// NewGeneration increments the cluster's generation and keeps its state.
 func (c *Cluster) NewGeneration() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -209,7 +210,7 @@ func (c *Cluster) Executions(nonce hawser.Nonce) int {
 	return c.executions[nonce]
 }
 
-// MaxExecutions returns the most often that any request was executed.
+// MaxExecutions returns the highest execution count of any request.
 func (c *Cluster) MaxExecutions() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

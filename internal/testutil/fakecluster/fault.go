@@ -20,46 +20,46 @@ type Call struct {
 	// Node is the index of the node, Method the name such as "Save".
 	Node   int
 	Method string
-	// Request is the request; of a stream of requests the first.
+	// Request is the request, or the first one of a client stream.
 	Request any
-	// Receive waits for the next message of a stream of requests and returns
-	// io.EOF after the last; nil for other calls. Execute sees it nevertheless.
+	// Receive returns the next message of a client stream, or io.EOF after the last. It is nil for
+	// other calls. Execute still sees the messages that Receive returned.
 	Receive func() (any, error)
 	// Execute runs the call as it would have run without a fault. It returns
 	// [Messages] for a stream of responses.
 	Execute func() (any, error)
 }
 
-// Messages are a stream of responses.
+// Messages is a stream of responses.
 type Messages []any
 
-// Slow are a stream of responses with a pause before each.
+// Slow is a stream of responses with a pause before each.
 type Slow struct {
 	Messages Messages
 	Pause    time.Duration
 }
 
-// Fault answers a call in a node's place. It runs without any lock. Messages
-// are sent even when an error comes with them: it follows.
+// Fault handles a call instead of the node. No lock is held while it runs. If it returns both
+// messages and an error, the messages are sent first.
 type Fault func(ctx context.Context, c Call) (any, error)
 
-// SetFault makes fault answer the calls of all nodes but Status; nil removes it.
+// SetFault installs fault for all calls except Status on all nodes. Nil removes it.
 func (c *Cluster) SetFault(fault Fault) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fault = fault
 }
 
-// Pass is no fault.
+// Pass executes the call normally.
 func Pass(_ context.Context, c Call) (any, error) { return c.Execute() }
 
-// Hang never answers and executes nothing.
+// Hang neither executes nor answers the call.
 func Hang(ctx context.Context, _ Call) (any, error) {
 	<-ctx.Done()
 	return nil, status.FromContextError(ctx.Err()).Err()
 }
 
-// Swallow executes and never answers.
+// Swallow executes the call and never answers.
 func Swallow(ctx context.Context, c Call) (any, error) {
 	if _, err := c.Execute(); err != nil {
 		return nil, err
@@ -67,12 +67,12 @@ func Swallow(ctx context.Context, c Call) (any, error) {
 	return Hang(ctx, c)
 }
 
-// Break executes nothing and ends like a broken connection.
+// Break fails like a broken connection without executing the call.
 func Break(context.Context, Call) (any, error) {
 	return nil, status.Error(codes.Unavailable, "connection reset by peer")
 }
 
-// BreakAfter executes and ends like a broken connection.
+// BreakAfter executes the call and then fails like a broken connection.
 func BreakAfter(_ context.Context, c Call) (any, error) {
 	if _, err := c.Execute(); err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func BreakAfter(_ context.Context, c Call) (any, error) {
 	return nil, status.Error(codes.Unavailable, "connection reset by peer")
 }
 
-// Cut executes and breaks the stream of responses after n messages.
+// Cut returns a fault that executes the call and breaks the response stream after n messages.
 func Cut(n int) Fault {
 	return func(_ context.Context, c Call) (any, error) {
 		resp, err := c.Execute()
@@ -92,11 +92,11 @@ func Cut(n int) Fault {
 	}
 }
 
-// CutRequests takes n messages of a stream of requests, executes nothing and
-// ends like a broken connection.
+// CutRequests returns a fault that receives n messages of a client stream and then fails like a
+// broken connection, without executing the call.
 func CutRequests(n int) Fault {
 	return func(ctx context.Context, c Call) (any, error) {
-		for range n - 1 { // the first is there
+		for range n - 1 { // the first was already received
 			if _, err := c.Receive(); err != nil {
 				return nil, err
 			}
@@ -105,27 +105,27 @@ func CutRequests(n int) Fault {
 	}
 }
 
-// Answer answers with a message and executes nothing.
+// Answer returns a fault that sends response without executing the call.
 func Answer(response any) Fault {
 	return func(context.Context, Call) (any, error) { return response, nil }
 }
 
-// Refuse answers with an error of Hawser's own and executes nothing.
+// Refuse returns a fault that fails with a Hawser error code without executing the call.
 func Refuse(code hawser.Code) Fault {
 	return func(context.Context, Call) (any, error) {
 		return nil, wire.ToStatus(&hawser.Error{Code: code, Msg: "scripted"}, wire.Leader{})
 	}
 }
 
-// Redirect answers like a node that does not forward.
+// Redirect returns a fault that fails with a leader hint, like a node that does not forward.
 func Redirect(leader wire.Leader) Fault {
 	return func(context.Context, Call) (any, error) {
 		return nil, wire.ToStatus(&hawser.Error{Code: hawser.CodeNotLeader}, leader)
 	}
 }
 
-// Script applies one fault to each call of the method in turn, and none
-// afterwards. Other methods pass.
+// Script applies the faults in order, one to each call of method. Later calls and other methods
+// execute normally.
 func Script(method string, faults ...Fault) Fault {
 	var at atomic.Int64
 	return func(ctx context.Context, c Call) (any, error) {

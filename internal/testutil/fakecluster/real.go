@@ -68,7 +68,7 @@ func (n *node) execute(ctx context.Context, m method, in *requests) (responses M
 			return nil, err
 		}
 		if out.SendMsg(withoutGenerations(request, generations)) != nil {
-			break // RecvMsg tells why
+			break // RecvMsg returns the cause
 		}
 	}
 	_ = out.CloseSend() // never fails
@@ -95,8 +95,8 @@ func requestID(request proto.Message) *hawserv1.RequestID {
 	return nil
 }
 
-// withoutGenerations takes from a request the generations that the headers have added. The real
-// node refuses a request that was made before the last one was added.
+// withoutGenerations subtracts the generations that the response headers added. The real node then
+// rejects requests created before the last NewGeneration.
 func withoutGenerations(request proto.Message, generations uint64) proto.Message {
 	if generations == 0 {
 		return request
@@ -111,7 +111,7 @@ func withoutGenerations(request proto.Message, generations uint64) proto.Message
 	return request
 }
 
-// answered counts an execution, and makes a response of the real node one of n.
+// answered counts an execution and rewrites the real node's response to look as if it came from n.
 func (n *node) answered(request, response proto.Message) {
 	c := n.cluster
 	c.mu.Lock()

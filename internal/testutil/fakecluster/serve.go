@@ -94,13 +94,13 @@ func (n *node) call(ctx context.Context, m method, in *requests) (any, error) {
 		call.Receive = in.receive
 	}
 	fault := n.cluster.currentFault()
-	if fault == nil || call.Method == "Status" { // with which clients meet a node
+	if fault == nil || call.Method == "Status" { // clients call Status when they connect
 		fault = Pass
 	}
 	return fault(ctx, call)
 }
 
-// serveAlone serves a call that has a stream of its own.
+// serveDirect serves a call that is not multiplexed.
 func (n *node) serveAlone(_ any, stream grpc.ServerStream) error {
 	path, _ := grpc.MethodFromServerStream(stream)
 	m := methodAt(path)
@@ -117,7 +117,7 @@ func (n *node) serveAlone(_ any, stream grpc.ServerStream) error {
 	return n.respond(stream, m, in)
 }
 
-// respond sends what the fault answers.
+// respond sends the fault's responses.
 func (n *node) respond(stream grpc.ServerStream, m method, in *requests) error {
 	resp, err := n.call(stream.Context(), m, in)
 	var out Slow
@@ -132,7 +132,7 @@ func (n *node) respond(stream grpc.ServerStream, m method, in *requests) error {
 	}
 	for _, message := range out.Messages {
 		select {
-		case <-time.After(out.Pause): // at once when there is none
+		case <-time.After(out.Pause): // fires immediately for a zero pause
 		case <-stream.Context().Done():
 			return stream.Context().Err()
 		}
@@ -143,7 +143,7 @@ func (n *node) respond(stream grpc.ServerStream, m method, in *requests) error {
 	return err
 }
 
-// carried serves the calls that share a stream, and admits all of them.
+// muxService serves multiplexed calls and admits all of them.
 type carried struct {
 	hawserv1.UnimplementedStateServer
 

@@ -10,17 +10,16 @@ import (
 	"testing"
 )
 
-// Cable relays TCP connections to a node until it is cut. Nobody is told of that: the
-// connections stay open, and what is sent waits for ever.
+// Cable is a TCP proxy that can be cut silently: connections stay open, but their data is never
+// delivered.
 type Cable struct {
 	listener net.Listener
 
 	mu  sync.Mutex
-	cut chan struct{} // closed with what was connected since the cable was mended; guarded by mu
+	cut chan struct{} // closed by Cut, replaced when the cable is repaired; guarded by mu
 }
 
-// NewCable returns a cable to an address. Its connections are closed at the test's end,
-// and what relays them ends with that.
+// NewCable starts a proxy to the address to. Its connections and goroutines end with the test.
 func NewCable(t testing.TB, to string) *Cable {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -49,14 +48,13 @@ func NewCable(t testing.TB, to string) *Cable {
 	return c
 }
 
-// Addr is where the cable begins, host:port.
+// Addr returns the proxy's host:port.
 func (c *Cable) Addr() string { return c.listener.Addr().String() }
 
-// Cut cuts all connections that there are, and those to come. A cable is cut once until it
-// is mended.
+// Cut silences all current and future connections. It must not be called again before [Cable.Mend].
 func (c *Cable) Cut() { close(c.state()) }
 
-// Mend has new connections work. Those that were cut stay silent.
+// Mend makes new connections work again. Connections that were cut stay silent.
 func (c *Cable) Mend() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,13 +15,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Line is the way of a client to the nodes. Its zero value loses nothing.
+// Line is a client interceptor that drops responses. The zero value drops nothing.
 type Line struct{ loses atomic.Pointer[string] }
 
-// Lose has the answers of one method lost from now on, such as "Save"; "" of none.
+// Lose drops all later responses of one method, such as "Save". An empty method stops dropping.
 func (l *Line) Lose(method string) { l.loses.Store(&method) }
 
-// Option is for the client's Config.DialOptions.
+// Option returns the option to add to the client's Config.DialOptions.
 func (l *Line) Option() grpc.DialOption {
 	return grpc.WithUnaryInterceptor(func(
 		ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,

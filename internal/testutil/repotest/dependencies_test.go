@@ -26,10 +26,10 @@ const (
 	root   = "../../.." // the folder of the module
 )
 
-// arrows is the dependency picture: a package and those below it never
-// depend, directly or through others, on anything with a forbidden prefix.
+// arrows lists the import rules: a package and its subpackages must not depend, even indirectly, on
+// any package with a forbidden prefix.
 var arrows = []struct {
-	name      string // below the module; "" is the root alone
+	name      string // relative to the module; "" means only the root package
 	forbidden []string
 	except    string // the prefix of packages below name that are exempt
 }{
@@ -87,10 +87,9 @@ func above(name string, further ...string) []string {
 // servers are the libraries that only the server needs.
 var servers = []string{"github.com/hashicorp", "github.com/cockroachdb", "go.etcd.io", "google.golang.org/grpc"}
 
-// homes are the libraries that stop at one adapter: only packages below the
-// home import them.
+// homes maps each wrapped library to the only package tree that may import it.
 var homes = map[string]string{
-	"github.com/hashicorp/raft":       "cluster/consensus", // and its sisters: raft-wal, raft-boltdb
+	"github.com/hashicorp/raft":       "cluster/consensus", // including raft-wal and raft-boltdb
 	"go.etcd.io/bbolt":                "cluster/consensus",
 	"github.com/hashicorp/memberlist": "gossip",
 	"github.com/cockroachdb/pebble":   "internal/storage/engine",
@@ -133,8 +132,8 @@ func TestDependencies_FollowTheArrows(t *testing.T) {
 	}
 }
 
-// Claim: a library that is wrapped is imported by its wrapper alone, so that
-// its types and traps stay in one place.
+// Claim: only its wrapper imports a wrapped library, so that the library's types and pitfalls stay
+// in one place.
 func TestDependencies_LibrariesStayAtHome(t *testing.T) {
 	t.Chdir(root)
 	g := listPackages(t)
@@ -155,8 +154,8 @@ func TestDependencies_LibrariesStayAtHome(t *testing.T) {
 	}
 }
 
-// Claim: only the engine compiles Pebble's generic code; see opaque in internal/storage/engine. Method: the
-// compiled packages of the program, in which a method of Pebble's B-tree stands for all such code.
+// Claim: only the engine compiles Pebble's generic code; see opaque in internal/storage/engine.
+// Method: search the program's compiled packages for a method of Pebble's B-tree.
 func TestDependencies_PebbleIsCompiledOnce(t *testing.T) {
 	testutil.Medium(t)
 	t.Chdir(root)
@@ -172,8 +171,8 @@ func TestDependencies_PebbleIsCompiledOnce(t *testing.T) {
 	}
 }
 
-// Claim: the checks above find what they look for. Method: a graph with one
-// forbidden path through a third package, and prefixes that only look alike.
+// Claim: the checks above detect violations. Method: use a graph with one indirect forbidden import
+// and some similar but allowed prefixes.
 func TestDependencies_CheckerFindsPaths(t *testing.T) {
 	g := graph{
 		module + "/client":   {module + "/api", "github.com/hashicorpse/x"},
@@ -224,7 +223,7 @@ func TestDependencies_PinsHold(t *testing.T) {
 	}
 }
 
-// Claim: every module that we import ourselves has its reason on record.
+// Claim: every direct dependency has a documented reason.
 func TestDependencies_HaveAReason(t *testing.T) {
 	t.Chdir(root)
 	var mod struct {
@@ -292,8 +291,8 @@ var (
 	}
 )
 
-// nondeterministic returns what a file uses that two replicas could see
-// differently, sorted.
+// nondeterministic returns the sorted names in file that could give different results on two
+// replicas.
 func nondeterministic(file *ast.File) []string {
 	found := map[string]bool{}
 	names := map[string]string{} // local name -> import path
@@ -363,8 +362,8 @@ func (g graph) path(from, prefix string) []string {
 	return nil
 }
 
-// hasPrefix reports whether a package belongs to the prefix: the same path,
-// one below it, or a sister such as raft-wal of raft.
+// hasPrefix reports whether p is prefix, a subpackage of it, or a related module such as raft-wal
+// for raft.
 func hasPrefix(p, prefix string) bool {
 	rest, ok := strings.CutPrefix(p, prefix)
 	return ok && (rest == "" || strings.HasSuffix(prefix, "/") || rest[0] == '/' || rest[0] == '-')

@@ -18,8 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// Claim: every source file that people write says whose it is and under which
-// licence.
+// Claim: every handwritten source file has a copyright and licence header.
 func TestHygiene_LicenceHeaders(t *testing.T) {
 	t.Chdir(root)
 	const owner, licence = "Copyright 2026 The Hawser Authors\n", "SPDX-License-Identifier: Apache-2.0\n"
@@ -51,7 +50,7 @@ func TestHygiene_PackagesHaveTheLicence(t *testing.T) {
 	}
 }
 
-// Claim: every package says what it is, in one place.
+// Claim: every package has exactly one package comment.
 func TestHygiene_PackageDocs(t *testing.T) {
 	t.Chdir(root)
 	docs := map[string][]string{} // folder -> files with a package comment
@@ -180,7 +179,7 @@ var (
 	makeTarget = regexp.MustCompile(`(?m)^([a-z-]+):`)
 )
 
-// Claim: what the documents tell people to type with make and go run exists.
+// Claim: the make targets and go run paths in the documentation exist.
 func TestHygiene_DocumentedCommands(t *testing.T) {
 	t.Chdir(root)
 	var targets []string
@@ -195,7 +194,7 @@ func TestHygiene_DocumentedCommands(t *testing.T) {
 				switch program, arg := match[1], match[2]; {
 				case program == "make" && !slices.Contains(targets, arg):
 					t.Errorf("%s: make has no target %q", file, arg)
-				case program == "go run" && strings.HasPrefix(arg, "./") && arg != "./mine": // which readers make
+				case program == "go run" && strings.HasPrefix(arg, "./") && arg != "./mine": // the reader creates ./mine
 					if sources, _ := filepath.Glob(filepath.Join(arg, "*.go")); len(sources) == 0 {
 						t.Errorf("%s: go run %s: no such package", file, arg)
 					}
@@ -224,8 +223,8 @@ func TestHygiene_ExitCodesAreDocumented(t *testing.T) {
 	}
 }
 
-// tree returns the files of the repository with one of the extensions, in
-// order, leaving out what is not ours to write.
+// tree returns the repository's files with one of the extensions, in order, excluding files that
+// the project does not maintain.
 func tree(t *testing.T, extensions ...string) []string {
 	t.Helper()
 	var files []string

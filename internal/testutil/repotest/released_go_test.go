@@ -11,14 +11,14 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// Claim: a program that was written against the released packages still compiles.
-// Method: a line for each exported name, as the compiler has written it down.
+// Claim: a program written against the released packages still compiles. Method: compare one line
+// per exported name, taken from the compiler's export data.
 func TestReleased_GoAPI(t *testing.T) {
 	t.Chdir(root)
 	compat.Keep(t, "go.txt", listAPI(t))
 }
 
-// Claim: the list tells the changes that break programs, and no others.
+// Claim: the comparison reports exactly the breaking changes.
 func TestReleased_GoAPIFindsBreaks(t *testing.T) {
 	was := describe(t, `package p
 		type T struct { A, B int; c int }

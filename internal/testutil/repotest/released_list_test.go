@@ -39,8 +39,7 @@ func listAPI(t *testing.T) []string {
 	return l.lines
 }
 
-// exportFiles returns where the compiler's description of each package is, and which
-// packages are public.
+// exportFiles returns the export data file of each package, and the paths of the public packages.
 func exportFiles(t *testing.T) (files map[string]string, paths []string) {
 	t.Helper()
 	files = map[string]string{}
@@ -59,11 +58,11 @@ func exportFiles(t *testing.T) (files map[string]string, paths []string) {
 	}
 }
 
-// public are the packages whose exported names we keep, with all below them, beside the
-// root package. What they show of other packages is kept too.
+// public lists the package trees, besides the root package, whose exported API must stay
+// compatible. This includes the types that they expose from other packages.
 var public = []string{"api/", "client/", "hawsertest/", "snapshot/"}
 
-// isPublic reports whether we keep all that a package exports.
+// isPublic reports whether a package's exported API must stay compatible.
 func isPublic(path string) bool {
 	path, known := strings.CutPrefix(path+"/", module+"/")
 	return known && !strings.Contains("/"+path, "/internal/") &&
@@ -118,8 +117,8 @@ func (l *lister) add(p *types.Package) {
 	}
 }
 
-// ownValue returns the value of a constant of a type of ours, such as an error code:
-// it is stored and sent. Limits and durations may change.
+// ownValue returns the value of a constant of a Hawser type, such as an error code, because such
+// values are stored and sent. Limits and durations may change.
 func ownValue(c *types.Const) string {
 	if named, ok := c.Type().(*types.Named); ok && isOurs(named.Obj()) {
 		return " = " + c.Val().ExactString()
@@ -177,9 +176,8 @@ func (l *lister) fields(of string, s *types.Struct) {
 	}
 }
 
-// toImplement names the methods of an interface that others may implement: a new one
-// breaks them. One with a method of its own package, and the generated clients of the
-// protocol, are only called.
+// toImplement lists the methods of an interface that users may implement, where a new method is a
+// breaking change. Interfaces with an unexported method and generated gRPC clients are exempt.
 func toImplement(p *types.Package, i *types.Interface) string {
 	var names []string
 	for m := range i.Methods() {
@@ -194,7 +192,7 @@ func toImplement(p *types.Package, i *types.Interface) string {
 	return ", to implement: " + strings.Join(names, " ")
 }
 
-// methods lists the methods of a type, promoted ones too, by what they can be called on.
+// methods lists a type's methods, including promoted ones, with their receiver kinds.
 func (l *lister) methods(of string, named *types.Named) {
 	value := types.NewMethodSet(named)
 	all := value
@@ -245,7 +243,7 @@ func (l *lister) signature(s *types.Signature) string {
 	return strings.TrimSuffix(l.parameters(s.TypeParams())+"("+in+") "+out, " ")
 }
 
-// write writes a type, and lists those of ours in it.
+// write formats a type and lists the Hawser types that it refers to.
 func (l *lister) write(t types.Type) string {
 	switch t := t.(type) {
 	case *types.Pointer:

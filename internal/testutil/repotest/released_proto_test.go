@@ -33,8 +33,7 @@ func TestReleased_Protocol(t *testing.T) {
 	compat.Keep(t, "proto.txt", lines)
 }
 
-// Claim: a field that goes, or gets another number, name or type, and a value or call
-// that changes, is found; one that is added is not.
+// Claim: removed or changed fields, enum values and calls are reported, and additions are not.
 func TestReleased_ProtocolFindsBreaks(t *testing.T) {
 	file := func(change func(*descriptorpb.FileDescriptorProto)) []string {
 		f := &descriptorpb.FileDescriptorProto{

@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// boot is the file system from one start of the machine to its crash. Every call goes through look
-// or change, which is where the disk freezes.
+// boot is the file system between one machine start and the next crash. Every call passes through
+// access or change, which block while the disk is frozen.
 type boot struct {
 	disk *Disk
 	tree *tree
 	// left is the number of changes before the crash, negative for no limit.
 	left int
-	// frozen is closed at the crash, replaced when the next boot begins.
+	// frozen is closed at the crash. replaced is closed when the next boot begins.
 	frozen, replaced chan struct{}
 }
 
@@ -44,13 +44,13 @@ func (b *boot) freezeLocked() {
 // isLiveLocked reports whether the faults of the disk apply.
 func (b *boot) isLiveLocked() bool { return b == b.disk.now && !b.isFrozenLocked() }
 
-// look runs do under the disk's lock, once the boot is not frozen.
+// access runs do under the disk's lock, after waiting out a freeze.
 func (b *boot) look(op, path string, do func() error) error {
 	defer b.disk.lock()()
 	return b.runLocked(op, path, do)
 }
 
-// change is look for a call that changes the disk.
+// change is like access for a call that modifies the disk.
 func (b *boot) change(op, path string, do func() error) error {
 	d := b.disk
 	defer d.lock()()
@@ -83,7 +83,7 @@ func (b *boot) unlocked(f func()) {
 	f()
 }
 
-// roomLocked returns how many bytes are free.
+// freeLocked returns the number of free bytes.
 func (b *boot) roomLocked() int64 {
 	if b != b.disk.now {
 		return defaultBytes
@@ -91,7 +91,7 @@ func (b *boot) roomLocked() int64 {
 	return max(0, b.disk.capacity-b.tree.used)
 }
 
-// awaitSync takes the time of a sync.
+// awaitSync simulates the latency of a sync.
 func (b *boot) awaitSync() {
 	d := b.disk
 	defer d.lock()()

@@ -17,18 +17,18 @@ const (
 
 type page [pageBytes]byte
 
-// content is the bytes of a file. A page that is missing has zeros, and so have all bytes beyond the size.
+// content holds the bytes of a file. Missing pages and bytes beyond the size are zero.
 type content struct {
 	size, storedSize int64
-	// stored are the pages that a power cut keeps. They never change, so copies of a disk share them.
+	// stored holds the durable pages. They are immutable, so clones of a disk share them.
 	stored map[int64]*page
-	// cached are the pages that were written since, and that reads see.
+	// cached holds the pages written since the last sync. Reads see them.
 	cached map[int64]*cachedPage
 }
 
 type cachedPage struct {
 	page
-	// isDirty is false after a sync that failed: Linux does not try such a page again.
+	// isDirty is cleared by a failed sync, because Linux does not retry such pages.
 	isDirty bool
 }
 
@@ -63,7 +63,7 @@ func (c *content) read(b []byte, at int64) (n int) {
 	return n
 }
 
-// dirty returns page i, to be changed.
+// dirty marks page i as dirty and returns it for writing.
 func (c *content) dirty(i int64) *page {
 	if c.cached[i] == nil {
 		c.cached[i] = &cachedPage{page: *c.storedPage(i)}
@@ -116,7 +116,8 @@ func (c *content) uncache() {
 	maps.DeleteFunc(c.cached, func(_ int64, p *cachedPage) bool { return !p.isDirty })
 }
 
-// cut is a power cut. keeps decides about each sector that was not synced, and about the size.
+// cut simulates a power failure. keeps decides whether each unsynced sector and the new size
+// survive.
 func (c *content) cut(keeps func() bool) {
 	size := c.storedSize
 	if size != c.size && keeps() {
@@ -139,7 +140,7 @@ func (c *content) cut(keeps func() bool) {
 	c.sync()
 }
 
-// rot flips one bit that a read would see, and reports whether there was one.
+// flipBit flips one durable bit that a read would see, and reports whether there was one.
 func (c *content) rot(random *rand.Rand) bool {
 	pages := slices.DeleteFunc(slices.Sorted(maps.Keys(c.stored)), func(i int64) bool { return c.cached[i] != nil })
 	if len(pages) == 0 {

@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// The methods in this file are the engine's words for calls that the other files implement.
+// The methods in this file implement Pebble's vfs.FS in terms of the other methods.
 
 // Create implements disk.FS.
 func (b *boot) Create(name string, _ vfs.DiskWriteCategory) (vfs.File, error) {

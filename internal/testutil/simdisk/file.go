@@ -19,7 +19,7 @@ type file struct {
 	inode    *inode
 	path     string
 	mayWrite bool
-	// at is where Read and Write go on; they are for one goroutine.
+	// at is the offset for Read and Write, which are not safe for concurrent use.
 	at                int64
 	isClosed, hasLock bool
 }
@@ -69,7 +69,7 @@ func (f *file) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// WriteAt implements disk.File. A full disk takes what fits.
+// WriteAt implements disk.File. On a full disk it writes as much as fits.
 func (f *file) WriteAt(b []byte, at int64) (n int, err error) {
 	err = f.boot.change("write", f.path, f.open(func() error {
 		n = int(max(0, min(int64(len(b)), f.mostLocked()-at)))
@@ -88,7 +88,7 @@ func (f *file) WriteAt(b []byte, at int64) (n int, err error) {
 	return n, err
 }
 
-// mostLocked returns the size that the disk has room for.
+// maxSizeLocked returns the largest size to which the file can grow.
 func (f *file) mostLocked() int64 {
 	return space(f.inode.size) + f.boot.roomLocked()/pageBytes*pageBytes
 }
@@ -107,7 +107,7 @@ func (f *file) resizeLocked(size int64) error {
 	return nil
 }
 
-// Truncate implements disk.File. A hole takes space as bytes do.
+// Truncate implements disk.File. Holes use disk space like data.
 func (f *file) Truncate(size int64) error {
 	return f.boot.change("truncate", f.path, f.open(func() error { return f.resizeLocked(size) }))
 }

@@ -61,7 +61,7 @@ func (b *boot) OpenInside(dir, name string, flag int, perm fs.FileMode) (disk.Fi
 	return b.OpenFile(filepath.Join(dir, name), flag, perm)
 }
 
-// at returns a function that calls do with the place of path, which must exist.
+// at returns a function that calls do with the directory entry of path, which must exist.
 func (b *boot) at(path string, do func(place) error) func() error {
 	return func() error {
 		at, err := b.tree.existing(path)

@@ -12,19 +12,20 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// defaultBytes is the size of a disk that is not made full.
+// defaultBytes is the default capacity of a disk.
 const defaultBytes = 1 << 40
 
-// Loss says what a crash does to the changes that were not synced.
+// Loss selects what a crash does to unsynced changes.
 type Loss int
 
 // The kinds of crashes.
 const (
-	// Kill ends the process alone. All changes stay, and a later power cut may still take them.
+	// Kill ends only the process. Unsynced changes remain, and a later power cut may still lose
+	// them.
 	Kill Loss = iota
 	// PowerCut loses all changes that were not synced.
 	PowerCut
-	// Torn is a power cut that keeps some of these changes.
+	// Torn is a power cut that keeps a random subset of the unsynced changes.
 	Torn
 )
 
@@ -34,15 +35,15 @@ func (l Loss) String() string { return [...]string{"kill", "power cut", "torn po
 // Disk is a simulated disk. It is safe for concurrent use.
 type Disk struct {
 	mu sync.Mutex // guards the disk, its boots and their files
-	// faults chooses what is torn and what rots. Delays have their own source, because the number
-	// of syncs depends on timing.
+	// faults drives torn writes and bit rot. delays is a separate source, because the number of
+	// syncs depends on timing.
 	faults, delays *rand.Rand
 	now            *boot
 	changes        int
 	capacity       int64
 	failing        int
 	delay          time.Duration
-	hurry          chan struct{} // closed to end the waits of syncs
+	hurry          chan struct{} // closed to wake delayed syncs
 	watch          func(change string)
 }
 
@@ -63,7 +64,7 @@ func (d *Disk) lock() (unlock func()) {
 	return d.mu.Unlock
 }
 
-// FS returns the file system of the present boot. Each Restart begins another one.
+// FS returns the file system of the current boot. Each Restart creates a new one.
 func (d *Disk) FS() disk.FS {
 	defer d.lock()()
 	return d.now
@@ -75,7 +76,7 @@ func (d *Disk) Crash() {
 	d.now.freezeLocked()
 }
 
-// CrashAfter lets the present boot make so many more changes, and freezes the disk at the next one.
+// CrashAfter allows the given number of further changes, and freezes the disk at the next one.
 func (d *Disk) CrashAfter(changes int) {
 	defer d.lock()()
 	d.now.left = changes
@@ -87,9 +88,9 @@ func (d *Disk) Crashed() <-chan struct{} {
 	return d.now.frozen
 }
 
-// Restart crashes the disk if it still runs, and begins a new boot with what the crash keeps. The
-// old file system goes on as a copy that nobody else sees and that has no faults, so that the old
-// node can be closed. Cut that node off the network first.
+// Restart crashes the disk if necessary and starts a new boot with the surviving data. The old file
+// system continues as an isolated copy without faults, so that the old node can be closed.
+// Disconnect that node from the network first.
 func (d *Disk) Restart(loss Loss) {
 	defer d.lock()()
 	old, next := d.now, d.now.tree.clone()
@@ -112,21 +113,21 @@ func (d *Disk) Clone() *Disk {
 	return newDisk(d.faults.Uint64(), d.now.tree.clone())
 }
 
-// Changes returns how many calls have changed the disk or tried to: writes, syncs, changes of names.
+// Changes returns the number of attempted writes, syncs and directory changes.
 func (d *Disk) Changes() int {
 	defer d.lock()()
 	return d.changes
 }
 
-// Watch has f called before each change, with words such as "sync /data/wal/meta.tmp", on the
-// goroutine that makes the change. f may call the methods of the disk. Nil ends the watch.
+// Watch calls f before each change, on the goroutine that makes it, with a description such as
+// "sync /data/wal/meta.tmp". f may call the disk's methods. Nil removes the callback.
 func (d *Disk) Watch(f func(change string)) {
 	defer d.lock()()
 	d.watch = f
 }
 
-// SetFree resizes the disk so that so many bytes are free now. A file that grows beyond them gets
-// ENOSPC. A negative number makes the disk 1 TiB again.
+// SetFree resizes the disk to have the given number of free bytes. Writes beyond that fail with
+// ENOSPC. A negative number restores the 1 TiB capacity.
 func (d *Disk) SetFree(bytes int64) {
 	defer d.lock()()
 	d.capacity = defaultBytes
@@ -135,22 +136,23 @@ func (d *Disk) SetFree(bytes int64) {
 	}
 }
 
-// FailSyncs has the next n syncs return EIO, and all syncs if n is negative.
+// FailSyncs makes the next n syncs return EIO, or all syncs if n is negative.
 func (d *Disk) FailSyncs(n int) {
 	defer d.lock()()
 	d.failing = n
 }
 
-// SetDelay has each sync take from half of most to most. Syncs that wait go on at once.
+// SetDelay makes each sync take between maxDelay/2 and maxDelay. Syncs that are already waiting
+// complete immediately.
 func (d *Disk) SetDelay(most time.Duration) {
 	defer d.lock()()
 	close(d.hurry)
 	d.delay, d.hurry = most, make(chan struct{})
 }
 
-// Rot flips one synced bit of a file whose path matches, and returns that path. It leaves out the
-// zeros that end a page, which are mostly space set aside. Nil matches every path; match must not
-// call the disk. ok is false if no such file has a bit to flip.
+// Rot flips one synced bit in a file whose path matches, and returns the path. It skips zeros at
+// the end of a page, which are usually preallocated space. A nil match selects every file; match
+// must not call the disk. ok is false if no matching file has a bit to flip.
 func (d *Disk) Rot(match func(path string) bool) (path string, ok bool) {
 	defer d.lock()()
 	var paths []string

@@ -94,7 +94,8 @@ func show(t *testing.T, files disk.FS, root string) string {
 	return strings.Join(all[1:], " ")
 }
 
-// Claim: without a crash the disk answers as the machine's does. Method: the same random calls on both.
+// Claim: without a crash, the disk behaves like the host's file system. Method: make the same
+// random calls on both.
 func TestDisk_BehavesAsTheMachine(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the simulated disk follows POSIX")
@@ -125,12 +126,12 @@ func TestDisk_BehavesAsTheMachine(t *testing.T) {
 	}
 }
 
-// Claim: a power cut keeps what was synced, a torn one each state that the package comment
-// allows and no other, and a kill in between changes neither.
+// Claim: a power cut keeps synced data, and a torn one produces exactly the states that the package
+// comment allows. An earlier kill affects neither.
 func TestDisk_PowerCuts(t *testing.T) {
 	for _, tt := range []struct {
 		script, cut string
-		torn        []string // beside cut
+		torn        []string // states allowed in addition to cut
 	}{
 		{"write a 1; sync a", "", []string{"a=1"}},
 		{"write a 1; sync /", "a=", []string{"a=\x00", "a=1"}},
@@ -186,7 +187,8 @@ func TestDisk_TearsBySeed(t *testing.T) {
 	}
 }
 
-// Claim: the disk freezes at the chosen change, and the old process then goes on with a copy of its own.
+// Claim: the disk freezes at the chosen change, and the old process then continues on a private
+// copy.
 func TestDisk_FreezesAtACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := simdisk.New(1)
@@ -209,7 +211,7 @@ func TestDisk_FreezesAtACrash(t *testing.T) {
 	})
 }
 
-// Claim: a full disk takes what fits, and has room again when the last name of a file is gone.
+// Claim: a full disk accepts as much as fits, and frees space when a file's last link is removed.
 func TestDisk_RunsFull(t *testing.T) {
 	d := simdisk.New(1)
 	d.SetFree(8 << 10)
@@ -258,7 +260,7 @@ func TestDisk_IsSlow(t *testing.T) {
 	})
 }
 
-// Claim: rot flips one bit of the chosen file, for good, and none of a copy of the disk.
+// Claim: Rot permanently flips one bit of the chosen file and does not affect clones of the disk.
 func TestDisk_Rots(t *testing.T) {
 	d := simdisk.New(testutil.Seed(t))
 	run(t, d, "write a first; write b second; write c third; sync a; sync b; sync /")

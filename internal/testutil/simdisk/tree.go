@@ -18,10 +18,10 @@ type inode struct {
 	content
 	mode     fs.FileMode
 	modified time.Time
-	// links counts the names of a file; one without a name takes no space.
+	// links is the link count. A file without links uses no space.
 	links    int
 	isLocked bool
-	// names are what a directory has now, storedNames what a power cut keeps.
+	// names holds a directory's current entries, and storedNames its durable ones.
 	names, storedNames map[string]*inode
 }
 
@@ -33,7 +33,7 @@ func newInode(mode fs.FileMode) *inode {
 	return n
 }
 
-// place is a name in a directory.
+// dirent is a name in a directory.
 type place struct {
 	dir  *inode
 	name string
@@ -41,7 +41,7 @@ type place struct {
 
 func (p place) inode() *inode { return p.dir.names[p.name] }
 
-// edit gives a place to an inode, or to nothing.
+// edit points a directory entry at an inode, or removes it if to is nil.
 type edit struct {
 	place
 	to *inode
@@ -55,11 +55,12 @@ func (e edit) apply(names map[string]*inode) {
 	}
 }
 
-// tree is all that is on a disk.
+// tree is the contents of a disk.
 type tree struct {
 	// top is a directory whose only name, "", is the root.
 	top *inode
-	// unsynced are the changes of names that a power cut may take, oldest first. A rename has two edits.
+	// unsynced lists the directory changes that a power cut may lose, oldest first. A rename has
+	// two edits.
 	unsynced [][]edit
 	used     int64
 }
@@ -71,7 +72,7 @@ func newTree() *tree {
 	return t
 }
 
-// find returns the place of path, whose directory must exist.
+// find returns the directory entry for path, whose parent must exist.
 func (t *tree) find(path string) (place, error) {
 	at := place{t.top, ""}
 	for name := range strings.SplitSeq(filepath.ToSlash(filepath.Clean(path)), "/") {
@@ -97,10 +98,10 @@ func (t *tree) existing(path string) (place, error) {
 	return at, err
 }
 
-// space returns what a file of a size takes.
+// space returns the disk space used by a file of the given size.
 func space(size int64) int64 { return (size + pageBytes - 1) / pageBytes * pageBytes }
 
-// link counts a name of n more or less.
+// link adds by, which is 1 or -1, to the link count of n.
 func (t *tree) link(n *inode, by int) {
 	if n == nil {
 		return
@@ -110,7 +111,7 @@ func (t *tree) link(n *inode, by int) {
 	}
 }
 
-// rename makes one change of names.
+// rename applies edits as one atomic directory change.
 func (t *tree) rename(edits ...edit) {
 	for _, e := range edits {
 		t.link(e.to, 1)
@@ -124,7 +125,8 @@ func (t *tree) syncNames(dir *inode) {
 	t.store(func(e edit) bool { return e.dir == dir })
 }
 
-// store makes the changes of names durable that have a chosen edit, and the earlier changes of the same places.
+// store persists each directory change that has a chosen edit, along with earlier changes of the
+// same entries.
 func (t *tree) store(chosen func(edit) bool) {
 	isStored, needed := make([]bool, len(t.unsynced)), map[place]bool{}
 	for i, edits := range slices.Backward(t.unsynced) {
@@ -147,7 +149,7 @@ func (t *tree) store(chosen func(edit) bool) {
 	t.unsynced = rest
 }
 
-// cut is a power cut. keeps decides about each change that was not synced.
+// cut simulates a power failure. keeps decides whether each unsynced change survives.
 func (t *tree) cut(keeps func() bool) {
 	t.store(func(edit) bool { return keeps() })
 	t.unsynced, t.used = nil, 0
@@ -158,7 +160,7 @@ func (t *tree) cut(keeps func() bool) {
 	t.walk(func(_ string, n *inode) { t.link(n, 1) })
 }
 
-// walk visits every name in order, a directory before its names are read.
+// walk visits every path in sorted order. It visits a directory before reading its entries.
 func (t *tree) walk(visit func(path string, n *inode)) {
 	var walk func(path string, n *inode)
 	walk = func(path string, n *inode) {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// packetConn is a port for packets. It has no deadlines.
+// packetConn is a simulated UDP socket. It does not support deadlines.
 type packetConn struct {
 	host *Host
 	at   netip.AddrPort

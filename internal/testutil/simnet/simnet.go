@@ -1,14 +1,15 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package simnet is a network in memory for simulations in virtual time. It carries streams and
-// packets between IP addresses, and delays, loses and cuts them as a seed and its faults say.
+// Package simnet is an in-memory network for simulations in virtual time. It carries streams and
+// packets between IP addresses, with delays, losses and partitions determined by a seed and the
+// injected faults.
 //
-// Streams behave as TCP does where a program can tell: bytes arrive once and in order, a lost piece
-// arrives late, a cut holds bytes back, and a writer waits when a reader does not read. A cut never
-// ends a stream by itself, and it holds back only the direction that is cut.
+// Streams behave like TCP: bytes arrive once and in order, a lost segment arrives late, and a
+// writer blocks when the reader does not read. A cut holds back data in the affected direction
+// only, and never closes a stream.
 //
-// Make and use a [Net] inside one testing/synctest bubble. It is safe for concurrent use.
+// Create and use a [Net] inside one testing/synctest bubble. It is safe for concurrent use.
 package simnet
 
 import (
@@ -25,21 +26,22 @@ import (
 )
 
 const (
-	// A healthy link takes between latency and three times as long.
+	// The delay of a healthy link is between latency and 3*latency.
 	latency = 100 * time.Microsecond
-	// retransmit is how much later a lost piece of a stream arrives.
+	// retransmit is the extra delay of a lost stream segment.
 	retransmit = 200 * time.Millisecond
 )
 
-// Fault spoils links in one direction.
+// Fault degrades links in one direction.
 type Fault struct {
-	// Hits reports whether the fault is on the link from one address to another. It must not call the Net.
+	// Hits reports whether the fault applies to the link from one address to another. It must not
+	// call the Net.
 	Hits func(from, to netip.Addr) bool
-	// Cut lets nothing pass.
+	// Cut blocks all traffic.
 	Cut bool
-	// Loss is the share of packets and pieces that are lost, below 1.
+	// Loss is the probability, below 1, that a packet or segment is lost.
 	Loss float64
-	// Delay adds between half of it and all of it.
+	// Delay adds a random latency between Delay/2 and Delay.
 	Delay time.Duration
 }
 
@@ -66,7 +68,7 @@ func New(seed uint64) *Net {
 	}
 }
 
-// Spoil begins a fault and returns the function that ends it. Faults add up.
+// Spoil injects a fault and returns a function that removes it. Faults are cumulative.
 func (n *Net) Spoil(f Fault) (mend func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -81,7 +83,8 @@ func (n *Net) Spoil(f Fault) (mend func()) {
 	}
 }
 
-// Reset breaks the streams on some links, as a firewall does that forgets them. Bytes under way are lost.
+// Reset resets the streams on the matching links, like a firewall that drops its state. Data in
+// flight is lost.
 func (n *Net) Reset(hits func(from, to netip.Addr) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -97,7 +100,8 @@ func (n *Net) isCutLocked(from, to netip.Addr) bool {
 	return slices.ContainsFunc(n.faults, func(f *Fault) bool { return f.Cut && f.Hits(from, to) })
 }
 
-// travelLocked returns how long a piece is under way, and how often it is lost first.
+// transitLocked returns the delay of a segment and the number of times it is lost before it
+// arrives.
 func (n *Net) travelLocked(from, to netip.Addr) (delay time.Duration, lost int) {
 	delay = latency + time.Duration(n.rng.Int64N(int64(2*latency)))
 	for _, f := range n.faults {
@@ -112,8 +116,8 @@ func (n *Net) travelLocked(from, to netip.Addr) (delay time.Duration, lost int) 
 	return delay, lost
 }
 
-// Host is the network as one process has it. It has the methods of net.Dialer and net.ListenConfig.
-// Addresses are IP addresses with ports; there are no names.
+// Host is one process's access to the network. It has the methods of net.Dialer and
+// net.ListenConfig. Addresses must be IP addresses with ports, not names.
 type Host struct {
 	net     *Net
 	ip      netip.Addr
@@ -125,7 +129,7 @@ func (n *Net) Host(ip netip.Addr) *Host {
 	return &Host{net: n, ip: ip, sockets: map[io.Closer]struct{}{}}
 }
 
-// Kill closes the sockets of the process, as its kernel would. The process opens no more.
+// Kill closes the process's sockets, as the kernel would, and prevents new ones.
 func (h *Host) Kill() {
 	h.net.mu.Lock()
 	sockets := slices.Collect(maps.Keys(h.sockets))
@@ -136,7 +140,7 @@ func (h *Host) Kill() {
 	}
 }
 
-// bindLocked returns the host's address with a port; port 0 takes one that was not used of late.
+// bindLocked validates a local address. Port 0 selects a port that was not used recently.
 func (h *Host) bindLocked(address string) (netip.AddrPort, error) {
 	at, err := netip.ParseAddrPort(address)
 	switch {
@@ -178,7 +182,7 @@ func (h *Host) DialContext(ctx context.Context, _, address string) (net.Conn, er
 	return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(to), Err: err}
 }
 
-// handshake returns how long one attempt takes, and whether it passes.
+// handshake returns the duration of one attempt and whether it succeeds.
 func (h *Host) handshake(to netip.Addr) (time.Duration, bool) {
 	n := h.net
 	n.mu.Lock()

@@ -79,7 +79,8 @@ func TestStream_KeepsOrderOverPoorLink(t *testing.T) {
 	})
 }
 
-// Claim: a cut holds one direction back until it is mended, stops dials both ways, and makes a writer wait.
+// Claim: a cut holds back one direction until it is removed, blocks dials both ways, and eventually
+// blocks the writer.
 func TestStream_OneWayCut(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		mend := p.Spoil(Fault{Hits: fromA, Cut: true})
@@ -107,7 +108,7 @@ func TestStream_OneWayCut(t *testing.T) {
 	})
 }
 
-// Claim: a killed process's last bytes arrive, its ports are free, and it reaches nobody any more.
+// Claim: a killed process's last bytes arrive, its ports are freed, and it can no longer connect.
 func TestHost_Kill(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		p.atB.Write([]byte("last"))

@@ -15,11 +15,11 @@ import (
 	"time"
 )
 
-// window is how many bytes one direction of a stream holds before its writer waits.
+// window is the number of bytes that a pipe buffers before its writer blocks.
 const window = 1 << 20
 
-// pipe is one direction of a stream. Its reader and its writer each wait for one timer, which
-// is set to the next moment at which they can go on.
+// pipe is one direction of a stream. Its reader and writer each wait on a timer that is set to the
+// next time they can proceed.
 type pipe struct {
 	net            *Net
 	from, to       netip.Addr
@@ -39,7 +39,7 @@ type end struct {
 	isClosed bool
 }
 
-// piece is the bytes of one write, or nil for the end of the stream.
+// segment holds the bytes of one write. Nil data marks the end of the stream.
 type piece struct {
 	arrives time.Time
 	data    []byte
@@ -52,7 +52,7 @@ func (n *Net) newPipeLocked(from, to netip.Addr) *pipe {
 	return p
 }
 
-// failure returns the error with which a call at this end returns at once.
+// failure returns the error that fails a call on this end immediately, or nil.
 func (e *end) failure(p *pipe) error {
 	switch {
 	case e.isClosed:
@@ -65,7 +65,8 @@ func (e *end) failure(p *pipe) error {
 	return nil
 }
 
-// set sets the alarm of an end that waits, for a moment (zero is never) or the deadline.
+// set sets the alarm of a waiting end to the earlier of at and its deadline. A zero time means
+// never.
 func (e *end) set(p *pipe, at time.Time) {
 	if !e.waits {
 		return
@@ -147,7 +148,7 @@ func (p *pipe) write(b []byte) (n int, err error) {
 		case err != nil:
 			return n, err
 		case p.reader.isClosed && !p.net.isCutLocked(p.from, p.to) && !p.net.isCutLocked(p.to, p.from):
-			p.isReset = true // the other side answers this write with a reset, which fails the next
+			p.isReset = true // the peer responds with a reset, which fails the next write
 			return len(b), nil
 		case p.reader.isClosed:
 			return len(b), nil
@@ -162,7 +163,7 @@ func (p *pipe) write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// sendLocked sends a piece. A piece that arrives before an earlier one waits behind it.
+// sendLocked queues a segment. Segments are delivered in order, whatever their delays.
 func (p *pipe) sendLocked(data []byte) {
 	delay, lost := p.net.travelLocked(p.from, p.to)
 	p.pieces = append(p.pieces, piece{p.net.Now().Add(delay + time.Duration(lost)*retransmit), data})
@@ -222,7 +223,7 @@ func (c *conn) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(c.local) }
 // RemoteAddr implements net.Conn.
 func (c *conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
 
-// onLinks moves a deadline from the caller's clock to the clock of the links.
+// toNetTime converts a deadline from the caller's clock to the network's clock.
 func (c *conn) onLinks(t time.Time) time.Time {
 	if t.IsZero() {
 		return t

@@ -38,15 +38,16 @@ func PrepareCluster(t testing.TB, n int, options ...hawsertest.Option) *hawserte
 	return hawsertest.PrepareCluster(t, n, append(options, simulate)...)
 }
 
-// InMemory is an option that gives each node a simulated disk and small caches. Such a node starts
-// faster and waits for no fsync. The test cannot reach its files, nor wipe them.
+// InMemory is an option that gives each node a simulated disk and small caches, so that it starts
+// faster and never waits for fsync. The test cannot access or wipe the node's files.
 func InMemory(cfg *cluster.Config) {
 	cfg.Tuning.FS = simdisk.New(0).FS()
 	cfg.Tuning.Retention.SegmentBytes = 1 << 20
 	cfg.Tuning.CacheBytes, cfg.Tuning.MemTableBytes = 4<<20, 4<<20
 }
 
-// Alone is an option for a node in real time that stays the only one. It elects itself at once, and not after half a second or more.
+// Alone is an option for a single node that runs in real time. The node elects itself immediately
+// instead of after at least half a second.
 func Alone(cfg *cluster.Config) {
 	cfg.Tuning.Raft = consensus.Timeouts{Heartbeat: 20 * time.Millisecond, Lease: 20 * time.Millisecond}
 }
@@ -54,7 +55,7 @@ func Alone(cfg *cluster.Config) {
 func simulate(cfg *cluster.Config) {
 	if host := loopback.Load(); host != nil {
 		cfg.Tuning.Ports = host
-		cfg.Tuning.Raft.Commit = 50 * time.Millisecond // the default takes most of an idle cluster's processor time
+		cfg.Tuning.Raft.Commit = 50 * time.Millisecond // the default uses most of an idle cluster's CPU time
 	}
 }
 
@@ -77,7 +78,7 @@ func withDialer(options []grpc.DialOption) []grpc.DialOption {
 	return append([]grpc.DialOption{dialer}, options...)
 }
 
-// DialContext is that of net.Dialer, on the network of the bubble.
+// DialContext is net.Dialer.DialContext on the network of the bubble.
 func DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	if host := loopback.Load(); host != nil {
 		return host.DialContext(ctx, network, address)

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package simtest runs tests with real nodes in virtual time, on a simulated loopback. Such a
-// test waits for nothing, and a busy machine cannot make it miss a deadline.
+// Package simtest runs tests with real nodes in virtual time, on a simulated loopback network. Such
+// tests do not wait in real time, and a busy machine cannot make them miss a deadline.
 //
 //	func TestSomething(t *testing.T) {
 //		simtest.Run(t, func(t *testing.T) {
@@ -11,9 +11,10 @@
 //		})
 //	}
 //
-// Virtual time stands still while a goroutine waits for a real socket, a process or a mutex. So a
-// test reaches its nodes through [Client], [Conn], [DialContext] or http.DefaultClient, and holds no mutex while it
-// sleeps. Outside a bubble every function of this package uses the machine's network.
+// Virtual time does not advance while a goroutine waits for a real socket, a process or a mutex. A
+// test must therefore reach its nodes through [Client], [Conn], [DialContext] or
+// http.DefaultClient, and must not sleep while holding a mutex. Outside a testing/synctest bubble,
+// every function in this package uses the real network.
 package simtest
 
 import (
@@ -29,11 +30,11 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simnet"
 )
 
-// loopback is the network of the bubble that runs, nil if none does.
+// loopback is the network of the running bubble, or nil.
 var loopback atomic.Pointer[simnet.Host]
 
-// Run runs f in a bubble of testing/synctest. It panics in a parallel test: the process pools
-// compressors with channels, which only the bubble that made them may use.
+// Run runs f in a testing/synctest bubble. It panics in a parallel test, because pooled compressors
+// contain channels that only the bubble that created them may use.
 func Run(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	t.Setenv("SIMTEST", "bubble") // panics in a parallel test
@@ -53,10 +54,11 @@ func Run(t *testing.T, f func(t *testing.T)) {
 	}()
 	today := time.Now()
 	synctest.Test(t, func(t *testing.T) {
-		// A bubble begins in 2000. Raft's metrics belong to the process, and would step through all years since.
+		// A bubble starts in the year 2000. Raft's metrics are process-wide and would step through
+		// every year since then.
 		time.Sleep(time.Until(today.Truncate(time.Second)))
 		loopback.Store(simnet.New(0).Host(netip.AddrFrom4([4]byte{127, 0, 0, 1})))
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist does not join its probes
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist does not wait for its probe goroutines
 		f(t)
 	})
 }
