@@ -121,7 +121,7 @@ func (c *Config) validate() error {
 
 // memberlistConfig returns the memberlist configuration. With up to ten nodes, it detects a dead
 // node in about 0.75 s on average and 1.2 s at worst.
-func (c *Config) library(d *delegate) *memberlist.Config {
+func (c *Config) memberlistConfig(d *delegate) *memberlist.Config {
 	m := memberlist.DefaultLANConfig()
 	m.Name = c.ID
 	m.Label = c.ClusterLabel

@@ -62,7 +62,7 @@ func (t *throttled) Handle(ctx context.Context, r slog.Record) error {
 
 // gatedHandler forwards records until its gate is closed. memberlist's goroutines can log briefly
 // after its shutdown.
-type until struct {
+type gatedHandler struct {
 	slog.Handler
 	gate *gate
 }
@@ -73,7 +73,7 @@ type gate struct {
 }
 
 // Handle implements slog.Handler.
-func (u until) Handle(ctx context.Context, r slog.Record) error {
+func (u gatedHandler) Handle(ctx context.Context, r slog.Record) error {
 	u.gate.mu.RLock()
 	defer u.gate.mu.RUnlock()
 	if u.gate.closed {
@@ -83,12 +83,14 @@ func (u until) Handle(ctx context.Context, r slog.Record) error {
 }
 
 // WithAttrs implements slog.Handler.
-func (u until) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return until{u.Handler.WithAttrs(attrs), u.gate}
+func (u gatedHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return gatedHandler{u.Handler.WithAttrs(attrs), u.gate}
 }
 
 // WithGroup implements slog.Handler.
-func (u until) WithGroup(name string) slog.Handler { return until{u.Handler.WithGroup(name), u.gate} }
+func (u gatedHandler) WithGroup(name string) slog.Handler {
+	return gatedHandler{u.Handler.WithGroup(name), u.gate}
+}
 
 // close discards all later records.
 func (g *gate) close() {

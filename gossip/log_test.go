@@ -11,10 +11,10 @@ import (
 )
 
 // Claim: a closed pool writes nothing to its logger, even through derived loggers.
-func TestUntil_Ends(t *testing.T) {
+func TestGatedHandler_Close(t *testing.T) {
 	var out bytes.Buffer
 	g := &gate{}
-	log := slog.New(until{slog.NewTextHandler(&out, nil), g})
+	log := slog.New(gatedHandler{slog.NewTextHandler(&out, nil), g})
 	derived := log.With("node", 1).WithGroup("g")
 	log.Info("first")
 	derived.Info("second", "x", 2)

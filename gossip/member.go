@@ -60,7 +60,7 @@ type Member struct {
 
 // probeWindow is the number of probes that Answered covers. minProbes is the minimum for a
 // meaningful estimate.
-const answeredOf, answeredOfLeast = 10, 5
+const probeWindow, minProbes = 10, 5
 
 const (
 	// Dead and departed members stay listed for keepGone, up to maxGone of them.
@@ -81,17 +81,17 @@ type row struct {
 	leaving bool
 	// answers is a ring buffer of the times of recent probe replies. next is the index of the
 	// oldest.
-	answers [answeredOf]time.Time
+	answers [probeWindow]time.Time
 	next    int
 }
 
 // answered returns the fraction of recent probes that r answered, assuming one probe per interval.
 func (r *row) answered(now time.Time, interval time.Duration) float64 {
-	probes := answeredOf
+	probes := probeWindow
 	if interval > 0 {
-		probes = int(min(now.Sub(r.Since)/interval, answeredOf))
+		probes = int(min(now.Sub(r.Since)/interval, probeWindow))
 	}
-	if r.Liveness != Alive || probes < answeredOfLeast {
+	if r.Liveness != Alive || probes < minProbes {
 		return 1
 	}
 	since := now.Add(-time.Duration(probes) * interval)
@@ -145,7 +145,7 @@ func (t *table) answered(id string) {
 	defer t.mu.Unlock()
 	if r := t.members[id]; r != nil {
 		r.answers[r.next] = time.Now()
-		r.next = (r.next + 1) % answeredOf
+		r.next = (r.next + 1) % probeWindow
 	}
 }
 

@@ -32,7 +32,7 @@ type Pool struct {
 	// sem has capacity 1 and serializes updates, Leave and Close, which memberlist cannot run
 	// concurrently. It is a channel because its holder waits for the network, and blocking on a
 	// mutex would stop virtual time.
-	turn chan struct{}
+	sem chan struct{}
 	// left and closed are set once.
 	left, closed bool
 }
@@ -46,7 +46,7 @@ func Open(cfg Config) (*Pool, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	log := &gate{}
-	cfg.Logger = slog.New(until{cfg.Logger.Handler(), log})
+	cfg.Logger = slog.New(gatedHandler{cfg.Logger.Handler(), log})
 	p, err := open(ctx, &cfg)
 	if err != nil {
 		cancel()
@@ -65,7 +65,7 @@ func open(ctx context.Context, cfg *Config) (*Pool, error) {
 		return nil, err
 	}
 	d := &delegate{table: newTable(cfg.ID), log: cfg.Logger, own: cfg.Meta}
-	settings := cfg.library(d)
+	settings := cfg.memberlistConfig(d)
 	ring, keys, err := cfg.keyring()
 	if err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
@@ -90,7 +90,7 @@ func open(ctx context.Context, cfg *Config) (*Pool, error) {
 		_ = t.Shutdown()
 		return nil, fmt.Errorf("gossip at %s: %w", bound, err)
 	}
-	p := &Pool{list: list, keys: keys, delegate: d, address: advertise.String(), updates: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+	p := &Pool{list: list, keys: keys, delegate: d, address: advertise.String(), updates: make(chan struct{}, 1), sem: make(chan struct{}, 1)}
 	p.seeds = &seeder{list: list, table: d.table, seeds: cfg.Seeds, every: cfg.RejoinEvery, log: cfg.Logger, own: []string{bound.String(), advertise.String()}}
 	return p, nil
 }
@@ -133,13 +133,13 @@ func (p *Pool) sendUpdates(ctx context.Context) {
 	}
 }
 
-func (p *Pool) takeTurn() (end func()) {
-	p.turn <- struct{}{}
-	return func() { <-p.turn }
+func (p *Pool) acquire() (end func()) {
+	p.sem <- struct{}{}
+	return func() { <-p.sem }
 }
 
 func (p *Pool) sendUpdate() {
-	defer p.takeTurn()()
+	defer p.acquire()()
 	if p.left || p.closed { // memberlist would panic, because it forgets a node that left
 		return
 	}
@@ -153,19 +153,19 @@ func (p *Pool) sendUpdate() {
 func (p *Pool) Leave(ctx context.Context) error {
 	p.cancel()
 	p.delegate.setLeaving()
-	defer p.takeTurn()()
+	defer p.acquire()()
 	if p.left || p.closed {
 		return nil
 	}
 	p.left = true
-	if err := errors.Join(p.list.UpdateNode(goodbye(ctx)), p.list.Leave(goodbye(ctx))); err != nil {
+	if err := errors.Join(p.list.UpdateNode(leaveTimeout(ctx)), p.list.Leave(leaveTimeout(ctx))); err != nil {
 		return fmt.Errorf("leave gossip: %w", err)
 	}
 	return nil
 }
 
 // leaveTimeout returns how long Leave waits for one message to be sent.
-func goodbye(ctx context.Context) time.Duration {
+func leaveTimeout(ctx context.Context) time.Duration {
 	wait := 1500 * time.Millisecond
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline))
@@ -184,7 +184,7 @@ func (p *Pool) Close() error {
 }
 
 func (p *Pool) shutdown() error {
-	defer p.takeTurn()()
+	defer p.acquire()()
 	if p.closed {
 		return nil
 	}

@@ -175,7 +175,7 @@ func TestTable_Answered(t *testing.T) {
 
 // Claim: a pool that closes without Leave is declared dead within three seconds, and one that calls
 // Leave is listed as left. The metadata stays readable.
-func TestPool_TellsDeadFromLeft(t *testing.T) {
+func TestPool_DistinguishesDeadFromLeft(t *testing.T) {
 	a, b, c := three(t)
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
@@ -260,7 +260,7 @@ func TestPool_RestartsInPlace(t *testing.T) {
 
 // Claim: a node with the wrong key, label or cluster ID cannot join, and a correctly configured
 // node can.
-func TestPool_KeepsStrangersOut(t *testing.T) {
+func TestPool_RejectsForeignNodes(t *testing.T) {
 	one := func(c *Config) { c.Meta.ClusterID = [8]byte{1} }
 	a := start(t, "a", one)
 	strangers := []*Pool{
@@ -501,7 +501,7 @@ func TestPool_CloseLeavesNothingBehind(t *testing.T) {
 
 // Claim: dead and left members are bounded in number, the newest stay; alive
 // ones are never dropped.
-func TestTable_BoundsTheGone(t *testing.T) {
+func TestTable_LimitsDeadMembers(t *testing.T) {
 	tab := newTable("self")
 	for i := range 3 * maxGone {
 		tab.members[fmt.Sprint(i)] = &row{Member: Member{ID: fmt.Sprint(i), Liveness: Dead, Since: time.Now().Add(time.Duration(i-500) * time.Second)}}

@@ -31,7 +31,7 @@ type transport struct {
 	received chan *memberlist.Packet
 	streams  chan net.Conn
 	// done is closed by Shutdown.
-	cut     chan struct{}
+	done    chan struct{}
 	running sync.WaitGroup
 
 	mu     sync.Mutex
@@ -62,7 +62,7 @@ func (s *stream) Close() error {
 func newTransport(s sockets, keys *keys, cfg *Config, log *log.Logger) *transport {
 	t := &transport{
 		sockets: s, keys: keys, log: log, dial: cfg.Dial, delivers: cfg.Delivers,
-		received: make(chan *memberlist.Packet), streams: make(chan net.Conn), cut: make(chan struct{}), open: map[*stream]struct{}{},
+		received: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{}), open: map[*stream]struct{}{},
 	}
 	buffer := make([]byte, 64<<10)
 	t.running.Go(func() { t.repeat(func() error { return t.receive(buffer) }) })
@@ -105,7 +105,7 @@ func (t *transport) accept() error {
 	if s := t.track(c); s != nil {
 		select {
 		case t.streams <- s:
-		case <-t.cut: // Shutdown closes the stream
+		case <-t.done: // Shutdown closes the stream
 		}
 	}
 	return nil
@@ -119,7 +119,7 @@ func (t *transport) receive(buffer []byte) error {
 	}
 	select {
 	case t.received <- &memberlist.Packet{Buf: bytes.Clone(buffer[:n]), From: from, Timestamp: time.Now()}:
-	case <-t.cut:
+	case <-t.done:
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	defer close(finished)
 	go func() {
 		select {
-		case <-t.cut:
+		case <-t.done:
 			cancel()
 		case <-finished:
 		}
@@ -189,7 +189,7 @@ func (t *transport) Shutdown() error {
 	t.mu.Lock()
 	if !t.closed {
 		t.closed = true
-		close(t.cut)
+		close(t.done)
 	}
 	open := slices.Collect(maps.Keys(t.open))
 	t.mu.Unlock()

@@ -23,7 +23,7 @@ func slow(ctx context.Context, node string) (time.Duration, error) {
 }
 
 // Nodes are asked at the same time. A node that fails or is too slow is left out.
-func TestAll_WaitsUntilTheTimeout(t *testing.T) {
+func TestPollAll_WaitsUntilTheTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		got := PollAll(t.Context(), 3*time.Second, []string{"2s", "1h", "broken", "2500ms"}, slow)
@@ -35,7 +35,7 @@ func TestAll_WaitsUntilTheTimeout(t *testing.T) {
 }
 
 // Answers come as they arrive. Leaving the loop cancels the other calls, and waits for them.
-func TestEach_EndsWithTheLoop(t *testing.T) {
+func TestPollEach_EndsWithTheLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ended atomic.Int64
 		var order []string

@@ -34,7 +34,7 @@ func Encrypt(up io.Writer, secrets encryption.Secrets, fill func(io.Writer) erro
 	if len(secrets) == 0 {
 		return fill(up)
 	}
-	sealed, err := encryption.NewArchive(&sequence{out: up}, secrets[0])
+	sealed, err := encryption.NewArchive(&sequentialWriter{out: up}, secrets[0])
 	if err != nil {
 		return err
 	}
@@ -45,13 +45,13 @@ func Encrypt(up io.Writer, secrets encryption.Secrets, fill func(io.Writer) erro
 }
 
 // sequentialWriter adapts an io.Writer to io.WriterAt for consecutive offsets.
-type sequence struct {
+type sequentialWriter struct {
 	out io.Writer
 	at  int64
 }
 
 // WriteAt implements io.WriterAt.
-func (s *sequence) WriteAt(p []byte, off int64) (int, error) {
+func (s *sequentialWriter) WriteAt(p []byte, off int64) (int, error) {
 	if off != s.at {
 		return 0, fmt.Errorf("an archive is written at %d, not at %d", off, s.at)
 	}
@@ -84,10 +84,10 @@ func Read(in io.ReaderAt, size int64, secrets encryption.Secrets) (*snapshot.Arc
 
 // Verify reads a whole archive and rebuilds its versions. It calls pause as described for
 // [Purge.Rest].
-func Verify(ctx context.Context, a *snapshot.Archive, rest func(context.Context, int64) error) error {
+func Verify(ctx context.Context, a *snapshot.Archive, pause func(context.Context, int64) error) error {
 	before := int64(0)
 	report, err := a.Verify(ctx, func(done, _ int64) {
-		_ = rest(ctx, done-before) // Verify checks ctx itself
+		_ = pause(ctx, done-before) // Verify checks ctx itself
 		before = done
 	})
 	if err != nil {

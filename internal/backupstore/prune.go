@@ -15,7 +15,7 @@ const (
 	// Spared is the number of valid archives that are kept regardless of age.
 	Spared = 3
 	// maxChecked is the maximum number of archives that are checked to find them.
-	mostTried = 10
+	maxChecked = 10
 )
 
 // Prune is a policy for removing old archives. It never removes all archives based on dates alone,
@@ -44,7 +44,7 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 	if young < 0 || young == len(files) || len(files) <= Spared {
 		return 0, 0, nil
 	}
-	stay, err := p.spare(files, young < mostTried)
+	stay, err := p.spare(files, young < maxChecked)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -71,8 +71,8 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 func (p Prune) spare(files []File, thorough bool) (int, error) {
 	var faults []error
 	for i, f := range files {
-		if i == mostTried {
-			return 0, fmt.Errorf("no old archive is removed, because fewer than %d of the newest %d are good: %w", Spared, mostTried, faults[0])
+		if i == maxChecked {
+			return 0, fmt.Errorf("no old archive is removed, because fewer than %d of the newest %d are good: %w", Spared, maxChecked, faults[0])
 		}
 		if err := p.Check(f, thorough); err != nil {
 			faults = append(faults, err)

@@ -27,7 +27,7 @@ type Purge struct {
 	Rest func(context.Context, int64) error
 }
 
-func (p Purge) rest(ctx context.Context, n int64) error {
+func (p Purge) pause(ctx context.Context, n int64) error {
 	if p.Rest == nil {
 		return ctx.Err()
 	}
@@ -36,10 +36,10 @@ func (p Purge) rest(ctx context.Context, n int64) error {
 
 // A scan pauses every pauseEvery agents, counting entryBytes for each agent's entry in the
 // archive's table.
-const entryBytes, restAfter = 20, 1024
+const entryBytes, pauseEvery = 20, 1024
 
 // hasPurged reports whether an archive contains a purged agent.
-func (p Purge) holds(ctx context.Context, a *snapshot.Archive) (bool, error) {
+func (p Purge) hasPurged(ctx context.Context, a *snapshot.Archive) (bool, error) {
 	n := 0
 	for e, err := range a.Agents("", "") {
 		if err != nil {
@@ -48,8 +48,8 @@ func (p Purge) holds(ctx context.Context, a *snapshot.Archive) (bool, error) {
 		if gone, err := p.Gone(a.Header(), e.ID); err != nil || gone {
 			return gone, err
 		}
-		if n++; n%restAfter == 0 {
-			if err := p.rest(ctx, restAfter*entryBytes); err != nil {
+		if n++; n%pauseEvery == 0 {
+			if err := p.pause(ctx, pauseEvery*entryBytes); err != nil {
 				return false, err
 			}
 		}
@@ -67,7 +67,7 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 		return f, err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	if holds, err := p.holds(ctx, a); err != nil || !holds {
+	if holds, err := p.hasPurged(ctx, a); err != nil || !holds {
 		return f, err
 	}
 	next, made, err := p.next(ctx, place, f, a.Header())
@@ -115,7 +115,7 @@ func (p Purge) next(ctx context.Context, place Place, f File, of snapshot.Header
 		at := f.At.Add(step)
 		if other, ok := taken[at]; !ok {
 			free, _ = NewFile(Name(f.Cluster, at), 0)
-		} else if made, err := p.made(ctx, place, other.Name, of); made || err != nil {
+		} else if made, err := p.isPurgedCopy(ctx, place, other.Name, of); made || err != nil {
 			return other, made, err
 		}
 	}
@@ -135,8 +135,8 @@ func (p Purge) write(ctx context.Context, a *snapshot.Archive, out io.Writer) er
 		}
 		return gone
 	}
-	_, err := a.Without(ctx, writer(func(b []byte) (int, error) {
-		if err := p.rest(ctx, int64(len(b))); err != nil {
+	_, err := a.Without(ctx, writerFunc(func(b []byte) (int, error) {
+		if err := p.pause(ctx, int64(len(b))); err != nil {
 			return 0, err
 		}
 		return out.Write(b)
@@ -144,18 +144,18 @@ func (p Purge) write(ctx context.Context, a *snapshot.Archive, out io.Writer) er
 	return errors.Join(err, unknown)
 }
 
-type writer func([]byte) (int, error)
+type writerFunc func([]byte) (int, error)
 
 // Write implements io.Writer.
-func (w writer) Write(b []byte) (int, error) { return w(b) }
+func (w writerFunc) Write(b []byte) (int, error) { return w(b) }
 
 // isPurgedCopy reports whether the file name is a purged copy of the archive with the given header.
-func (p Purge) made(ctx context.Context, place Place, name string, of snapshot.Header) (bool, error) {
+func (p Purge) isPurgedCopy(ctx context.Context, place Place, name string, of snapshot.Header) (bool, error) {
 	a, done, err := Open(ctx, place, name, p.Secrets)
 	if err != nil {
 		return false, nil //nolint:nilerr // an unreadable file is left alone
 	}
-	holds, err := p.holds(ctx, a)
+	holds, err := p.hasPurged(ctx, a)
 	return a.Header() == of && !holds, errors.Join(err, done())
 }
 
@@ -170,5 +170,5 @@ func (p Purge) verify(ctx context.Context, place Place, name string) (size int64
 	if err != nil {
 		return 0, err
 	}
-	return f.Size(), Verify(ctx, a, p.rest)
+	return f.Size(), Verify(ctx, a, p.pause)
 }

@@ -12,12 +12,12 @@ const (
 	// idleAfter is the time since the last commit after which background work stops pausing.
 	idleAfter = 50 * time.Millisecond
 	// A pause is at most maxPauseFactor times the duration of the work, and at most maxPause.
-	maxShare = 4
-	maxRest  = 100 * time.Millisecond
+	maxPauseFactor = 4
+	maxPause       = 100 * time.Millisecond
 	// smoothing is the window of the moving average, in commits. baselineDoubling is the time in
 	// which the baseline may double.
-	smooth = 16
-	forget = time.Minute
+	smoothing        = 16
+	baselineDoubling = time.Minute
 )
 
 // Pacer tracks a node's commit latency and computes pauses for background work. It is safe for
@@ -27,7 +27,7 @@ type Pacer struct {
 	last time.Time
 	// recent is the moving average of commit latency. baseline is the minimum of recent, and drifts
 	// upward over time.
-	recent, usual time.Duration
+	recent, baseline time.Duration
 }
 
 // Committed records the time taken to write and sync a small log entry.
@@ -36,13 +36,13 @@ func (p *Pacer) Committed(took time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.recent == 0 {
-		p.recent, p.usual = took, took
+		p.recent, p.baseline = took, took
 	}
-	p.recent += (took - p.recent) / smooth
+	p.recent += (took - p.recent) / smoothing
 	if !p.last.IsZero() {
-		p.usual += time.Duration(float64(p.usual) * min(1, now.Sub(p.last).Seconds()/forget.Seconds()))
+		p.baseline += time.Duration(float64(p.baseline) * min(1, now.Sub(p.last).Seconds()/baselineDoubling.Seconds()))
 	}
-	p.usual = min(p.usual, p.recent)
+	p.baseline = min(p.baseline, p.recent)
 	p.last = now
 }
 
@@ -60,8 +60,8 @@ func (p *Pacer) Rest(took time.Duration) time.Duration {
 		return 0
 	}
 	share := 1.0
-	if p.usual > 0 {
-		share = min(max(1, float64(p.recent)/float64(p.usual)), maxShare)
+	if p.baseline > 0 {
+		share = min(max(1, float64(p.recent)/float64(p.baseline)), maxPauseFactor)
 	}
-	return min(time.Duration(share*float64(took)), maxRest)
+	return min(time.Duration(share*float64(took)), maxPause)
 }

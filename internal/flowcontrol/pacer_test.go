@@ -35,8 +35,8 @@ func TestPacer_Rest(t *testing.T) {
 		commit(&p, 3*time.Millisecond, 500*time.Millisecond)
 		expect("three times as slow", piece*27/10, piece*3)
 		commit(&p, 20*time.Millisecond, time.Second)
-		expect("much slower", maxShare*piece, maxShare*piece)
-		if rest := p.Rest(time.Minute); rest != maxRest {
+		expect("much slower", maxPauseFactor*piece, maxPauseFactor*piece)
+		if rest := p.Rest(time.Minute); rest != maxPause {
 			t.Errorf("after a minute of work: %s", rest)
 		}
 		commit(&p, 20*time.Millisecond, 10*time.Minute)

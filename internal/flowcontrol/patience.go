@@ -10,24 +10,24 @@ import (
 
 const (
 	// minTimeout and maxTimeout bound the adaptive timeout.
-	least = 500 * time.Millisecond
-	most  = 4 * time.Second
+	minTimeout = 500 * time.Millisecond
+	maxTimeout = 4 * time.Second
 )
 
 // Patience is an adaptive timeout based on one node's response times. The zero value is ready to
 // use, and it is safe for concurrent use.
 type Patience struct {
-	mu            sync.Mutex
-	usual, spread time.Duration
+	mu              sync.Mutex
+	mean, deviation time.Duration
 }
 
 // Answered records the latency of a response.
 func (p *Patience) Answered(after time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	off := after - p.usual
-	p.usual += off / 8
-	p.spread += (off.Abs() - p.spread) / 4
+	off := after - p.mean
+	p.mean += off / 8
+	p.deviation += (off.Abs() - p.deviation) / 4
 }
 
 // Missed records that a call timed out after limit, which doubles the timeout. Of several
@@ -36,7 +36,7 @@ func (p *Patience) Missed(limit time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if limit >= p.limitLocked() {
-		p.usual, p.spread = limit, limit/4
+		p.mean, p.deviation = limit, limit/4
 	}
 }
 
@@ -47,4 +47,6 @@ func (p *Patience) Limit() time.Duration {
 	return p.limitLocked()
 }
 
-func (p *Patience) limitLocked() time.Duration { return min(max(least, p.usual+4*p.spread), most) }
+func (p *Patience) limitLocked() time.Duration {
+	return min(max(minTimeout, p.mean+4*p.deviation), maxTimeout)
+}

@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-func TestPatience(t *testing.T) {
+func TestAdaptiveTimeout(t *testing.T) {
 	repeat := func(p *flowcontrol.Patience, after ...time.Duration) {
 		for i := range 100 * len(after) {
 			p.Answered(after[i%len(after)])

@@ -18,8 +18,8 @@ type Places struct {
 // NewPlaces returns a semaphore with size slots. An identity can take another slot while it holds
 // fewer than weight times the number of free slots. With a weight of 3, the first identity can take
 // three quarters, and the second three quarters of the rest.
-func NewPlaces(most, weight int) *Places {
-	return &Places{weight: weight, free: most, held: map[string]int{}}
+func NewPlaces(size, weight int) *Places {
+	return &Places{weight: weight, free: size, held: map[string]int{}}
 }
 
 // Take acquires n slots or none, and reports whether it succeeded. The empty identity represents

@@ -7,7 +7,7 @@ import "testing"
 
 // Claim: each identity leaves slots for the next, the empty identity may take the rest, and
 // released slots are free again.
-func TestPlaces(t *testing.T) {
+func TestFairSemaphore(t *testing.T) {
 	p := NewPlaces(64, 3)
 	for _, step := range []struct {
 		identity string

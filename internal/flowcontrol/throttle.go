@@ -16,7 +16,7 @@ const (
 	burst = 50 * time.Millisecond
 	// maxChunkTime caps the time between calls that counts as work. Any excess was spent waiting
 	// for something else.
-	maxPiece = 10 * time.Millisecond
+	maxChunkTime = 10 * time.Millisecond
 )
 
 // Throttle limits a byte rate. Create one with [NewThrottle]. It is safe for concurrent use.
@@ -43,7 +43,7 @@ func (t *Throttle) Wait(ctx context.Context, n int64) error {
 		t.next = earliest
 	}
 	t.next = t.next.Add(time.Duration(float64(n) / float64(t.rate) * float64(time.Second)))
-	delay := max(t.next.Sub(now), t.pacer.Rest(min(now.Sub(t.last), maxPiece)))
+	delay := max(t.next.Sub(now), t.pacer.Rest(min(now.Sub(t.last), maxChunkTime)))
 	t.last = now.Add(delay)
 	t.mu.Unlock()
 	async.Sleep(ctx, delay)

@@ -40,7 +40,7 @@ func TestThrottle_Rate(t *testing.T) {
 
 // Claim: during commits, throttled work pauses for as long as it took, excluding time spent
 // waiting.
-func TestThrottle_Rests(t *testing.T) {
+func TestThrottle_Pauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p Pacer
 		throttle := NewThrottle(1<<40, &p)
@@ -51,7 +51,7 @@ func TestThrottle_Rests(t *testing.T) {
 			if err := throttle.Wait(t.Context(), 1); err != nil {
 				t.Fatal(err)
 			}
-			if took, want := time.Since(start), min(work, maxPiece); work > 0 && took != want {
+			if took, want := time.Since(start), min(work, maxChunkTime); work > 0 && took != want {
 				t.Errorf("rested for %s after %s, want %s", took, work, want)
 			}
 		}

@@ -75,9 +75,9 @@ func (h *history) advance(step int) {
 	for h.size+total > maxState-8*kilobyte {
 		h.cut(maxCut)
 	}
-	say := min(total/3, 300+h.rng.IntN(1500))
-	h.add("assistant", say, h.text.prose)
-	h.add("tool", total-say, h.text.output)
+	replyBytes := min(total/3, 300+h.rng.IntN(1500))
+	h.add("assistant", replyBytes, h.text.prose)
+	h.add("tool", total-replyBytes, h.text.output)
 }
 
 // grow returns a random number of bytes for a step to add.

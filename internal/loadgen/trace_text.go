@@ -12,7 +12,7 @@ import (
 const (
 	vocabulary = 3000
 	// maxRecent is the number of bytes of recent output that can be repeated.
-	remembered = 256 * kilobyte
+	maxRecent = 256 * kilobyte
 )
 
 // text generates text that compresses like prose and tool output. The text is already escaped for
@@ -64,21 +64,21 @@ func (t *text) output(b []byte, end int) []byte {
 	begin := len(b)
 	for len(b) < end {
 		if len(t.past) > 4*kilobyte && t.rng.IntN(3) == 0 {
-			b = t.again(b)
+			b = t.repeat(b)
 			continue
 		}
 		b = t.lines(b)
 	}
 	b = trim(b, end)
 	t.past = append(t.past, b[begin:]...)
-	if over := len(t.past) - remembered; over > 0 {
+	if over := len(t.past) - maxRecent; over > 0 {
 		t.past = append(t.past[:0], t.past[over:]...)
 	}
 	return b
 }
 
 // repeat appends a piece of earlier output.
-func (t *text) again(b []byte) []byte {
+func (t *text) repeat(b []byte) []byte {
 	n := min(kilobyte+t.rng.IntN(3*kilobyte), len(t.past))
 	from := t.rng.IntN(len(t.past) - n + 1)
 	piece := t.past[from : from+n]

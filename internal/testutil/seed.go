@@ -11,15 +11,15 @@ import (
 )
 
 // envSeed is read before TestMain, which may clear the environment.
-var given = os.Getenv("TEST_SEED") //nolint:forbidigo // tests have no other common setting
+var envSeed = os.Getenv("TEST_SEED") //nolint:forbidigo // tests have no other common setting
 
 // Seed returns the seed of a test, and logs how to repeat the test with it.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed := rand.Uint64()
-	if given != "" {
+	if envSeed != "" {
 		var err error
-		if seed, err = strconv.ParseUint(given, 10, 64); err != nil {
+		if seed, err = strconv.ParseUint(envSeed, 10, 64); err != nil {
 			t.Fatalf("TEST_SEED must be a whole number: %v", err)
 		}
 	}

@@ -91,7 +91,7 @@ func parseAddress(text string, getenv func(string) string) (address, error) {
 	if a.keys.file == "" {
 		own := keys{variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN")}
 		if own.id != "" && own.secret != "" {
-			a.keys.own = &own
+			a.keys.static = &own
 		}
 		a.keys.file = config.Text(getenv("AWS_SHARED_CREDENTIALS_FILE"))
 	}

@@ -24,7 +24,7 @@ func TestParseAddress(t *testing.T) {
 	if k, err := a.keys.read(); err != nil || k.id != "id" || k.secret != "s3cr3t" {
 		t.Errorf("%+v, %v", k, err)
 	}
-	if text := fmt.Sprintf("%v %+v %#v %v %s", a.keys, a, a.keys, a.keys.own, a); strings.Contains(text, "s3cr3t") {
+	if text := fmt.Sprintf("%v %+v %#v %v %s", a.keys, a, a.keys, a.keys.static, a); strings.Contains(text, "s3cr3t") {
 		t.Errorf("the secret is shown: %s", text)
 	}
 	a, err = parseAddress("s3://backups", func(string) string { return "" })

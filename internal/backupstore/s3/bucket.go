@@ -23,10 +23,10 @@ import (
 
 const (
 	// callTimeout limits a small request, and transferTimeout a request that transfers a part.
-	callTimeout = time.Minute
-	moveTimeout = 10 * time.Minute
+	callTimeout     = time.Minute
+	transferTimeout = 10 * time.Minute
 	// credentialsTTL is the time for which credentials are cached.
-	keysGood = time.Minute
+	credentialsTTL = time.Minute
 )
 
 // Bucket is a backupstore.Place. Make one with [New].
@@ -55,7 +55,7 @@ func (a address) open(by http.RoundTripper) *Bucket {
 		Credentials: aws.NewCredentialsCache(aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			k, err := a.keys.read()
 			return aws.Credentials{
-				AccessKeyID: k.id, SecretAccessKey: k.secret, SessionToken: k.session, CanExpire: true, Expires: time.Now().Add(keysGood),
+				AccessKeyID: k.id, SecretAccessKey: k.secret, SessionToken: k.session, CanExpire: true, Expires: time.Now().Add(credentialsTTL),
 			}, err
 		})),
 		// Not all services support the newer checksums, and archives have their own.
@@ -97,7 +97,7 @@ func transport() http.RoundTripper {
 // key returns the object key for the file name.
 func (b *Bucket) key(name string) *string { return aws.String(b.prefix + name) }
 
-func (b *Bucket) fault(what string, err error) error {
+func (b *Bucket) wrapError(what string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -115,9 +115,9 @@ func (b *Bucket) List(ctx context.Context) ([]backupstore.File, error) {
 	var files []backupstore.File
 	pages := s3.NewListObjectsV2Paginator(b.client, &s3.ListObjectsV2Input{Bucket: &b.bucket, Prefix: &b.prefix, Delimiter: aws.String("/")})
 	for pages.HasMorePages() {
-		page, err := within(ctx, callTimeout, func(ctx context.Context) (*s3.ListObjectsV2Output, error) { return pages.NextPage(ctx) })
+		page, err := withTimeout(ctx, callTimeout, func(ctx context.Context) (*s3.ListObjectsV2Output, error) { return pages.NextPage(ctx) })
 		if err != nil {
-			return nil, b.fault("list archives", err)
+			return nil, b.wrapError("list archives", err)
 		}
 		for _, o := range page.Contents {
 			if f, ok := backupstore.NewFile(strings.TrimPrefix(aws.ToString(o.Key), b.prefix), aws.ToInt64(o.Size)); ok {
@@ -137,7 +137,7 @@ func (b *Bucket) Remove(ctx context.Context, f backupstore.File) error {
 		return b.abort(ctx, f.Name, f.Unfinished)
 	}
 	_, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.bucket, Key: b.key(f.Name)})
-	return b.fault("remove "+f.Name, err)
+	return b.wrapError("remove "+f.Name, err)
 }
 
 func (b *Bucket) abort(ctx context.Context, name, upload string) error {
@@ -145,7 +145,7 @@ func (b *Bucket) abort(ctx context.Context, name, upload string) error {
 	if isGone(err) {
 		return nil
 	}
-	return b.fault("remove the unfinished "+name, err)
+	return b.wrapError("remove the unfinished "+name, err)
 }
 
 // codeOf returns the service's error code in err, or "" if there is none.
@@ -160,7 +160,7 @@ func codeOf(err error) string {
 func isGone(err error) bool { return codeOf(err) == "NoSuchUpload" }
 
 // withTimeout calls f with a context that expires after d.
-func within[T any](ctx context.Context, d time.Duration, f func(context.Context) (T, error)) (T, error) {
+func withTimeout[T any](ctx context.Context, d time.Duration, f func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	return f(ctx)

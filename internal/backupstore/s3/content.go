@@ -19,11 +19,11 @@ import (
 const (
 	// Each request reads between minReadAhead and maxReadAhead bytes. The size doubles while reads
 	// are sequential.
-	leastAhead = 256 << 10
-	mostAhead  = 8 << 20
+	minReadAhead = 256 << 10
+	maxReadAhead = 8 << 20
 	// maxCachedRuns is the number of fetched ranges to cache. An archive is read at a few offsets
 	// at a time.
-	keptRuns = 4
+	maxCachedRuns = 4
 )
 
 // content reads an archive.
@@ -47,10 +47,10 @@ type run struct {
 func (r run) end() int64 { return r.at + int64(len(r.data)) }
 
 func (b *Bucket) stat(ctx context.Context, name string) (*s3.HeadObjectOutput, error) {
-	head, err := within(ctx, callTimeout, func(ctx context.Context) (*s3.HeadObjectOutput, error) {
+	head, err := withTimeout(ctx, callTimeout, func(ctx context.Context) (*s3.HeadObjectOutput, error) {
 		return b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.bucket, Key: b.key(name)})
 	})
-	return head, b.fault("open "+name, err)
+	return head, b.wrapError("open "+name, err)
 }
 
 // Open implements backupstore.Place.
@@ -91,28 +91,28 @@ func (c *content) ReadAt(p []byte, off int64) (n int, err error) {
 
 // findLocked returns a run that contains offset off, fetching it if necessary.
 func (c *content) findLocked(off int64) (run, error) {
-	ahead := int64(leastAhead)
+	ahead := int64(minReadAhead)
 	for i, r := range c.runs {
 		if off >= r.at && off < r.end() {
 			c.runs = append(append(c.runs[:i:i], c.runs[i+1:]...), r)
 			return r, nil
 		}
 		if off == r.end() {
-			ahead = min(2*int64(len(r.data)), mostAhead)
+			ahead = min(2*int64(len(r.data)), maxReadAhead)
 		}
 	}
 	r, err := c.fetch(off, min(ahead, c.size-off))
 	if err != nil {
-		return run{}, c.bucket.fault("read "+c.name, err)
+		return run{}, c.bucket.wrapError("read "+c.name, err)
 	}
-	if c.runs = append(c.runs, r); len(c.runs) > keptRuns {
+	if c.runs = append(c.runs, r); len(c.runs) > maxCachedRuns {
 		c.runs = c.runs[1:]
 	}
 	return r, nil
 }
 
 func (c *content) fetch(off, length int64) (run, error) {
-	return within(c.ctx, moveTimeout, func(ctx context.Context) (run, error) {
+	return withTimeout(c.ctx, transferTimeout, func(ctx context.Context) (run, error) {
 		got, err := c.bucket.client.GetObject(ctx, &s3.GetObjectInput{
 			Bucket: &c.bucket.bucket, Key: c.bucket.key(c.name), IfMatch: c.etag, Range: aws.String(fmt.Sprintf("bytes=%d-%d", off, off+length-1)),
 		})

@@ -36,14 +36,14 @@ func (k keys) GoString() string { return k.String() }
 // keySource holds static credentials or names an AWS credentials file. The file is read each time,
 // so that new keys take effect without a restart.
 type keySource struct {
-	own           *keys // a pointer, so that fmt does not print the values
+	static        *keys // a pointer, so that fmt does not print the values
 	file, profile string
 }
 
 // read returns the credentials. Errors never quote the file's contents.
 func (s keySource) read() (keys, error) {
-	if s.own != nil {
-		return *s.own, s.own.check()
+	if s.static != nil {
+		return *s.static, s.static.check()
 	}
 	if err := config.CheckPath(s.file); err != nil {
 		return keys{}, fmt.Errorf("credentials file: %w", err)

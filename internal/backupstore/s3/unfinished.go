@@ -24,7 +24,7 @@ func (b *Bucket) unfinished(ctx context.Context) ([]backupstore.File, error) {
 		files, err = b.uploads(ctx, "") // MinIO treats the prefix as a whole key and finds nothing
 	}
 	if err != nil {
-		return nil, b.fault("list unfinished archives", err)
+		return nil, b.wrapError("list unfinished archives", err)
 	}
 	var open []backupstore.File
 	for _, f := range files {
@@ -46,7 +46,7 @@ func (b *Bucket) uploads(ctx context.Context, prefix string) (files []backupstor
 		in.Prefix = &prefix
 	}
 	for range maxUploadPages {
-		page, err := within(ctx, callTimeout, func(ctx context.Context) (*s3.ListMultipartUploadsOutput, error) {
+		page, err := withTimeout(ctx, callTimeout, func(ctx context.Context) (*s3.ListMultipartUploadsOutput, error) {
 			return b.client.ListMultipartUploads(ctx, in)
 		})
 		// Some servers return NoSuchUpload for a bucket without uploads.
@@ -75,9 +75,9 @@ func (b *Bucket) uploads(ctx context.Context, prefix string) (files []backupstor
 func (b *Bucket) measure(ctx context.Context, f *backupstore.File) error {
 	parts := s3.NewListPartsPaginator(b.client, &s3.ListPartsInput{Bucket: &b.bucket, Key: b.key(f.Name), UploadId: &f.Unfinished})
 	for parts.HasMorePages() {
-		page, err := within(ctx, callTimeout, func(ctx context.Context) (*s3.ListPartsOutput, error) { return parts.NextPage(ctx) })
+		page, err := withTimeout(ctx, callTimeout, func(ctx context.Context) (*s3.ListPartsOutput, error) { return parts.NextPage(ctx) })
 		if err != nil {
-			return b.fault("list parts of "+f.Name+", which needs the right s3:ListMultipartUploadParts", err)
+			return b.wrapError("list parts of "+f.Name+", which needs the right s3:ListMultipartUploadParts", err)
 		}
 		for _, part := range page.Parts {
 			f.Size += aws.ToInt64(part.Size)

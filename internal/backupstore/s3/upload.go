@@ -41,15 +41,15 @@ type upload struct {
 func (b *Bucket) Create(ctx context.Context, name string) (backupstore.Upload, error) {
 	if _, err := b.stat(ctx, name); !errors.Is(err, fs.ErrNotExist) {
 		if err == nil {
-			err = b.fault("write "+name, fs.ErrExist)
+			err = b.wrapError("write "+name, fs.ErrExist)
 		}
 		return nil, err
 	}
-	begun, err := within(ctx, callTimeout, func(ctx context.Context) (*s3.CreateMultipartUploadOutput, error) {
+	begun, err := withTimeout(ctx, callTimeout, func(ctx context.Context) (*s3.CreateMultipartUploadOutput, error) {
 		return b.client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &b.bucket, Key: b.key(name)})
 	})
 	if err != nil {
-		return nil, b.fault("write "+name, err)
+		return nil, b.wrapError("write "+name, err)
 	}
 	return &upload{ctx: ctx, bucket: b, name: name, id: aws.ToString(begun.UploadId)}, nil
 }
@@ -71,19 +71,19 @@ func (u *upload) Write(p []byte) (int, error) {
 
 func (u *upload) send() error {
 	if len(u.parts) == maxParts {
-		return u.bucket.fault("write "+u.name, fmt.Errorf("it is longer than %d GiB, the most that a bucket takes; use a directory", int64(maxParts)*partSize>>30))
+		return u.bucket.wrapError("write "+u.name, fmt.Errorf("it is longer than %d GiB, the most that a bucket takes; use a directory", int64(maxParts)*partSize>>30))
 	}
 	number := int32(len(u.parts) + 1) //nolint:gosec // at most maxParts
 	// Object Lock requires a checksum, and MD5 is the only one that all services support.
 	sum := md5.Sum(u.data) //nolint:gosec // see above
-	sent, err := within(u.ctx, moveTimeout, func(ctx context.Context) (*s3.UploadPartOutput, error) {
+	sent, err := withTimeout(u.ctx, transferTimeout, func(ctx context.Context) (*s3.UploadPartOutput, error) {
 		return u.bucket.client.UploadPart(ctx, &s3.UploadPartInput{
 			Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, PartNumber: &number, Body: bytes.NewReader(u.data),
 			ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),
 		})
 	})
 	if err != nil {
-		return u.bucket.fault("write "+u.name, err)
+		return u.bucket.wrapError("write "+u.name, err)
 	}
 	u.parts, u.data = append(u.parts, part(number, sent.ETag)), u.data[:0]
 	return nil
@@ -96,13 +96,13 @@ func (u *upload) Commit() error {
 			return errors.Join(err, u.Discard())
 		}
 	}
-	_, err := within(u.ctx, moveTimeout, func(ctx context.Context) (*s3.CompleteMultipartUploadOutput, error) {
+	_, err := withTimeout(u.ctx, transferTimeout, func(ctx context.Context) (*s3.CompleteMultipartUploadOutput, error) {
 		return u.bucket.client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
 			Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.parts},
 		})
 	})
 	if err != nil {
-		return errors.Join(u.bucket.fault("write "+u.name, err), u.Discard())
+		return errors.Join(u.bucket.wrapError("write "+u.name, err), u.Discard())
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ func Apply(base, delta []byte, limit int64) ([]byte, error) {
 // it allocates an extra eighth for later reuse. dst must not overlap base or delta, and its
 // contents are undefined after an error.
 func ApplyInto(dst, base, delta []byte, limit int64) ([]byte, error) {
-	h, err := admitted(delta, int64(len(base)), limit)
+	h, err := parseAndCheck(delta, int64(len(base)), limit)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func ApplyInto(dst, base, delta []byte, limit int64) ([]byte, error) {
 // Gives reports whether applying delta to base yields target. It compares in place and allocates
 // only the literals.
 func Gives(base, delta, target []byte) bool {
-	h, err := admitted(delta, int64(len(base)), int64(len(target)))
+	h, err := parseAndCheck(delta, int64(len(base)), int64(len(target)))
 	if err != nil || h.Size != int64(len(target)) {
 		return false
 	}
@@ -86,7 +86,7 @@ func resized(s []byte, n int64) []byte {
 // target size. It uses at most the decompression window of 8 MiB. Errors match hawser.ErrCorrupt or
 // hawser.ErrTooLarge.
 func Check(delta []byte, baseSize, limit int64) (size int64, err error) {
-	h, err := admitted(delta, baseSize, limit)
+	h, err := parseAndCheck(delta, baseSize, limit)
 	if err != nil {
 		return 0, err
 	}
@@ -101,12 +101,12 @@ func Check(delta []byte, baseSize, limit int64) (size int64, err error) {
 }
 
 // parseAndCheck parses a delta and validates everything except its literals.
-func admitted(delta []byte, baseSize, limit int64) (header, error) {
+func parseAndCheck(delta []byte, baseSize, limit int64) (header, error) {
 	h, err := parse(delta)
 	if err != nil {
 		return header{}, err
 	}
-	if err := h.admit(baseSize, limit); err != nil {
+	if err := h.checkSizes(baseSize, limit); err != nil {
 		return header{}, err
 	}
 	ops := newOpReader(h)

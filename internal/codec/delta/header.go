@@ -90,7 +90,7 @@ func parse(delta []byte) (header, error) {
 }
 
 // checkSizes rejects a delta whose base size differs from baseSize or whose target exceeds limit.
-func (h header) admit(baseSize, limit int64) error {
+func (h header) checkSizes(baseSize, limit int64) error {
 	if h.BaseSize != baseSize {
 		return corrupt("is for a base of %d bytes, this one has %d", h.BaseSize, baseSize)
 	}

@@ -8,8 +8,8 @@ import "sort"
 // These limit the number of parts, which deltas that repeatedly copy the same ranges would
 // multiply. Most states have a few parts per delta.
 const (
-	leastParts = 64
-	partSize   = 1 << 10 // target bytes per additional part allowed
+	baseMaxParts = 64
+	partSize     = 1 << 10 // target bytes per additional part allowed
 )
 
 // Join combines a sequence of deltas into one, without building the intermediate states. base is
@@ -21,7 +21,7 @@ func Join(base int64, deltas [][]byte, limit int64) ([]byte, bool, error) {
 	joined.copy(0, base)
 	inserted := int64(0)
 	for _, delta := range deltas {
-		h, err := admitted(delta, joined.size, limit)
+		h, err := parseAndCheck(delta, joined.size, limit)
 		if err != nil {
 			return nil, false, err
 		}
@@ -57,7 +57,7 @@ type part struct {
 // too many.
 func (p parts) after(h header, literals []byte) (parts, bool) {
 	next := parts{list: make([]part, 0, len(p.list)+8)}
-	most := leastParts + int(h.Size/partSize)
+	maxParts := baseMaxParts + int(h.Size/partSize)
 	for ops := newOpReader(h); ; {
 		o, ok := ops.read()
 		if !ok {
@@ -74,7 +74,7 @@ func (p parts) after(h header, literals []byte) (parts, bool) {
 			} else {
 				next.copy(old.from+skip, n)
 			}
-			if from += n; len(next.list) > most {
+			if from += n; len(next.list) > maxParts {
 				return parts{}, false
 			}
 		}

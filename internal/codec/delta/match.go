@@ -21,7 +21,7 @@ const (
 	// The search step grows after every stepInterval unmatched bytes, up to maxStep. Steps are
 	// never even, so that they do not keep missing the index entries, which are a power of two
 	// apart.
-	patience, maxStep = 32 << 10, 33
+	stepInterval, maxStep = 32 << 10, 33
 	// hashed is the number of bytes hashed for each index entry.
 	hashed = 16
 	// k0 and k1 are the multipliers of the hash function. Neither is even.
@@ -85,7 +85,7 @@ func entries[N uint32 | uint64](s []N, n int) []N {
 }
 
 // position returns the base offset of entry and the next entry in its chain.
-func (x *index) place(entry uint32) (at int, next uint32) {
+func (x *index) position(entry uint32) (at int, next uint32) {
 	return x.start + int(entry-1)*x.spacing, x.next[entry-1]
 }
 
@@ -139,7 +139,7 @@ func (m *matcher) run(to, maxLiterals int) bool {
 }
 
 // step returns how far to advance from i if nothing matches there.
-func (m *matcher) step(i int) int { return min(1+2*((i-m.done)/patience), maxStep) }
+func (m *matcher) step(i int) int { return min(1+2*((i-m.done)/stepInterval), maxStep) }
 
 // skip returns the first position at or after i where find might succeed, or a position past last.
 // It rejects most positions much more cheaply than find.
@@ -155,7 +155,7 @@ func (m *matcher) skip(i, last int) int {
 	ahead := next - m.done // offset from target to base positions, if bytes were replaced
 	for i <= last {
 		step := m.step(i)
-		end := min(last, m.done+((i-m.done)/patience+1)*patience-1) // last position with this step size
+		end := min(last, m.done+((i-m.done)/stepInterval+1)*stepInterval-1) // last position with this step size
 		for ; i <= end; i += step {
 			word := binary.LittleEndian.Uint64(target[i:])
 			if isNear && word == from || x.mayHave(word) && x.first[x.hash(target[i:])] != 0 {
@@ -182,9 +182,9 @@ func (m *matcher) find(i int) match {
 	if best.length >= goodNear {
 		return best
 	}
-	least := minFar
+	minLength := minFar
 	if best.length > 0 {
-		least = best.length + minFar - minNear
+		minLength = best.length + minFar - minNear
 	}
 	entry := m.index.first[m.index.hash(m.target[i:])]
 	for range maxCandidates {
@@ -192,13 +192,13 @@ func (m *matcher) find(i int) match {
 			break
 		}
 		var at int
-		at, entry = m.index.place(entry)
+		at, entry = m.index.position(entry)
 		if binary.LittleEndian.Uint64(m.base[at:]) != word {
 			continue
 		}
 		c := match{at: at, length: commonPrefix(m.base[at:], m.target[i:]), before: commonSuffix(m.base[:at], m.target[m.done:i])}
-		if c.before+c.length >= least {
-			best, least = c, c.before+c.length+1
+		if c.before+c.length >= minLength {
+			best, minLength = c, c.before+c.length+1
 		}
 	}
 	return best

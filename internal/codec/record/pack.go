@@ -23,9 +23,9 @@ func Pack(state []byte, emit func(part []byte) error) (Content, error) {
 	var err error
 	switch {
 	case c.Encoding == Raw:
-		err = w.cut(state)
+		err = w.emitAll(state)
 	case len(state) <= sampled:
-		err = w.cut(head.Data)
+		err = w.emitAll(head.Data)
 	default:
 		if err = zframe.PackTo(&w, state, zframe.Fast); err == nil {
 			err = w.flush()
@@ -76,22 +76,22 @@ func (w *partWriter) flush() error {
 	if len(w.part) == 0 {
 		return nil
 	}
-	err := w.one(w.part)
+	err := w.emitPart(w.part)
 	w.part = w.part[:0]
 	return err
 }
 
 // emitAll splits data into parts and emits them without copying.
-func (w *partWriter) cut(data []byte) error {
+func (w *partWriter) emitAll(data []byte) error {
 	for _, part := range PartsOf(data) {
-		if err := w.one(part); err != nil {
+		if err := w.emitPart(part); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (w *partWriter) one(part []byte) error {
+func (w *partWriter) emitPart(part []byte) error {
 	w.parts++
 	w.crc = crc32.Update(w.crc, castagnoli, part)
 	return w.emit(part)

@@ -20,7 +20,7 @@ type Verifier struct {
 	content Content
 	state   hash.Hash // hash of the decompressed bytes; owned by the goroutine until done
 	crc     uint32
-	taken   uint64 // bytes written
+	written uint64 // bytes written
 	err     error  // first error; sticky
 
 	packed *io.PipeWriter // nil for uncompressed content
@@ -55,10 +55,10 @@ func (v *Verifier) Write(p []byte) (int, error) {
 	if v.err != nil {
 		return 0, v.err
 	}
-	v.taken += uint64(len(p))
+	v.written += uint64(len(p))
 	v.crc = crc32.Update(v.crc, castagnoli, p)
 	switch {
-	case v.taken > maxData(v.content):
+	case v.written > maxData(v.content):
 		v.err = corrupt("has more than %d bytes, which %d cannot need", maxData(v.content), v.content.Size)
 	case v.packed == nil:
 		v.state.Write(p) // never fails
@@ -81,8 +81,8 @@ func (v *Verifier) Finish(crc uint32, sha hawser.Hash) error {
 	case v.err != nil:
 	case err != nil:
 		v.err = corruptFrame(err)
-	case v.packed == nil && v.taken != v.content.Size:
-		v.err = corrupt("%d bytes, but %d are declared", v.taken, v.content.Size)
+	case v.packed == nil && v.written != v.content.Size:
+		v.err = corrupt("%d bytes, but %d are declared", v.written, v.content.Size)
 	case v.crc != crc:
 		v.err = corrupt("checksum is %08x, expected %08x", v.crc, crc)
 	case got != sha:

@@ -102,7 +102,7 @@ func UnpackTo(w io.Writer, r io.Reader, size uint64) error {
 	d := readers.Get().(*zstd.Decoder)
 	defer readers.Put(d)
 	defer d.Reset(nil) //nolint:errcheck // only releases r
-	walker, out := NewWalker(size), &exactly{w: w, left: size}
+	walker, out := NewWalker(size), &exactWriter{w: w, left: size}
 	if err := d.Reset(io.TeeReader(r, walker)); err != nil {
 		return err
 	}
@@ -116,12 +116,12 @@ func UnpackTo(w io.Writer, r io.Reader, size uint64) error {
 }
 
 // exactWriter passes left bytes to w and rejects further writes.
-type exactly struct {
+type exactWriter struct {
 	w    io.Writer
 	left uint64
 }
 
-func (e *exactly) Write(p []byte) (int, error) {
+func (e *exactWriter) Write(p []byte) (int, error) {
 	if uint64(len(p)) > e.left {
 		return 0, fmt.Errorf("%d bytes more than declared", uint64(len(p))-e.left)
 	}
@@ -129,7 +129,7 @@ func (e *exactly) Write(p []byte) (int, error) {
 	return e.w.Write(p)
 }
 
-func (e *exactly) finish() error {
+func (e *exactWriter) finish() error {
 	if e.left > 0 {
 		return fmt.Errorf("ends %d bytes early", e.left)
 	}

@@ -69,7 +69,7 @@ func TestPack_RoundTrip(t *testing.T) {
 }
 
 // Unpack and UnpackTo reject anything except one plain frame of the expected size.
-func TestUnpack_RefusesWhatIsNotPlain(t *testing.T) {
+func TestUnpack_RejectsNonPlainFrames(t *testing.T) {
 	plain := text(5000)
 	good := Pack(nil, plain, Fast)
 	skippable := append([]byte{0x50, 0x2a, 0x4d, 0x18, 4, 0, 0, 0}, "skip"...)

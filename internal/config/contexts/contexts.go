@@ -122,12 +122,12 @@ func (f File) Write(path string) error {
 // name or by [Variable] overrides the environment. The default context only fills in unset
 // variables, and only if neither the caller (hasEndpoints) nor the environment specifies a cluster
 // address. This prevents sending a token to the wrong cluster.
-func Environment(getenv func(string) string, name string, isPlaced bool) (func(string) string, error) {
+func Environment(getenv func(string) string, name string, hasEndpoints bool) (func(string) string, error) {
 	if name == "" {
 		name = config.Text(getenv(Variable))
 	}
 	isNamed := name != ""
-	if !isNamed && (isPlaced || config.Text(getenv("HAWSER_ENDPOINTS")) != "" || config.Text(getenv("HAWSER_URL")) != "") {
+	if !isNamed && (hasEndpoints || config.Text(getenv("HAWSER_ENDPOINTS")) != "" || config.Text(getenv("HAWSER_URL")) != "") {
 		return getenv, nil
 	}
 	path := Path(getenv)
@@ -144,17 +144,17 @@ func Environment(getenv func(string) string, name string, isPlaced bool) (func(s
 	}
 	return func(variable string) string {
 		key, isOurs := strings.CutPrefix(variable, "HAWSER_")
-		said := ""
+		value := ""
 		if isOurs {
-			said = context[strings.ToLower(key)]
+			value = context[strings.ToLower(key)]
 		}
 		if isNamed && variable == "HAWSER_TOKEN" && context["token_file"] != "" {
 			return "" // the variable would override the token file
 		}
-		if own := getenv(variable); config.Text(own) != "" && (!isNamed || said == "") {
+		if own := getenv(variable); config.Text(own) != "" && (!isNamed || value == "") {
 			return own
 		}
-		return said
+		return value
 	}, nil
 }
 

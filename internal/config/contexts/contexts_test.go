@@ -15,7 +15,7 @@ import (
 
 // Claim: an explicitly selected context overrides the environment. The default context applies only
 // if nothing else selects a cluster.
-func TestEnvironment_WhoWins(t *testing.T) {
+func TestEnvironment_Precedence(t *testing.T) {
 	home := t.TempDir()
 	env := map[string]string{"XDG_CONFIG_HOME": home}
 	getenv := func(name string) string { return env[name] }

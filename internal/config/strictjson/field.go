@@ -19,14 +19,14 @@ type field struct {
 }
 
 // fieldCache maps each decoded reflect.Type to its []field.
-var known sync.Map
+var fieldCache sync.Map
 
 // fieldsOf returns the fields of a struct, and nil for any other type.
 func fieldsOf(t reflect.Type) []field {
 	if t == nil || t.Kind() != reflect.Struct {
 		return nil
 	}
-	cached, _ := known.Load(t)
+	cached, _ := fieldCache.Load(t)
 	if fields, ok := cached.([]field); ok {
 		return fields
 	}
@@ -37,7 +37,7 @@ func fieldsOf(t reflect.Type) []field {
 			fields = append(fields, field{cmp.Or(name, f.Name), f.Type, f.Tag.Get("required") != "", f.Tag.Get("exact") != ""})
 		}
 	}
-	known.Store(t, fields)
+	fieldCache.Store(t, fields)
 	return fields
 }
 

@@ -91,7 +91,7 @@ func (s *scanner) value(t reflect.Type, isExact bool) (isSet bool, err error) {
 			s.rest = s.rest[1:]
 		}
 	case '"':
-		if quoted := s.quoted(); isExact && hasHalfPair(quoted) {
+		if quoted := s.quoted(); isExact && hasLoneSurrogate(quoted) {
 			err = fmt.Errorf("%.80s holds half of a surrogate pair, which UTF-8 cannot express", quoted)
 		}
 	default:
@@ -145,7 +145,7 @@ func unquote(quoted []byte) string {
 }
 
 // hasLoneSurrogate reports whether decoding quoted produces a U+FFFD that is not in the input.
-func hasHalfPair(quoted []byte) bool {
+func hasLoneSurrogate(quoted []byte) bool {
 	const replacement = string(utf8.RuneError)
 	decoded := strings.Count(unquote(quoted), replacement)
 	return decoded > 0 && decoded > bytes.Count(quoted, []byte(replacement))+bytes.Count(bytes.ToLower(quoted), []byte(`\ufffd`))

@@ -60,7 +60,7 @@ func TestDecode(t *testing.T) {
 }
 
 // Claim: a text sets something only if it has a value other than null. Zero is a value.
-func TestDecode_TellsWhetherAnythingIsSet(t *testing.T) {
+func TestDecode_ReportsWhetherAnythingIsSet(t *testing.T) {
 	for text, want := range map[string]bool{"": false, " null ": false, "{}": false, `{"n":null}`: false, `{"n":0}`: true} {
 		if got, err := Decode([]byte(text), new(struct{ N int }), RefuseUnknown); got != want || err != nil {
 			t.Errorf("%q: %v, %v", text, got, err)

@@ -21,7 +21,7 @@ import (
 )
 
 // backdate is subtracted from a certificate's start time, to tolerate slow clocks.
-const early = time.Hour
+const backdate = time.Hour
 
 // Made is a generated certificate and its key, both in PEM form.
 type Made struct {
@@ -98,7 +98,7 @@ func (a *Authority) Client(name string, valid time.Duration) (Made, error) {
 // if by is nil.
 func sign(template *x509.Certificate, valid time.Duration, by *Authority) (Made, error) {
 	now := time.Now()
-	template.NotBefore, template.NotAfter = now.Add(-early), now.Add(valid)
+	template.NotBefore, template.NotAfter = now.Add(-backdate), now.Add(valid)
 	if by != nil && template.NotAfter.After(by.certificate.NotAfter) {
 		template.NotAfter = by.certificate.NotAfter
 	}

@@ -56,7 +56,7 @@ func parse(path string, text []byte) *file {
 		}
 		return f
 	}
-	for rest := plain(text); ; {
+	for rest := normalizePEM(text); ; {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
 			return f
@@ -77,7 +77,7 @@ var boundary = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
 
 // normalizePEM puts each PEM boundary on its own line. Files passed through environment variables
 // or JSON often have a literal \n or a space in place of each line break.
-func plain(text []byte) []byte {
+func normalizePEM(text []byte) []byte {
 	text = config.PlainText(text)
 	for _, end := range []string{`\r`, `\n`} {
 		text = bytes.ReplaceAll(text, []byte(end), []byte("\n"))

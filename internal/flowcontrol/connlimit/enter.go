@@ -18,7 +18,7 @@ const (
 	forever = 100 * 365 * 24 * time.Hour
 	// maxUnauthenticatedBody is the size of the largest body buffered for an unauthenticated
 	// caller.
-	strangerBody = 64 << 10
+	maxUnauthenticatedBody = 64 << 10
 )
 
 // Caller identifies the sender of a request.
@@ -45,7 +45,7 @@ func CallerOf(ctx context.Context) Caller {
 }
 
 var (
-	errPlaces error = &hawser.Error{
+	errNoSlot error = &hawser.Error{
 		Code: hawser.CodeOverloaded, Op: "request", Msg: "this node works on as many of your requests as it may; repeat the request after a moment, or at another node",
 	}
 	errStreams error = &hawser.Error{
@@ -67,8 +67,8 @@ func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(),
 	case !ok:
 		return func() {}, nil
 	case who.Refusal != nil:
-		body, err := io.ReadAll(io.LimitReader(r.Body, strangerBody+1))
-		if err != nil || len(body) > strangerBody {
+		body, err := io.ReadAll(io.LimitReader(r.Body, maxUnauthenticatedBody+1))
+		if err != nil || len(body) > maxUnauthenticatedBody {
 			_, _ = io.Copy(io.Discard, r.Body) // many clients read the response only after sending the whole body
 			return nil, who.Refusal
 		}
@@ -76,7 +76,7 @@ func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(),
 		return func() {}, nil
 	}
 	c.keep(forever)
-	release, err := c.room.take(who, isStream)
+	release, err := c.listener.acquire(who, isStream)
 	if err != nil {
 		c.keep(grace)
 		w.Header().Set("Connection", "close") // it may occupy the reserve
@@ -87,7 +87,7 @@ func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(),
 
 // acquire takes the slots that a request needs. It waits briefly for a free slot, because most
 // requests are short.
-func (r *Room) take(who Caller, isStream bool) (release func(), err error) {
+func (r *Room) acquire(who Caller, isStream bool) (release func(), err error) {
 	if isStream && !r.streams.Take(who.Identity, 1) {
 		return nil, errStreams
 	}
@@ -96,14 +96,14 @@ func (r *Room) take(who Caller, isStream bool) (release func(), err error) {
 			r.streams.Release(who.Identity, 1)
 		}
 	}
-	for began := time.Now(); !r.places.Take(who.Identity, 1); time.Sleep(lookEvery) {
+	for began := time.Now(); !r.slots.Take(who.Identity, 1); time.Sleep(pollInterval) {
 		if who.IsAdmin && !isStream {
 			return func() {}, nil
 		}
 		if time.Since(began) > grace {
 			endStream()
-			return nil, errPlaces
+			return nil, errNoSlot
 		}
 	}
-	return func() { r.places.Release(who.Identity, 1); endStream() }, nil
+	return func() { r.slots.Release(who.Identity, 1); endStream() }, nil
 }

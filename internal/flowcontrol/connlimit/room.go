@@ -33,14 +33,14 @@ const (
 	// probeTime is the maximum time for which a probe protects its connection.
 	probeTime = 2 * time.Second
 	// pollInterval is the interval at which a waiting connection or request checks for capacity.
-	lookEvery = 2 * time.Millisecond
+	pollInterval = 2 * time.Millisecond
 )
 
 // Room is a listener with a limited number of connections. Create one with [New].
 type Room struct {
 	net.Listener
-	most            int
-	places, streams *flowcontrol.Places
+	maxConns       int
+	slots, streams *flowcontrol.Places
 	// isCrowded is set while a new connection waits for capacity.
 	isCrowded, isClosed atomic.Bool
 	began               time.Time
@@ -50,23 +50,23 @@ type Room struct {
 }
 
 // New wraps l to allow at most limit open connections, plus one that is waiting.
-func New(l net.Listener, most int) *Room {
-	most = max(most, 3)
-	places := most - eighth(most, 32)
+func New(l net.Listener, limit int) *Room {
+	limit = max(limit, 3)
+	slots := limit - eighth(limit, 32)
 	return &Room{
-		Listener: l, most: most, places: flowcontrol.NewPlaces(places, 7), streams: flowcontrol.NewPlaces(places-eighth(places, 64), 3),
+		Listener: l, maxConns: limit, slots: flowcontrol.NewPlaces(slots, 7), streams: flowcontrol.NewPlaces(slots-eighth(slots, 64), 3),
 		began: time.Now(), open: map[*conn]struct{}{},
 	}
 }
 
 // eighth returns n/8, clamped to the range 1 to limit.
-func eighth(n, most int) int { return min(max(n/8, 1), most) }
+func eighth(n, limit int) int { return min(max(n/8, 1), limit) }
 
 // conn is a connection of a [Room]. Its remote address points back to it, so that it can be found
 // through any wrapper.
 type conn struct {
 	net.Conn
-	room *Room
+	listener *Room
 	// safeUntil is a time.Duration relative to the listener's creation.
 	safeUntil atomic.Int64
 }
@@ -81,14 +81,14 @@ func (c *conn) RemoteAddr() net.Addr { return addr{c.Conn.RemoteAddr(), c} }
 
 // Close implements net.Conn.
 func (c *conn) Close() error {
-	c.room.mu.Lock()
-	delete(c.room.open, c)
-	c.room.mu.Unlock()
+	c.listener.mu.Lock()
+	delete(c.listener.open, c)
+	c.listener.mu.Unlock()
 	return c.Conn.Close()
 }
 
 // keep protects the connection from eviction for d from now.
-func (c *conn) keep(d time.Duration) { c.safeUntil.Store(int64(time.Since(c.room.began) + d)) }
+func (c *conn) keep(d time.Duration) { c.safeUntil.Store(int64(time.Since(c.listener.began) + d)) }
 
 // Accept implements net.Listener. At the limit, it waits until it can evict a connection.
 func (r *Room) Accept() (net.Conn, error) {
@@ -96,7 +96,7 @@ func (r *Room) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{Conn: raw, room: r}
+	c := &conn{Conn: raw, listener: r}
 	defer r.isCrowded.Store(false)
 	for !r.add(c) {
 		if r.isClosed.Load() {
@@ -104,7 +104,7 @@ func (r *Room) Accept() (net.Conn, error) {
 			return nil, net.ErrClosed
 		}
 		r.isCrowded.Store(true)
-		time.Sleep(lookEvery)
+		time.Sleep(pollInterval)
 	}
 	return c, nil
 }
@@ -120,7 +120,7 @@ func (r *Room) Close() error {
 func (r *Room) add(c *conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.open) >= r.most {
+	if len(r.open) >= r.maxConns {
 		var idlest *conn
 		oldest := int64(time.Since(r.began))
 		for other := range r.open {
@@ -154,7 +154,7 @@ func WithConn(ctx context.Context, c net.Conn) context.Context {
 // connection.
 func Begin(w http.ResponseWriter, r *http.Request) {
 	if c, ok := r.Context().Value(connKey{}).(*conn); ok {
-		if c.keep(grace); c.room.isCrowded.Load() {
+		if c.keep(grace); c.listener.isCrowded.Load() {
 			w.Header().Set("Connection", "close")
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-const most = 16 // 14 slots, 13 of them for streams
+const testMaxConns = 16 // 14 slots, 13 of them for streams
 
 // serve serves paths of the form /identity/kind. The kinds stream and slow respond and then block.
 func serve(t *testing.T) (address string) {
@@ -46,7 +46,7 @@ func serve(t *testing.T) (address string) {
 			<-r.Context().Done()
 		}
 	})}
-	go func() { _ = server.Serve(New(l, most)) }()
+	go func() { _ = server.Serve(New(l, testMaxConns)) }()
 	t.Cleanup(func() { _ = server.Close() })
 	return l.Addr().String()
 }
@@ -77,7 +77,7 @@ func enters(t *testing.T, address, path string) bool {
 
 // Claim: connections without a slot are evicted for new ones, whatever they have sent. A stream
 // keeps its connection.
-func TestRoom_UnsafeConnectionsGiveWay(t *testing.T) {
+func TestListener_EvictsUnprotectedConnections(t *testing.T) {
 	for name, sent := range map[string]string{
 		"silent":            "",
 		"half a request":    "GET /a/short HTTP/1.1\r\n",
@@ -93,7 +93,7 @@ func TestRoom_UnsafeConnectionsGiveWay(t *testing.T) {
 				_, _ = io.Copy(io.Discard, stream.Body)
 				close(cut)
 			}()
-			for range 2 * most {
+			for range 2 * testMaxConns {
 				c, err := net.Dial("tcp", address)
 				if err != nil {
 					t.Fatal(err)
@@ -115,7 +115,7 @@ func TestRoom_UnsafeConnectionsGiveWay(t *testing.T) {
 
 // Claim: one identity cannot take all streams, streams leave slots for short requests, and probes
 // and administrators are admitted when all slots are taken.
-func TestRoom_SharesAndReserve(t *testing.T) {
+func TestListener_SharesAndReserve(t *testing.T) {
 	address, streams := serve(t), 0
 	for enters(t, address, "/a/stream") {
 		streams++
@@ -124,7 +124,7 @@ func TestRoom_SharesAndReserve(t *testing.T) {
 		t.Fatalf("after %d streams of one identity, another stream or a short request is refused", streams)
 	}
 	for i := 0; enters(t, address, fmt.Sprintf("/c%d/slow", i)); i++ {
-		if i == most {
+		if i == testMaxConns {
 			t.Fatal("places have no bound")
 		}
 	}

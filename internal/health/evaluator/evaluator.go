@@ -89,7 +89,7 @@ type Judge struct {
 	// base is the time of the first result. Results store an offset from it, which halves their
 	// size.
 	base     time.Time
-	results  []kept // a ring once it is full; the oldest is at next
+	results  []storedResult // a ring once it is full; the oldest is at next
 	next     int
 	keep     int
 	text     int // total bytes of stored problem texts
@@ -97,16 +97,16 @@ type Judge struct {
 }
 
 // storedResult is the compact form of a Result.
-type kept struct {
+type storedResult struct {
 	after, took time.Duration
 	problem     string
 }
 
 // storedResultSize is the size of a storedResult in bytes, excluding its text.
-const keptSize = 32
+const storedResultSize = 32
 
 // Size returns the approximate memory use of the results in bytes.
-func (j *Judge) Size() int { return cap(j.results)*keptSize + j.text }
+func (j *Judge) Size() int { return cap(j.results)*storedResultSize + j.text }
 
 // New returns an evaluator with no results. Errors match hawser.ErrInvalid.
 func New(limits Limits) (*Judge, error) {
@@ -124,7 +124,7 @@ func (j *Judge) Keep(n int) {
 	if n == j.keep {
 		return
 	}
-	ordered := make([]kept, 0, n)
+	ordered := make([]storedResult, 0, n)
 	for i := range len(j.results) {
 		if k := j.at(i); len(j.results)-i > n {
 			j.text -= len(k.problem)
@@ -136,7 +136,7 @@ func (j *Judge) Keep(n int) {
 }
 
 // at returns the i-th oldest stored result.
-func (j *Judge) at(i int) *kept { return &j.results[(j.next+i)%len(j.results)] }
+func (j *Judge) at(i int) *storedResult { return &j.results[(j.next+i)%len(j.results)] }
 
 // Note records a result. A result slower than ResponseTime counts as a failure. At most the newest
 // 100 are kept.
@@ -147,7 +147,7 @@ func (j *Judge) Note(r Result) {
 	if len(j.results) == 0 {
 		j.base = r.At
 	}
-	k := kept{r.At.Sub(j.base), r.Took, r.Problem}
+	k := storedResult{r.At.Sub(j.base), r.Took, r.Problem}
 	j.text += len(k.problem)
 	if len(j.results) < j.keep {
 		j.results = append(j.results, k)
@@ -167,7 +167,7 @@ func (j *Judge) Results() []Result {
 	return list
 }
 
-func (j *Judge) result(k *kept) Result {
+func (j *Judge) result(k *storedResult) Result {
 	return Result{At: j.base.Add(k.after), Took: k.took, Problem: k.problem}
 }
 
@@ -197,25 +197,25 @@ func (j *Judge) Resume(at time.Time) { j.progress.resume(at) }
 
 // Verdict evaluates the recorded results and steps as of now.
 func (j *Judge) Verdict(now time.Time) Verdict {
-	b := j.weigh(now)
-	v := Verdict{Failures: b.inARow, Trend: b.trend(j.limits.MinSample), Idle: b.idle}
+	b := j.summarize(now)
+	v := Verdict{Failures: b.consecutive, Trend: b.trend(j.limits.MinSample), Idle: b.idle}
 	if n := len(j.results); n > 0 {
 		last := j.result(j.at(n - 1))
 		v.Last = &last
 	}
 	if b.streak {
-		v.because("%d failures in a row: %s", v.Failures, v.Last.Problem)
+		v.addReason("%d failures in a row: %s", v.Failures, v.Last.Problem)
 	}
 	if b.rate {
-		v.because("%d of %d failed within %v", b.sample-b.good, b.sample, j.limits.Window)
+		v.addReason("%d of %d failed within %v", b.sample-b.good, b.sample, j.limits.Window)
 	}
 	if b.stalled {
-		v.because("no step for %v, more than %v", v.Idle.Round(time.Millisecond), j.limits.Progress)
+		v.addReason("no step for %v, more than %v", v.Idle.Round(time.Millisecond), j.limits.Progress)
 	}
 	return v
 }
 
-func (v *Verdict) because(format string, args ...any) {
+func (v *Verdict) addReason(format string, args ...any) {
 	v.Failing = true
 	v.Reasons = append(v.Reasons, fmt.Sprintf(format, args...))
 }
@@ -223,7 +223,7 @@ func (v *Verdict) because(format string, args ...any) {
 // State returns the state of the [Verdict] without building its texts: unhealthy if it is failing,
 // and otherwise the trend's state.
 func (j *Judge) State(now time.Time) hawser.HealthState {
-	b := j.weigh(now)
+	b := j.summarize(now)
 	if b.streak || b.rate || b.stalled {
 		return hawser.HealthUnhealthy
 	}
@@ -231,17 +231,17 @@ func (j *Judge) State(now time.Time) hawser.HealthState {
 }
 
 // summary holds the counts for an evaluation and the limits that are exceeded.
-type balance struct {
-	good, sample, inARow int
+type summary struct {
+	good, sample, consecutive int
 	// recovered is set if an outage has ended and the sample covers only later results.
-	isBack                bool
+	recovered             bool
 	idle                  time.Duration
 	streak, rate, stalled bool
 }
 
-func (j *Judge) weigh(now time.Time) balance {
+func (j *Judge) summarize(now time.Time) summary {
 	b := j.count(now)
-	b.streak = b.inARow >= j.limits.Failures
+	b.streak = b.consecutive >= j.limits.Failures
 	b.rate = b.sample >= j.limits.MinSample && float64(b.sample-b.good) >= j.limits.Rate*float64(b.sample)
 	if j.limits.Progress > 0 {
 		b.idle = j.progress.idle(now)
@@ -254,22 +254,22 @@ func (j *Judge) weigh(now time.Time) balance {
 // failures. Limits.Failures consecutive failures start an outage, and the same number of
 // consecutive successes ends it. Results before those successes are then ignored, or a past outage
 // would keep the failure rate high for as long as it had lasted.
-func (j *Judge) count(now time.Time) (b balance) {
+func (j *Judge) count(now time.Time) (b summary) {
 	from := now.Sub(j.base) - j.limits.Window
-	isOut := false
-	well, recent := 0, 0 // consecutive successes, and those among them in the window
-	for _, part := range [2][]kept{j.results[j.next:], j.results[:j.next]} {
+	inOutage := false
+	successes, recent := 0, 0 // consecutive successes, and those among them in the window
+	for _, part := range [2][]storedResult{j.results[j.next:], j.results[:j.next]} {
 		for i := range part {
 			isGood, counts := part[i].problem == "", part[i].after > from
 			if isGood {
-				b.inARow, well = 0, well+1
+				b.consecutive, successes = 0, successes+1
 			} else {
-				b.inARow, well, recent = b.inARow+1, 0, 0
-				isOut = isOut || b.inARow >= j.limits.Failures
+				b.consecutive, successes, recent = b.consecutive+1, 0, 0
+				inOutage = inOutage || b.consecutive >= j.limits.Failures
 			}
-			if isOut && well >= j.limits.Failures {
-				isOut = false
-				b.good, b.sample, b.isBack = recent, recent, counts
+			if inOutage && successes >= j.limits.Failures {
+				inOutage = false
+				b.good, b.sample, b.recovered = recent, recent, counts
 			}
 			if !counts {
 				continue

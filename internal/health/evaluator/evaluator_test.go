@@ -44,7 +44,7 @@ func noted(t *testing.T, limits Limits, results string) *Judge {
 
 // Claim: a check fails after three consecutive failures, or if half of at least ten results in the
 // window failed. A result slower than 5 s is a failure. Each case gives a reason.
-func TestJudge_Results(t *testing.T) {
+func TestEvaluator_Results(t *testing.T) {
 	for name, c := range map[string]struct {
 		limits  Limits
 		results string
@@ -97,7 +97,7 @@ func TestJudge_Results(t *testing.T) {
 }
 
 // Claim: the newest 100 results are kept, in order, and a copy is given out.
-func TestJudge_KeepsAHundred(t *testing.T) {
+func TestEvaluator_KeepsAHundred(t *testing.T) {
 	j := noted(t, Limits{Window: time.Hour}, strings.Repeat("x", 50)+strings.Repeat(".", 100))
 	v := j.Verdict(at(149 * time.Second))
 	list := j.Results()
@@ -112,7 +112,7 @@ func TestJudge_KeepsAHundred(t *testing.T) {
 
 // Claim: a counter that does not change within the limit is stalled, and any change is progress.
 // Declared waits are excluded, even if they are long, overlapping or out of order.
-func TestJudge_Progress(t *testing.T) {
+func TestEvaluator_Progress(t *testing.T) {
 	s := time.Second
 	for name, c := range map[string]struct {
 		do   func(*Judge)
@@ -193,7 +193,7 @@ func TestTrend(t *testing.T) {
 		{0, 10, hawser.HealthUnhealthy},
 		{0, 100, hawser.HealthUnhealthy},
 	} {
-		b := balance{good: c.good, sample: c.sample}
+		b := summary{good: c.good, sample: c.sample}
 		got := b.trend(10)
 		if got.State != c.want || got.Sample != c.sample || c.sample > 0 && got.Share != float64(c.good)/float64(c.sample) {
 			t.Errorf("%d of %d: %+v, want %s", c.good, c.sample, got, c.want)
@@ -266,7 +266,7 @@ func TestNew_Refuses(t *testing.T) {
 
 // Claim: Keep retains the newest results in order, never fewer than a sample needs, and the limit
 // can be raised again.
-func TestJudge_Keep(t *testing.T) {
+func TestEvaluator_Keep(t *testing.T) {
 	j := noted(t, Limits{Window: time.Hour}, strings.Repeat(".", 130))
 	for _, c := range []struct{ keep, more, first, len int }{
 		{20, 0, 110, 20}, {20, 5, 115, 20}, {1, 0, 125, 10}, {1000, 50, 125, 60}, {1000, 100, 185, 100},
@@ -296,7 +296,7 @@ func TestJudge_Keep(t *testing.T) {
 
 // Claim: an outage of any length ends after three successes. Earlier results are then ignored, and
 // later ones are evaluated immediately.
-func TestJudge_Recovers(t *testing.T) {
+func TestEvaluator_Recovers(t *testing.T) {
 	for results, want := range map[string]hawser.HealthState{
 		"xxx":                                    hawser.HealthUnhealthy,
 		"xxx.":                                   hawser.HealthUnknown,

@@ -16,7 +16,7 @@ const (
 )
 
 // trend returns the health trend of the results.
-func (b *balance) trend(minSample int) hawser.HealthTrend {
+func (b *summary) trend(minSample int) hawser.HealthTrend {
 	t := hawser.HealthTrend{State: b.state(minSample), Sample: b.sample, AtLeast: wilson(b.good, b.sample)}
 	if b.sample > 0 {
 		t.Share = float64(b.good) / float64(b.sample)
@@ -26,10 +26,10 @@ func (b *balance) trend(minSample int) hawser.HealthTrend {
 
 // state maps the success rate to a health state. After an outage, a sample smaller than minSample
 // is enough, as it was to detect the outage.
-func (b *balance) state(minSample int) hawser.HealthState {
+func (b *summary) state(minSample int) hawser.HealthState {
 	share := float64(b.good) / float64(max(b.sample, 1))
 	switch {
-	case b.sample < minSample && !b.isBack:
+	case b.sample < minSample && !b.recovered:
 		return hawser.HealthUnknown
 	case share >= healthyShare:
 		return hawser.HealthHealthy

@@ -68,26 +68,26 @@ type Forest struct {
 type span struct{ low, high float64 }
 
 // unbounded is the range of a metric with too few training values.
-var anything = span{math.Inf(-1), math.Inf(1)}
+var unbounded = span{math.Inf(-1), math.Inf(1)}
 
 // Train builds a forest from concatenated vectors of len(cfg.Metrics) values each. Missing values
 // are NaN. number distinguishes forests with the same seed.
 func Train(cfg Config, vectors []float64, number uint64) *Forest {
 	width := len(cfg.Metrics)
 	count := len(vectors) / width
-	known := complete(vectors, width, min(cfg.MinTrain, count), rand.New(rand.NewPCG(cfg.Seed, ^number)))
+	known := fillMissing(vectors, width, min(cfg.MinTrain, count), rand.New(rand.NewPCG(cfg.Seed, ^number)))
 	sample := min(cfg.Subsample, max(2, count*4/5)) // leave some vectors out of every tree, for out-of-bag scores
-	g := newGrower(vectors, width, sample, rand.New(rand.NewPCG(cfg.Seed, number)))
+	g := newTreeBuilder(vectors, width, sample, rand.New(rand.NewPCG(cfg.Seed, number)))
 	f := &Forest{names: cfg.Metrics, trees: make([]tree, cfg.Trees), scale: float64(cfg.Trees) * averagePaths[sample], medians: medians(vectors, width)}
-	paths, judges := make([]float64, count), make([]float64, count)
+	paths, treeCounts := make([]float64, count), make([]float64, count)
 	for i := range f.trees {
 		f.trees[i] = g.grow()
 		for _, row := range g.rows[sample:] {
 			paths[row] += f.trees[i].path(vectors[int(row)*width : (int(row)+1)*width])
-			judges[row]++
+			treeCounts[row]++
 		}
 	}
-	f.threshold = threshold(cfg.Contamination, f.scores(vectors, paths, judges, averagePaths[sample]))
+	f.threshold = threshold(cfg.Contamination, f.scores(vectors, paths, treeCounts, averagePaths[sample]))
 	f.ranges = ranges(vectors, width, known)
 	return f
 }
@@ -108,33 +108,33 @@ func (f *Forest) Judge(vector []float64) Verdict {
 		}
 	}
 	v := Verdict{Score: f.score(vector), Threshold: f.threshold}
-	if v.Anomaly = v.Score > v.Threshold || f.news(vector) > 0; v.Anomaly {
+	if v.Anomaly = v.Score > v.Threshold || f.countNovel(vector) > 0; v.Anomaly {
 		v.Causes = f.causes(f.names, vector, v.Score)
 	}
 	return v
 }
 
 // countNovel counts the values of vector that are outside f.ranges.
-func (f *Forest) news(vector []float64) (news int) {
+func (f *Forest) countNovel(vector []float64) (novel int) {
 	for i, r := range f.ranges {
 		if vector[i] < r.low || vector[i] > r.high {
-			news++
+			novel++
 		}
 	}
-	return news
+	return novel
 }
 
 // scores returns each training vector's out-of-bag score, using only the trees that were not built
 // from it. The other trees would score it lower than a future vector.
-func (f *Forest) scores(vectors, paths, judges []float64, average float64) []float64 {
+func (f *Forest) scores(vectors, paths, treeCounts []float64, average float64) []float64 {
 	width := len(f.medians)
 	scores := make([]float64, len(paths))
 	for i := range scores {
-		if judges[i] == 0 {
+		if treeCounts[i] == 0 {
 			scores[i] = f.score(vectors[i*width : (i+1)*width])
 			continue
 		}
-		scores[i] = math.Exp2(-paths[i] / (judges[i] * average))
+		scores[i] = math.Exp2(-paths[i] / (treeCounts[i] * average))
 	}
 	return scores
 }
@@ -156,7 +156,7 @@ func threshold(part float64, scores []float64) float64 {
 // fillMissing replaces missing values and reports which metrics have enough values. For those
 // metrics it draws replacements from the present values. It sets the other metrics to 0, so that no
 // tree splits on them.
-func complete(vectors []float64, width, enough int, random *rand.Rand) (known []bool) {
+func fillMissing(vectors []float64, width, enough int, random *rand.Rand) (known []bool) {
 	known = make([]bool, width)
 	var values []float64
 	for metric := range known {
@@ -188,7 +188,7 @@ func ranges(vectors []float64, width int, known []bool) []span {
 	found := make([]span, width)
 	for metric := range found {
 		if !known[metric] {
-			found[metric] = anything
+			found[metric] = unbounded
 			continue
 		}
 		low, high := vectors[metric], vectors[metric]
@@ -205,8 +205,8 @@ func ranges(vectors []float64, width int, known []bool) []span {
 // lower in dense regions. The trees cannot detect novel values, so k novel values count as a path
 // of length 1/k.
 func (f *Forest) score(vector []float64) float64 {
-	if news := f.news(vector); news > 0 {
-		return math.Exp2(-float64(len(f.trees)) / (float64(news) * f.scale))
+	if novel := f.countNovel(vector); novel > 0 {
+		return math.Exp2(-float64(len(f.trees)) / (float64(novel) * f.scale))
 	}
 	sum := 0.0
 	for _, t := range f.trees {

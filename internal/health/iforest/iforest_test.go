@@ -94,7 +94,7 @@ func TestForest_ByHand(t *testing.T) {
 // vectors have path length 1 and score 0.5. Equal vectors stay in the root.
 func TestGrow_SmallTrees(t *testing.T) {
 	grow := func(sample int, values ...float64) tree {
-		return newGrower(values, 1, sample, rand.New(rand.NewPCG(1, 1))).grow()
+		return newTreeBuilder(values, 1, sample, rand.New(rand.NewPCG(1, 1))).grow()
 	}
 	two := grow(2, 0, 10)
 	if len(two) != 3 || two[0].metric != 0 || two[0].at <= 0 || two[0].at > 10 || two.path([]float64{0}) != 1 || two.path([]float64{10}) != 1 {
@@ -104,8 +104,8 @@ func TestGrow_SmallTrees(t *testing.T) {
 		t.Errorf("of vectors that are alike: %+v", alike)
 	}
 	// The outlier is always isolated first, and the other vectors cannot be split.
-	if odd := grow(4, 7, 7, 9, 7); odd.path([]float64{9}) != 1 || math.Abs(odd.path([]float64{7})-(1+5.0/3)) > 1e-12 {
-		t.Errorf("of vectors of which one is another: %+v", odd)
+	if outliers := grow(4, 7, 7, 9, 7); outliers.path([]float64{9}) != 1 || math.Abs(outliers.path([]float64{7})-(1+5.0/3)) > 1e-12 {
+		t.Errorf("of vectors of which one is another: %+v", outliers)
 	}
 	// Adjacent floats and extreme values.
 	for _, pair := range [][2]float64{{1, math.Nextafter(1, 2)}, {-math.MaxFloat64, math.MaxFloat64}, {0, math.SmallestNonzeroFloat64}, {-math.SmallestNonzeroFloat64, 0}} {
@@ -205,13 +205,13 @@ func TestTrain_Properties(t *testing.T) {
 
 // auc returns the area under the ROC curve: the probability that an outlier scores higher than a
 // normal vector, computed from ranks (Mann and Whitney).
-func auc(odd, usual []float64) float64 {
+func auc(outliers, usual []float64) float64 {
 	type scored struct {
 		score float64
 		odd   bool
 	}
 	var all []scored
-	for _, s := range odd {
+	for _, s := range outliers {
 		all = append(all, scored{s, true})
 	}
 	for _, s := range usual {
@@ -231,7 +231,7 @@ func auc(odd, usual []float64) float64 {
 		}
 		first = end
 	}
-	n := float64(len(odd))
+	n := float64(len(outliers))
 	return (ranks - n*(n+1)/2) / n / float64(len(usual))
 }
 

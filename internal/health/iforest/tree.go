@@ -54,7 +54,7 @@ func (t tree) path(vector []float64) float64 {
 }
 
 // treeBuilder builds trees. It is not safe for concurrent use.
-type grower struct {
+type treeBuilder struct {
 	vectors []float64 // one after the other, width values each
 	width   int
 	sample  int // how many vectors are in a tree
@@ -64,8 +64,8 @@ type grower struct {
 	metrics []int32 // metric indexes, shuffled in place
 }
 
-func newGrower(vectors []float64, width, sample int, random *rand.Rand) *grower {
-	g := &grower{vectors: vectors, width: width, sample: sample, random: random, rows: make([]int32, len(vectors)/width), metrics: make([]int32, width)}
+func newTreeBuilder(vectors []float64, width, sample int, random *rand.Rand) *treeBuilder {
+	g := &treeBuilder{vectors: vectors, width: width, sample: sample, random: random, rows: make([]int32, len(vectors)/width), metrics: make([]int32, width)}
 	for i := range g.rows {
 		g.rows[i] = int32(i)
 	}
@@ -76,7 +76,7 @@ func newGrower(vectors []float64, width, sample int, random *rand.Rand) *grower 
 }
 
 // grow builds a tree from a random sample of the vectors, drawn without replacement.
-func (g *grower) grow() tree {
+func (g *treeBuilder) grow() tree {
 	for i := range g.sample {
 		j := i + g.random.IntN(len(g.rows)-i)
 		g.rows[i], g.rows[j] = g.rows[j], g.rows[i]
@@ -87,13 +87,13 @@ func (g *grower) grow() tree {
 }
 
 // fill builds the subtree at index at from rows.
-func (g *grower) fill(t tree, at int, rows []int32, depth, limit int) tree {
+func (g *treeBuilder) fill(t tree, at int, rows []int32, depth, limit int) tree {
 	if depth < limit {
 		if metric, value, ok := g.choose(rows); ok {
 			left := len(t)
 			t[at] = node{metric: metric, at: value, left: int32(left)}
 			t = append(t, node{}, node{})
-			below := g.part(rows, metric, value)
+			below := g.partition(rows, metric, value)
 			t = g.fill(t, left, rows[:below], depth+1, limit)
 			return g.fill(t, left+1, rows[below:], depth+1, limit)
 		}
@@ -104,7 +104,7 @@ func (g *grower) fill(t tree, at int, rows []int32, depth, limit int) tree {
 
 // choose picks a random metric in which the rows differ, and a random value that splits them into
 // two non-empty groups. It returns false if all rows are equal.
-func (g *grower) choose(rows []int32) (metric int32, value float64, ok bool) {
+func (g *treeBuilder) choose(rows []int32) (metric int32, value float64, ok bool) {
 	for i := range g.metrics {
 		j := i + g.random.IntN(len(g.metrics)-i)
 		g.metrics[i], g.metrics[j] = g.metrics[j], g.metrics[i]
@@ -128,7 +128,7 @@ func between(low, high, part float64) float64 {
 }
 
 // span returns the minimum and maximum of a metric over rows.
-func (g *grower) span(rows []int32, metric int32) (low, high float64) {
+func (g *treeBuilder) span(rows []int32, metric int32) (low, high float64) {
 	low = g.value(rows[0], metric)
 	high = low
 	for _, row := range rows[1:] {
@@ -139,7 +139,7 @@ func (g *grower) span(rows []int32, metric int32) (low, high float64) {
 }
 
 // partition moves the rows whose metric is below value to the front, and returns their count.
-func (g *grower) part(rows []int32, metric int32, value float64) int {
+func (g *treeBuilder) partition(rows []int32, metric int32, value float64) int {
 	below := 0
 	for i, row := range rows {
 		if g.value(row, metric) < value {
@@ -150,4 +150,6 @@ func (g *grower) part(rows []int32, metric int32, value float64) int {
 	return below
 }
 
-func (g *grower) value(row, metric int32) float64 { return g.vectors[int(row)*g.width+int(metric)] }
+func (g *treeBuilder) value(row, metric int32) float64 {
+	return g.vectors[int(row)*g.width+int(metric)]
+}

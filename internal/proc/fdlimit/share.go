@@ -9,9 +9,9 @@ const (
 	maxHTTP, httpShare    = 2048, 16
 	// reserved exceeds what the rest of a node ever has open: up to 150 log files, 128 gossip
 	// streams, 128 peer connections and handshakes, and a few dozen others.
-	others = 448
+	reserved = 448
 	// minClients is the number of client connections allowed even under a very low limit.
-	leastClients = 64
+	minClients = 64
 )
 
 // Tables returns the number of table files that the engine may keep open.
@@ -22,5 +22,5 @@ func HTTP(limit int) int { return min(maxHTTP, limit/httpShare) }
 
 // Clients returns how many connections are left for the clients of a node.
 func Clients(limit int) int {
-	return max(limit-Tables(limit)-HTTP(limit)-others, leastClients)
+	return max(limit-Tables(limit)-HTTP(limit)-reserved, minClients)
 }

@@ -10,10 +10,10 @@ import "testing"
 func TestClients_LeaveTheNodeItsFiles(t *testing.T) {
 	for limit := 64; limit < 1<<20; limit += 61 {
 		clients := Clients(limit)
-		if clients < leastClients {
+		if clients < minClients {
 			t.Fatalf("limit %d: only %d clients", limit, clients)
 		}
-		if own := limit - clients; clients > leastClients && own < Tables(limit)+HTTP(limit)+others {
+		if own := limit - clients; clients > minClients && own < Tables(limit)+HTTP(limit)+reserved {
 			t.Fatalf("limit %d: %d clients leave the node %d files", limit, clients, own)
 		}
 	}

@@ -56,7 +56,7 @@ func NewCluster(cfg Config) *Cluster {
 	return &Cluster{cfg: cfg, paths: paths, processes: make([]*Process, len(cfg.Nodes))}
 }
 
-func (c *Cluster) founders() []Node { return c.Nodes()[:c.cfg.Founders] }
+func (c *Cluster) bootstrapNodes() []Node { return c.Nodes()[:c.cfg.Founders] }
 
 // Nodes returns the layout of the nodes. The caller must not modify it.
 func (c *Cluster) Nodes() []Node {
@@ -77,7 +77,7 @@ func (c *Cluster) Move(i int, peer, gossip string) {
 // Endpoints returns the client addresses of the bootstrap nodes.
 func (c *Cluster) Endpoints() []string {
 	endpoints := make([]string, c.cfg.Founders)
-	for i, n := range c.founders() {
+	for i, n := range c.bootstrapNodes() {
 		endpoints[i] = n.Client
 	}
 	return endpoints
@@ -97,7 +97,7 @@ func (c *Cluster) Args(i int) []string {
 	}
 	if len(nodes) > 1 {
 		peers := make([]string, c.cfg.Founders)
-		for i, n := range c.founders() {
+		for i, n := range c.bootstrapNodes() {
 			peers[i] = n.Peer
 		}
 		args = append(args, "--join", strings.Join(peers, ","))
@@ -137,7 +137,7 @@ func (c *Cluster) Start(i int) error {
 
 // StartAll starts all bootstrap nodes. If one fails to start, it kills the others.
 func (c *Cluster) StartAll() error {
-	for i := range c.founders() {
+	for i := range c.bootstrapNodes() {
 		if err := c.Start(i); err != nil {
 			return errors.Join(err, c.KillAll())
 		}
@@ -165,7 +165,7 @@ func (c *Cluster) Ready(ctx context.Context, i int) error {
 	tick := time.NewTicker(readyPoll)
 	defer tick.Stop()
 	for {
-		last := ask(ctx, "http://"+n.HTTP+"/readyz")
+		last := checkReady(ctx, "http://"+n.HTTP+"/readyz")
 		if last == nil {
 			return nil
 		}
@@ -181,7 +181,7 @@ func (c *Cluster) Ready(ctx context.Context, i int) error {
 
 // ReadyAll waits until all bootstrap nodes are ready.
 func (c *Cluster) ReadyAll(ctx context.Context) error {
-	for i := range c.founders() {
+	for i := range c.bootstrapNodes() {
 		if err := c.Ready(ctx, i); err != nil {
 			return err
 		}
@@ -189,7 +189,7 @@ func (c *Cluster) ReadyAll(ctx context.Context) error {
 	return nil
 }
 
-func ask(ctx context.Context, url string) error {
+func checkReady(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)

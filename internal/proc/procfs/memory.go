@@ -19,13 +19,13 @@ type Files string
 // usable after the process exits.
 type Cgroup struct {
 	files Files
-	names
+	cgroupFiles
 	name string // path of the group, relative to the visible root
 }
 
 // cgroupFiles holds the file names of one cgroup version.
-type names struct {
-	dir, taken, kills, pressure string
+type cgroupFiles struct {
+	dir, usage, kills, pressure string
 	limits                      []string
 	// cached lists the memory.stat fields for memory that the kernel reclaims before it kills a
 	// process.
@@ -33,12 +33,12 @@ type names struct {
 }
 
 var (
-	version1 = names{
-		dir: "sys/fs/cgroup/memory", taken: "memory.usage_in_bytes", kills: "memory.oom_control",
+	version1 = cgroupFiles{
+		dir: "sys/fs/cgroup/memory", usage: "memory.usage_in_bytes", kills: "memory.oom_control",
 		limits: []string{"memory.limit_in_bytes"}, cached: []string{"total_active_file", "total_inactive_file"},
 	}
-	version2 = names{
-		dir: "sys/fs/cgroup", taken: "memory.current", kills: "memory.events", pressure: "memory.pressure",
+	version2 = cgroupFiles{
+		dir: "sys/fs/cgroup", usage: "memory.current", kills: "memory.events", pressure: "memory.pressure",
 		limits: []string{"memory.high", "memory.max"}, cached: []string{"active_file", "inactive_file", "slab_reclaimable"},
 	}
 )
@@ -82,7 +82,7 @@ func (g Cgroup) Memory() Memory {
 	m := Memory{Limit: 1024 * field(machine, "MemTotal:")}
 	m.Taken = m.Limit - min(m.Limit, 1024*field(machine, "MemAvailable:"))
 	within := g.name
-	for within != "/" && g.files.read(path.Join(g.dir, within, g.taken)) == "" {
+	for within != "/" && g.files.read(path.Join(g.dir, within, g.usage)) == "" {
 		within = path.Dir(within) // inside a container, the group is mounted under a different path
 	}
 	m.Kills = field(cmp.Or(g.files.read(path.Join(g.dir, within, g.kills)), g.files.read("proc/vmstat")), "oom_kill")
@@ -91,7 +91,7 @@ func (g Cgroup) Memory() Memory {
 		dir := path.Join(g.dir, within)
 		for _, name := range g.limits {
 			if limit := g.files.number(path.Join(dir, name)); limit > 0 && (m.Limit == 0 || limit < m.Limit) {
-				m.Limit, m.IsBounded, m.Taken = limit, true, g.files.number(path.Join(dir, g.taken))
+				m.Limit, m.IsBounded, m.Taken = limit, true, g.files.number(path.Join(dir, g.usage))
 				stat := g.files.read(path.Join(dir, "memory.stat"))
 				for _, name := range g.cached {
 					m.Taken -= min(m.Taken, field(stat, name))

@@ -22,7 +22,7 @@ const (
 	maxHeld = 64 << 20
 )
 
-var errLong = status.New(codes.OutOfRange, "the answer is too long for this stream: call alone")
+var errTooLarge = status.New(codes.OutOfRange, "the answer is too long for this stream: call alone")
 
 // streamHandlers adapts server-streaming methods to return a single message.
 //
@@ -62,7 +62,7 @@ func collect[S, Q, A any](method string, onlyFirst bool, serve func(S, *Q, grpc.
 			return out.whole, err
 		})
 		if err == nil && resp == nil {
-			return nil, errLong.Err()
+			return nil, errTooLarge.Err()
 		}
 		return resp, err
 	}
@@ -91,7 +91,7 @@ func (c *collector) SendMsg(message any) error {
 		c.end()
 	default:
 		if c.size += proto.Size(m); c.size > MaxAnswer {
-			return errLong.Err()
+			return errTooLarge.Err()
 		}
 	}
 	if c.whole == nil {

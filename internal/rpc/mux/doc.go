@@ -32,7 +32,7 @@ const (
 // multiplexed is the set of methods that can be multiplexed. Their requests and responses are a few
 // KiB regardless of the cluster's size. A restore is multiplexed only if its response is small, and
 // a transaction only up to its first response.
-var short = map[string]bool{
+var multiplexed = map[string]bool{
 	hawserv1.State_Save_FullMethodName:               true,
 	hawserv1.State_Restore_FullMethodName:            true,
 	hawserv1.State_SaveAll_FullMethodName:            true,

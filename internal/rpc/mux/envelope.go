@@ -72,7 +72,7 @@ func readCalls(m []byte) (calls iter.Seq[envelope], canceled []uint64, err error
 			rest = append(rest, whole...)
 			return
 		}
-		callsOK = callsOK && fields(call, new(envelope).take)
+		callsOK = callsOK && fields(call, new(envelope).setField)
 	})
 	var others hawserv1.ExchangeRequest
 	if !ok || !callsOK || proto.Unmarshal(rest, &others) != nil {
@@ -83,14 +83,14 @@ func readCalls(m []byte) (calls iter.Seq[envelope], canceled []uint64, err error
 		fields(m, func(tag uint64, _ []byte, _ uint64, call []byte) {
 			if wanted && tag == tagCall {
 				var e envelope
-				fields(call, e.take)
+				fields(call, e.setField)
 				wanted = yield(e)
 			}
 		})
 	}, others.GetCanceled(), nil
 }
 
-func (e *envelope) take(tag uint64, _ []byte, number uint64, value []byte) {
+func (e *envelope) setField(tag uint64, _ []byte, number uint64, value []byte) {
 	switch tag {
 	case tagNumber:
 		e.number = number
@@ -116,7 +116,7 @@ func appendAnswer(b []byte, call uint64, response proto.Message) ([]byte, error)
 }
 
 // appendError is like appendAnswer for a failed call.
-func appendRefusal(b []byte, call uint64, s *status.Status) []byte {
+func appendError(b []byte, call uint64, s *status.Status) []byte {
 	a := &hawserv1.ExchangeAnswer{Number: call, Status: uint32(s.Code()), Message: strings.ToValidUTF8(s.Message(), "?")}
 	for _, d := range s.Details() {
 		if detail, ok := d.(*hawserv1.ErrorDetail); ok {

@@ -44,7 +44,7 @@ func FuzzReadCalls(f *testing.F) {
 }
 
 // Claim: a truncated message or call is rejected.
-func TestReadCalls_RefusesWhatIsCutOff(t *testing.T) {
+func TestReadCalls_RejectsTruncatedInput(t *testing.T) {
 	for _, m := range [][]byte{{tagCall, 5, tagNumber}, {tagCall, 2, tagMethod, 1}, {2<<3 | 2, 1, 0x80}} {
 		if _, _, err := readCalls(m); err == nil {
 			t.Errorf("%x was read", m)
@@ -81,7 +81,7 @@ func TestAppendAnswer_IsProtobuf(t *testing.T) {
 	response := &hawserv1.RestoreResponse{Part: make([]byte, 200)}
 	encoded, _ := proto.Marshal(response)
 	b, _ := appendAnswer(nil, 1<<40, response)
-	b, _ = appendAnswer(appendRefusal(b, 2, status.New(codes.NotFound, "no \xff")), 3, &hawserv1.RestoreResponse{})
+	b, _ = appendAnswer(appendError(b, 2, status.New(codes.NotFound, "no \xff")), 3, &hawserv1.RestoreResponse{})
 	want := &hawserv1.ExchangeResponse{Answers: []*hawserv1.ExchangeAnswer{
 		{Number: 1 << 40, Response: encoded}, {Number: 2, Status: uint32(codes.NotFound), Message: "no ?"}, {Number: 3},
 	}}

@@ -22,7 +22,7 @@ import (
 
 // fallbackTime is how long calls are made directly after a node rejects a stream or a method, or
 // starts to drain.
-const refusedTime = 10 * time.Second
+const fallbackTime = 10 * time.Second
 
 // Line multiplexes the calls of one client connection. The zero value is ready to use. Its
 // goroutines exit when the connection closes, and [Line.Wait] waits for them.
@@ -40,18 +40,18 @@ type Line struct {
 }
 
 // pendingCall is a multiplexed call that is waiting for its response.
-type carried struct {
+type pendingCall struct {
 	message *hawserv1.ExchangeCall
 	// done has capacity 1. It is signaled once, after the fields below are set.
 	done   chan struct{}
 	answer *hawserv1.ExchangeAnswer
 	// err is set if the stream ended before the response. direct is set if the call was not
 	// executed and can be retried directly.
-	err   error
-	alone bool
-	peer  *peer.Peer
+	err    error
+	direct bool
+	peer   *peer.Peer
 
-	// sent is set once the call may have reached the node. Guarded by Line.mu.
+	// sent is set once the call may have reached the node. Guarded by the mutex of [Line].
 	sent bool
 }
 
@@ -60,24 +60,24 @@ func (l *Line) Unary(
 	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
 	err := l.call(ctx, method, req, reply, conn, opts)
-	if err == errAlone { //nolint:errorlint // it is never wrapped
+	if err == errDirect { //nolint:errorlint // it is never wrapped
 		return invoke(ctx, method, req, reply, conn, opts...)
 	}
 	return err
 }
 
 // errDirect means that a call was not executed and must be made directly.
-var errAlone = errors.New("not carried")
+var errDirect = errors.New("not carried")
 
 // call makes a multiplexed call, or returns errDirect.
 func (l *Line) call(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, opts []grpc.CallOption) error {
-	from, ok := carries(method, opts)
+	from, ok := canMultiplex(method, opts)
 	if !ok || conn.GetState() != connectivity.Ready {
-		return errAlone
+		return errDirect
 	}
-	c := newCarried(ctx, method, req)
-	if c == nil || !l.carry(ctx, conn, c) {
-		return errAlone
+	c := newPendingCall(ctx, method, req)
+	if c == nil || !l.roundTrip(ctx, conn, c) {
+		return errDirect
 	}
 	if from != nil && c.peer != nil {
 		*from = *c.peer
@@ -90,8 +90,8 @@ func (l *Line) call(ctx context.Context, method string, req, reply any, conn *gr
 
 // canMultiplex reports whether a call with this method and these options can be multiplexed. from
 // is the target of a grpc.Peer option, or nil.
-func carries(method string, opts []grpc.CallOption) (from *peer.Peer, ok bool) {
-	if !short[method] {
+func canMultiplex(method string, opts []grpc.CallOption) (from *peer.Peer, ok bool) {
+	if !multiplexed[method] {
 		return nil, false
 	}
 	for _, o := range opts {
@@ -108,7 +108,7 @@ func carries(method string, opts []grpc.CallOption) (from *peer.Peer, ok bool) {
 
 // newPendingCall encodes a request. It returns nil if the request is too large or will fail anyway,
 // and so must be made directly.
-func newCarried(ctx context.Context, method string, req any) *carried {
+func newPendingCall(ctx context.Context, method string, req any) *pendingCall {
 	m, ok := req.(proto.Message)
 	if !ok || ctx.Err() != nil || proto.Size(m) > maxRequest {
 		return nil
@@ -117,7 +117,7 @@ func newCarried(ctx context.Context, method string, req any) *carried {
 	if err != nil {
 		return nil
 	}
-	c := &carried{message: &hawserv1.ExchangeCall{Method: method, Request: request}, done: make(chan struct{}, 1)}
+	c := &pendingCall{message: &hawserv1.ExchangeCall{Method: method, Request: request}, done: make(chan struct{}, 1)}
 	if deadline, ok := ctx.Deadline(); ok {
 		c.message.Timeout = uint64(max(time.Until(deadline).Microseconds(), 1)) //nolint:gosec // it is positive
 	}
@@ -126,22 +126,22 @@ func newCarried(ctx context.Context, method string, req any) *carried {
 
 // roundTrip sends c on a stream and waits for its result. It returns false if the call must be made
 // directly.
-func (l *Line) carry(ctx context.Context, conn *grpc.ClientConn, c *carried) bool {
-	s := l.take(ctx, conn, c)
+func (l *Line) roundTrip(ctx context.Context, conn *grpc.ClientConn, c *pendingCall) bool {
+	s := l.enqueue(ctx, conn, c)
 	if s == nil {
 		return false
 	}
 	select {
 	case <-c.done:
 	case <-ctx.Done():
-		if s.leave(c) {
+		if s.abandon(c) {
 			c.err = status.FromContextError(ctx.Err()).Err()
 			return true
 		}
 		<-c.done
 	}
-	if c.isNotCarried() {
-		if codes.Code(c.answer.GetStatus()) != errLong.Code() {
+	if c.needsDirectCall() {
+		if codes.Code(c.answer.GetStatus()) != errTooLarge.Code() {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			if l.unknown == nil {
@@ -151,19 +151,19 @@ func (l *Line) carry(ctx context.Context, conn *grpc.ClientConn, c *carried) boo
 		}
 		return false
 	}
-	return !c.alone
+	return !c.direct
 }
 
 // needsDirectCall reports whether the node declined to multiplex c, either because the response is
 // too large or because an earlier release does not multiplex the method. Errors from Hawser's
 // handlers differ in that they have a detail.
-func (c *carried) isNotCarried() bool {
+func (c *pendingCall) needsDirectCall() bool {
 	code := codes.Code(c.answer.GetStatus())
-	return (code == codes.Unimplemented || code == errLong.Code()) && c.answer.GetDetail() == nil
+	return (code == codes.Unimplemented || code == errTooLarge.Code()) && c.answer.GetDetail() == nil
 }
 
 // read decodes the response into reply, or returns the call's error.
-func (c *carried) read(reply any) error {
+func (c *pendingCall) read(reply any) error {
 	a := c.answer
 	if a.GetStatus() != uint32(codes.OK) {
 		s := status.New(codes.Code(a.GetStatus()), a.GetMessage())
@@ -186,7 +186,7 @@ func (c *carried) read(reply any) error {
 
 // enqueue queues c on a stream with the metadata of ctx, opening one if necessary. It returns nil
 // if c must be made directly.
-func (l *Line) take(ctx context.Context, conn *grpc.ClientConn, c *carried) *stream {
+func (l *Line) enqueue(ctx context.Context, conn *grpc.ClientConn, c *pendingCall) *stream {
 	headers, _ := metadata.FromOutgoingContext(ctx)        // a copy
 	if trace := headers.Get(traceParent); len(trace) > 0 { // differs for each call
 		c.message.Trace = trace[0]
@@ -194,16 +194,16 @@ func (l *Line) take(ctx context.Context, conn *grpc.ClientConn, c *carried) *str
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if at, ok := l.unknown[c.message.GetMethod()]; ok && time.Since(at) < refusedTime {
+	if at, ok := l.unknown[c.message.GetMethod()]; ok && time.Since(at) < fallbackTime {
 		return nil
 	}
 	s := l.open
-	if s != nil && !s.takesHeaders(headers) {
+	if s != nil && !s.acceptsHeaders(headers) {
 		s.closeLocked()
 		s = nil
 	}
 	if s == nil {
-		if !l.refused.IsZero() && time.Since(l.refused) < refusedTime {
+		if !l.refused.IsZero() && time.Since(l.refused) < fallbackTime {
 			return nil
 		}
 		s = newStream(l, headers)
@@ -213,7 +213,7 @@ func (l *Line) take(ctx context.Context, conn *grpc.ClientConn, c *carried) *str
 	if len(s.calls) >= maxCalls {
 		return nil
 	}
-	s.takeLocked(c)
+	s.enqueueLocked(c)
 	return s
 }
 

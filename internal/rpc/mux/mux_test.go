@@ -39,8 +39,8 @@ type node struct {
 	err      error
 	restores atomic.Int64
 	// states are the transaction states that the node sends. begun counts the Transact calls.
-	told  []hawser.TxnState
-	begun atomic.Int64
+	states []hawser.TxnState
+	begun  atomic.Int64
 
 	server    *grpc.Server
 	exchanges *Server
@@ -129,7 +129,7 @@ func echo(_ context.Context, r *hawserv1.SaveRequest) (*hawserv1.SaveResponse, e
 
 // A multiplexed call has the same result as a direct call and passes each side's interceptors once.
 // Its handler sees the same metadata, method and peer.
-func TestLine_SameAsAlone(t *testing.T) {
+func TestLine_SameAsDirect(t *testing.T) {
 	conflict := wire.ToStatus(&hawser.ConflictError{Agent: hawser.AgentID{Namespace: "n", Name: "a"}, Head: hawser.Version{Number: 7}}, wire.Leader{})
 	for name, err := range map[string]error{
 		"success": nil, "refusal": conflict, "status": status.Error(codes.ResourceExhausted, "full"),
@@ -273,7 +273,7 @@ func TestLine_NodeWithoutExchanges(t *testing.T) {
 }
 
 // Methods that the node does not multiplex fall back to direct calls.
-func TestLine_MethodNotCarried(t *testing.T) {
+func TestLine_MethodNotMultiplexed(t *testing.T) {
 	n := (&node{save: echo}).start(true)
 	defer n.stop()
 	var line Line
@@ -377,7 +377,7 @@ func TestLine_Idle(t *testing.T) {
 
 // Large calls and calls with unsupported options are made directly. Calls with different metadata
 // use a different stream.
-func TestLine_WhatGoesAlone(t *testing.T) {
+func TestLine_DirectCalls(t *testing.T) {
 	n := (&node{save: echo}).start(true)
 	defer n.stop()
 	var line Line
@@ -409,13 +409,13 @@ func TestStream_Next(t *testing.T) {
 	var line Line
 	line.mu.Lock()
 	s := newStream(&line, nil)
-	calls := make([]*carried, 10)
+	calls := make([]*pendingCall, 10)
 	for i := range calls {
-		calls[i] = &carried{message: &hawserv1.ExchangeCall{Request: make([]byte, maxMessage/4)}}
-		s.takeLocked(calls[i])
+		calls[i] = &pendingCall{message: &hawserv1.ExchangeCall{Request: make([]byte, maxMessage/4)}}
+		s.enqueueLocked(calls[i])
 	}
 	line.mu.Unlock()
-	if !s.leave(calls[1]) || s.leave(calls[1]) {
+	if !s.abandon(calls[1]) || s.abandon(calls[1]) {
 		t.Error("a call is left once")
 	}
 	var sizes []int
@@ -425,7 +425,7 @@ func TestStream_Next(t *testing.T) {
 	if len(sizes) != 3 || sizes[0] != 4 || sizes[1] != 4 || sizes[2] != 1 {
 		t.Errorf("messages of %v calls", sizes)
 	}
-	s.leave(calls[0])
+	s.abandon(calls[0])
 	if m, _ := s.next(); len(m.GetCanceled()) != 1 || m.GetCanceled()[0] != 1 {
 		t.Errorf("the node is not told who has left: %v", m)
 	}

@@ -118,7 +118,7 @@ func TestServer_LongRestoreIsNoAnswer(t *testing.T) {
 }
 
 // Restores are made directly while too many response bytes are unsent.
-func TestServer_HoldsLittle(t *testing.T) {
+func TestServer_LimitsUnsentBytes(t *testing.T) {
 	n := (&node{restored: [][]byte{[]byte("state")}}).start(true)
 	defer n.stop()
 	n.exchanges.held.Store(maxHeld + 1)

@@ -69,7 +69,7 @@ func NewServer(a Admission, intercept grpc.UnaryServerInterceptor) *Server {
 // RegisterService implements grpc.ServiceRegistrar.
 func (s *Server) RegisterService(desc *grpc.ServiceDesc, service any) {
 	add := func(name string, handle grpc.MethodHandler) {
-		if name = "/" + desc.ServiceName + "/" + name; short[name] {
+		if name = "/" + desc.ServiceName + "/" + name; multiplexed[name] {
 			s.methods[name] = &method{name: name, service: service, handle: handle}
 		}
 	}

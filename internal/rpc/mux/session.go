@@ -26,7 +26,7 @@ type session struct {
 	stream grpc.BidiStreamingServer[hawserv1.ExchangeRequest, hawserv1.ExchangeResponse]
 	// slots holds a token for each received call whose response is unsent. The session therefore
 	// stops reading from a client that does not read its responses.
-	places chan struct{}
+	slots chan struct{}
 	// calls tracks the running calls. answered is closed after the last response is queued.
 	calls    sync.WaitGroup
 	answered chan struct{}
@@ -35,20 +35,20 @@ type session struct {
 
 	mu sync.Mutex // guards all below
 	// unsent holds the queued responses.
-	unsent []answers
+	unsent []responseBatch
 	// cancel holds the cancel functions of running calls, by call number.
 	cancel map[uint64]context.CancelFunc
 }
 
 // responseBatch is an encoded hawserv1.ExchangeResponse that contains count responses.
-type answers struct {
+type responseBatch struct {
 	encoded []byte
 	count   int
 }
 
 func newSession(s *Server, stream grpc.BidiStreamingServer[hawserv1.ExchangeRequest, hawserv1.ExchangeResponse]) *session {
 	return &session{
-		server: s, stream: stream, places: make(chan struct{}, maxCalls),
+		server: s, stream: stream, slots: make(chan struct{}, maxCalls),
 		answered: make(chan struct{}), wake: make(chan struct{}, 1), cancel: map[uint64]context.CancelFunc{},
 	}
 }
@@ -87,19 +87,19 @@ func (x *session) receive() error {
 		x.mu.Unlock()
 		for c := range calls {
 			select {
-			case x.places <- struct{}{}:
+			case x.slots <- struct{}{}:
 			case <-x.stream.Context().Done():
 				return x.stream.Context().Err() //nolint:wrapcheck // the client is gone
 			}
-			if refusal := x.take(c); refusal != nil {
-				x.answer(appendRefusal(nil, c.number, refusal))
+			if refusal := x.dispatch(c); refusal != nil {
+				x.answer(appendError(nil, c.number, refusal))
 			}
 		}
 	}
 }
 
 // dispatch starts a call, or returns the status that rejects it.
-func (x *session) take(c envelope) *status.Status {
+func (x *session) dispatch(c envelope) *status.Status {
 	m := x.server.methods[string(c.method)]
 	switch {
 	case m == nil:
@@ -107,7 +107,7 @@ func (x *session) take(c envelope) *status.Status {
 	case len(c.request) > maxRequest:
 		return status.Newf(codes.ResourceExhausted, "a request of %d bytes, the limit is %d: call it alone", len(c.request), maxRequest)
 	case m.name == hawserv1.State_Restore_FullMethodName && x.server.held.Load() > maxHeld:
-		return errLong
+		return errTooLarge
 	}
 	if err := x.server.admission.Begin(x.stream.Context(), m.name); err != nil {
 		return statusOf(err)
@@ -161,7 +161,7 @@ func (t *task) run(b []byte, decode func(any) error) []byte {
 		}
 	}
 	if err != nil {
-		b = appendRefusal(b[:0], t.number, statusOf(err))
+		b = appendError(b[:0], t.number, statusOf(err))
 	}
 	x.answer(b)
 	return b
@@ -172,7 +172,7 @@ func (x *session) answer(encoded []byte) {
 	x.server.held.Add(int64(len(encoded)))
 	x.mu.Lock()
 	if n := len(x.unsent); n == 0 || len(x.unsent[n-1].encoded) >= maxMessage {
-		x.unsent = append(x.unsent, answers{})
+		x.unsent = append(x.unsent, responseBatch{})
 	}
 	last := &x.unsent[len(x.unsent)-1]
 	last.encoded, last.count = append(last.encoded, encoded...), last.count+1
@@ -209,7 +209,7 @@ func (x *session) send() {
 			}
 			x.server.held.Add(-int64(len(a.encoded)))
 			for range a.count {
-				<-x.places
+				<-x.slots
 			}
 		}
 	}

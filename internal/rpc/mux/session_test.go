@@ -14,7 +14,7 @@ import (
 )
 
 // Claim: canceled calls free their slots for new calls in the same message.
-func TestServer_CanceledCallsMakeRoom(t *testing.T) {
+func TestServer_CanceledCallsFreeSlots(t *testing.T) {
 	n := (&node{save: func(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.SaveResponse, error) {
 		if r.GetAgent().GetName() == "stuck" {
 			<-ctx.Done()

@@ -33,14 +33,14 @@ type stream struct {
 	// wake has capacity 1 and signals the sender.
 	wake chan struct{}
 
-	// Guarded by Line.mu:
+	// Guarded by the mutex of [Line]:
 
 	// calls holds the unanswered calls by number. waiting holds the unsent ones, oldest first.
 	// canceled lists sent calls whose cancellation has not been sent yet.
-	calls   map[uint64]*carried
-	waiting []*carried
-	left    []uint64
-	last    uint64
+	calls    map[uint64]*pendingCall
+	waiting  []*pendingCall
+	canceled []uint64
+	last     uint64
 	// closed is set once the stream accepts no more calls.
 	closed bool
 	// used is set if a call was queued since the last idle check.
@@ -48,13 +48,13 @@ type stream struct {
 }
 
 func newStream(l *Line, headers metadata.MD) *stream {
-	return &stream{line: l, headers: headers, wake: make(chan struct{}, 1), calls: map[uint64]*carried{}}
+	return &stream{line: l, headers: headers, wake: make(chan struct{}, 1), calls: map[uint64]*pendingCall{}}
 }
 
 // acceptsHeaders reports whether a call with these headers can use the stream. All calls on a
 // stream share the headers of the first. A call without an instance header may join a stream that
 // has one, because both come from the same client.
-func (s *stream) takesHeaders(headers metadata.MD) bool {
+func (s *stream) acceptsHeaders(headers metadata.MD) bool {
 	more := 0
 	for key, values := range s.headers {
 		own, ok := headers[key]
@@ -68,7 +68,7 @@ func (s *stream) takesHeaders(headers metadata.MD) bool {
 	return len(s.headers) == len(headers)+more
 }
 
-func (s *stream) takeLocked(c *carried) {
+func (s *stream) enqueueLocked(c *pendingCall) {
 	s.last++
 	s.used = true
 	c.message.Number = s.last
@@ -94,7 +94,7 @@ func (s *stream) closeLocked() {
 }
 
 // abandon cancels c. It returns false if c has already finished.
-func (s *stream) leave(c *carried) bool {
+func (s *stream) abandon(c *pendingCall) bool {
 	s.line.mu.Lock()
 	defer s.line.mu.Unlock()
 	number := c.message.GetNumber()
@@ -103,11 +103,11 @@ func (s *stream) leave(c *carried) bool {
 	}
 	delete(s.calls, number)
 	if !c.sent {
-		s.waiting = slices.DeleteFunc(s.waiting, func(w *carried) bool { return w == c })
+		s.waiting = slices.DeleteFunc(s.waiting, func(w *pendingCall) bool { return w == c })
 		return true
 	}
-	c.peer = unheard
-	s.left = append(s.left, number)
+	c.peer = unknownPeer
+	s.canceled = append(s.canceled, number)
 	s.wakeSender()
 	return true
 }
@@ -116,7 +116,7 @@ func (s *stream) leave(c *carried) bool {
 func (s *stream) run(conn *grpc.ClientConn) {
 	ctx, cancel := context.WithCancel(metadata.NewOutgoingContext(context.Background(), s.headers))
 	defer cancel() // ends the sender, too
-	out, err := hawserv1.NewCallsClient(plain{conn}).Exchange(ctx)
+	out, err := hawserv1.NewCallsClient(bareConn{conn}).Exchange(ctx)
 	if err != nil {
 		s.end(err, false)
 		return
@@ -131,7 +131,7 @@ func (s *stream) run(conn *grpc.ClientConn) {
 		}
 		if from == nil {
 			if from, _ = peer.FromContext(out.Context()); from == nil {
-				from = unheard
+				from = unknownPeer
 			}
 		}
 		s.answered(m, from)
@@ -171,8 +171,8 @@ func (s *stream) end(err error, taken bool) {
 		s.line.refused = time.Now()
 	}
 	for _, c := range s.calls {
-		c.alone = isRefused || !c.sent
-		c.err, c.peer = err, unheard
+		c.direct = isRefused || !c.sent
+		c.err, c.peer = err, unknownPeer
 		c.done <- struct{}{}
 	}
 	clear(s.calls)
@@ -191,15 +191,15 @@ func isRefusal(err error) bool {
 }
 
 // unknownPeer is the peer of a call that was sent but got no response.
-var unheard = &peer.Peer{Addr: nowhere{}}
+var unknownPeer = &peer.Peer{Addr: unknownAddr{}}
 
-type nowhere struct{}
+type unknownAddr struct{}
 
 // Network implements net.Addr.
-func (nowhere) Network() string { return "tcp" }
+func (unknownAddr) Network() string { return "tcp" }
 
 // String implements net.Addr.
-func (nowhere) String() string { return "unknown" }
+func (unknownAddr) String() string { return "unknown" }
 
 // send sends queued calls until the stream ends or becomes idle.
 func (s *stream) send(ctx context.Context, out grpc.BidiStreamingClient[hawserv1.ExchangeRequest, hawserv1.ExchangeResponse]) {
@@ -210,7 +210,7 @@ func (s *stream) send(ctx context.Context, out grpc.BidiStreamingClient[hawserv1
 		case <-ctx.Done():
 			return
 		case <-idle.C:
-			s.rest()
+			s.closeIfIdle()
 			idle.Reset(idleTime)
 		case <-s.wake:
 			runtime.Gosched() // let concurrent calls join the batch
@@ -232,7 +232,7 @@ func (s *stream) send(ctx context.Context, out grpc.BidiStreamingClient[hawserv1
 }
 
 // closeIfIdle closes the stream if it was not used since the previous check.
-func (s *stream) rest() {
+func (s *stream) closeIfIdle() {
 	s.line.mu.Lock()
 	defer s.line.mu.Unlock()
 	if !s.used && len(s.calls) == 0 {
@@ -245,11 +245,11 @@ func (s *stream) rest() {
 func (s *stream) next() (m *hawserv1.ExchangeRequest, last bool) {
 	s.line.mu.Lock()
 	defer s.line.mu.Unlock()
-	if len(s.waiting) == 0 && len(s.left) == 0 {
+	if len(s.waiting) == 0 && len(s.canceled) == 0 {
 		return nil, s.closed && len(s.calls) == 0
 	}
-	m = &hawserv1.ExchangeRequest{Canceled: s.left}
-	s.left = nil
+	m = &hawserv1.ExchangeRequest{Canceled: s.canceled}
+	s.canceled = nil
 	n, size := 0, 0
 	for ; n < len(s.waiting) && size < maxMessage; n++ {
 		c := s.waiting[n]
@@ -266,10 +266,10 @@ func (s *stream) next() (m *hawserv1.ExchangeRequest, last bool) {
 
 // bareConn opens streams without the connection's interceptors. They have already seen each
 // multiplexed call, and do not expect the Exchange method.
-type plain struct{ *grpc.ClientConn }
+type bareConn struct{ *grpc.ClientConn }
 
 // NewStream implements grpc.ClientConnInterface.
-func (p plain) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+func (p bareConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	return streamer()(ctx, desc, p.ClientConn, method, opts...)
 }
 

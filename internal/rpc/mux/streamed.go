@@ -20,22 +20,22 @@ import (
 func (l *Line) Stream(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	if _, ok := carries(method, opts); !ok {
+	if _, ok := canMultiplex(method, opts); !ok {
 		return open(ctx, desc, conn, method, opts...)
 	}
-	return &streamed{ctx: ctx, line: l, conn: conn, method: method, opts: opts, open: func() (grpc.ClientStream, error) {
+	return &streamingCall{ctx: ctx, line: l, conn: conn, method: method, opts: opts, open: func() (grpc.ClientStream, error) {
 		return open(ctx, desc, conn, method, opts...)
 	}}, nil
 }
 
 // Alone returns a call option that disables multiplexing, for calls with a large response.
-func Alone() grpc.CallOption { return isAlone{} }
+func Alone() grpc.CallOption { return directOption{} }
 
-type isAlone struct{ grpc.EmptyCallOption }
+type directOption struct{ grpc.EmptyCallOption }
 
 // streamingCall is a server-streaming call that is multiplexed first and falls back to a direct
 // call if necessary. Like any client stream, it allows one receiver.
-type streamed struct {
+type streamingCall struct {
 	ctx    context.Context //nolint:containedctx // grpc.ClientStream requires it
 	line   *Line
 	conn   *grpc.ClientConn
@@ -48,68 +48,68 @@ type streamed struct {
 	// call.
 	tried, ended bool
 	// direct is the fallback stream, or nil until it is opened.
-	alone grpc.ClientStream
+	direct grpc.ClientStream
 }
 
 // SendMsg implements grpc.ClientStream.
-func (s *streamed) SendMsg(m any) error {
+func (s *streamingCall) SendMsg(m any) error {
 	s.request = m
 	return nil
 }
 
 // RecvMsg implements grpc.ClientStream.
-func (s *streamed) RecvMsg(m any) error {
+func (s *streamingCall) RecvMsg(m any) error {
 	switch {
-	case s.alone != nil:
-		return s.alone.RecvMsg(m) //nolint:wrapcheck // passes gRPC's error through
+	case s.direct != nil:
+		return s.direct.RecvMsg(m) //nolint:wrapcheck // passes gRPC's error through
 	case s.ended:
 		return io.EOF
 	case !s.tried:
 		s.tried = true
 		err := s.line.call(s.ctx, s.method, s.request, m, s.conn, s.opts)
-		if err != errAlone { //nolint:errorlint // it is never wrapped
-			s.ended = err != nil || !goesOn(m)
+		if err != errDirect { //nolint:errorlint // it is never wrapped
+			s.ended = err != nil || !hasMore(m)
 			return err
 		}
 	}
 	var err error
-	if s.alone, err = s.open(); err != nil {
+	if s.direct, err = s.open(); err != nil {
 		return err
 	}
-	if err := s.alone.SendMsg(s.request); err != nil && !errors.Is(err, io.EOF) { // after io.EOF, RecvMsg returns the cause
+	if err := s.direct.SendMsg(s.request); err != nil && !errors.Is(err, io.EOF) { // after io.EOF, RecvMsg returns the cause
 		return err //nolint:wrapcheck // passes gRPC's error through
 	}
-	if err := s.alone.CloseSend(); err != nil {
+	if err := s.direct.CloseSend(); err != nil {
 		return err //nolint:wrapcheck // passes gRPC's error through
 	}
-	return s.alone.RecvMsg(m) //nolint:wrapcheck // passes gRPC's error through
+	return s.direct.RecvMsg(m) //nolint:wrapcheck // passes gRPC's error through
 }
 
 // hasMore reports whether more messages follow the multiplexed response m. This is the case for an
 // undecided transaction, which a direct call then follows.
-func goesOn(m any) bool {
+func hasMore(m any) bool {
 	t, ok := m.(*hawserv1.TransactResponse)
 	return ok && !hawser.TxnState(t.GetTransaction().GetState()).Decided()
 }
 
 // Context implements grpc.ClientStream.
-func (s *streamed) Context() context.Context { return s.ctx }
+func (s *streamingCall) Context() context.Context { return s.ctx }
 
 // CloseSend implements grpc.ClientStream.
-func (*streamed) CloseSend() error { return nil }
+func (*streamingCall) CloseSend() error { return nil }
 
 // Header implements grpc.ClientStream.
-func (s *streamed) Header() (metadata.MD, error) {
-	if s.alone != nil {
-		return s.alone.Header() //nolint:wrapcheck // passes gRPC's error through
+func (s *streamingCall) Header() (metadata.MD, error) {
+	if s.direct != nil {
+		return s.direct.Header() //nolint:wrapcheck // passes gRPC's error through
 	}
 	return nil, nil
 }
 
 // Trailer implements grpc.ClientStream.
-func (s *streamed) Trailer() metadata.MD {
-	if s.alone != nil {
-		return s.alone.Trailer()
+func (s *streamingCall) Trailer() metadata.MD {
+	if s.direct != nil {
+		return s.direct.Trailer()
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 // Transact sends each of n.states and then returns n.err.
 func (n *node) Transact(_ *hawserv1.TransactRequest, stream grpc.ServerStreamingServer[hawserv1.TransactResponse]) error {
 	n.begun.Add(1)
-	for _, state := range n.told {
+	for _, state := range n.states {
 		if err := stream.Send(&hawserv1.TransactResponse{Transaction: &hawserv1.Transaction{State: hawserv1.TransactionState(state)}}); err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ func TestLine_Transact(t *testing.T) {
 		"an earlier node": {told: []hawser.TxnState{hawser.TxnCommitted}, earlier: true, want: []hawser.TxnState{hawser.TxnCommitted}, begun: 2, streams: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := (&node{told: tt.told, err: tt.err}).start(true)
+			n := (&node{states: tt.told, err: tt.err}).start(true)
 			defer n.stop()
 			if tt.earlier {
 				delete(n.exchanges.methods, hawserv1.Transactions_Transact_FullMethodName)

@@ -50,23 +50,23 @@ func ForCluster(ctx context.Context, id ClusterID) context.Context {
 	if _, has := metadata.FromOutgoingContext(ctx); has {
 		return metadata.AppendToOutgoingContext(ctx, clusterKey, id.String())
 	}
-	last := lastNamed.Load()
+	last := lastHeaders.Load()
 	if last == nil || last.id != id {
-		last = &named{id, metadata.Pairs(clusterKey, id.String())}
-		lastNamed.Store(last)
+		last = &clusterHeaders{id, metadata.Pairs(clusterKey, id.String())}
+		lastHeaders.Store(last)
 	}
 	return metadata.NewOutgoingContext(ctx, last.headers)
 }
 
 // clusterHeaders is a cluster ID with its outgoing metadata. It is immutable.
-type named struct {
+type clusterHeaders struct {
 	id      ClusterID
 	headers metadata.MD
 }
 
 // lastHeaders caches the most recent headers, because the clients in a process usually share one
 // cluster.
-var lastNamed atomic.Pointer[named]
+var lastHeaders atomic.Pointer[clusterHeaders]
 
 // MeantFor returns the target cluster of an incoming call, or zero if the caller named none.
 func MeantFor(ctx context.Context) ClusterID {

@@ -40,7 +40,7 @@ func TestContent_RoundTrips(t *testing.T) {
 }
 
 // Invalid bases and unknown encodings are rejected.
-func TestContent_RefusesNonsense(t *testing.T) {
+func TestContent_RejectsInvalid(t *testing.T) {
 	for _, m := range []*hawserv1.Base{nil, {Sha256: make([]byte, 32)}, {Number: 1}, {Number: 1, Sha256: make([]byte, 31)}} {
 		if _, _, err := BaseFromProto(m); !errors.Is(err, hawser.ErrInvalid) {
 			t.Errorf("base %v: %v", m, err)

@@ -98,7 +98,7 @@ func TestStatus_TypedErrors(t *testing.T) {
 	}
 }
 
-func TestStatus_EndsOfAContextAndStrangers(t *testing.T) {
+func TestStatus_ContextAndForeignErrors(t *testing.T) {
 	for _, tt := range []struct {
 		in   error
 		want hawser.Code

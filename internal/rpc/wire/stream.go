@@ -11,13 +11,13 @@ import (
 
 // Within returns stream with its context replaced by ctx, for use in interceptors.
 func Within(ctx context.Context, stream grpc.ServerStream) grpc.ServerStream {
-	return within{stream, ctx}
+	return contextStream{stream, ctx}
 }
 
-type within struct {
+type contextStream struct {
 	grpc.ServerStream
 	ctx context.Context //nolint:containedctx // grpc.ServerStream requires it
 }
 
 // Context implements grpc.ServerStream.
-func (w within) Context() context.Context { return w.ctx }
+func (w contextStream) Context() context.Context { return w.ctx }

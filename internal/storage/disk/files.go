@@ -42,7 +42,7 @@ func SyncDir(files FS, dir string) error { return atomicfile.SyncDirOn(files, di
 func Settle(files FS, path string) error {
 	f, err := files.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
-		return unlessMissing(err)
+		return ignoreMissing(err)
 	}
 	err = f.Sync()
 	f.Uncache()
@@ -76,7 +76,7 @@ func Space(files FS, path string) (free, total uint64, err error) {
 func Walk(files FS, root string, visit func(path string, entry fs.DirEntry) error) error {
 	info, err := files.Lstat(root)
 	if err != nil {
-		return unlessMissing(err)
+		return ignoreMissing(err)
 	}
 	return walk(files, root, fs.FileInfoToDirEntry(info), visit)
 }
@@ -87,7 +87,7 @@ func walk(files FS, path string, entry fs.DirEntry, visit func(string, fs.DirEnt
 	}
 	entries, err := files.ReadDir(path)
 	if err != nil {
-		return unlessMissing(err)
+		return ignoreMissing(err)
 	}
 	for _, e := range entries {
 		if err := walk(files, filepath.Join(path, e.Name()), e, visit); err != nil {
@@ -97,7 +97,7 @@ func walk(files FS, path string, entry fs.DirEntry, visit func(string, fs.DirEnt
 	return nil
 }
 
-func unlessMissing(err error) error {
+func ignoreMissing(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -46,10 +46,10 @@ func (p *Progress) Quiet(began time.Time) time.Duration {
 
 const (
 	// stallThreshold is the oversleep above which the process is assumed to have been suspended.
-	stoodStill = time.Second
+	stallThreshold = time.Second
 	// maxSleep limits a single sleep. A longer sleep could end on time even though the process was
 	// suspended for most of it.
-	maxNap = time.Second
+	maxSleep = time.Second
 )
 
 // Hangs reports whether an operation that started at began is hung. It blocks until returned
@@ -61,9 +61,9 @@ func (p *Progress) Hangs(began time.Time, limit time.Duration, returned func() b
 		if left <= 0 {
 			return true
 		}
-		before, nap := time.Now(), min(left, maxNap)
-		time.Sleep(nap)
-		if now := time.Now(); now.Sub(before) > nap+stoodStill {
+		before, sleep := time.Now(), min(left, maxSleep)
+		time.Sleep(sleep)
+		if now := time.Now(); now.Sub(before) > sleep+stallThreshold {
 			began = now
 		}
 	}

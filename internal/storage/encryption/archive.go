@@ -29,7 +29,7 @@ func (a *Archive) Close() error { return a.finish() }
 // lacks the key.
 func OpenArchive(in io.ReaderAt, size int64, secrets Secrets) (content io.ReaderAt, length int64, key string, err error) {
 	h, err := readHeader(in)
-	if err != nil || !h.sealed() {
+	if err != nil || !h.isEncrypted() {
 		return in, size, "", err
 	}
 	key = hex.EncodeToString(h.key())
@@ -38,7 +38,7 @@ func OpenArchive(in io.ReaderAt, size int64, secrets Secrets) (content io.Reader
 	case h.kind() != kindArchive:
 		return nil, 0, "", fmt.Errorf("%w: it is a file of a node, not an archive", ErrDamaged)
 	case !found:
-		return nil, 0, "", locked(key, secrets)
+		return nil, 0, "", missingKeyError(key, secrets)
 	}
 	length, err = tableSize(size)
 	return &table{in: in, aead: h.aead(secret.key[:], ""), size: length}, length, key, err

@@ -131,7 +131,7 @@ func TestFile_ReadsWhatWasWritten(t *testing.T) {
 
 // Claim: a modified, truncated or moved table is rejected. Method: flip each byte of a small table,
 // swap records within it and with another table, and rename it.
-func TestFile_RefusesWhatWasChangedOrMoved(t *testing.T) {
+func TestFile_RejectsModifiedOrMovedData(t *testing.T) {
 	k, dir := newTestKeys(t, false), t.TempDir()
 	one, two := filepath.Join(dir, "000001.sst"), filepath.Join(dir, "000002.sst")
 	content := noise(1, 2*blockSize+100)
@@ -159,7 +159,7 @@ func TestFile_RefusesWhatWasChangedOrMoved(t *testing.T) {
 		changed[i] ^= 1
 		refused("a flipped bit", changed)
 	}
-	record := func(raw []byte, block int64) []byte { return raw[placeOf(block):][:recordSize] }
+	record := func(raw []byte, block int64) []byte { return raw[blockOffset(block):][:recordSize] }
 	swapped := bytes.Clone(a)
 	copy(record(swapped, 0), record(a, 1))
 	copy(record(swapped, 1), record(a, 0))
@@ -167,8 +167,8 @@ func TestFile_RefusesWhatWasChangedOrMoved(t *testing.T) {
 	mixed := bytes.Clone(a)
 	copy(record(mixed, 1), record(b, 1))
 	refused("a record of another file", mixed)
-	refused("a file cut after a block", a[:placeOf(2)])
-	refused("a file cut within a block", a[:placeOf(1)+1000])
+	refused("a file cut after a block", a[:blockOffset(2)])
+	refused("a file cut within a block", a[:blockOffset(1)+1000])
 	refused("another file", b)
 	refused("a file that is not encrypted", content)
 	if err := os.WriteFile(one, a, 0o600); err != nil {
@@ -265,7 +265,7 @@ func TestWriter_NeverRepeatsANonce(t *testing.T) {
 }
 
 // Claim: an interrupted table write resumes after the last complete block.
-func TestResume_GoesOnWithWhatThereIs(t *testing.T) {
+func TestResume_ContinuesAfterLastBlock(t *testing.T) {
 	k, dir := newTestKeys(t, false), t.TempDir()
 	path, aside := filepath.Join(dir, "000001.sst"), filepath.Join(dir, "aside")
 	content := noise(1, 5*blockSize)

@@ -127,7 +127,7 @@ func (f *File) reopen() error {
 	if err != nil {
 		return err
 	}
-	c, err := f.keys.unseal(f.path, raw, size)
+	c, err := f.keys.decrypt(f.path, raw, size)
 	if err != nil {
 		return errors.Join(fmt.Errorf("%s: %w", f.path, err), raw.Close())
 	}
@@ -142,7 +142,7 @@ func (f *File) reopen() error {
 }
 
 // decrypt returns a reader for the plaintext of raw.
-func (k *Keys) unseal(path string, raw Raw, size int64) (content, error) {
+func (k *Keys) decrypt(path string, raw Raw, size int64) (content, error) {
 	if !Covers(path) {
 		return plain{raw, size}, nil
 	}
@@ -150,7 +150,7 @@ func (k *Keys) unseal(path string, raw Raw, size int64) (content, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !h.sealed() {
+	if !h.isEncrypted() {
 		switch _, mayBePlain := k.findOrNone(nil); {
 		case mayBePlain:
 			return plain{raw, size}, nil

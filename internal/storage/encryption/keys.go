@@ -33,7 +33,7 @@ const (
 )
 
 // keyring is the plaintext of the keys file.
-type ring struct {
+type keyring struct {
 	// Plain is set while the node still has unencrypted files. Once it is cleared, such files are
 	// rejected.
 	Plain bool `json:"plain,omitempty"`
@@ -46,7 +46,7 @@ type dataKey struct {
 	Key []byte `json:"key"`
 }
 
-func (r ring) with(key dataKey) ring {
+func (r keyring) with(key dataKey) keyring {
 	r.Keys = append(slices.Clone(r.Keys), key)
 	return r
 }
@@ -70,7 +70,7 @@ type Keys struct {
 	// mu guards secret and ring. It is read-locked while a file is created.
 	mu     sync.RWMutex
 	secret Secret
-	ring   ring
+	ring   keyring
 
 	open struct {
 		sync.Mutex
@@ -117,7 +117,7 @@ func load(files disk.FS, dir, name string, secrets Secrets) (*Keys, error) {
 	id := b[len(keysMagic):][:idSize]
 	secret, found := secrets.find(id)
 	if !found {
-		return nil, locked(hex.EncodeToString(id), secrets)
+		return nil, missingKeyError(hex.EncodeToString(id), secrets)
 	}
 	k := newKeys(files, dir, secret)
 	body, err := keysAEAD(secret, b).Open(nil, make([]byte, headSize), b[keysHead:], b[:keysHead])
@@ -134,7 +134,7 @@ func load(files disk.FS, dir, name string, secrets Secrets) (*Keys, error) {
 var ErrLocked = errors.New("it is encrypted")
 
 // missingKeyError returns an error that names the required key and the supplied keys.
-func locked(id string, given Secrets) error {
+func missingKeyError(id string, given Secrets) error {
 	if len(given) == 0 {
 		return fmt.Errorf("%w: give key %s with --encryption-key-file or --encryption-key-command", ErrLocked, id)
 	}
@@ -151,12 +151,12 @@ func newKeys(files disk.FS, dir string, secret Secret) *Keys {
 // unencrypted files.
 func Create(files disk.FS, dir string, secrets Secrets, plain bool) (*Keys, error) {
 	k := newKeys(files, dir, secrets[0])
-	return k, k.change(secrets[0], ring{Plain: plain}.with(newDataKey()))
+	return k, k.change(secrets[0], keyring{Plain: plain}.with(newDataKey()))
 }
 
 // change persists next and then starts using it. The caller must hold mu or have exclusive access
 // to k.
-func (k *Keys) change(secret Secret, next ring) error {
+func (k *Keys) change(secret Secret, next keyring) error {
 	body, err := json.Marshal(next)
 	if err != nil {
 		return err
@@ -228,14 +228,14 @@ func (k *Keys) IsSettled() bool {
 
 // dropOldKeys removes all data keys except the newest and stops accepting unencrypted files. No
 // file may still use an old key or be unencrypted.
-func (k *Keys) forget(newest []byte) error {
+func (k *Keys) dropOldKeys(newest []byte) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	last := k.ring.Keys[len(k.ring.Keys)-1]
 	if !bytes.Equal(last.ID, newest) || len(k.ring.Keys) == 1 && !k.ring.Plain {
 		return nil // a newer key was added concurrently, or there is nothing to drop
 	}
-	return k.change(k.secret, ring{Keys: []dataKey{last}})
+	return k.change(k.secret, keyring{Keys: []dataKey{last}})
 }
 
 func (k *Keys) newest() []byte {

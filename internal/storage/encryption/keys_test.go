@@ -65,7 +65,7 @@ func TestSource_Command(t *testing.T) {
 }
 
 // Claim: a world-readable key file is rejected.
-func TestSource_FileOfEverybody(t *testing.T) {
+func TestSource_WorldReadableFile(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("files have no such modes")
 	}

@@ -44,9 +44,9 @@ func newHeader(kind byte, key []byte) (h header) {
 	return h
 }
 
-func (h *header) sealed() bool { return string(h[:len(magic)]) == magic }
-func (h *header) kind() byte   { return h[len(magic)] }
-func (h *header) key() []byte  { return h[len(magic)+1:][:idSize] }
+func (h *header) isEncrypted() bool { return string(h[:len(magic)]) == magic }
+func (h *header) kind() byte        { return h[len(magic)] }
+func (h *header) key() []byte       { return h[len(magic)+1:][:idSize] }
 
 type aead = cipher.AEAD
 
@@ -79,7 +79,7 @@ func appendRecord(dst []byte, with aead, count uint64, place int64, data []byte,
 	at := len(dst)
 	dst = binary.LittleEndian.AppendUint32(dst, length)
 	dst = binary.LittleEndian.AppendUint64(dst, count)
-	return with.Seal(dst, dst[at:], data, placeBytes(place))
+	return with.Seal(dst, dst[at:], data, positionBytes(place))
 }
 
 // openRecord decrypts record in place and returns the plaintext.
@@ -92,11 +92,11 @@ func openRecord(with aead, record []byte, place int64) (data []byte, last bool, 
 	if int(length&^isLast) != len(body)-tagSize {
 		return nil, false, ErrDamaged
 	}
-	data, err = with.Open(body[:0], record[:headSize], body, placeBytes(place))
+	data, err = with.Open(body[:0], record[:headSize], body, positionBytes(place))
 	if err != nil {
 		return nil, false, ErrDamaged
 	}
 	return data, length&isLast != 0, nil
 }
 
-func placeBytes(place int64) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(place)) }
+func positionBytes(place int64) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(place)) }

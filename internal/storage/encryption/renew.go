@@ -55,7 +55,7 @@ func (k *Keys) Renew(ctx context.Context, r Renewal) (Share, error) {
 	}
 	defer func() { _ = k.files.RemoveAll(tmp) }()
 	newest := k.newest()
-	share, files, err := k.survey(newest, r.Files)
+	share, files, err := k.scan(newest, r.Files)
 	if err != nil {
 		return share, err
 	}
@@ -80,9 +80,9 @@ func (k *Keys) Renew(ctx context.Context, r Renewal) (Share, error) {
 		}
 	}
 	// Scan Passing first, so that a file that moves to Files during the scan is not missed.
-	share, _, err = k.survey(newest, slices.Concat(r.Passing, r.Files))
+	share, _, err = k.scan(newest, slices.Concat(r.Passing, r.Files))
 	if err = errors.Join(failed, err); err == nil && share.Rest() == 0 {
-		err = k.forget(newest)
+		err = k.dropOldKeys(newest)
 	}
 	if r.Tell != nil {
 		r.Tell(share)
@@ -99,7 +99,7 @@ type outdated struct {
 
 // scan reads the header of every file in folders and returns the byte counts and the outdated
 // files.
-func (k *Keys) survey(newest []byte, folders []string) (share Share, files []outdated, err error) {
+func (k *Keys) scan(newest []byte, folders []string) (share Share, files []outdated, err error) {
 	for _, folder := range folders {
 		err := disk.Walk(k.files, filepath.Join(k.dir, folder), func(path string, entry fs.DirEntry) error {
 			if entry.IsDir() || !Covers(path) {
@@ -121,7 +121,7 @@ func (k *Keys) survey(newest []byte, folders []string) (share Share, files []out
 			case h == header{}: // empty
 			case bytes.Equal(h.key(), newest):
 				share.Newest += info.Size()
-			case h.sealed():
+			case h.isEncrypted():
 				share.Older += info.Size()
 				files = append(files, outdated{path, info.Size(), false})
 			default:
@@ -152,7 +152,7 @@ func (k *Keys) renew(ctx context.Context, path, tmp string, rate *flowcontrol.Th
 	if w != nil {
 		return w.renew(ctx, tmp, rate)
 	}
-	was, err := k.identify(path)
+	was, err := k.statFile(path)
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (k *Keys) renew(ctx context.Context, path, tmp string, rate *flowcontrol.Th
 		return err
 	}
 	defer func() { _ = from.Close() }()
-	to, err := k.draft(tmp, path, creator(k.files))
+	to, err := k.createReplacement(tmp, path, creator(k.files))
 	if err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (k *Keys) renew(ctx context.Context, path, tmp string, rate *flowcontrol.Th
 	}
 	k.names.Lock()
 	defer k.names.Unlock()
-	now, err := k.identify(path)
+	now, err := k.statFile(path)
 	if err != nil || !k.files.SameFile(was, now) {
 		return err // the file was removed or replaced concurrently
 	}
@@ -188,7 +188,7 @@ func (k *Keys) renew(ctx context.Context, path, tmp string, rate *flowcontrol.Th
 }
 
 // statFile returns file information that SameFile accepts. It follows symbolic links.
-func (k *Keys) identify(path string) (fs.FileInfo, error) {
+func (k *Keys) statFile(path string) (fs.FileInfo, error) {
 	f, err := disk.Open(k.files, path)
 	if err != nil {
 		return nil, err
@@ -198,7 +198,7 @@ func (k *Keys) identify(path string) (fs.FileInfo, error) {
 }
 
 // createReplacement creates a file at tmp that will replace path.
-func (k *Keys) draft(tmp, path string, create Creator) (*Writer, error) {
+func (k *Keys) createReplacement(tmp, path string, create Creator) (*Writer, error) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return k.create(tmp, path, create)
@@ -225,7 +225,7 @@ func (w *Writer) renew(ctx context.Context, tmp string, rate *flowcontrol.Thrott
 	if w.table != nil {
 		return nil // the table will be complete soon, and the next pass re-encrypts it
 	}
-	to, err := w.keys.draft(tmp, w.path, w.create)
+	to, err := w.keys.createReplacement(tmp, w.path, w.create)
 	if err != nil {
 		return err
 	}

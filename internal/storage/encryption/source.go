@@ -23,7 +23,7 @@ const (
 	// commandTimeout limits the run time of the key command.
 	commandTimeout = 30 * time.Second
 	maxSecretText  = 4 << 10
-	maxComplaint   = 300
+	maxStderr      = 300
 )
 
 // Source specifies where to get the operator's keys. At most one field may be set.
@@ -99,15 +99,15 @@ func run(ctx context.Context, command string) ([]byte, error) {
 		shell, flag = "cmd.exe", "/C"
 	}
 	cmd := exec.CommandContext(ctx, shell, flag, command)
-	var out, complaint head
-	out.max, complaint.max = maxSecretText+1, maxComplaint
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &complaint, time.Second
+	var out, stderr limitedBuffer
+	out.max, stderr.max = maxSecretText+1, maxStderr
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &stderr, time.Second
 	err := cmd.Run()
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
-	case err != nil && complaint.Len() > 0:
-		return nil, fmt.Errorf("%w: %s", err, withoutKeys(complaint.String()))
+	case err != nil && stderr.Len() > 0:
+		return nil, fmt.Errorf("%w: %s", err, redactKeys(stderr.String()))
 	case err != nil:
 		return nil, err
 	}
@@ -115,13 +115,13 @@ func run(ctx context.Context, command string) ([]byte, error) {
 }
 
 // limitedBuffer keeps the first max bytes written to it and discards the rest.
-type head struct {
+type limitedBuffer struct {
 	bytes.Buffer
 	max int
 }
 
 // Write implements io.Writer.
-func (h *head) Write(b []byte) (int, error) {
+func (h *limitedBuffer) Write(b []byte) (int, error) {
 	_, _ = h.Buffer.Write(b[:min(len(b), max(0, h.max-h.Len()))])
 	return len(b), nil
 }
@@ -129,6 +129,6 @@ func (h *head) Write(b []byte) (int, error) {
 // keyLike matches text in a command's error output that could be a key.
 var keyLike = regexp.MustCompile(`[A-Za-z0-9+/_=-]{24,}`)
 
-func withoutKeys(complaint string) string {
-	return keyLike.ReplaceAllString(strings.Join(strings.Fields(complaint), " "), "...")
+func redactKeys(stderr string) string {
+	return keyLike.ReplaceAllString(strings.Join(strings.Fields(stderr), " "), "...")
 }

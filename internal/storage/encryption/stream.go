@@ -35,7 +35,7 @@ type stream struct {
 	spans     []span
 	size, end int64
 	// fullyIndexed is set if no records follow end.
-	isWhole bool
+	fullyIndexed bool
 
 	cachedAt int64 // plaintext offset of cached
 	cached   []byte
@@ -48,7 +48,7 @@ type stream struct {
 type span struct{ content, file int64 }
 
 func newStream(raw Raw, with aead, isNew bool) *stream {
-	return &stream{raw: raw, aead: with, end: int64(headerSize), isWhole: isNew}
+	return &stream{raw: raw, aead: with, end: int64(headerSize), fullyIndexed: isNew}
 }
 
 // ReadAt implements io.ReaderAt.
@@ -81,7 +81,7 @@ func (s *stream) length() (int64, error) {
 
 // find loads the span that contains plaintext offset at into s.cached, if there is one.
 func (s *stream) find(at int64) error {
-	for at >= s.size && !s.isWhole {
+	for at >= s.size && !s.fullyIndexed {
 		if err := s.extend(); err != nil {
 			return err
 		}
@@ -114,7 +114,7 @@ func (s *stream) extend() error {
 		s.spans = append(s.spans, from)
 	}
 	s.cachedAt, s.cached = from.content, data
-	s.size, s.end, s.isWhole = from.content+int64(len(data)), end, len(data) < spanSize
+	s.size, s.end, s.fullyIndexed = from.content+int64(len(data)), end, len(data) < spanSize
 	return nil
 }
 

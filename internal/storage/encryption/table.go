@@ -63,11 +63,11 @@ func (w *tableWriter) finish() error {
 func (w *tableWriter) seal(last bool) error {
 	w.count++
 	w.scratch = appendRecord(w.scratch[:0], w.aead, w.count, w.block, w.data, last)
-	_, err := w.out.WriteAt(w.scratch, placeOf(w.block))
+	_, err := w.out.WriteAt(w.scratch, blockOffset(w.block))
 	return err
 }
 
-func placeOf(block int64) int64 { return int64(headerSize) + block*recordSize }
+func blockOffset(block int64) int64 { return int64(headerSize) + block*recordSize }
 
 // table reads fixed-size encrypted blocks. It is safe for concurrent use.
 type table struct {
@@ -118,8 +118,8 @@ func (t *table) read(p []byte, off int64, buf []byte) (n int, err error) {
 	end := min(off+int64(len(p)), t.size)
 	first := off / blockSize
 	blocks := min((end-1)/blockSize-first+1, readBlocks)
-	buf = buf[:min(blocks*recordSize, placeOf(t.last())+overhead+t.size-t.last()*blockSize-placeOf(first))]
-	if _, err := t.in.ReadAt(buf, placeOf(first)); err != nil && !errors.Is(err, io.EOF) {
+	buf = buf[:min(blocks*recordSize, blockOffset(t.last())+overhead+t.size-t.last()*blockSize-blockOffset(first))]
+	if _, err := t.in.ReadAt(buf, blockOffset(first)); err != nil && !errors.Is(err, io.EOF) {
 		return 0, err
 	}
 	for block := first; len(buf) > 0; block++ {
@@ -143,10 +143,10 @@ func (t *table) last() int64 { return max(0, (t.size-1)/blockSize) }
 func (t *table) length() (int64, error) { return t.size, nil }
 
 // readIntactPrefix passes each intact leading block of a truncated table to take.
-func begin(in io.ReaderAt, with aead, take func([]byte) error) error {
+func readIntactPrefix(in io.ReaderAt, with aead, take func([]byte) error) error {
 	record := make([]byte, recordSize)
 	for block := int64(0); ; block++ {
-		n, err := in.ReadAt(record, placeOf(block))
+		n, err := in.ReadAt(record, blockOffset(block))
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}

@@ -168,7 +168,7 @@ func (w *Writer) Close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.isClosed = true
-	defer w.forget() // only after the last write
+	defer w.unregister() // only after the last write
 	var err error
 	if w.table != nil && w.err == nil {
 		err = w.table.finish()
@@ -180,7 +180,7 @@ func (w *Writer) Close() error {
 }
 
 // unregister removes w from the open writers, so that Renew treats the file as complete.
-func (w *Writer) forget() {
+func (w *Writer) unregister() {
 	if k := w.keys; k != nil {
 		k.open.Lock()
 		defer k.open.Unlock()
@@ -207,9 +207,9 @@ func (k *Keys) Resume(files disk.FS, path, aside string, have io.Writer) (*Write
 		return nil, err
 	}
 	h, err := readHeader(old)
-	if key, _ := k.find(h.key()); err == nil && h.sealed() && key != nil {
+	if key, _ := k.find(h.key()); err == nil && h.isEncrypted() && key != nil {
 		to := io.MultiWriter(w, have)
-		err = begin(old, h.aead(key, boundName(path)), func(data []byte) error { _, err := to.Write(data); return err })
+		err = readIntactPrefix(old, h.aead(key, boundName(path)), func(data []byte) error { _, err := to.Write(data); return err })
 	}
 	if err != nil {
 		return nil, errors.Join(err, w.Close())

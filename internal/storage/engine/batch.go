@@ -32,21 +32,21 @@ func (b *Batch) Set(key []byte, value ...[]byte) {
 	for _, part := range value {
 		at += copy(op.Value[at:], part)
 	}
-	b.note(op.Finish())
+	b.recordError(op.Finish())
 }
 
 // Delete removes key if it exists.
 func (b *Batch) Delete(key []byte) {
 	b.deletes++
-	b.note(pebbleBatch(b).Delete(key, nil))
+	b.recordError(pebbleBatch(b).Delete(key, nil))
 }
 
 // DeleteRange removes the keys in [from, to).
 func (b *Batch) DeleteRange(from, to []byte) {
 	b.deletes++
-	b.note(pebbleBatch(b).DeleteRange(from, to, nil))
+	b.recordError(pebbleBatch(b).DeleteRange(from, to, nil))
 	if b.d.separates.Load() {
-		b.note(guard(func() error { return b.weighDeleted(from, to) }))
+		b.recordError(guard(func() error { return b.addSizedDeletes(from, to) }))
 	}
 }
 
@@ -72,7 +72,7 @@ func (b *Batch) Commit() error {
 		if err := pebbleBatch(b).Commit(pebble.NoSync); err != nil {
 			return err
 		}
-		return b.d.moments.pass()
+		return b.d.snapshots.invalidate()
 	})
 	if err != nil {
 		return err // the batch may still be in use
@@ -86,7 +86,7 @@ func (b *Batch) Commit() error {
 //go:noinline
 func (b *Batch) Close() error { return pebbleBatch(b).Close() }
 
-func (b *Batch) note(err error) {
+func (b *Batch) recordError(err error) {
 	if err != nil && b.err == nil {
 		b.err = err
 	}

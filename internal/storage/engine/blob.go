@@ -21,8 +21,8 @@ import (
 const (
 	// minBlobValue is the size from which values are stored in blob files. It equals one full part
 	// of a large state.
-	longValue  = 128 << 10
-	blobSuffix = ".blob"
+	minBlobValue = 128 << 10
+	blobSuffix   = ".blob"
 )
 
 // SeparateLongValues makes the store write large values to blob files, so that compactions move
@@ -37,7 +37,7 @@ func (d *DB) separation() pebble.ValueSeparationPolicy {
 	// into tables.
 	policy := pebble.ValueSeparationPolicy{Enabled: true, MinimumSize: math.MaxInt32, MaxBlobReferenceDepth: math.MaxInt32}
 	if d.separates.Load() {
-		policy.MinimumSize = longValue
+		policy.MinimumSize = minBlobValue
 	}
 	return policy
 }
@@ -51,7 +51,7 @@ func openPebble(d *DB, opts *pebble.Options) error {
 	}
 	there := len(slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, blobSuffix) }))
 	db, err := pebble.Open(d.dir, opts)
-	d.opening.isOver.Store(true)
+	d.opening.done.Store(true)
 	if err != nil {
 		return err
 	}
@@ -68,14 +68,14 @@ func openPebble(d *DB, opts *pebble.Options) error {
 // addSizedDeletes adds a sized point deletion for each large value at the start of a deleted range.
 // Pebble ignores blob files when it estimates the space that a range deletion frees, so without
 // these no compaction would be triggered.
-func (b *Batch) weighDeleted(from, to []byte) error {
+func (b *Batch) addSizedDeletes(from, to []byte) error {
 	it, err := pebbleDB(b.d).NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
 		return err
 	}
 	for more := it.First(); more && err == nil; more = it.Next() {
 		value := it.LazyValue()
-		if value.Len() < longValue {
+		if value.Len() < minBlobValue {
 			break
 		}
 		err = pebbleBatch(b).DeleteSized(it.Key(), uint32(value.Len()), nil)
@@ -85,7 +85,7 @@ func (b *Batch) weighDeleted(from, to []byte) error {
 
 // onBlobRewriteBegin is called when Pebble starts to rewrite a blob file. If the file is missing,
 // it exits the goroutine before Pebble panics.
-func (d *DB) blobRewriting(files vfs.FS, info pebble.BlobFileRewriteInfo) {
+func (d *DB) onBlobRewriteBegin(files vfs.FS, info pebble.BlobFileRewriteInfo) {
 	name := files.PathJoin(d.dir, info.Input.DiskFileNum.String()+blobSuffix)
 	if _, err := files.Stat(name); errors.Is(err, fs.ErrNotExist) {
 		_ = d.blobError(name, err) // recorded in d.failure
@@ -96,7 +96,7 @@ func (d *DB) blobRewriting(files vfs.FS, info pebble.BlobFileRewriteInfo) {
 
 // onBlobRewriteEnd is called after every rewrite of a blob file. Pebble reports a failed rewrite
 // only here, and would retry it.
-func (d *DB) blobRewritten(info pebble.BlobFileRewriteInfo) {
+func (d *DB) onBlobRewriteEnd(info pebble.BlobFileRewriteInfo) {
 	d.rewriting.Store(nil)
 	if info.Err != nil {
 		d.backgroundError(info.Err)

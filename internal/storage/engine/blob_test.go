@@ -26,7 +26,7 @@ import (
 )
 
 // openWithBlobs opens a store that separates large values and flushes after a few of them.
-func openLong(t *testing.T, files vfs.FS, dir string) *DB {
+func openWithBlobs(t *testing.T, files vfs.FS, dir string) *DB {
 	t.Helper()
 	opts := small(files)
 	opts.MemTableBytes = 2 << 20
@@ -36,10 +36,10 @@ func openLong(t *testing.T, files vfs.FS, dir string) *DB {
 }
 
 // largeValue returns an incompressible large value for key.
-func longOf(key string) string {
+func largeValue(key string) string {
 	var seed [32]byte
 	copy(seed[:], key)
-	value := make([]byte, longValue)
+	value := make([]byte, minBlobValue)
 	_, _ = rand.NewChaCha8(seed).Read(value) // never fails
 	return string(value)
 }
@@ -61,14 +61,14 @@ func must(t *testing.T, err error) {
 // Claim: compactions do not rewrite large values, and deleted values count as garbage.
 func TestBlob_ValuesAreWrittenOnce(t *testing.T) {
 	const values = 64
-	d := openLong(t, vfs.NewMem(), "db")
+	d := openWithBlobs(t, vfs.NewMem(), "db")
 	for i := range values {
 		key := fmt.Sprintf("p%02d", i*27%values) // every flush overlaps every other
-		set(t, d, key, longOf(key), "a", key, "z", key)
+		set(t, d, key, largeValue(key), "a", key, "z", key)
 	}
 	must(t, d.CompactAll(t.Context()))
-	if m := d.Metrics(); m.Compactions == 0 || m.FlushedBytes+m.CompactedBytes > values*longValue*21/20 {
-		t.Errorf("%d bytes flushed and %d written by %d merges, of %d", m.FlushedBytes, m.CompactedBytes, m.Compactions, values*longValue)
+	if m := d.Metrics(); m.Compactions == 0 || m.FlushedBytes+m.CompactedBytes > values*minBlobValue*21/20 {
+		t.Errorf("%d bytes flushed and %d written by %d merges, of %d", m.FlushedBytes, m.CompactedBytes, m.Compactions, values*minBlobValue)
 	}
 	held, err := d.Snapshot() // prevents a compaction before the test checks
 	must(t, err)
@@ -76,7 +76,7 @@ func TestBlob_ValuesAreWrittenOnce(t *testing.T) {
 		deleteRange(t, d, fmt.Sprintf("p%02d", i), fmt.Sprintf("p%02d", i+1))
 	}
 	must(t, d.Flush())
-	eventually(t, func() bool { return d.Metrics().GarbageBytes > values*longValue/4 })
+	eventually(t, func() bool { return d.Metrics().GarbageBytes > values*minBlobValue/4 })
 	must(t, errors.Join(held.Close(), d.Close()))
 }
 
@@ -86,12 +86,12 @@ func TestBlob_ValuesAreWrittenOnce(t *testing.T) {
 func TestBlob_KeepsWhatWasCommitted(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
 	files, model := vfs.NewCrashableMem(), map[string]bool{}
-	d := openLong(t, files, "db")
+	d := openWithBlobs(t, files, "db")
 	check := func(what string, d *DB) {
 		t.Helper()
 		var want strings.Builder
 		for _, key := range slices.Sorted(maps.Keys(model)) {
-			want.WriteString(key + "=" + longOf(key) + " ")
+			want.WriteString(key + "=" + largeValue(key) + " ")
 		}
 		if scan(t, d, "p", "q") != want.String() {
 			t.Fatalf("%s has other values", what)
@@ -103,7 +103,7 @@ func TestBlob_KeepsWhatWasCommitted(t *testing.T) {
 		default:
 			for part := range 1 + rng.IntN(3) {
 				key := fmt.Sprint(upload, "/", step, "/", part)
-				set(t, d, key, longOf(key))
+				set(t, d, key, largeValue(key))
 				model[key] = true
 			}
 		case 0, 1, 2, 3:
@@ -112,28 +112,28 @@ func TestBlob_KeepsWhatWasCommitted(t *testing.T) {
 		case 4:
 			dir := fmt.Sprint("copy", step)
 			must(t, d.Checkpoint(dir))
-			other := openLong(t, files, dir)
+			other := openWithBlobs(t, files, dir)
 			check("a checkpoint", other)
 			must(t, errors.Join(other.Close(), files.RemoveAll(dir)))
 		case 5: // the power failure interrupts the blob rewrites that the compaction caused
 			must(t, errors.Join(d.Flush(), d.Compact(t.Context(), Range{From: []byte("p"), To: []byte("q")})))
 			files = files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(101), RNG: rng})
 			must(t, d.Close())
-			d = openLong(t, files, "db")
+			d = openWithBlobs(t, files, "db")
 			check("the store after a power cut", d)
 		}
 	}
 	must(t, d.CompactAll(t.Context()))
 	check("the store", d)
-	eventually(t, func() bool { return pebbleDB(d).Metrics().BlobFiles.ValueSize <= uint64(len(model))*longValue })
+	eventually(t, func() bool { return pebbleDB(d).Metrics().BlobFiles.ValueSize <= uint64(len(model))*minBlobValue })
 	must(t, d.Close())
 }
 
 // blobStore creates a store with four large values in one blob file and returns the file's path.
 func blobStore(t *testing.T, dir string) string {
 	t.Helper()
-	d := openLong(t, nil, dir)
-	set(t, d, "p1", longOf("p1"), "p2", longOf("p2"), "p3", longOf("p3"), "p4", longOf("p4"))
+	d := openWithBlobs(t, nil, dir)
+	set(t, d, "p1", largeValue("p1"), "p2", largeValue("p2"), "p3", largeValue("p3"), "p4", largeValue("p4"))
 	must(t, d.Close())
 	blobs, err := filepath.Glob(filepath.Join(dir, "*"+blobSuffix))
 	if err != nil || len(blobs) != 1 {
@@ -146,14 +146,14 @@ func blobStore(t *testing.T, dir string) string {
 func TestBlob_CompactionErases(t *testing.T) {
 	dir := t.TempDir()
 	blobStore(t, dir)
-	d := openLong(t, nil, dir)
-	if size := d.Metrics().DiskBytes; size/longValue != 4 {
+	d := openWithBlobs(t, nil, dir)
+	if size := d.Metrics().DiskBytes; size/minBlobValue != 4 {
 		t.Errorf("the store says that it has %d bytes after a start", size)
 	}
 	deleteRange(t, d, "p2", "p3")
 	must(t, d.CompactAll(t.Context()))
 	must(t, d.Close())
-	if gone, kept := filesWith(t, dir, longOf("p2")[:64]), filesWith(t, dir, longOf("p3")[:64]); len(gone) != 0 || len(kept) != 1 {
+	if gone, kept := filesWith(t, dir, largeValue("p2")[:64]), filesWith(t, dir, largeValue("p3")[:64]); len(gone) != 0 || len(kept) != 1 {
 		t.Errorf("the deleted value is in %v, another one in %v", gone, kept)
 	}
 }
@@ -165,7 +165,7 @@ func TestBlob_DamageFailsTheEngine(t *testing.T) {
 		return func(b []byte) []byte { b[len(b)-back] ^= 1; return b }
 	}
 	for name, change := range map[string]func([]byte) []byte{
-		"value": flip(longValue * 3 / 2), "index": flip(blobFooter + 8), "footer": flip(10), "missing": nil,
+		"value": flip(minBlobValue * 3 / 2), "index": flip(blobFooter + 8), "footer": flip(10), "missing": nil,
 		"emptied": func([]byte) []byte { return nil },
 		"halved":  func(b []byte) []byte { return b[:len(b)/2] },
 		"zeroed":  func(b []byte) []byte { return make([]byte, len(b)) },
@@ -187,7 +187,7 @@ func TestBlob_DamageFailsTheEngine(t *testing.T) {
 				blob = blobStore(t, dir)
 				must(t, os.Rename(blob, filepath.Join(dir, "000999"+blobSuffix)))
 			}
-			d := openLong(t, nil, dir)
+			d := openWithBlobs(t, nil, dir)
 			if finder == "read" {
 				_, _, err = d.Get([]byte("p3"))
 			} else {
@@ -224,8 +224,8 @@ func TestBlob_RefusedCallFailsTheEngine(t *testing.T) {
 				}
 				on.Store(work == "flush")
 				calls.Store(0)
-				d := openLong(t, files, work)
-				set(t, d, "p1", longOf("p1"), "p2", longOf("p2"), "p3", longOf("p3"), "p4", longOf("p4"))
+				d := openWithBlobs(t, files, work)
+				set(t, d, "p1", largeValue("p1"), "p2", largeValue("p2"), "p3", largeValue("p3"), "p4", largeValue("p4"))
 				if err := d.Flush(); err == nil {
 					on.Store(true)
 					deleteRange(t, d, "p1", "p2")
@@ -245,11 +245,11 @@ func (slowSync) WriteAt(b []byte, _ int64) (int, error) { return len(b), nil }
 func (slowSync) SyncData() error                        { time.Sleep(time.Millisecond); return nil }
 
 // Claim: blob file writes are paced only while the node is committing and the flush keeps up.
-func TestRestingFile(t *testing.T) {
+func TestPacedBlobFile(t *testing.T) {
 	d := mustOpen(t, "db", small(vfs.NewMem()))
 	defer d.Close()
 	synctest.Test(t, func(t *testing.T) {
-		f, piece := &restingFile{File: slowSync{}, d: d}, bytes.Repeat([]byte{1}, longValue)
+		f, piece := &pacedBlobFile{File: slowSync{}, d: d}, bytes.Repeat([]byte{1}, minBlobValue)
 		expect := func(when string, want time.Duration) {
 			began := time.Now()
 			_, _ = f.Write(piece)

@@ -30,57 +30,57 @@ const blobFooter, blobChecksum = 38, 4
 // pacedBlobFile is a blob file that is being written. A flush writes megabytes of blob files at
 // once, which would delay every sync of the Raft log. While the node is committing, each chunk is
 // therefore synced and followed by a pause.
-type restingFile struct {
+type pacedBlobFile struct {
 	vfs.File
 	d    *DB
 	name string
 	// unpaced counts the bytes written since the last pause.
-	piece int
+	unpaced int
 }
 
 // Write implements io.Writer.
-func (f *restingFile) Write(b []byte) (int, error) {
+func (f *pacedBlobFile) Write(b []byte) (int, error) {
 	began := time.Now()
 	n, err := f.File.Write(b)
 	f.check(err)
-	return n, f.rest(began, n)
+	return n, f.pause(began, n)
 }
 
 // WriteAt implements io.WriterAt, which the encryption layer uses.
-func (f *restingFile) WriteAt(b []byte, at int64) (int, error) {
+func (f *pacedBlobFile) WriteAt(b []byte, at int64) (int, error) {
 	began := time.Now()
 	n, err := f.File.WriteAt(b, at)
 	f.check(err)
-	return n, f.rest(began, n)
+	return n, f.pause(began, n)
 }
 
 // pause paces the file after a write of n bytes. It does nothing once the next memtable is full,
 // because writes could then stall.
-func (f *restingFile) rest(began time.Time, n int) error {
+func (f *pacedBlobFile) pause(began time.Time, n int) error {
 	pacer := &f.d.disk.Pacer
-	if f.piece += n; f.piece < longValue || !pacer.IsBusy() || f.d.sinceFlush.Load() > f.d.opts.MemTableBytes {
+	if f.unpaced += n; f.unpaced < minBlobValue || !pacer.IsBusy() || f.d.sinceFlush.Load() > f.d.opts.MemTableBytes {
 		return nil
 	}
-	f.piece = 0
+	f.unpaced = 0
 	err := f.SyncData()
 	time.Sleep(pacer.Rest(time.Since(began)))
 	return err
 }
 
 // check fails the engine and blocks forever if err is not nil.
-func (f *restingFile) check(err error) {
+func (f *pacedBlobFile) check(err error) {
 	if err != nil {
 		f.d.stop("write", f.name, err)
 	}
 }
 
-func (f *restingFile) Sync() error { f.check(f.File.Sync()); return nil }
+func (f *pacedBlobFile) Sync() error { f.check(f.File.Sync()); return nil }
 
-func (f *restingFile) SyncData() error { f.check(f.File.SyncData()); return nil }
+func (f *pacedBlobFile) SyncData() error { f.check(f.File.SyncData()); return nil }
 
-func (f *restingFile) Close() error { f.check(f.File.Close()); return nil }
+func (f *pacedBlobFile) Close() error { f.check(f.File.Close()); return nil }
 
-func (f *restingFile) SyncTo(length int64) (fullSync bool, err error) {
+func (f *pacedBlobFile) SyncTo(length int64) (fullSync bool, err error) {
 	fullSync, err = f.File.SyncTo(length)
 	f.check(err)
 	return fullSync, nil

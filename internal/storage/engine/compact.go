@@ -50,7 +50,7 @@ func (d *DB) CompactAll(ctx context.Context) error {
 	if err := d.Flush(); err != nil {
 		return err
 	}
-	pieces, err := d.Pieces(wholePiece)
+	pieces, err := d.Pieces(compactAllStep)
 	if err != nil {
 		return err
 	}
@@ -73,11 +73,11 @@ const (
 func (d *DB) awaitRemovals(ctx context.Context) error {
 	ticker := time.NewTicker(removalPoll)
 	defer ticker.Stop()
-	for least, end := uint64(math.MaxUint64), time.Now(); d.check() == nil; {
+	for minLeft, end := uint64(math.MaxUint64), time.Now(); d.check() == nil; {
 		m := pebbleDB(d).Metrics()
 		left := m.Table.Local.ObsoleteSize + m.BlobFiles.Local.ObsoleteSize + m.BlobFiles.ValueSize - m.BlobFiles.ReferencedValueSize
-		if left < least {
-			least, end = left, time.Now().Add(removalWait)
+		if left < minLeft {
+			minLeft, end = left, time.Now().Add(removalWait)
 		}
 		if left == 0 || time.Now().After(end) {
 			break
@@ -96,13 +96,13 @@ func (d *DB) awaitRemovals(ctx context.Context) error {
 
 // compactAllStep is the number of bytes that [DB.CompactAll] compacts at a time, so that it can be
 // canceled between steps.
-const wholePiece = 64 << 20
+const compactAllStep = 64 << 20
 
 // Pieces splits the key space into ranges of about size bytes on disk, or of one table if that is
 // larger. Together the ranges cover every flushed key.
 func (d *DB) Pieces(size uint64) ([]Range, error) {
 	levels, err := d.tables()
-	return cut(slices.Concat(levels...), size), err
+	return splitRanges(slices.Concat(levels...), size), err
 }
 
 // tables lists the tables of each level, starting with L0.
@@ -122,7 +122,7 @@ func (d *DB) tables() (levels [][]pebble.SSTableInfo, err error) {
 
 // splitRanges splits the key space at table ends. Tables of different levels overlap, so it
 // estimates a range's size from the tables that end in it.
-func cut(tables []pebble.SSTableInfo, size uint64) (pieces []Range) {
+func splitRanges(tables []pebble.SSTableInfo, size uint64) (pieces []Range) {
 	if len(tables) == 0 {
 		return nil
 	}

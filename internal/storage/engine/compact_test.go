@@ -125,7 +125,7 @@ func TestDB_GarbageIsEstimated(t *testing.T) {
 }
 
 // Claim: a canceled compaction returns the context's error and leaves the store usable.
-func TestDB_CompactCanBeGivenUp(t *testing.T) {
+func TestDB_CompactCanBeCanceled(t *testing.T) {
 	d := mustOpen(t, "db", small(vfs.NewMem()))
 	defer func() { _ = d.Close() }()
 	fill(t, d, 0, 300)

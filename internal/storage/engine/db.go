@@ -23,9 +23,9 @@ type DB struct {
 	db    opaque
 	cache interface{ Unref() }
 
-	moments moments
-	closing atomic.Bool
-	opening opening
+	snapshots snapshotCache
+	closing   atomic.Bool
+	opening   openState
 	// deletes counts the deletes that were committed.
 	deletes atomic.Uint64
 	// sinceFlush counts the bytes that were committed since the last flush began.
@@ -53,8 +53,8 @@ type DB struct {
 func Open(dir string, opts Options) (*DB, error) { return open(dir, opts, &disk.Progress{}) }
 
 func open(dir string, opts Options, progress *disk.Progress) (*DB, error) {
-	d := &DB{dir: dir, opts: opts.filled(), disk: progress, failed: make(chan struct{})}
-	d.tell(opts.OnFatal)
+	d := &DB{dir: dir, opts: opts.withDefaults(), disk: progress, failed: make(chan struct{})}
+	d.setOnFatal(opts.OnFatal)
 	cache := pebble.NewCache(d.opts.cacheSize())
 	d.cache = cache
 	done := make(chan error, 1)
@@ -218,11 +218,11 @@ func (d *DB) Close() error {
 func (d *DB) Discard() error {
 	err := d.do("close engine", func() error {
 		d.closing.Store(true) // not set for a failed store, which stays open and would retry its background work forever
-		return errors.Join(d.moments.pass(), pebbleDB(d).Close())
+		return errors.Join(d.snapshots.invalidate(), pebbleDB(d).Close())
 	})
 	if err == nil {
 		d.cache.Unref()
-		d.latch(errClosedHalt(d.dir))
+		d.setFailure(errClosedHalt(d.dir))
 	}
 	return err
 }

@@ -251,7 +251,7 @@ func number(prefix string, n uint64) []byte { return binary.BigEndian.AppendUint
 
 // A write failure is passed to OnFatal once and returned by every later call, and the engine stops
 // writing.
-func TestDB_FailsForGood(t *testing.T) {
+func TestDB_FailsPermanently(t *testing.T) {
 	write := errorfs.OpFileWrite
 	if encrypting != nil {
 		write = errorfs.OpFileWriteAt

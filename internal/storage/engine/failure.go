@@ -31,7 +31,7 @@ func errClosedHalt(dir string) error {
 // fail records the first failure, calls onFatal for it, and returns it. Pebble's locks may be held,
 // so fail must not call into Pebble.
 func (d *DB) fail(err error) error {
-	if d.latch(err) {
+	if d.setFailure(err) {
 		if f := d.onFatal.Load(); f != nil {
 			(*f)(err)
 		}
@@ -40,7 +40,7 @@ func (d *DB) fail(err error) error {
 }
 
 // setOnFatal sets the failure callback. It calls f immediately if the engine has already failed.
-func (d *DB) tell(f halt.Func) {
+func (d *DB) setOnFatal(f halt.Func) {
 	if f == nil {
 		return
 	}
@@ -52,7 +52,7 @@ func (d *DB) tell(f halt.Func) {
 
 // setFailure makes every later call return err, unless a failure is already recorded. It reports
 // whether err was the first failure.
-func (d *DB) latch(err error) (first bool) {
+func (d *DB) setFailure(err error) (first bool) {
 	d.failOnce.Do(func() {
 		d.failure, first = err, true
 		close(d.failed)

@@ -44,9 +44,9 @@ func (g *guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fil
 	case err != nil:
 		return nil, err
 	case strings.HasSuffix(name, ".sst"):
-		return &tableFile{File: f, rests: &rests{g.d, category, time.Now()}}, nil
+		return &tableFile{File: f, pacer: &writePacer{g.d, category, time.Now()}}, nil
 	case strings.HasSuffix(name, blobSuffix):
-		return &restingFile{File: f, d: g.d, name: name}, nil
+		return &pacedBlobFile{File: f, d: g.d, name: name}, nil
 	}
 	return f, nil
 }
@@ -86,14 +86,14 @@ func (g *guardedFS) ReuseForWrite(oldname, newname string, category vfs.DiskWrit
 
 // Rename renames a file.
 func (g *guardedFS) Rename(oldname, newname string) error {
-	return g.d.refused(oldname, g.FS.Rename(oldname, newname))
+	return g.d.checkOpenError(oldname, g.FS.Rename(oldname, newname))
 }
 
 // watched returns a function that wraps the result of opening name in a watchedFile.
 func (g *guardedFS) watched(name string) func(vfs.File, error) (vfs.File, error) {
 	return func(f vfs.File, err error) (vfs.File, error) {
 		if err != nil {
-			return nil, g.d.refused(name, err)
+			return nil, g.d.checkOpenError(name, err)
 		}
 		return &watchedFile{File: f, d: g.d, name: name}, nil
 	}
@@ -108,7 +108,7 @@ type watchedFile struct {
 
 func (f *watchedFile) returned(err error) error {
 	f.d.disk.Returned()
-	return f.d.refused(f.name, err)
+	return f.d.checkOpenError(f.name, err)
 }
 
 func (f *watchedFile) Write(b []byte) (int, error) {

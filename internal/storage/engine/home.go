@@ -151,7 +151,7 @@ func (h *Home) Switch() error {
 		return err
 	}
 	h.n++
-	h.staged.tell(h.opts.OnFatal)
+	h.staged.setOnFatal(h.opts.OnFatal)
 	h.staged = nil
 	return nil
 }

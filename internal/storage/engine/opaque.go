@@ -18,6 +18,6 @@ func pebbleDB(d *DB) *pebble.DB { return d.db.(*pebble.DB) }
 
 func pebbleBatch(b *Batch) *pebble.Batch { return b.b.(*pebble.Batch) }
 
-func pebbleSnapshot(m *moment) *pebble.Snapshot { return m.snapshot.(*pebble.Snapshot) }
+func pebbleSnapshot(m *sharedSnapshot) *pebble.Snapshot { return m.snapshot.(*pebble.Snapshot) }
 
 func pebbleIterator(i *Iterator) *pebble.Iterator { return i.it.(*pebble.Iterator) }

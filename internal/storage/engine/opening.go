@@ -15,19 +15,19 @@ import (
 // its empty log and writes its options file. If those writes fail, for example on a full disk,
 // Pebble closes its caches while the compaction uses them. Pebble holds the same lock during these
 // writes and while a compaction begins.
-type opening struct {
-	isOver, hasFailed, hasCompacted atomic.Bool
+type openState struct {
+	done, failed, compacted atomic.Bool
 }
 
 // checkOpenError inspects and returns the result of creating or writing the file name. If the error
 // would make Pebble close resources that a compaction is using, it fails the engine and blocks
 // forever instead.
-func (d *DB) refused(name string, err error) error {
-	if err == nil || d.opening.isOver.Load() || !strings.HasSuffix(name, ".dbtmp") && !strings.HasSuffix(name, ".log") {
+func (d *DB) checkOpenError(name string, err error) error {
+	if err == nil || d.opening.done.Load() || !strings.HasSuffix(name, ".dbtmp") && !strings.HasSuffix(name, ".log") {
 		return err
 	}
-	d.opening.hasFailed.Store(true)
-	if d.opening.hasCompacted.Load() {
+	d.opening.failed.Store(true)
+	if d.opening.compacted.Load() {
 		_ = d.fail(d.classifyOpen(err))
 		select {}
 	}
@@ -36,8 +36,8 @@ func (d *DB) refused(name string, err error) error {
 
 // compactionBegin exits the goroutine of a compaction that starts after Open has failed.
 func (d *DB) compactionBegin(pebble.CompactionInfo) {
-	d.opening.hasCompacted.Store(true)
-	if d.opening.hasFailed.Load() {
+	d.opening.compacted.Store(true)
+	if d.opening.failed.Load() {
 		runtime.Goexit()
 	}
 }

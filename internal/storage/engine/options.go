@@ -57,7 +57,7 @@ type Options struct {
 	ReadOnly bool
 }
 
-func (o Options) filled() Options {
+func (o Options) withDefaults() Options {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -97,7 +97,7 @@ func pebbleOptions(d *DB, cache *pebble.Cache) *pebble.Options {
 		ReadOnly:                    o.ReadOnly,
 		EventListener: &pebble.EventListener{
 			BackgroundError:    d.backgroundError,
-			BlobFileRewriteEnd: d.blobRewritten,
+			BlobFileRewriteEnd: d.onBlobRewriteEnd,
 			FlushBegin:         func(pebble.FlushInfo) { d.sinceFlush.Store(0) },
 			CompactionBegin:    d.compactionBegin,
 			DataCorruption:     d.dataCorruption,
@@ -113,10 +113,10 @@ func pebbleOptions(d *DB, cache *pebble.Cache) *pebble.Options {
 		p.WithFSDefaults() // detects stalled writes
 	}
 	files := p.FS
-	p.EventListener.BlobFileRewriteBegin = func(info pebble.BlobFileRewriteInfo) { d.blobRewriting(files, info) }
+	p.EventListener.BlobFileRewriteBegin = func(info pebble.BlobFileRewriteInfo) { d.onBlobRewriteBegin(files, info) }
 	p.FS = &guardedFS{FS: p.FS, d: d}
 	if o.Keys != nil {
-		p.FS = &sealedFS{FS: p.FS, keys: o.Keys}
+		p.FS = &encryptedFS{FS: p.FS, keys: o.Keys}
 	}
 	p.FS = &checkedFS{FS: p.FS, d: d}
 	return p

@@ -12,44 +12,44 @@ import (
 const (
 	// compactionCategory and flushCategory are Pebble's write categories for compactions and
 	// flushes.
-	mergeCategory vfs.DiskWriteCategory = "pebble-compaction"
-	flushCategory vfs.DiskWriteCategory = "pebble-memtable-flush"
+	compactionCategory vfs.DiskWriteCategory = "pebble-compaction"
+	flushCategory      vfs.DiskWriteCategory = "pebble-memtable-flush"
 	// unpacedL0 is the number of L0 sublevels at which compactions stop pausing.
-	hurryL0 = 12
+	unpacedL0 = 12
 	// flushPauseFactor is the result of writePacer.factor for a flush.
-	flushShare = 4
+	flushPauseFactor = 4
 )
 
 // writePacer paces the writing of one table. All replicas flush and compact at the same time, so
 // unpaced writes would slow down every quorum. The writes therefore pause while small commands are
 // being committed.
-type rests struct {
-	d        *DB
-	category vfs.DiskWriteCategory
-	rested   time.Time
+type writePacer struct {
+	d         *DB
+	category  vfs.DiskWriteCategory
+	lastPause time.Time
 }
 
 // pause is called after each chunk of the table. It does not sleep while a caller waits for a flush
 // or compaction.
-func (r *rests) rest() {
+func (r *writePacer) pause() {
 	if r == nil {
 		return
 	}
 	d := r.d
 	if d.disk.Pacer.IsBusy() && d.isOpen.Load() && !d.closing.Load() && d.waiting.Load() == 0 {
-		time.Sleep(d.disk.Pacer.Rest(time.Duration(r.share()) * time.Since(r.rested)))
+		time.Sleep(d.disk.Pacer.Rest(time.Duration(r.factor()) * time.Since(r.lastPause)))
 	}
-	r.rested = time.Now()
+	r.lastPause = time.Now()
 }
 
 // factor returns the multiplier for the pacer's normal pause. A compaction pauses less as L0
 // sublevels accumulate. A flush pauses only until the next memtable is half full.
-func (r *rests) share() int {
+func (r *writePacer) factor() int {
 	switch {
-	case r.category == mergeCategory:
-		return max(0, hurryL0-int(pebbleDB(r.d).Metrics().Levels[0].Sublevels))
+	case r.category == compactionCategory:
+		return max(0, unpacedL0-int(pebbleDB(r.d).Metrics().Levels[0].Sublevels))
 	case r.category == flushCategory && r.d.sinceFlush.Load() < r.d.opts.MemTableBytes/2:
-		return flushShare
+		return flushPauseFactor
 	}
 	return 0
 }

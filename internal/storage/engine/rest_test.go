@@ -17,12 +17,12 @@ import (
 
 // Claim: compactions and flushes pause only while the node is committing and no caller waits for
 // them. A flush stops pausing before the next memtable is full.
-func TestRests(t *testing.T) {
+func TestWritePacer(t *testing.T) {
 	d := mustOpen(t, "db", small(vfs.NewMem()))
 	defer d.Close()
 	synctest.Test(t, func(t *testing.T) {
 		expect := func(when string, category vfs.DiskWriteCategory, want time.Duration) {
-			f := &tableFile{File: slowSync{}, rests: &rests{d, category, time.Now()}}
+			f := &tableFile{File: slowSync{}, pacer: &writePacer{d, category, time.Now()}}
 			_, _ = f.Write(make([]byte, tableBuffer))
 			time.Sleep(time.Millisecond) // the work
 			began := time.Now()
@@ -31,16 +31,16 @@ func TestRests(t *testing.T) {
 				t.Errorf("%s: it rests for %s, want %s", when, rest, want)
 			}
 		}
-		expect("idle", mergeCategory, 0)
+		expect("idle", compactionCategory, 0)
 		d.disk.Pacer.Committed(time.Millisecond)
-		expect("beside commits", mergeCategory, hurryL0*time.Millisecond)
+		expect("beside commits", compactionCategory, unpacedL0*time.Millisecond)
 		d.disk.Pacer.Committed(time.Millisecond)
-		expect("a flush", flushCategory, flushShare*time.Millisecond)
+		expect("a flush", flushCategory, flushPauseFactor*time.Millisecond)
 		expect("another table", vfs.WriteCategoryUnspecified, 0)
 		d.sinceFlush.Store(d.opts.MemTableBytes / 2)
 		expect("a late flush", flushCategory, 0)
 		d.waiting.Add(1)
-		expect("while a caller waits", mergeCategory, 0)
+		expect("while a caller waits", compactionCategory, 0)
 	})
 }
 
@@ -63,7 +63,7 @@ func (c *categories) Create(name string, category vfs.DiskWriteCategory) (vfs.Fi
 }
 
 // Claim: Pebble uses compactionCategory for compactions only, and flushCategory for flushes.
-func TestRests_Categories(t *testing.T) {
+func TestWritePacer_Categories(t *testing.T) {
 	fs := &categories{FS: vfs.NewMem()}
 	d := mustOpen(t, "db", small(fs))
 	defer d.Close()
@@ -80,24 +80,24 @@ func TestRests_Categories(t *testing.T) {
 	if _, ok := fs.seen.Load(flushCategory); !ok {
 		t.Error("no flush has used its category")
 	}
-	_, byFlush := fs.seen.Load(mergeCategory)
+	_, byFlush := fs.seen.Load(compactionCategory)
 	if err := d.CompactAll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, byMerge := fs.seen.Load(mergeCategory); byFlush || !byMerge {
+	if _, byMerge := fs.seen.Load(compactionCategory); byFlush || !byMerge {
 		t.Errorf("the category was used by a flush: %v, by a merge: %v", byFlush, byMerge)
 	}
 }
 
 // Claim: a compaction pauses less with each L0 sublevel, and a caller of Flush or Checkpoint counts
 // as waiting while its table is written.
-func TestRests_Hurry(t *testing.T) {
+func TestWritePacer_Backlog(t *testing.T) {
 	var d *DB
 	var waiting atomic.Int64
 	fs := &categories{FS: vfs.NewMem(), onTable: func() { waiting.Store(d.waiting.Load()) }}
 	d = mustOpen(t, "db", small(fs))
 	defer d.Close()
-	merge := &rests{d: d, category: mergeCategory}
+	merge := &writePacer{d: d, category: compactionCategory}
 	for i, flush := range []func() error{d.Flush, func() error { return d.Checkpoint("copy") }} {
 		b := d.NewBatch()
 		b.Set([]byte("key"))
@@ -105,8 +105,8 @@ func TestRests_Hurry(t *testing.T) {
 		if err := errors.Join(b.Commit(), flush()); err != nil {
 			t.Fatal(err)
 		}
-		if want := hurryL0 - 1 - i; merge.share() != want || waiting.Load() != 1 {
-			t.Errorf("after flush %d: the share is %d, want %d; %d callers waited", i+1, merge.share(), want, waiting.Load())
+		if want := unpacedL0 - 1 - i; merge.factor() != want || waiting.Load() != 1 {
+			t.Errorf("after flush %d: the share is %d, want %d; %d callers waited", i+1, merge.factor(), want, waiting.Load())
 		}
 	}
 }

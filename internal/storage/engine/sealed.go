@@ -16,16 +16,16 @@ import (
 )
 
 // encryptedFS encrypts a store's files transparently.
-type sealedFS struct {
+type encryptedFS struct {
 	vfs.FS
 	keys *encryption.Keys
 }
 
 // Unwrap returns the underlying file system.
-func (s *sealedFS) Unwrap() vfs.FS { return s.FS }
+func (s *encryptedFS) Unwrap() vfs.FS { return s.FS }
 
 // Create creates a file.
-func (s *sealedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+func (s *encryptedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if !encryption.Covers(name) {
 		return s.FS.Create(name, category)
 	}
@@ -33,11 +33,11 @@ func (s *sealedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File
 	if err != nil {
 		return nil, err
 	}
-	return &sealedWriter{w}, nil
+	return &encryptedWriter{w}, nil
 }
 
 // Open opens a file for reading.
-func (s *sealedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+func (s *encryptedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if !encryption.Covers(name) {
 		return s.FS.Open(name, opts...)
 	}
@@ -58,7 +58,7 @@ func (s *sealedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if err != nil {
 		return nil, corruption(err)
 	}
-	return &sealedFile{File: f}, nil
+	return &encryptedFile{File: f}, nil
 }
 
 // checkManifest rejects an empty manifest, which would make Pebble treat the store as new and
@@ -75,7 +75,7 @@ func checkManifest(f *encryption.File) error {
 }
 
 // Stat returns file information with the plaintext size.
-func (s *sealedFS) Stat(name string) (vfs.FileInfo, error) {
+func (s *encryptedFS) Stat(name string) (vfs.FileInfo, error) {
 	info, err := s.FS.Stat(name)
 	if err != nil || info.IsDir() || !encryption.Covers(name) {
 		return info, err
@@ -89,18 +89,18 @@ func (s *sealedFS) Stat(name string) (vfs.FileInfo, error) {
 }
 
 // Remove removes a file.
-func (s *sealedFS) Remove(name string) error {
+func (s *encryptedFS) Remove(name string) error {
 	return s.keys.Removing(func() error { return s.FS.Remove(name) })
 }
 
 // RemoveAll removes a directory.
-func (s *sealedFS) RemoveAll(name string) error {
+func (s *encryptedFS) RemoveAll(name string) error {
 	return s.keys.Removing(func() error { return s.FS.RemoveAll(name) })
 }
 
 // OpenReadWrite opens a file for reading and writing. It fails for encrypted files, which are
 // written only once.
-func (s *sealedFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+func (s *encryptedFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
 	if encryption.Covers(name) {
 		return nil, fmt.Errorf("%s is encrypted, and cannot be written again: %w", name, errors.ErrUnsupported)
 	}
@@ -134,13 +134,13 @@ func statContent(raw encryption.Raw, size int64) (vfs.FileInfo, error) {
 }
 
 // encryptedFile is an encrypted file opened for reading.
-type sealedFile struct {
+type encryptedFile struct {
 	*encryption.File
 	at int64
 }
 
 // Read implements io.Reader.
-func (f *sealedFile) Read(p []byte) (int, error) {
+func (f *encryptedFile) Read(p []byte) (int, error) {
 	n, err := f.ReadAt(p, f.at)
 	f.at += int64(n)
 	if n > 0 && errors.Is(err, io.EOF) {
@@ -150,7 +150,7 @@ func (f *sealedFile) Read(p []byte) (int, error) {
 }
 
 // ReadAt implements io.ReaderAt.
-func (f *sealedFile) ReadAt(p []byte, off int64) (int, error) {
+func (f *encryptedFile) ReadAt(p []byte, off int64) (int, error) {
 	n, err := f.File.ReadAt(p, off)
 	if err == nil || errors.Is(err, io.EOF) {
 		return n, err
@@ -159,7 +159,7 @@ func (f *sealedFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // Stat describes the file.
-func (f *sealedFile) Stat() (vfs.FileInfo, error) {
+func (f *encryptedFile) Stat() (vfs.FileInfo, error) {
 	size, err := f.Size()
 	if err != nil {
 		return nil, corruption(err)
@@ -169,7 +169,7 @@ func (f *sealedFile) Stat() (vfs.FileInfo, error) {
 
 // Prefetch asks the operating system to read ahead. Plaintext offsets are close enough to file
 // offsets for this purpose.
-func (f *sealedFile) Prefetch(offset, length int64) error {
+func (f *encryptedFile) Prefetch(offset, length int64) error {
 	if raw, ok := f.Raw().(vfs.File); ok {
 		return raw.Prefetch(offset, length)
 	}
@@ -177,28 +177,28 @@ func (f *sealedFile) Prefetch(offset, length int64) error {
 }
 
 // Fd returns vfs.InvalidFd, because reads from the descriptor would bypass decryption.
-func (*sealedFile) Fd() uintptr                        { return vfs.InvalidFd }
-func (*sealedFile) Write([]byte) (int, error)          { return 0, errors.ErrUnsupported }
-func (*sealedFile) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
-func (*sealedFile) Preallocate(int64, int64) error     { return errors.ErrUnsupported }
-func (*sealedFile) Sync() error                        { return errors.ErrUnsupported }
-func (*sealedFile) SyncData() error                    { return errors.ErrUnsupported }
-func (*sealedFile) SyncTo(int64) (bool, error)         { return false, errors.ErrUnsupported }
+func (*encryptedFile) Fd() uintptr                        { return vfs.InvalidFd }
+func (*encryptedFile) Write([]byte) (int, error)          { return 0, errors.ErrUnsupported }
+func (*encryptedFile) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
+func (*encryptedFile) Preallocate(int64, int64) error     { return errors.ErrUnsupported }
+func (*encryptedFile) Sync() error                        { return errors.ErrUnsupported }
+func (*encryptedFile) SyncData() error                    { return errors.ErrUnsupported }
+func (*encryptedFile) SyncTo(int64) (bool, error)         { return false, errors.ErrUnsupported }
 
 // encryptedWriter is an encrypted file that is being written.
-type sealedWriter struct{ *encryption.Writer }
+type encryptedWriter struct{ *encryption.Writer }
 
 // Read is not supported.
-func (*sealedWriter) Read([]byte) (int, error) { return 0, errors.ErrUnsupported }
+func (*encryptedWriter) Read([]byte) (int, error) { return 0, errors.ErrUnsupported }
 
 // Stat describes the file.
-func (w *sealedWriter) Stat() (vfs.FileInfo, error) { return statContent(w.Raw(), w.Size()) }
+func (w *encryptedWriter) Stat() (vfs.FileInfo, error) { return statContent(w.Raw(), w.Size()) }
 
 // SyncData calls Sync, which already skips metadata where possible.
-func (w *sealedWriter) SyncData() error { return w.Sync() }
+func (w *encryptedWriter) SyncData() error { return w.Sync() }
 
 // SyncTo starts writeback of the first length bytes. It does not guarantee durability.
-func (w *sealedWriter) SyncTo(length int64) (fullSync bool, err error) {
+func (w *encryptedWriter) SyncTo(length int64) (fullSync bool, err error) {
 	if raw, ok := w.Raw().(vfs.File); ok {
 		_, err = raw.SyncTo(length)
 	}
@@ -206,7 +206,7 @@ func (w *sealedWriter) SyncTo(length int64) (fullSync bool, err error) {
 }
 
 // Fd returns the underlying descriptor. Pebble uses SyncTo only if there is one.
-func (w *sealedWriter) Fd() uintptr {
+func (w *encryptedWriter) Fd() uintptr {
 	if raw, ok := w.Raw().(vfs.File); ok {
 		return raw.Fd()
 	}
@@ -214,7 +214,7 @@ func (w *sealedWriter) Fd() uintptr {
 }
 
 // Preallocate reserves space in the file.
-func (w *sealedWriter) Preallocate(offset, length int64) error {
+func (w *encryptedWriter) Preallocate(offset, length int64) error {
 	if raw, ok := w.Raw().(vfs.File); ok {
 		return raw.Preallocate(offset, length)
 	}
@@ -222,4 +222,4 @@ func (w *sealedWriter) Preallocate(offset, length int64) error {
 }
 
 // Prefetch does nothing.
-func (*sealedWriter) Prefetch(int64, int64) error { return nil }
+func (*encryptedWriter) Prefetch(int64, int64) error { return nil }

@@ -38,14 +38,14 @@ func newKeys(t *testing.T, dir string, plain bool) *encryption.Keys {
 
 // Claim: an encrypted store gives the same guarantees as a plain one, including after power
 // failures. Method: rerun those tests with keys.
-func TestSealed_KeepsThePromisesOfAPlainStore(t *testing.T) {
+func TestEncrypted_SameGuaranteesAsPlain(t *testing.T) {
 	encrypting = newKeys(t, t.TempDir(), false)
 	defer func() { encrypting = nil }()
 	for name, test := range map[string]func(*testing.T){
 		"reads":       TestDB_ReadsWhatWasCommitted,
 		"durable":     TestDB_DurableAfterFlushOnly,
 		"power cut":   TestDB_PowerCutKeepsPrefix,
-		"fails":       TestDB_FailsForGood,
+		"fails":       TestDB_FailsPermanently,
 		"no retry":    TestDB_DoesNotRetryFlush,
 		"checkpoint":  TestDB_Checkpoint,
 		"long values": TestBlob_KeepsWhatWasCommitted,
@@ -53,7 +53,7 @@ func TestSealed_KeepsThePromisesOfAPlainStore(t *testing.T) {
 		"refuses":     TestOpen_Refuses,
 		"home":        TestHome_Open,
 		"create":      TestHome_CreateIsAtomic,
-		"system":      TestOpenHome_RefusedCallsAreNoDamage,
+		"system":      TestOpenHome_SystemErrorsAreNotDamage,
 	} {
 		t.Run(name, test)
 	}
@@ -108,7 +108,7 @@ func filesWith(t *testing.T, dir, text string) (found []string) {
 }
 
 // Claim: a plain store can be encrypted while in use, and no plaintext remains.
-func TestSealed_EncryptsAPlainStoreInUse(t *testing.T) {
+func TestEncrypted_EncryptsAPlainStoreInUse(t *testing.T) {
 	dir := t.TempDir()
 	state := filepath.Join(dir, "state")
 	_, d, err := OpenHome(state, Options{})
@@ -172,7 +172,7 @@ func TestSealed_EncryptsAPlainStoreInUse(t *testing.T) {
 }
 
 // Claim: a table with a flipped bit and a table swapped for another are both reported as damage.
-func TestSealed_DamageIsFound(t *testing.T) {
+func TestEncrypted_DetectsDamage(t *testing.T) {
 	for name, harm := range map[string]func(t *testing.T, tables []string){
 		"a flipped bit": func(t *testing.T, tables []string) {
 			t.Helper()

@@ -14,23 +14,23 @@ import (
 // until it is closed.
 type Snapshot struct {
 	d *DB
-	s *moment
+	s *sharedSnapshot
 }
 
 // sharedSnapshot is a reference-counted Pebble snapshot. All readers between two commits share one,
 // because Pebble checks for compactions whenever a snapshot is closed.
-type moment struct {
+type sharedSnapshot struct {
 	snapshot opaque
-	users    int // guarded by snapshotCache.mu
+	refs     int // guarded by snapshotCache.mu
 	once     sync.Once
-	made     any // set with err by once
+	value    any // set with err by once
 	err      error
 }
 
 // snapshotCache holds the newest shared snapshot until the next commit.
-type moments struct {
+type snapshotCache struct {
 	mu     sync.Mutex
-	newest *moment // nil if no snapshot was taken since the last commit
+	newest *sharedSnapshot // nil if no snapshot was taken since the last commit
 }
 
 // Snapshot returns a snapshot of the current state.
@@ -38,21 +38,21 @@ func (d *DB) Snapshot() (*Snapshot, error) {
 	if err := d.check(); err != nil {
 		return nil, err
 	}
-	d.moments.mu.Lock()
-	defer d.moments.mu.Unlock()
-	if d.moments.newest == nil {
-		d.moments.newest = &moment{snapshot: pebbleDB(d).NewSnapshot()}
+	d.snapshots.mu.Lock()
+	defer d.snapshots.mu.Unlock()
+	if d.snapshots.newest == nil {
+		d.snapshots.newest = &sharedSnapshot{snapshot: pebbleDB(d).NewSnapshot()}
 	}
-	d.moments.newest.users++
-	return &Snapshot{d: d, s: d.moments.newest}, nil
+	d.snapshots.newest.refs++
+	return &Snapshot{d: d, s: d.snapshots.newest}, nil
 }
 
 // invalidate retires the newest snapshot after a write or when the store closes.
-func (m *moments) pass() error {
+func (m *snapshotCache) invalidate() error {
 	m.mu.Lock()
 	past := m.newest
 	m.newest = nil
-	unused := past != nil && past.users == 0
+	unused := past != nil && past.refs == 0
 	m.mu.Unlock()
 	if unused {
 		return pebbleSnapshot(past).Close()
@@ -61,13 +61,13 @@ func (m *moments) pass() error {
 }
 
 // release drops one reference to a snapshot, and closes the snapshot if it is retired and unused.
-func (m *moments) leave(left *moment) error {
+func (m *snapshotCache) release(s *sharedSnapshot) error {
 	m.mu.Lock()
-	left.users--
-	unused := left.users == 0 && left != m.newest
+	s.refs--
+	unused := s.refs == 0 && s != m.newest
 	m.mu.Unlock()
 	if unused {
-		return pebbleSnapshot(left).Close()
+		return pebbleSnapshot(s).Close()
 	}
 	return nil
 }
@@ -89,8 +89,8 @@ func (s *Snapshot) Iter(lower, upper []byte) (*Iterator, error) {
 // between two commits share the result, so callers must not modify it and must all pass an
 // equivalent function.
 func (s *Snapshot) Once(produce func() (any, error)) (any, error) {
-	s.s.once.Do(func() { s.s.made, s.s.err = produce() })
-	return s.s.made, s.s.err
+	s.s.once.Do(func() { s.s.value, s.s.err = produce() })
+	return s.s.value, s.s.err
 }
 
 // Close releases the snapshot. On a failed engine it only returns the failure.
@@ -98,7 +98,7 @@ func (s *Snapshot) Close() error {
 	if err := s.d.check(); err != nil {
 		return err
 	}
-	return s.d.moments.leave(s.s)
+	return s.d.snapshots.release(s.s)
 }
 
 // Iterator iterates over keys in ascending order:

@@ -13,7 +13,7 @@ import (
 
 // Claim: a snapshot contains exactly the earlier commits, although snapshots between two commits
 // share one Pebble snapshot. None is leaked, which would make Pebble's Close fail.
-func TestSnapshot_SharesItsMoment(t *testing.T) {
+func TestSnapshot_SharedBetweenCommits(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), small(nil))
 	set(t, d, "n", "000")
 	var committed atomic.Int64

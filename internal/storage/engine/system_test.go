@@ -19,14 +19,14 @@ import (
 )
 
 // errorInjector returns errno from the n-th disk call that match selects, and from all later ones.
-type refuse struct {
+type errorInjector struct {
 	match func(errorfs.OpKind) bool
 	errno syscall.Errno
 	left  atomic.Int64
 	met   atomic.Bool
 }
 
-func (r *refuse) wrap(fs vfs.FS) vfs.FS {
+func (r *errorInjector) wrap(fs vfs.FS) vfs.FS {
 	return errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if r.match(op.Kind) && r.left.Add(-1) < 0 {
 			r.met.Store(true)
@@ -38,7 +38,7 @@ func (r *refuse) wrap(fs vfs.FS) vfs.FS {
 
 // Claim: no operating system error while opening a new or existing store is reported as damage, and
 // the store opens intact once the cause is gone.
-func TestOpenHome_RefusedCallsAreNoDamage(t *testing.T) {
+func TestOpenHome_SystemErrorsAreNotDamage(t *testing.T) {
 	writes := func(k errorfs.OpKind) bool { return k.ReadOrWrite() == errorfs.OpIsWrite }
 	for name, tt := range map[string]struct {
 		match func(errorfs.OpKind) bool
@@ -56,7 +56,7 @@ func TestOpenHome_RefusedCallsAreNoDamage(t *testing.T) {
 				if n == 200 {
 					t.Fatal("it never opened")
 				}
-				if !refusedAt(t, n, tt.match, tt.errno, tt.old) {
+				if !openFailingAt(t, n, tt.match, tt.errno, tt.old) {
 					return
 				}
 			}
@@ -66,7 +66,7 @@ func TestOpenHome_RefusedCallsAreNoDamage(t *testing.T) {
 
 // openFailingAt opens a store on a disk that fails its n-th call, and then on a healthy disk. It
 // reports whether the n-th call happened.
-func refusedAt(t *testing.T, n int64, match func(errorfs.OpKind) bool, errno syscall.Errno, old bool) bool {
+func openFailingAt(t *testing.T, n int64, match func(errorfs.OpKind) bool, errno syscall.Errno, old bool) bool {
 	t.Helper()
 	mem := vfs.NewCrashableMem()
 	open := func(fs vfs.FS) (*DB, error) {
@@ -83,7 +83,7 @@ func refusedAt(t *testing.T, n int64, match func(errorfs.OpKind) bool, errno sys
 			t.Fatal(err)
 		}
 	}
-	r := &refuse{match: match, errno: errno}
+	r := &errorInjector{match: match, errno: errno}
 	r.left.Store(n)
 	d, err := open(r.wrap(mem))
 	if he, ok := errors.AsType[*halt.Error](err); err != nil && (!ok || he.Reason == halt.Damaged) {
@@ -109,7 +109,7 @@ func refusedAt(t *testing.T, n int64, match func(errorfs.OpKind) bool, errno sys
 // Claim: a slow operation fails the engine only if no other operation completes.
 func TestDB_SlowDiskIsNotHung(t *testing.T) {
 	for _, progress := range []bool{true, false} {
-		d := &DB{opts: Options{}.filled(), disk: &disk.Progress{}, failed: make(chan struct{})}
+		d := &DB{opts: Options{}.withDefaults(), disk: &disk.Progress{}, failed: make(chan struct{})}
 		for _, after := range []time.Duration{6 * time.Second, 20 * time.Second, 22 * time.Second} {
 			if progress {
 				d.disk.Returned()

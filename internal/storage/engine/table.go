@@ -16,32 +16,32 @@ const tableBuffer = 128 << 10
 // for each 4 KiB block and its trailer. A table is never read before it is closed.
 type tableFile struct {
 	vfs.File
-	held []byte
+	buf []byte
 	// pacer may be nil.
-	rests *rests
+	pacer *writePacer
 }
 
 // Write implements io.Writer.
 func (f *tableFile) Write(b []byte) (int, error) {
-	if len(f.held)+len(b) > tableBuffer {
+	if len(f.buf)+len(b) > tableBuffer {
 		if err := f.flush(); err != nil {
 			return 0, err
 		}
-		f.rests.rest()
+		f.pacer.pause()
 	}
-	if f.held == nil {
-		f.held = make([]byte, 0, tableBuffer)
+	if f.buf == nil {
+		f.buf = make([]byte, 0, tableBuffer)
 	}
-	f.held = append(f.held, b...)
+	f.buf = append(f.buf, b...)
 	return len(b), nil
 }
 
 func (f *tableFile) flush() error {
-	if len(f.held) == 0 {
+	if len(f.buf) == 0 {
 		return nil
 	}
-	_, err := f.File.Write(f.held)
-	f.held = f.held[:0]
+	_, err := f.File.Write(f.buf)
+	f.buf = f.buf[:0]
 	return err
 }
 

@@ -21,7 +21,7 @@ func (f *countedFile) Write(b []byte) (int, error) {
 }
 
 // Claim: table writes are buffered, and the buffer is flushed before Sync, Stat and Close.
-func TestTableFile_WritesTogether(t *testing.T) {
+func TestTableFile_BuffersWrites(t *testing.T) {
 	fs := vfs.NewMem()
 	for name, end := range map[string]func(*tableFile) error{
 		"sync":      (*tableFile).Sync,

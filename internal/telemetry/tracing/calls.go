@@ -44,7 +44,7 @@ func (t *Tracer) Call(ctx context.Context, method string, req, reply any, conn *
 	defer span.End()
 	span.SetAttributes(attribute.String("server.address", conn.Target()))
 	setAgent(span, req)
-	return finished(span, invoke(outgoing(ctx), method, req, reply, conn, opts...))
+	return recordError(span, invoke(outgoing(ctx), method, req, reply, conn, opts...))
 }
 
 // CallStream is a grpc.StreamClientInterceptor. Its span ends when the stream is open.
@@ -56,7 +56,7 @@ func (t *Tracer) CallStream(ctx context.Context, desc *grpc.StreamDesc, conn *gr
 	defer span.End()
 	span.SetAttributes(attribute.String("server.address", conn.Target()))
 	s, err := open(outgoing(ctx), desc, conn, method, opts...)
-	return s, finished(span, err)
+	return s, recordError(span, err)
 }
 
 // Serve starts the server span for an incoming call. The span is nil if the call is not traced. req
@@ -74,7 +74,7 @@ func (t *Tracer) Serve(ctx context.Context, method string, req any) (context.Con
 // End ends a span of [Tracer.Serve] with the status of its call.
 func End(span trace.Span, err error) {
 	if span != nil {
-		_ = finished(span, err) // returns err unchanged
+		_ = recordError(span, err) // returns err unchanged
 		span.End()
 	}
 }
@@ -111,7 +111,7 @@ func outgoing(ctx context.Context) context.Context {
 }
 
 // recordError records err on span and returns it.
-func finished(span trace.Span, err error) error {
+func recordError(span trace.Span, err error) error {
 	if err != nil {
 		s := status.Convert(err)
 		span.SetStatus(codes.Error, s.Message())

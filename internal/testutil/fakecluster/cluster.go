@@ -129,7 +129,7 @@ func (c *Cluster) StartNode(i int) {
 	defer c.mu.Unlock()
 	n := c.nodes[i]
 	listener := bufconn.Listen(buffer)
-	server := grpc.NewServer(grpc.UnknownServiceHandler(n.serveAlone))
+	server := grpc.NewServer(grpc.UnknownServiceHandler(n.serveDirect))
 	n.exchanges = n.newExchange()
 	hawserv1.RegisterCallsServer(server, n.exchanges)
 	n.listener, n.server = listener, server
@@ -214,9 +214,9 @@ func (c *Cluster) Executions(nonce hawser.Nonce) int {
 func (c *Cluster) MaxExecutions() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	most := 0
+	highest := 0
 	for _, n := range c.executions {
-		most = max(most, n)
+		highest = max(highest, n)
 	}
-	return most
+	return highest
 }

@@ -101,7 +101,7 @@ func (n *node) call(ctx context.Context, m method, in *requests) (any, error) {
 }
 
 // serveDirect serves a call that is not multiplexed.
-func (n *node) serveAlone(_ any, stream grpc.ServerStream) error {
+func (n *node) serveDirect(_ any, stream grpc.ServerStream) error {
 	path, _ := grpc.MethodFromServerStream(stream)
 	m := methodAt(path)
 	in := &requests{more: func() (proto.Message, error) {
@@ -144,7 +144,7 @@ func (n *node) respond(stream grpc.ServerStream, m method, in *requests) error {
 }
 
 // muxService serves multiplexed calls and admits all of them.
-type carried struct {
+type muxService struct {
 	hawserv1.UnimplementedStateServer
 
 	node *node
@@ -164,15 +164,15 @@ func (n *node) newExchange() *mux.Server {
 		}
 		state.Methods = append(state.Methods, unary)
 	}
-	server := mux.NewServer(carried{}, func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	server := mux.NewServer(muxService{}, func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		return handle(ctx, request)
 	})
-	server.RegisterService(&state, carried{node: n})
+	server.RegisterService(&state, muxService{node: n})
 	return server
 }
 
 // Restore implements hawserv1.StateServer.
-func (c carried) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamingServer[hawserv1.RestoreResponse]) error {
+func (c muxService) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamingServer[hawserv1.RestoreResponse]) error {
 	if cluster := c.node.cluster; cluster.currentFault() != nil && !cluster.CarriesRestores {
 		return status.Error(codes.Unimplemented, "call alone")
 	}
@@ -180,7 +180,7 @@ func (c carried) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreaming
 }
 
 // Begin implements mux.Admission.
-func (carried) Begin(context.Context, string) error { return nil }
+func (muxService) Begin(context.Context, string) error { return nil }
 
 // End implements mux.Admission.
-func (carried) End(context.Context, string) {}
+func (muxService) End(context.Context, string) {}

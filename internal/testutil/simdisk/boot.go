@@ -27,7 +27,7 @@ func newBoot(d *Disk, t *tree) *boot {
 func (b *boot) isFrozenLocked() bool {
 	select {
 	case <-b.frozen:
-		return b == b.disk.now
+		return b == b.disk.current
 	default:
 		return false
 	}
@@ -42,10 +42,10 @@ func (b *boot) freezeLocked() {
 }
 
 // isLiveLocked reports whether the faults of the disk apply.
-func (b *boot) isLiveLocked() bool { return b == b.disk.now && !b.isFrozenLocked() }
+func (b *boot) isLiveLocked() bool { return b == b.disk.current && !b.isFrozenLocked() }
 
 // access runs do under the disk's lock, after waiting out a freeze.
-func (b *boot) look(op, path string, do func() error) error {
+func (b *boot) access(op, path string, do func() error) error {
 	defer b.disk.lock()()
 	return b.runLocked(op, path, do)
 }
@@ -84,8 +84,8 @@ func (b *boot) unlocked(f func()) {
 }
 
 // freeLocked returns the number of free bytes.
-func (b *boot) roomLocked() int64 {
-	if b != b.disk.now {
+func (b *boot) freeLocked() int64 {
+	if b != b.disk.current {
 		return defaultBytes
 	}
 	return max(0, b.disk.capacity-b.tree.used)
@@ -98,7 +98,7 @@ func (b *boot) awaitSync() {
 	if d.delay <= 0 || !b.isLiveLocked() {
 		return
 	}
-	timer, hurry := time.NewTimer(d.delay-time.Duration(d.delays.Int64N(int64(d.delay/2)+1))), d.hurry
+	timer, hurry := time.NewTimer(d.delay-time.Duration(d.delays.Int64N(int64(d.delay/2)+1))), d.wake
 	defer timer.Stop()
 	b.unlocked(func() {
 		select {
@@ -113,7 +113,7 @@ func (b *boot) awaitSync() {
 func (b *boot) syncLocked(n *inode) error {
 	d := b.disk
 	switch {
-	case d.failing != 0 && b == d.now:
+	case d.failing != 0 && b == d.current:
 		d.failing--
 		n.failSync()
 		return syscall.EIO

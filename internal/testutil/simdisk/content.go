@@ -141,7 +141,7 @@ func (c *content) cut(keeps func() bool) {
 }
 
 // flipBit flips one durable bit that a read would see, and reports whether there was one.
-func (c *content) rot(random *rand.Rand) bool {
+func (c *content) flipBit(random *rand.Rand) bool {
 	pages := slices.DeleteFunc(slices.Sorted(maps.Keys(c.stored)), func(i int64) bool { return c.cached[i] != nil })
 	if len(pages) == 0 {
 		return false

@@ -46,7 +46,7 @@ func (f *file) Read(b []byte) (int, error) {
 
 // ReadAt implements disk.File.
 func (f *file) ReadAt(b []byte, at int64) (n int, err error) {
-	err = f.boot.look("read", f.path, f.open(func() error {
+	err = f.boot.access("read", f.path, f.open(func() error {
 		switch {
 		case f.inode.mode.IsDir():
 			return syscall.EISDIR
@@ -72,7 +72,7 @@ func (f *file) Write(b []byte) (int, error) {
 // WriteAt implements disk.File. On a full disk it writes as much as fits.
 func (f *file) WriteAt(b []byte, at int64) (n int, err error) {
 	err = f.boot.change("write", f.path, f.open(func() error {
-		n = int(max(0, min(int64(len(b)), f.mostLocked()-at)))
+		n = int(max(0, min(int64(len(b)), f.maxSizeLocked()-at)))
 		if n > 0 {
 			if err := f.resizeLocked(max(f.inode.size, at+int64(n))); err != nil {
 				n = 0
@@ -89,15 +89,15 @@ func (f *file) WriteAt(b []byte, at int64) (n int, err error) {
 }
 
 // maxSizeLocked returns the largest size to which the file can grow.
-func (f *file) mostLocked() int64 {
-	return space(f.inode.size) + f.boot.roomLocked()/pageBytes*pageBytes
+func (f *file) maxSizeLocked() int64 {
+	return space(f.inode.size) + f.boot.freeLocked()/pageBytes*pageBytes
 }
 
 func (f *file) resizeLocked(size int64) error {
 	switch {
 	case !f.mayWrite:
 		return syscall.EBADF
-	case size > f.mostLocked():
+	case size > f.maxSizeLocked():
 		return syscall.ENOSPC
 	case f.inode.links > 0:
 		f.boot.tree.used += space(size) - space(f.inode.size)
@@ -126,7 +126,7 @@ func (f *file) Datasync() error { return f.Sync() }
 
 // Uncache implements disk.File.
 func (f *file) Uncache() {
-	_ = f.boot.look("uncache", f.path, func() error {
+	_ = f.boot.access("uncache", f.path, func() error {
 		f.inode.uncache()
 		return nil
 	})
@@ -134,7 +134,7 @@ func (f *file) Uncache() {
 
 // Stat implements disk.File.
 func (f *file) Stat() (found fs.FileInfo, err error) {
-	err = f.boot.look("stat", f.path, f.open(func() error {
+	err = f.boot.access("stat", f.path, f.open(func() error {
 		found = describe(filepath.Base(f.path), f.inode)
 		return nil
 	}))
@@ -143,7 +143,7 @@ func (f *file) Stat() (found fs.FileInfo, err error) {
 
 // Lock implements disk.File.
 func (f *file) Lock() error {
-	return f.boot.look("lock", f.path, f.open(func() error {
+	return f.boot.access("lock", f.path, f.open(func() error {
 		if f.inode.isLocked && !f.hasLock {
 			return disk.ErrLocked
 		}
@@ -154,7 +154,7 @@ func (f *file) Lock() error {
 
 // Close implements disk.File.
 func (f *file) Close() error {
-	return f.boot.look("close", f.path, f.open(func() error {
+	return f.boot.access("close", f.path, f.open(func() error {
 		f.isClosed = true
 		if f.hasLock {
 			f.inode.isLocked = false

@@ -21,7 +21,7 @@ import (
 // OpenFile implements disk.FS.
 func (b *boot) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	f := &file{boot: b, path: name, mayWrite: flag&(os.O_WRONLY|os.O_RDWR) != 0}
-	call, op := b.look, "open"
+	call, op := b.access, "open"
 	if flag&(os.O_CREATE|os.O_TRUNC) != 0 {
 		call, op = b.change, "create"
 	}
@@ -62,7 +62,7 @@ func (b *boot) OpenInside(dir, name string, flag int, perm fs.FileMode) (disk.Fi
 }
 
 // at returns a function that calls do with the directory entry of path, which must exist.
-func (b *boot) at(path string, do func(place) error) func() error {
+func (b *boot) at(path string, do func(dirent) error) func() error {
 	return func() error {
 		at, err := b.tree.existing(path)
 		if err != nil {
@@ -74,7 +74,7 @@ func (b *boot) at(path string, do func(place) error) func() error {
 
 // Stat implements disk.FS.
 func (b *boot) Stat(name string) (found vfs.FileInfo, err error) {
-	err = b.look("stat", name, b.at(name, func(at place) error {
+	err = b.access("stat", name, b.at(name, func(at dirent) error {
 		found = describe(at.name, at.inode())
 		return nil
 	}))
@@ -86,7 +86,7 @@ func (b *boot) Lstat(name string) (fs.FileInfo, error) { return b.Stat(name) }
 
 // ReadDir implements disk.FS.
 func (b *boot) ReadDir(name string) (entries []fs.DirEntry, err error) {
-	err = b.look("open", name, b.at(name, func(at place) error {
+	err = b.access("open", name, b.at(name, func(at dirent) error {
 		dir := at.inode()
 		if !dir.mode.IsDir() {
 			return syscall.ENOTDIR
@@ -101,7 +101,7 @@ func (b *boot) ReadDir(name string) (entries []fs.DirEntry, err error) {
 
 // Chmod implements disk.FS.
 func (b *boot) Chmod(name string, mode fs.FileMode) error {
-	return b.change("chmod", name, b.at(name, func(at place) error {
+	return b.change("chmod", name, b.at(name, func(at dirent) error {
 		at.inode().mode = at.inode().mode.Type() | mode.Perm()
 		return nil
 	}))
@@ -132,7 +132,7 @@ func (b *boot) MkdirAll(dir string, perm fs.FileMode) error {
 
 // Remove implements disk.FS.
 func (b *boot) Remove(name string) error {
-	return b.change("remove", name, b.at(name, func(at place) error {
+	return b.change("remove", name, b.at(name, func(at dirent) error {
 		if len(at.inode().names) > 0 || at.dir == b.tree.top {
 			return syscall.ENOTEMPTY
 		}
@@ -158,7 +158,7 @@ func (b *boot) RemoveAll(name string) error {
 
 // Rename implements disk.FS.
 func (b *boot) Rename(from, to string) error {
-	return b.change("rename", from, b.at(from, func(old place) error {
+	return b.change("rename", from, b.at(from, func(old dirent) error {
 		at, err := b.tree.find(to)
 		switch {
 		case err != nil:
@@ -178,7 +178,7 @@ func (b *boot) Rename(from, to string) error {
 
 // Link implements disk.FS.
 func (b *boot) Link(from, to string) error {
-	return b.change("link", to, b.at(from, func(old place) error {
+	return b.change("link", to, b.at(from, func(old dirent) error {
 		at, err := b.tree.find(to)
 		switch {
 		case err != nil:
@@ -195,8 +195,8 @@ func (b *boot) Link(from, to string) error {
 
 // GetDiskUsage implements disk.FS.
 func (b *boot) GetDiskUsage(path string) (usage vfs.DiskUsage, err error) {
-	err = b.look("statfs", path, b.at(path, func(place) error {
-		free, used := uint64(b.roomLocked()), uint64(b.tree.used)
+	err = b.access("statfs", path, b.at(path, func(dirent) error {
+		free, used := uint64(b.freeLocked()), uint64(b.tree.used)
 		usage = vfs.DiskUsage{AvailBytes: free, UsedBytes: used, TotalBytes: free + used}
 		return nil
 	}))

@@ -38,12 +38,12 @@ type Disk struct {
 	// faults drives torn writes and bit rot. delays is a separate source, because the number of
 	// syncs depends on timing.
 	faults, delays *rand.Rand
-	now            *boot
+	current        *boot
 	changes        int
 	capacity       int64
 	failing        int
 	delay          time.Duration
-	hurry          chan struct{} // closed to wake delayed syncs
+	wake           chan struct{} // closed to wake delayed syncs
 	watch          func(change string)
 }
 
@@ -53,9 +53,9 @@ func New(seed uint64) *Disk { return newDisk(seed, newTree()) }
 func newDisk(seed uint64, t *tree) *Disk {
 	d := &Disk{
 		faults: rand.New(rand.NewPCG(seed, 1)), delays: rand.New(rand.NewPCG(seed, 2)),
-		capacity: defaultBytes, hurry: make(chan struct{}),
+		capacity: defaultBytes, wake: make(chan struct{}),
 	}
-	d.now = newBoot(d, t)
+	d.current = newBoot(d, t)
 	return d
 }
 
@@ -67,25 +67,25 @@ func (d *Disk) lock() (unlock func()) {
 // FS returns the file system of the current boot. Each Restart creates a new one.
 func (d *Disk) FS() disk.FS {
 	defer d.lock()()
-	return d.now
+	return d.current
 }
 
 // Crash freezes the disk: every call on its file system and its files waits for Restart.
 func (d *Disk) Crash() {
 	defer d.lock()()
-	d.now.freezeLocked()
+	d.current.freezeLocked()
 }
 
 // CrashAfter allows the given number of further changes, and freezes the disk at the next one.
 func (d *Disk) CrashAfter(changes int) {
 	defer d.lock()()
-	d.now.left = changes
+	d.current.left = changes
 }
 
 // Crashed returns a channel that is closed when the present boot has frozen.
 func (d *Disk) Crashed() <-chan struct{} {
 	defer d.lock()()
-	return d.now.frozen
+	return d.current.frozen
 }
 
 // Restart crashes the disk if necessary and starts a new boot with the surviving data. The old file
@@ -93,7 +93,7 @@ func (d *Disk) Crashed() <-chan struct{} {
 // Disconnect that node from the network first.
 func (d *Disk) Restart(loss Loss) {
 	defer d.lock()()
-	old, next := d.now, d.now.tree.clone()
+	old, next := d.current, d.current.tree.clone()
 	switch loss {
 	case Kill:
 	case PowerCut:
@@ -102,7 +102,7 @@ func (d *Disk) Restart(loss Loss) {
 		share := d.faults.Float64()
 		next.cut(func() bool { return d.faults.Float64() < share })
 	}
-	d.now = newBoot(d, next)
+	d.current = newBoot(d, next)
 	old.freezeLocked()
 	close(old.replaced)
 }
@@ -110,7 +110,7 @@ func (d *Disk) Restart(loss Loss) {
 // Clone returns an independent disk with the same files, synced or not, and without faults.
 func (d *Disk) Clone() *Disk {
 	defer d.lock()()
-	return newDisk(d.faults.Uint64(), d.now.tree.clone())
+	return newDisk(d.faults.Uint64(), d.current.tree.clone())
 }
 
 // Changes returns the number of attempted writes, syncs and directory changes.
@@ -132,7 +132,7 @@ func (d *Disk) SetFree(bytes int64) {
 	defer d.lock()()
 	d.capacity = defaultBytes
 	if bytes >= 0 {
-		d.capacity = d.now.tree.used + bytes
+		d.capacity = d.current.tree.used + bytes
 	}
 }
 
@@ -144,10 +144,10 @@ func (d *Disk) FailSyncs(n int) {
 
 // SetDelay makes each sync take between maxDelay/2 and maxDelay. Syncs that are already waiting
 // complete immediately.
-func (d *Disk) SetDelay(most time.Duration) {
+func (d *Disk) SetDelay(maxDelay time.Duration) {
 	defer d.lock()()
-	close(d.hurry)
-	d.delay, d.hurry = most, make(chan struct{})
+	close(d.wake)
+	d.delay, d.wake = maxDelay, make(chan struct{})
 }
 
 // Rot flips one synced bit in a file whose path matches, and returns the path. It skips zeros at
@@ -157,13 +157,13 @@ func (d *Disk) Rot(match func(path string) bool) (path string, ok bool) {
 	defer d.lock()()
 	var paths []string
 	var files []*inode
-	d.now.tree.walk(func(path string, n *inode) {
+	d.current.tree.walk(func(path string, n *inode) {
 		if n.mode&fs.ModeDir == 0 && (match == nil || match(path)) {
 			paths, files = append(paths, path), append(files, n)
 		}
 	})
 	for _, i := range d.faults.Perm(len(files)) {
-		if files[i].rot(d.faults) {
+		if files[i].flipBit(d.faults) {
 			return paths[i], true
 		}
 	}

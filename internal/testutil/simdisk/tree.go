@@ -34,16 +34,16 @@ func newInode(mode fs.FileMode) *inode {
 }
 
 // dirent is a name in a directory.
-type place struct {
+type dirent struct {
 	dir  *inode
 	name string
 }
 
-func (p place) inode() *inode { return p.dir.names[p.name] }
+func (p dirent) inode() *inode { return p.dir.names[p.name] }
 
 // edit points a directory entry at an inode, or removes it if to is nil.
 type edit struct {
-	place
+	dirent
 	to *inode
 }
 
@@ -67,30 +67,30 @@ type tree struct {
 
 func newTree() *tree {
 	t := &tree{top: newInode(fs.ModeDir)}
-	t.rename(edit{place{t.top, ""}, newInode(fs.ModeDir | 0o755)})
+	t.rename(edit{dirent{t.top, ""}, newInode(fs.ModeDir | 0o755)})
 	t.syncNames(t.top)
 	return t
 }
 
 // find returns the directory entry for path, whose parent must exist.
-func (t *tree) find(path string) (place, error) {
-	at := place{t.top, ""}
+func (t *tree) find(path string) (dirent, error) {
+	at := dirent{t.top, ""}
 	for name := range strings.SplitSeq(filepath.ToSlash(filepath.Clean(path)), "/") {
 		switch dir := at.inode(); {
 		case name == "" || name == ".":
 		case dir == nil:
-			return place{}, syscall.ENOENT
+			return dirent{}, syscall.ENOENT
 		case !dir.mode.IsDir():
-			return place{}, syscall.ENOTDIR
+			return dirent{}, syscall.ENOTDIR
 		default:
-			at = place{dir, name}
+			at = dirent{dir, name}
 		}
 	}
 	return at, nil
 }
 
 // existing is find for a path that must exist.
-func (t *tree) existing(path string) (place, error) {
+func (t *tree) existing(path string) (dirent, error) {
 	at, err := t.find(path)
 	if err == nil && at.inode() == nil {
 		err = syscall.ENOENT
@@ -128,11 +128,11 @@ func (t *tree) syncNames(dir *inode) {
 // store persists each directory change that has a chosen edit, along with earlier changes of the
 // same entries.
 func (t *tree) store(chosen func(edit) bool) {
-	isStored, needed := make([]bool, len(t.unsynced)), map[place]bool{}
+	isStored, needed := make([]bool, len(t.unsynced)), map[dirent]bool{}
 	for i, edits := range slices.Backward(t.unsynced) {
-		if isStored[i] = slices.ContainsFunc(edits, func(e edit) bool { return needed[e.place] || chosen(e) }); isStored[i] {
+		if isStored[i] = slices.ContainsFunc(edits, func(e edit) bool { return needed[e.dirent] || chosen(e) }); isStored[i] {
 			for _, e := range edits {
-				needed[e.place] = true
+				needed[e.dirent] = true
 			}
 		}
 	}
@@ -193,7 +193,7 @@ func (t *tree) clone() *tree {
 	for _, edits := range t.unsynced {
 		edits = slices.Clone(edits)
 		for i, e := range edits {
-			edits[i] = edit{place{clone(e.dir), e.name}, clone(e.to)}
+			edits[i] = edit{dirent{clone(e.dir), e.name}, clone(e.to)}
 		}
 		other.unsynced = append(other.unsynced, edits)
 	}

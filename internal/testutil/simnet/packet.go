@@ -54,7 +54,7 @@ func (c *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	if n.ports[c.at] != c {
 		return 0, net.ErrClosed
 	}
-	if delay, lost := n.travelLocked(c.at.Addr(), to.Addr()); lost == 0 && !n.isCutLocked(c.at.Addr(), to.Addr()) {
+	if delay, lost := n.transitLocked(c.at.Addr(), to.Addr()); lost == 0 && !n.isCutLocked(c.at.Addr(), to.Addr()) {
 		p := packet{c.LocalAddr(), bytes.Clone(b)}
 		time.AfterFunc(delay, func() { n.deliver(to, p) })
 	}

@@ -69,7 +69,7 @@ func New(seed uint64) *Net {
 }
 
 // Spoil injects a fault and returns a function that removes it. Faults are cumulative.
-func (n *Net) Spoil(f Fault) (mend func()) {
+func (n *Net) Spoil(f Fault) (remove func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults = append(n.faults, &f)
@@ -102,7 +102,7 @@ func (n *Net) isCutLocked(from, to netip.Addr) bool {
 
 // transitLocked returns the delay of a segment and the number of times it is lost before it
 // arrives.
-func (n *Net) travelLocked(from, to netip.Addr) (delay time.Duration, lost int) {
+func (n *Net) transitLocked(from, to netip.Addr) (delay time.Duration, lost int) {
 	delay = latency + time.Duration(n.rng.Int64N(int64(2*latency)))
 	for _, f := range n.faults {
 		if !f.Hits(from, to) {
@@ -187,8 +187,8 @@ func (h *Host) handshake(to netip.Addr) (time.Duration, bool) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	there, lostThere := n.travelLocked(h.ip, to)
-	back, lostBack := n.travelLocked(to, h.ip)
+	there, lostThere := n.transitLocked(h.ip, to)
+	back, lostBack := n.transitLocked(to, h.ip)
 	if lostThere+lostBack > 0 || n.isCutLocked(h.ip, to) || n.isCutLocked(to, h.ip) {
 		return time.Second, false
 	}

@@ -83,7 +83,7 @@ func TestStream_KeepsOrderOverPoorLink(t *testing.T) {
 // blocks the writer.
 func TestStream_OneWayCut(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
-		mend := p.Spoil(Fault{Hits: fromA, Cut: true})
+		remove := p.Spoil(Fault{Hits: fromA, Cut: true})
 		p.atA.Write([]byte("there"))
 		p.atB.Write([]byte("back"))
 		if got, err := readWithin(p.atB); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -101,7 +101,7 @@ func TestStream_OneWayCut(t *testing.T) {
 		if n, err := p.atA.Write(make([]byte, window)); n != window-len("there") || !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("write beyond the window: %d, %v", n, err)
 		}
-		time.AfterFunc(time.Second, mend)
+		time.AfterFunc(time.Second, remove)
 		if got, err := readWithin(p.atB); err != nil || got[:5] != "there" {
 			t.Errorf("after the cut: %q, %v", got, err)
 		}

@@ -25,14 +25,14 @@ type pipe struct {
 	from, to       netip.Addr
 	reader, writer end
 
-	pieces  []piece
-	size    int
-	isReset bool
+	segments []segment
+	size     int
+	isReset  bool
 }
 
 // end is the reading or the writing end of a pipe.
 type end struct {
-	turn     sync.Mutex // one call at a time waits for alarm
+	mu       sync.Mutex // one call at a time waits for alarm
 	alarm    *time.Timer
 	waits    bool
 	deadline time.Time
@@ -40,7 +40,7 @@ type end struct {
 }
 
 // segment holds the bytes of one write. Nil data marks the end of the stream.
-type piece struct {
+type segment struct {
 	arrives time.Time
 	data    []byte
 }
@@ -87,8 +87,8 @@ func (e *end) set(p *pipe, at time.Time) {
 // wakeLocked sets both alarms after a change.
 func (p *pipe) wakeLocked() {
 	var readable, writable time.Time
-	if len(p.pieces) > 0 && !p.net.isCutLocked(p.from, p.to) {
-		readable = p.pieces[0].arrives
+	if len(p.segments) > 0 && !p.net.isCutLocked(p.from, p.to) {
+		readable = p.segments[0].arrives
 	}
 	if p.size < window {
 		writable = p.net.Now()
@@ -108,12 +108,12 @@ func (p *pipe) waitLocked(e *end) {
 }
 
 func (p *pipe) hasArrivedLocked() bool {
-	return len(p.pieces) > 0 && !p.net.Now().Before(p.pieces[0].arrives) && !p.net.isCutLocked(p.from, p.to)
+	return len(p.segments) > 0 && !p.net.Now().Before(p.segments[0].arrives) && !p.net.isCutLocked(p.from, p.to)
 }
 
 func (p *pipe) read(b []byte) (n int, err error) {
-	p.reader.turn.Lock()
-	defer p.reader.turn.Unlock()
+	p.reader.mu.Lock()
+	defer p.reader.mu.Unlock()
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()
 	for p.reader.failure(p) == nil && !p.hasArrivedLocked() {
@@ -122,15 +122,15 @@ func (p *pipe) read(b []byte) (n int, err error) {
 	if err := p.reader.failure(p); err != nil {
 		return 0, err
 	}
-	if p.pieces[0].data == nil {
+	if p.segments[0].data == nil {
 		return 0, io.EOF
 	}
-	for n < len(b) && p.hasArrivedLocked() && p.pieces[0].data != nil {
-		first := &p.pieces[0]
+	for n < len(b) && p.hasArrivedLocked() && p.segments[0].data != nil {
+		first := &p.segments[0]
 		copied := copy(b[n:], first.data)
 		n += copied
 		if first.data = first.data[copied:]; len(first.data) == 0 {
-			first.data, p.pieces = nil, p.pieces[1:]
+			first.data, p.segments = nil, p.segments[1:]
 		}
 	}
 	p.size -= n
@@ -139,8 +139,8 @@ func (p *pipe) read(b []byte) (n int, err error) {
 }
 
 func (p *pipe) write(b []byte) (n int, err error) {
-	p.writer.turn.Lock()
-	defer p.writer.turn.Unlock()
+	p.writer.mu.Lock()
+	defer p.writer.mu.Unlock()
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()
 	for n < len(b) {
@@ -165,8 +165,8 @@ func (p *pipe) write(b []byte) (n int, err error) {
 
 // sendLocked queues a segment. Segments are delivered in order, whatever their delays.
 func (p *pipe) sendLocked(data []byte) {
-	delay, lost := p.net.travelLocked(p.from, p.to)
-	p.pieces = append(p.pieces, piece{p.net.Now().Add(delay + time.Duration(lost)*retransmit), data})
+	delay, lost := p.net.transitLocked(p.from, p.to)
+	p.segments = append(p.segments, segment{p.net.Now().Add(delay + time.Duration(lost)*retransmit), data})
 	p.size += len(data)
 	p.wakeLocked()
 }
@@ -202,7 +202,7 @@ func (c *conn) Close() error {
 		if !c.out.writer.isClosed {
 			c.out.sendLocked(nil)
 		}
-		c.in.reader.isClosed, c.out.writer.isClosed, c.in.pieces, c.in.size = true, true, nil, 0
+		c.in.reader.isClosed, c.out.writer.isClosed, c.in.segments, c.in.size = true, true, nil, 0
 		delete(c.host.net.pipes, c.in)
 		delete(c.host.sockets, c)
 	})
@@ -224,7 +224,7 @@ func (c *conn) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(c.local) }
 func (c *conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
 
 // toNetTime converts a deadline from the caller's clock to the network's clock.
-func (c *conn) onLinks(t time.Time) time.Time {
+func (c *conn) toNetTime(t time.Time) time.Time {
 	if t.IsZero() {
 		return t
 	}
@@ -233,17 +233,17 @@ func (c *conn) onLinks(t time.Time) time.Time {
 
 // SetDeadline implements net.Conn.
 func (c *conn) SetDeadline(t time.Time) error {
-	return c.change(func() { c.in.reader.deadline, c.out.writer.deadline = c.onLinks(t), c.onLinks(t) })
+	return c.change(func() { c.in.reader.deadline, c.out.writer.deadline = c.toNetTime(t), c.toNetTime(t) })
 }
 
 // SetReadDeadline implements net.Conn.
 func (c *conn) SetReadDeadline(t time.Time) error {
-	return c.change(func() { c.in.reader.deadline = c.onLinks(t) })
+	return c.change(func() { c.in.reader.deadline = c.toNetTime(t) })
 }
 
 // SetWriteDeadline implements net.Conn.
 func (c *conn) SetWriteDeadline(t time.Time) error {
-	return c.change(func() { c.out.writer.deadline = c.onLinks(t) })
+	return c.change(func() { c.out.writer.deadline = c.toNetTime(t) })
 }
 
 type listener struct {
