@@ -22,7 +22,7 @@ func TestHCLog_KeepsWhatTheLibrarySaid(t *testing.T) {
 	l.Warn("failed to contact", "time", hclog.Fmt("%dms", 40), "n", hclog.Hex(255), "q", hclog.Quote("a b"), "e", hclog.Fmt(""))
 	l.Log(hclog.Off, "never seen")
 	for _, want := range []string{
-		"level=WARN", "logger=raft.net", "peer=n2", "time=40ms", "n=0xff", "logbridge_test.go",
+		"level=WARN", "logger=raft.net", "peer=n2", "time=40ms", "n=0xff", "logging_test.go",
 	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("missing %q in %s", want, b.String())
