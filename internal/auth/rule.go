@@ -4,11 +4,55 @@
 package auth
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
 )
+
+// Role is a level of permission on the agents that a rule covers. Each role includes the lower
+// ones. The values are persisted and sent over the network.
+type Role uint8
+
+// The roles.
+const (
+	// None allows nothing. A request that requires None needs no authentication.
+	None Role = iota
+	// Read allows reading states, messages, claims and events.
+	Read
+	// Write allows the normal work of agents: saves, claims, effects, messages and votes.
+	Write
+	// Operate allows managing agents: retention, rollbacks, removals and archives.
+	Operate
+	// Admin allows changing nodes, tokens and rules. It can only be granted on the whole cluster.
+	Admin
+)
+
+var roles = [...]string{None: "none", Read: "read", Write: "write", Operate: "operate", Admin: "admin"}
+
+// String returns the name of the role.
+func (r Role) String() string {
+	if int(r) < len(roles) {
+		return roles[r]
+	}
+	return fmt.Sprintf("role %d", uint8(r))
+}
+
+// ParseRole returns the role with the name. Errors match [hawser.ErrInvalid].
+func ParseRole(name string) (Role, error) {
+	for r := Read; r <= Admin; r++ {
+		if roles[r] == name {
+			return r, nil
+		}
+	}
+	return None, invalid("role", name, "must be read, write, operate or admin")
+}
+
+func invalid(what, value, why string) error {
+	return &hawser.Error{Code: hawser.CodeInvalid, Op: what, Key: value, Msg: why}
+}
 
 // MaxIdentity is the maximum length of an identity in bytes.
 const MaxIdentity = 128
@@ -116,4 +160,65 @@ func CheckIdentity(name string) error {
 		}
 	}
 	return nil
+}
+
+// Rules is an immutable set of rules, indexed by identity.
+type Rules struct {
+	byIdentity map[string][]Rule
+}
+
+// NewRules returns a set of the given rules. It does not retain the slice.
+func NewRules(rules []Rule) *Rules {
+	r := &Rules{byIdentity: map[string][]Rule{}}
+	for _, rule := range rules {
+		r.byIdentity[rule.Identity] = append(r.byIdentity[rule.Identity], rule)
+	}
+	return r
+}
+
+// Decide returns a rule that grants identity at least the role need on every agent under prefix in
+// namespace, and reports whether one exists. An empty namespace means the whole cluster. Decide
+// does not allocate.
+func (r *Rules) Decide(identity string, need Role, namespace, prefix string) (Rule, bool) {
+	for _, rule := range r.byIdentity[identity] {
+		if rule.Role >= need && rule.Covers(namespace, prefix) {
+			return rule, true
+		}
+	}
+	return Rule{}, false
+}
+
+// Some returns a rule that grants identity at least the role need on some agent in namespace, or in
+// any namespace if namespace is empty.
+func (r *Rules) Some(identity string, need Role, namespace string) (Rule, bool) {
+	for _, rule := range r.byIdentity[identity] {
+		if rule.Role >= need && (namespace == "" || rule.Namespace == "" || rule.Namespace == namespace) {
+			return rule, true
+		}
+	}
+	return Rule{}, false
+}
+
+// Of returns the rules of an identity. The caller must not change them.
+func (r *Rules) Of(identity string) []Rule { return r.byIdentity[identity] }
+
+// Parts returns the non-overlapping prefixes under prefix on which identity has at least the role
+// need. If the role covers all of prefix, the result is prefix alone.
+func (r *Rules) Parts(identity string, need Role, namespace, prefix string) []string {
+	if _, ok := r.Decide(identity, need, namespace, prefix); ok {
+		return []string{prefix}
+	}
+	var found, parts []string
+	for _, rule := range r.byIdentity[identity] {
+		if rule.Role >= need && rule.Namespace == namespace {
+			found = append(found, rule.Prefix, RecordPrefix+rule.Prefix)
+		}
+	}
+	slices.Sort(found) // a prefix comes before those within it
+	for _, part := range found {
+		if within(strings.TrimSuffix(prefix, "/"), part) && !slices.ContainsFunc(parts, func(above string) bool { return within(above, part) }) {
+			parts = append(parts, part)
+		}
+	}
+	return parts
 }

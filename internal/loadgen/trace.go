@@ -8,6 +8,9 @@ import (
 	"iter"
 	"math"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strconv"
 )
 
@@ -139,4 +142,38 @@ func (h *history) state(step int) []byte {
 
 func logUniform(rng *rand.Rand, low, high int) int {
 	return int(float64(low) * math.Pow(float64(high)/float64(low), rng.Float64()))
+}
+
+// stateFile matches the name of a state file: a zero-padded number, so that names sort numerically.
+var stateFile = regexp.MustCompile(`^\d{4,}\.json$`)
+
+// LoadTrace returns the states in a directory, 0001.json and so on, in that order.
+// Other files are left alone. A directory without states is an error; an error
+// ends the sequence.
+func LoadTrace(dir string) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		entries, err := os.ReadDir(dir) // sorted by name
+		if err != nil {
+			yield(nil, fmt.Errorf("load trace: %w", err))
+			return
+		}
+		found := false
+		for _, entry := range entries {
+			if !stateFile.MatchString(entry.Name()) {
+				continue
+			}
+			found = true
+			state, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+			if err != nil {
+				yield(nil, fmt.Errorf("load trace: %w", err))
+				return
+			}
+			if !yield(state, nil) {
+				return
+			}
+		}
+		if !found {
+			yield(nil, fmt.Errorf("load trace: %s holds no states (0001.json and so on)", dir))
+		}
+	}
 }

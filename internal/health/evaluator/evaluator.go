@@ -8,6 +8,7 @@ package evaluator
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -281,4 +282,98 @@ func (j *Judge) count(now time.Time) (b summary) {
 		}
 	}
 	return b
+}
+
+// Minimum success rates for the healthy and degrading states.
+const (
+	healthyShare   = 0.95
+	degradingShare = 0.7
+)
+
+// trend returns the health trend of the results.
+func (b *summary) trend(minSample int) hawser.HealthTrend {
+	t := hawser.HealthTrend{State: b.state(minSample), Sample: b.sample, AtLeast: wilson(b.good, b.sample)}
+	if b.sample > 0 {
+		t.Share = float64(b.good) / float64(b.sample)
+	}
+	return t
+}
+
+// state maps the success rate to a health state. After an outage, a sample smaller than minSample
+// is enough, as it was to detect the outage.
+func (b *summary) state(minSample int) hawser.HealthState {
+	share := float64(b.good) / float64(max(b.sample, 1))
+	switch {
+	case b.sample < minSample && !b.recovered:
+		return hawser.HealthUnknown
+	case share >= healthyShare:
+		return hawser.HealthHealthy
+	case share >= degradingShare || b.sample < minSample:
+		return hawser.HealthDegrading
+	}
+	return hawser.HealthUnhealthy
+}
+
+// z is the 97.5% quantile of the normal distribution, for a two-sided 95% interval.
+const z = 1.959963984540054
+
+// wilson returns the lower bound of the 95% Wilson score interval (E. B. Wilson, "Probable
+// Inference, the Law of Succession, and Statistical Inference", Journal of the American Statistical
+// Association 22, 1927). Unlike the normal approximation, it is meaningful for small samples and
+// for samples without failures.
+func wilson(good, sample int) float64 {
+	if sample == 0 {
+		return 0
+	}
+	n, p := float64(sample), float64(good)/float64(sample)
+	center := p + z*z/(2*n)
+	margin := z * math.Sqrt(p*(1-p)/n+z*z/(4*n*n))
+	return max(0, (center-margin)/(1+z*z/n))
+}
+
+// progress measures the time since a counter last changed, excluding waits.
+type progress struct {
+	watched bool
+	counter uint64
+	// since is the time of the last change, advanced by the duration of later waits.
+	since time.Time
+	// waits counts the active waits, and waiting is when the first of them began.
+	waits   int
+	waiting time.Time
+}
+
+func (p *progress) step(at time.Time, counter uint64) {
+	if p.watched && p.counter == counter {
+		return
+	}
+	p.watched, p.counter, p.since = true, counter, at
+	if p.waits > 0 {
+		p.waiting = at // time waited before this step no longer counts
+	}
+}
+
+func (p *progress) wait(at time.Time) {
+	if p.waits++; p.waits == 1 {
+		p.waiting = at
+	}
+}
+
+func (p *progress) resume(at time.Time) {
+	if p.waits == 0 {
+		return
+	}
+	if p.waits--; p.waits == 0 && at.After(p.waiting) {
+		p.since = p.since.Add(at.Sub(p.waiting))
+	}
+}
+
+// idle returns the time without progress. It is never negative.
+func (p *progress) idle(now time.Time) time.Duration {
+	if !p.watched {
+		return 0
+	}
+	if p.waits > 0 {
+		now = p.waiting
+	}
+	return max(now.Sub(p.since), 0)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
 )
 
 // Agent is an agent with its newest version.
@@ -28,5 +29,105 @@ func OfAgent(a hawser.Agent) Agent {
 	return Agent{
 		Namespace: a.ID.Namespace, Agent: a.ID.Name, Head: a.Head, Versions: a.Versions, StoredSize: a.StoredSize,
 		CreatedAt: a.CreatedAt.UTC(), Epoch: a.Epoch, Owner: a.Owner, Fenced: a.Fenced, Version: Optional(a.Version, OfVersion),
+	}
+}
+
+// NamespaceSize is the storage usage of a namespace.
+type NamespaceSize struct {
+	Namespace   string    `json:"namespace"`
+	Agents      uint64    `json:"agents"`
+	Versions    uint64    `json:"versions"`
+	StoredSize  int64     `json:"stored_size" doc:"the bytes stored for live agents"`
+	DeletedSize int64     `json:"deleted_size" doc:"the bytes stored for deleted agents that can come back"`
+	CountedAt   time.Time `json:"counted_at" doc:"up to a minute ago in a cluster with more than 10000 agents"`
+}
+
+// Version describes a version, without its state.
+type Version struct {
+	Namespace   string            `json:"namespace"`
+	Agent       string            `json:"agent"`
+	Version     uint64            `json:"version" doc:"its number, from 1"`
+	Size        int64             `json:"size"`
+	StoredSize  int64             `json:"stored_size" doc:"bytes that were stored for it"`
+	SHA256      string            `json:"sha256"`
+	Parent      uint64            `json:"parent" doc:"the version that it followed, 0 for none"`
+	Epoch       uint64            `json:"epoch" doc:"the ownership under which it was saved, 0 for none"`
+	Instance    string            `json:"instance"`
+	Labels      map[string]string `json:"labels"`
+	ContentType string            `json:"content_type"`
+	Schema      string            `json:"schema"`
+	CreatedAt   time.Time         `json:"created_at" doc:"the cluster's clock"`
+	Revision    uint64            `json:"revision"`
+	State       string            `json:"state" enum:"live,gone,bad"`
+	Origin      *Ref              `json:"origin,omitempty" doc:"the version whose content a fork or a rollback repeats"`
+	DerivedFrom []Ref             `json:"derived_from,omitempty"`
+	Pinned      bool              `json:"pinned"`
+	Txn         string            `json:"txn,omitempty" doc:"the transaction that made it"`
+	Moved       bool              `json:"moved_messages,omitempty" doc:"whether its save consumed messages of the agent's inbox, or sent some"`
+}
+
+// OfVersion returns the view of a version.
+func OfVersion(v hawser.Version) Version {
+	return Version{
+		Namespace: v.Agent.Namespace, Agent: v.Agent.Name, Version: v.Number, Size: v.Size, StoredSize: v.StoredSize,
+		SHA256: v.SHA256.String(), Parent: v.Parent, Epoch: v.Epoch, Instance: v.Instance, Labels: labelsOf(v.Labels),
+		ContentType: v.ContentType, Schema: v.Schema, CreatedAt: v.CreatedAt.UTC(), Revision: uint64(v.Revision), State: v.State.String(),
+		Origin: optionalRef(v.Origin), DerivedFrom: All(v.DerivedFrom, ofRef), Pinned: v.Pinned, Txn: v.Txn, Moved: v.MovedMessages,
+	}
+}
+
+// Ref identifies a version, in a request or response.
+type Ref struct {
+	Namespace string `json:"namespace,omitempty"`
+	Agent     string `json:"agent" required:"true" exact:"true"`
+	Version   uint64 `json:"version"`
+}
+
+func ofRef(r hawser.VersionRef) Ref { return Ref{r.Agent.Namespace, r.Agent.Name, r.Number} }
+
+func optionalRef(r hawser.VersionRef) *Ref {
+	if r.IsZero() {
+		return nil
+	}
+	return new(ofRef(r))
+}
+
+// Difference describes the changes between two versions.
+type Difference struct {
+	From      Version      `json:"from"`
+	To        Version      `json:"to"`
+	Kind      string       `json:"kind" enum:"json,bytes" doc:"whether changes or ranges tell it"`
+	Changes   []PathChange `json:"changes"`
+	Ranges    []ByteChange `json:"ranges"`
+	Truncated bool         `json:"truncated" doc:"whether more may differ"`
+	NotJSON   string       `json:"not_json,omitempty" doc:"why states that begin like JSON are compared as bytes"`
+}
+
+// PathChange is a difference between two JSON states.
+type PathChange struct {
+	Change string `json:"change" enum:"added,removed,changed"`
+	Path   string `json:"path" doc:"a JSON Pointer (RFC 6901)"`
+	Old    string `json:"old,omitempty" doc:"as JSON, shortened"`
+	New    string `json:"new,omitempty" doc:"as JSON, shortened"`
+}
+
+// ByteChange is a range in which two states differ.
+type ByteChange struct {
+	OldStart int64 `json:"old_start"`
+	OldEnd   int64 `json:"old_end"`
+	NewStart int64 `json:"new_start"`
+	NewEnd   int64 `json:"new_end"`
+}
+
+// OfDifference returns the view of a comparison.
+func OfDifference(d client.Diff) Difference {
+	kind := "bytes"
+	if d.JSON {
+		kind = "json"
+	}
+	return Difference{
+		From: OfVersion(d.From), To: OfVersion(d.To), Kind: kind, Truncated: d.Truncated, NotJSON: d.NotJSON,
+		Changes: All(d.Changes, func(c client.Change) PathChange { return PathChange{c.Kind.String(), c.Path, c.Old, c.New} }),
+		Ranges:  All(d.Ranges, func(r client.Range) ByteChange { return ByteChange(r) }),
 	}
 }

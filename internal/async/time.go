@@ -20,3 +20,6 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 	return ctx.Err() == nil
 }
+
+// VirtualTime indicates that time is simulated. A simulation sets it before starting any client.
+var VirtualTime bool

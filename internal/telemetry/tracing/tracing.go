@@ -1,11 +1,16 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
+// Package tracing links the client and node spans of a call into one OpenTelemetry trace.
+//
+// The trace context is sent in gRPC metadata, in W3C format. A node creates a span only if the
+// caller's trace is sampled. Untraced calls cost one metadata lookup.
 package tracing
 
 import (
 	"context"
 	"strings"
+	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
@@ -148,4 +153,26 @@ func (c carrier) Keys() []string {
 		keys = append(keys, key)
 	}
 	return keys
+}
+
+// Stage is a completed phase of a call.
+type Stage struct {
+	Name  string
+	Since time.Time
+}
+
+// Stages creates a child span for each stage. Each stage ends when the next begins, and the last
+// one at end.
+func (t *Tracer) Stages(ctx context.Context, end time.Time, stages ...Stage) {
+	if t == nil || !trace.SpanFromContext(ctx).IsRecording() {
+		return
+	}
+	for i, s := range stages {
+		until := end
+		if i+1 < len(stages) {
+			until = stages[i+1].Since
+		}
+		_, span := t.tracer.Start(ctx, s.Name, trace.WithTimestamp(s.Since))
+		span.End(trace.WithTimestamp(until))
+	}
 }
