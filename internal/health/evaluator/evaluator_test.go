@@ -204,9 +204,9 @@ func TestTrend(t *testing.T) {
 	}
 }
 
-// Claim: the lower end is that of Wilson's interval: the values that Newcombe published
-// ("Two-sided confidence intervals for the single proportion", Statistics in Medicine
-// 17, 1998, table I, method 3), and n/(n+z^2) if all are good.
+// Claim: wilson matches the values that Newcombe published ("Two-sided confidence intervals for the
+// single proportion", Statistics in Medicine 17, 1998, table I, method 3), and equals n/(n+z^2)
+// without failures.
 func TestWilson(t *testing.T) {
 	for _, c := range []struct {
 		good, sample int

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: c(n) is that of the paper, with exact harmonic numbers: worked out by hand for
-// few vectors, and 1/n above the paper's estimate for many.
+// Claim: c(n) matches hand-computed values for small n, and is 1/n above the paper's estimate for
+// large n.
 func TestAveragePaths(t *testing.T) {
 	for n, want := range map[int]float64{0: 0, 1: 0, 2: 1, 3: 5.0 / 3, 4: 13.0 / 6, 5: 77.0 / 30} {
 		if got := averagePaths[n]; math.Abs(got-want) > 1e-12 {
