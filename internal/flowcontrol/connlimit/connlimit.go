@@ -219,7 +219,7 @@ var (
 // that waits for events. The error matches hawser.ErrOverloaded if the caller has used its share.
 //
 // An unauthenticated caller gets no slot. Enter buffers its body first, so that a slow sender holds
-// no resources, and returns the caller's Refusal if the body is too large. A request that did not
+// no resources, and returns [Caller.Refusal] if the body is too large. A request that did not
 // arrive through a [Room] is always admitted.
 func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(), err error) {
 	c, ok := r.Context().Value(connKey{}).(*conn)
