@@ -40,7 +40,7 @@ func Truth(value string) string {
 }
 
 // InHome expands a leading ~/ to the home directory. Shells do not expand it after an equals sign,
-// as in --data-dir=~/data, and neither do env files. If a directory named ~ exists, InHome returns
+// as in --data-dir=~/data, and neither do env files. If a directory named ~ exists, it returns
 // path unchanged.
 func InHome(path string) string {
 	rest, isShort := strings.CutPrefix(path, "~/")
