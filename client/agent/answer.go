@@ -11,9 +11,10 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// Answer answers a question that waits in the inbox of an agent which nobody runs, such as one that
-// stands for a person. The agent's state is saved once more, with the answer. Errors match
-// hawser.ErrBusy if somebody owns the agent, and hawser.ErrNotFound if there is no such question.
+// Answer answers a question in the inbox of an agent that no process runs, such as an agent that
+// represents a person. It saves the agent's state again, together with the answer. The error
+// matches hawser.ErrBusy if the agent has an owner, and hawser.ErrNotFound if the question does not
+// exist.
 func Answer(ctx context.Context, c *client.Client, name string, number uint64, payload []byte) error {
 	a := c.Agent(name)
 	info, err := a.Show(ctx)
@@ -26,7 +27,7 @@ func Answer(ctx context.Context, c *client.Client, name string, number uint64, p
 		if err != nil {
 			return err
 		}
-		defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // it ends with its lease too
+		defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // otherwise the claim expires with its lease
 		restore, save = own.Restore, own.Save
 	}
 	cp, err := restore(ctx, client.WithoutMessages())

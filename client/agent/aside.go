@@ -10,9 +10,9 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Wait runs a long call, such as one to a model, and lets transactions change the state
-// meanwhile. Without it they wait for the end of the step, and are aborted if that takes too
-// long. When Wait returns, t.State has their changes:
+// Wait runs a long call, such as a model call, and lets transactions change the state while it
+// runs. Without Wait, transactions block until the step ends and are aborted if that takes too
+// long. When Wait returns, t.State includes their changes:
 //
 //	err := t.Wait(ctx, func(ctx context.Context) (err error) {
 //		answer, err = t.Effect(ctx, id, hawser.OnUnknownRetry, ask)
@@ -20,12 +20,12 @@ import (
 //	})
 //	t.State.Answers = append(t.State.Answers, string(answer))
 //
-// Wait saves nothing of the step. A transaction changes both the saved state and t.State (see
-// [Participant]), so a step that fails afterwards runs again with its messages, and with the
-// changes of the transaction alone.
+// Wait does not save the step's changes. A transaction changes both the saved state and t.State
+// (see [Participant]). If the step fails later, it runs again with the same messages, from a state
+// that includes only the transaction's changes.
 //
-// The call must not use the state, and of the turn's methods it uses only Effect, Ask and
-// Progress. Wait returns the call's error, or why the step cannot go on.
+// The call must not access the state, and must not use any method of the turn except Effect, Ask
+// and Progress. Wait returns the call's error, or the reason that the step cannot continue.
 func (t *Turn[S]) Wait(ctx context.Context, call func(context.Context) error) error {
 	err := t.mayWait()
 	if err != nil {
@@ -37,10 +37,10 @@ func (t *Turn[S]) Wait(ctx context.Context, call func(context.Context) error) er
 	return err
 }
 
-// mayWait refuses what a call within Wait must not do.
+// checkNotWaiting returns an error if it is called from a function that was passed to Wait.
 func (t *Turn[S]) mayWait() error {
 	if t.tenure.turns.has(stepper) || t.tenure.ctx.Err() != nil {
-		return nil //nolint:nilerr // whoever calls next says that it is over
+		return nil //nolint:nilerr // the caller's next operation reports that the ownership ended
 	}
 	return &hawser.Error{
 		Code: hawser.CodeInvalid, Op: "step", Key: t.tenure.cfg.Name,
@@ -48,28 +48,28 @@ func (t *Turn[S]) mayWait() error {
 	}
 }
 
-// stepAside lets transactions change the state while a step waits, and returns when the state is
-// the step's again.
+// waitUnlocked releases the state lock while wait runs, so that transactions can change the state.
+// It returns once the step holds the lock again.
 func (t *tenure[S]) stepAside(turn *Turn[S], wait func()) error {
-	t.state = turn.State // the step may have put another one in its place
+	t.state = turn.State // the step may have replaced the pointer
 	t.isAside = true
 	t.turns.give(stepper)
 	wait()
 	t.vitals.pause("a transaction")
 	defer t.vitals.resume()
-	if err := t.turns.take(t.ctx, nil, stepper); err != nil { // the step goes on after its caller's context
+	if err := t.turns.take(t.ctx, nil, stepper); err != nil { // not the caller's context: the step continues after that one ends
 		return err
 	}
 	t.isAside = false
-	if turn.State != nil && t.state != turn.State { // by a transaction
-		*turn.State = *t.state // whoever has kept the pointer sees it, too
+	if turn.State != nil && t.state != turn.State { // a transaction replaced the state
+		*turn.State = *t.state // copy in place, because the step may have kept the pointer
 	} else {
 		turn.State = t.state
 	}
 	return nil
 }
 
-// awaitOwn waits for a transaction that the goroutine of the steps has begun with its own agent.
+// awaitOwn waits for a transaction that the step goroutine started with its own agent.
 func (t *tenure[S]) awaitOwn(wait func()) error {
 	if t.current == nil || !t.turns.has(stepper) { // between steps, or within Wait
 		wait()

@@ -24,7 +24,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// hears notes what transactions ask for.
+// hears makes the agent record the request of each transaction in its state.
 func hears(c *agent.Config[tally]) {
 	c.Participant.Prepare = func(_ context.Context, state *tally, req client.TxnRequest) (*tally, error) {
 		state.Heard = append(state.Heard, string(req.Payload))
@@ -36,8 +36,8 @@ func ask(name, what string) []client.TxnTask {
 	return []client.TxnTask{{Agent: name, Payload: []byte(what)}}
 }
 
-// dialUntilCut returns a client that reaches nobody any more once cut is called, as that of a
-// process that has died or stands still.
+// dialUntilCut returns a client that loses all connectivity when cut is called, like the client of
+// a dead or paused process.
 func dialUntilCut(t *testing.T, cluster *hawsertest.Cluster) (c *client.Client, cut func()) {
 	t.Helper()
 	var mu sync.Mutex
@@ -73,18 +73,18 @@ func dialUntilCut(t *testing.T, cluster *hawsertest.Cluster) (c *client.Client, 
 	}
 }
 
-// order is one in which things happen to a transaction that reaches a step while it waits.
+// order is one ordering of events for a transaction that reaches a waiting step.
 type order struct {
 	decision string // commit, abort or deadline
-	// late: the call of the step ends after the decision, not between vote and decision.
+	// late makes the step's call return after the decision, not between vote and decision.
 	late bool
 	// crash is when the owner is cut off: before its vote, between vote and decision, or "".
 	crash string
 }
 
-// Claim: a transaction that reaches a step while it waits changes the state then, and the step
-// goes on with what has become of it: neither loses anything, in whichever order there are vote,
-// end of the call, decision, deadline and the loss of the owner.
+// Claim: a transaction that reaches a waiting step changes the state, and the step resumes with the
+// result. No change is lost, in any order of the vote, the end of the call, the decision, the
+// deadline and the loss of the owner.
 func TestTurn_WaitInEveryOrder(t *testing.T) {
 	for _, decision := range []string{"commit", "abort", "deadline"} {
 		for _, late := range []bool{false, true} {
@@ -108,7 +108,7 @@ func (o order) try(t *testing.T) {
 	step := func(ctx context.Context, turn *agent.Turn[tally]) error {
 		state := turn.State // a step may keep the pointer
 		if state.N == 2 {
-			_, err := turn.Message(ctx) // it has nothing left to do
+			_, err := turn.Message(ctx) // the step has no work left
 			return err
 		}
 		state.N = 1
@@ -155,7 +155,7 @@ func (o order) try(t *testing.T) {
 		}
 		if o.crash == "after the vote" {
 			cut()
-			<-calls // the next owner's
+			<-calls // the next owner's call
 		}
 		if !o.late {
 			close(over)
@@ -196,8 +196,8 @@ func (o order) try(t *testing.T) {
 	}
 }
 
-// Claim: a transaction that changes the state while a step waits for its next message saves
-// nothing of the step: the next owner gets the messages again that the step had taken.
+// Claim: a transaction that changes the state while a step waits for its next message saves none of
+// the step's changes. The next owner receives the step's earlier messages again.
 func TestTurn_MessageBeforeTransaction(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -249,8 +249,8 @@ func TestTurn_MessageBeforeTransaction(t *testing.T) {
 	})
 }
 
-// Claim: a transaction that waits for a step in vain is aborted, and says for what it has waited;
-// and the call of Wait neither saves nor waits for messages.
+// Claim: a transaction that times out waiting for a step is aborted with that reason. The function
+// passed to Wait can neither save nor wait for messages.
 func TestTurn_TransactionWaitsInVain(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

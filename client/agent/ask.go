@@ -13,15 +13,16 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// Ask sends a question to another agent and waits for its answer, for as long as ctx lasts.
-// The question is sent once, however often the step is done again, here or by the next owner:
-// it then waits on for the same answer. The version that follows the step is saved at once. An
-// answer that comes when the step has gone on without it is dropped.
+// Ask sends a question to another agent and waits for the answer until ctx ends. The question is
+// sent only once: if this process or the next owner repeats the step, Ask waits for the same
+// answer. The state is saved immediately after a step that asks. An answer that arrives after the
+// step has moved on is dropped.
 //
-// When nobody is there to answer, the error matches hawser.ErrNotFound. A step that returns
-// that error, or that of ctx, is done again ([Config].IsTransient). Several may call it at
-// once, but not while the step calls another method than Effect. Transactions wait until the
-// step is over, unless it asks within [Turn.Wait].
+// If the other agent does not exist, the error matches hawser.ErrNotFound. A step that returns that
+// error, or the error of ctx, is retried ([Config].IsTransient).
+//
+// Ask may be called concurrently with itself and with Effect, but not with other methods of the
+// turn. Transactions block until the step ends, unless the step calls Ask within [Turn.Wait].
 func (t *Turn[S]) Ask(ctx context.Context, agent string, question []byte, opts ...client.MessageOption) (hawser.Message, error) {
 	questions, err := t.beginAsking(ctx)
 	if err != nil {
@@ -42,8 +43,8 @@ func (t *Turn[S]) Ask(ctx context.Context, agent string, question []byte, opts .
 	return questions.Ask(ctx, agent, question, opts...)
 }
 
-// Answer answers a question that [Turn.Message] has returned, with the next save. A message
-// that is no question, or whose asker is gone, is not answered.
+// Answer answers a question that [Turn.Message] returned. The answer is sent with the next save. No
+// answer is sent if the message is not a question or if the asker no longer exists.
 func (t *Turn[S]) Answer(question hawser.Message, payload []byte, opts ...client.MessageOption) {
 	t.load = t.load.add(load{emitted: 1, bytes: len(payload)})
 	t.opts = append(t.opts, client.Answer(question, slices.Clone(payload), opts...))
@@ -51,14 +52,15 @@ func (t *Turn[S]) Answer(question hawser.Message, payload []byte, opts ...client
 
 // asking holds the questions of a step.
 type asking struct {
-	mu sync.Mutex // guards what follows, and is held while the steps before are saved
-	// questions are those since the last save; nil for none.
+	mu sync.Mutex // guards the fields below; held while earlier steps are saved
+	// questions holds the questions asked since the last save, or nil.
 	questions *client.Questions
-	waiting   int // how many wait for an answer
+	waiting   int // number of calls that wait for an answer
 }
 
-// beginAsking returns the questions of the step since its last save. A question is recognised by
-// the version from which it is asked, so what the steps before have come to is saved first.
+// beginAsking returns the questions that the step has asked since its last save. A question is
+// identified by the version from which it is asked, so beginAsking first saves the results of
+// earlier steps.
 func (t *Turn[S]) beginAsking(ctx context.Context) (*client.Questions, error) {
 	a := &t.asking
 	a.mu.Lock()
@@ -82,8 +84,8 @@ func (t *Turn[S]) beginAsking(ctx context.Context) (*client.Questions, error) {
 	return a.questions, nil
 }
 
-// saveFirst saves the initial state of an agent that has no version. Such an agent ends with its
-// process, and the answers to its questions would be dropped.
+// saveFirst saves the initial state of an agent that has no version. Without a version, the agent
+// would disappear with its process, and the answers to its questions would be dropped.
 func (t *tenure[S]) saveFirst(ctx context.Context) error {
 	_, done, err := t.beginSave(ctx)
 	if err != nil {
@@ -98,7 +100,7 @@ func (t *tenure[S]) saveFirst(ctx context.Context) error {
 		return err
 	}
 	_, err = t.save(ctx, &attempt[S]{state: data, opts: []client.SaveOption{client.ExpectVersion(0)}})
-	if errors.Is(err, hawser.ErrConflict) { // a transaction has made the first version meanwhile
+	if errors.Is(err, hawser.ErrConflict) { // a transaction created the first version concurrently
 		return nil
 	}
 	return err

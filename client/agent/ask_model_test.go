@@ -30,7 +30,7 @@ var (
 	askSteps = flag.Int("ask.steps", 12, "steps of the agent that asks in TestTurn_AskModel")
 )
 
-// trouble happens to a crew at random. Safe for concurrent use.
+// faultInjector injects random faults into a group of agents. It is safe for concurrent use.
 type trouble struct {
 	mu  sync.Mutex
 	rng *rand.Rand
@@ -42,7 +42,7 @@ func (r *trouble) in(n int) int {
 	return r.rng.IntN(n)
 }
 
-// lose has some answers of the store lost, after what was asked for has happened.
+// lose drops some responses of the store after the request has taken effect.
 func (r *trouble) lose(
 	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
@@ -53,8 +53,8 @@ func (r *trouble) lose(
 	return err
 }
 
-// between is called between any two things that a step does: it may be cut short by an outage,
-// or by the end of its process.
+// between is called between any two operations of a step. It may interrupt the step with an outage
+// or end its process.
 func (r *trouble) between(die context.CancelFunc) error {
 	switch r.in(10) {
 	case 0:
@@ -66,10 +66,10 @@ func (r *trouble) between(die context.CancelFunc) error {
 	return nil
 }
 
-// troubled is a step that calls trouble between any two things that it does.
+// faultyStep is a step that calls its fault hook between any two operations.
 type troubled func(ctx context.Context, turn *agent.Turn[tally], trouble func() error) error
 
-// instance runs an agent in one process after the other, until it is done or life ends.
+// instance runs an agent in successive processes until the agent finishes or life ends.
 func (r *trouble) instance(life context.Context, t *testing.T, endpoint, name string, step troubled) {
 	t.Helper()
 	for {
@@ -95,9 +95,9 @@ func (r *trouble) instance(life context.Context, t *testing.T, endpoint, name st
 	}
 }
 
-// Claim: each question is asked once, answered once, and gets its own answer, though answers of
-// the store are lost, and both agents are cut short between any two things that their steps do
-// and go on in other processes.
+// Claim: each question is asked once, is answered once, and gets the matching answer. This holds
+// when responses of the store are lost, and when both agents are interrupted at any point and
+// resume in other processes.
 func TestTurn_AskModel(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

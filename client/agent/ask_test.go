@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// echo answers each question with itself, and notes it.
+// echo records each question and sends it back as the answer.
 func echo(ctx context.Context, t *agent.Turn[tally]) error {
 	q, err := t.Message(ctx)
 	if err != nil {
@@ -29,8 +29,8 @@ func echo(ctx context.Context, t *agent.Turn[tally]) error {
 	return nil
 }
 
-// Claim: an agent gets the answers to its questions, two at once, and to equal questions one
-// after the other; nothing is left in its inbox.
+// Claim: an agent gets the answers to two concurrent questions, and to identical consecutive
+// questions. Its inbox is empty afterwards.
 func TestTurn_Ask(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.Start(t)
@@ -71,8 +71,8 @@ func TestTurn_Ask(t *testing.T) {
 	empty(t, c, "asker")
 }
 
-// Claim: what rests on a version includes what other agents made of the questions and answers
-// that it sent, over several agents.
+// Claim: the impact of a version includes the versions that other agents derived from its questions
+// and answers, transitively.
 func TestTurn_AskImpact(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -98,7 +98,7 @@ func TestTurn_AskImpact(t *testing.T) {
 		cfg, _ := config("writer")
 		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, t *agent.Turn[tally]) error {
 			answer, err := t.Ask(ctx, "researcher", []byte("x"))
-			if err != nil { // nobody runs the researcher yet: the step is done again
+			if err != nil { // the researcher is not running yet, so the step is retried
 				return err
 			}
 			if from := answer.From.Agent.Name; from != "researcher" {
@@ -119,14 +119,15 @@ func TestTurn_AskImpact(t *testing.T) {
 			}
 			return affected
 		}
-		// The researcher had no version when it asked the library, whose first one is the answer.
+		// The researcher had no version when it asked the library, and the library's first version
+		// sends the answer.
 		if got := fmt.Sprint(first("writer"), first("library")); got != "[writer researcher] [researcher writer]" {
 			t.Errorf("affected: %s", got)
 		}
 	})
 }
 
-// empty fails if something is in the inbox of an agent.
+// empty fails the test if an agent's inbox contains a message.
 func empty(t *testing.T, c *client.Client, name string) {
 	t.Helper()
 	for m, err := range c.Agent(name).Messages(t.Context()) {
@@ -134,8 +135,8 @@ func empty(t *testing.T, c *client.Client, name string) {
 	}
 }
 
-// Claim: a question to nobody ends with an error that says so, and the agent goes on when there
-// is somebody.
+// Claim: a question to a missing agent fails with a clear error, and the asker resumes once that
+// agent exists.
 func TestTurn_AskNobody(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -175,8 +176,8 @@ func TestTurn_AskNobody(t *testing.T) {
 	})
 }
 
-// Claim: an answer that comes when the step has gone on without it is dropped. It is neither
-// the answer to the next question nor a message.
+// Claim: an answer that arrives after the step has moved on is dropped. It is delivered neither as
+// the next answer nor as a message.
 func TestTurn_AskLateAnswer(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -225,8 +226,8 @@ func TestTurn_AskLateAnswer(t *testing.T) {
 	})
 }
 
-// Claim: a program that is no agent asks, too, and an answer to one that is gone does not keep
-// the other agent from going on.
+// Claim: a program that is not an agent can also ask, and an answer to an asker that is gone does
+// not block the answering agent.
 func TestClient_Ask(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

@@ -24,10 +24,11 @@ import (
 
 var errModelAway = call.Transient(errors.New("the model is away"))
 
-// longTTL has an agent keep its claim on a busy machine.
+// longTTL sets a TTL that lets an agent keep its claim on a busy machine.
 func longTTL(c *agent.Config[tally]) { c.TTL = time.Minute }
 
-// transactWith has a transaction note something in the state of an agent that [hears].
+// transactWith runs a transaction that records a text in the state of an agent configured with
+// [hears].
 func transactWith(ctx context.Context, c *client.Client, name, what string) error {
 	_, err := c.Transact(ctx, client.Txn{Participants: ask(name, what), Timeout: time.Minute})
 	return err
@@ -43,7 +44,7 @@ func saveFirst(t *testing.T, c *client.Client, names ...string) {
 	}
 }
 
-// waitingFor returns what waits for an agent.
+// waitingFor returns the payloads in an agent's inbox.
 func waitingFor(t *testing.T, c *client.Client, name string) (payloads []string) {
 	t.Helper()
 	for m, err := range c.Agent(name).Messages(t.Context()) {
@@ -55,8 +56,8 @@ func waitingFor(t *testing.T, c *client.Client, name string) (payloads []string)
 	return payloads
 }
 
-// Claim: a transaction within Wait saves nothing of the step. If the step then fails or is
-// stopped, it runs again with its message, and its changes and messages count once.
+// Claim: a transaction within Wait saves none of the step's changes. If the step then fails or is
+// stopped, it runs again with its message, and its changes and messages take effect once.
 func TestTurn_WaitIsAtomic(t *testing.T) {
 	for name, failure := range map[string]error{"outage": errModelAway, "another run": errors.New("broken")} {
 		t.Run(name, func(t *testing.T) {
@@ -69,7 +70,7 @@ func TestTurn_WaitIsAtomic(t *testing.T) {
 				cfg, _ := config("a", hears, longTTL)
 				attempts := 0
 				step := func(ctx context.Context, turn *agent.Turn[tally]) error {
-					if attempts++; len(waitingFor(t, c, "a")) == 0 { //nolint:contextcheck // the test looks, not the step
+					if attempts++; len(waitingFor(t, c, "a")) == 0 { //nolint:contextcheck // this read belongs to the test, not to the step
 						return errors.New("the job is lost")
 					}
 					m, err := turn.Message(ctx)
@@ -102,8 +103,8 @@ func TestTurn_WaitIsAtomic(t *testing.T) {
 	}
 }
 
-// Claim: a transaction must fit both the saved state and that of the step that waits. What the
-// first Prepare has done elsewhere is rolled back if the second one votes no.
+// Claim: a transaction must be accepted for both the saved state and the state of the waiting step.
+// If the second Prepare votes no, the external work of the first is rolled back.
 func TestTurn_WaitVotesForBothStates(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.Start(t)
@@ -142,8 +143,8 @@ func TestTurn_WaitVotesForBothStates(t *testing.T) {
 	}
 }
 
-// Claim: a question is asked once though transactions make versions before the step is done
-// again, and equal questions on both sides of a transaction are two.
+// Claim: a question is asked once even if transactions create versions before the step is repeated.
+// Identical questions before and after a transaction are distinct.
 func TestTurn_AskAcrossTransactions(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -176,7 +177,8 @@ func TestTurn_AskAcrossTransactions(t *testing.T) {
 	})
 }
 
-// Claim: the answer to a question of an agent's very first step waits for it while nobody runs it.
+// Claim: the answer to a question from an agent's first step is kept while no process runs the
+// agent.
 func TestTurn_AskInFirstStep(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -203,8 +205,8 @@ func TestTurn_AskInFirstStep(t *testing.T) {
 	})
 }
 
-// Claim: a step may begin a transaction with its own agent, and sees what that has changed.
-// A transaction of another goroutine waits for the step, which may be changing the state.
+// Claim: a step may start a transaction with its own agent, and sees the changes. A transaction
+// from another goroutine waits for the step, which may be changing the state.
 func TestRun_TransactionWithItself(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -260,7 +262,8 @@ func TestRun_FirstVersionIsTheFirstState(t *testing.T) {
 	})
 }
 
-// Claim: an agent's first question is asked though a transaction makes the first version meanwhile.
+// Claim: an agent's first question is asked even if a transaction creates the first version
+// concurrently.
 func TestTurn_AskDuringFirstTransaction(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -296,7 +299,7 @@ func TestTurn_AskDuringFirstTransaction(t *testing.T) {
 	})
 }
 
-// rawCodec hands out the bytes of a state themselves.
+// rawCodec returns bytes that alias the state.
 type rawCodec struct{}
 
 func (rawCodec) ContentType() string { return "application/octet-stream" }
@@ -310,7 +313,7 @@ func (rawCodec) Decode(data []byte, state any) error {
 	return nil
 }
 
-// Claim: a transaction saves nothing of a step whose codec shares its bytes with the state.
+// Claim: a transaction saves none of a step's changes even if the codec's bytes alias the state.
 func TestTurn_WaitWithSharedBytes(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

@@ -9,17 +9,16 @@ import (
 	"slices"
 )
 
-// Codec makes bytes of a state, and the other way round. It is for concurrent use.
+// Codec encodes and decodes an agent's state. It must be safe for concurrent use.
 type Codec interface {
 	Encode(state any) ([]byte, error)
-	// Decode decodes into what state points to.
+	// Decode decodes data into the value that state points to.
 	Decode(data []byte, state any) error
-	// ContentType is recorded with each version.
+	// ContentType returns the content type that is recorded with each version.
 	ContentType() string
 }
 
-// JSON is the codec that is used unless another one is given. Fields that the type
-// does not have are ignored.
+// JSON is the default codec. When decoding, it ignores unknown fields.
 var JSON Codec = jsonCodec{}
 
 type jsonCodec struct{}
@@ -28,15 +27,15 @@ func (jsonCodec) Encode(state any) ([]byte, error)    { return json.Marshal(stat
 func (jsonCodec) Decode(data []byte, state any) error { return json.Unmarshal(data, state) }
 func (jsonCodec) ContentType() string                 { return "application/json" }
 
-// Migration makes the encoded state of one schema of that of another one. It may be
-// called again for the same data, and must not keep it.
+// Migration converts an encoded state from one schema to another. Migrate may be called more than
+// once for the same data, and must not retain data.
 type Migration struct {
 	From, To string
 	Migrate  func(data []byte) ([]byte, error)
 }
 
-// SchemaError is a version of a schema from which no migration leads to the one of
-// this build: it was written by a newer build, or by another program.
+// SchemaError reports a version whose schema no migration converts to the schema of this build. A
+// newer build or another program wrote the version.
 type SchemaError struct {
 	Agent        string
 	Version      uint64
@@ -49,7 +48,7 @@ func (e *SchemaError) Error() string {
 		e.Agent, e.Version, e.Schema, e.Want)
 }
 
-// unsoundError is content that is whole, and with which the agent cannot go on.
+// badStateError reports content that is intact but that the agent cannot resume from.
 type unsoundError struct{ error }
 
 // Unwrap returns the cause.
@@ -57,8 +56,8 @@ func (e unsoundError) Unwrap() error { return e.error }
 
 func unsound(what string, err error) error { return unsoundError{fmt.Errorf("%s: %w", what, err)} }
 
-// path returns the migrations from one schema to another, the fewest; false when
-// there are none.
+// migrationPath returns the shortest chain of migrations from one schema to another, and reports
+// whether a chain exists.
 func path(migrations []Migration, from, to string) ([]Migration, bool) {
 	type way struct {
 		at    string
@@ -80,7 +79,7 @@ func path(migrations []Migration, from, to string) ([]Migration, bool) {
 	return nil, false
 }
 
-// decode makes a state of a version's content. It fails with an unsoundError or a
+// decode migrates, decodes and checks the content of a version. Its error is a badStateError or a
 // *SchemaError.
 func decode[S any](cfg *Config[S], version uint64, schema string, data []byte) (*S, error) {
 	steps, ok := path(cfg.Migrations, schema, cfg.Schema)

@@ -32,8 +32,8 @@ const (
 	crashTTL          = time.Second
 )
 
-// TestMain runs an agent, or a member of a pool, instead, in a process that a test has
-// started for that.
+// TestMain runs an agent or a pool member instead of the tests if a test started this process for
+// that purpose.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	for name, instead := range map[string]func(endpoints []string) error{envCrashEndpoints: crashAgent, fleetEndpoints: runMember} {
@@ -50,7 +50,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// crashAgent runs an agent that says which step it does.
+// crashAgent runs an agent that prints the number of each step.
 func crashAgent(endpoints []string) error {
 	c, err := client.Dial(client.Config{Endpoints: endpoints, Instance: os.Getenv(envCrashInstance)})
 	if err != nil {
@@ -75,7 +75,7 @@ func crashAgent(endpoints []string) error {
 	})
 }
 
-// crashProcess is such a process.
+// crashProcess is a child process that runs crashAgent.
 type crashProcess struct {
 	cmd  *exec.Cmd
 	said chan string
@@ -104,13 +104,13 @@ func startCrashProcess(t *testing.T, endpoints, instance string) *crashProcess {
 	return p
 }
 
-// kill ends the process and waits for it; more than once is no harm.
+// kill kills the process and waits for it. It is idempotent.
 func (p *crashProcess) kill() {
-	_ = p.cmd.Process.Kill() // maybe it is gone
+	_ = p.cmd.Process.Kill() // it may have exited already
 	_ = p.cmd.Wait()
 }
 
-// hear waits until the process says something that begins so.
+// hear waits until the process prints a line that starts with prefix.
 func (p *crashProcess) hear(t *testing.T, prefix string) string {
 	t.Helper()
 	limit := time.After(30 * time.Second)
@@ -135,9 +135,8 @@ func (p *crashProcess) forget() {
 	}
 }
 
-// Claim: when the process that runs an agent is killed, another one does its next step
-// no later than the time to live and 0.3 s after that (median of -crash.trials), and
-// with the state that was saved: no step is missing.
+// Claim: when an agent's process is killed, another process runs the next step within the TTL plus
+// 0.3 s (median of -crash.trials). It resumes from the saved state, so no step is missing.
 func TestRun_CrashToNextStep(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()

@@ -20,9 +20,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: an agent whose process reaches only an address of another cluster does not begin anew
-// there: it waits, as in an outage, and goes on from its state when its own cluster is back.
-// One that exists in the other cluster too is run there meanwhile, and then in its own.
+// Claim: an agent whose process can reach only a different cluster does not start from scratch
+// there. It waits as in an outage, and resumes from its state when its own cluster returns. An
+// agent that also exists in the other cluster runs there until its own cluster returns.
 func TestRun_OnlyAnotherClusterAnswers(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		own, other := simtest.StartCluster(t, 1, simtest.InMemory), simtest.StartCluster(t, 1, simtest.InMemory)
@@ -45,7 +45,7 @@ func TestRun_OnlyAnotherClusterAnswers(t *testing.T) {
 				case strings.HasSuffix(address, ".test:1") && !back.Load():
 					return nil, errors.New("connection refused")
 				case !strings.HasSuffix(address, ".test:1"):
-					to = address // a node told it
+					to = address // an address learned from a node
 				}
 				return simtest.DialContext(ctx, "tcp", to)
 			})},

@@ -9,40 +9,42 @@ import (
 	"time"
 )
 
-// EventKind says what an event is about.
+// EventKind identifies the type of an [Event].
 type EventKind uint8
 
-// The kinds.
+// The kinds of events.
 const (
-	// Waiting: another instance owns the agent, or this one has just begun to ask.
+	// Waiting means that this instance has requested the agent, which another instance may own.
 	Waiting EventKind = iota + 1
-	// Owned: this instance owns the agent from now on.
+	// Owned means that this instance has become the agent's owner.
 	Owned
-	// Restored: the state is that of a version, or a new one with version 0.
+	// Restored means that the state was restored from a version. Version 0 means a new state.
 	Restored
-	// Bad: a version is damaged, does not decode or does not pass the check.
+	// Bad means that a version is damaged, cannot be decoded or fails the check.
 	Bad
-	// RolledBack: the agent was rolled back to the newest version that is good.
+	// RolledBack means that the agent was rolled back to its newest valid version.
 	RolledBack
-	// Saved: a version was saved.
+	// Saved means that a version was saved.
 	Saved
-	// SaveFailed: a save did not succeed, and is tried again.
+	// SaveFailed means that a save failed and will be retried.
 	SaveFailed
-	// Lost: this instance does not own the agent any more.
+	// Lost means that this instance no longer owns the agent.
 	Lost
-	// Ended: the agent is done, was stopped, or has failed.
+	// Ended means that the agent finished, was stopped, or failed.
 	Ended
-	// Finished: another instance has done the agent's last step, and this one does none.
+	// Finished means that another instance ran the agent's last step, so this instance runs no
+	// step.
 	Finished
-	// Stalled: a step has failed for a reason that passes, or its save sends to an agent that
-	// does not exist yet, or an effect needs a resolution (Config.WaitForResolution). The step or
-	// the save is repeated until it succeeds; another event follows only when the reason changes.
+	// Stalled means that a step failed with a transient error, that its save sends to an agent that
+	// does not exist yet, or that an effect needs a resolution (Config.WaitForResolution). The step
+	// or the save is retried until it succeeds. Another Stalled event follows only if the reason
+	// changes.
 	Stalled
 )
 
 var kinds = [...]string{"", "waiting", "owned", "restored", "bad version", "rolled back", "saved", "save failed", "ownership lost", "ended", "finished elsewhere", "stalled"}
 
-// String returns the kind in words.
+// String returns a short description of the kind.
 func (k EventKind) String() string {
 	if int(k) < len(kinds) && k > 0 {
 		return kinds[k]
@@ -50,18 +52,18 @@ func (k EventKind) String() string {
 	return fmt.Sprintf("event kind %d", uint8(k))
 }
 
-// Event is something that happened to an agent that is run here.
+// Event describes something that happened to an agent that this process runs.
 type Event struct {
 	Kind  EventKind
 	Agent string
 	At    time.Time
-	// Version is the one that it is about, 0 for none.
+	// Version is the version that the event concerns, or 0.
 	Version uint64
-	// Err is why, nil where there is nothing to say.
+	// Err is the cause of the event, or nil.
 	Err error
 }
 
-// level is at which an event is logged.
+// level returns the log level for events of this kind.
 func (k EventKind) level() slog.Level {
 	switch k {
 	case Saved, Waiting:

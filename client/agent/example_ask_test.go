@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// A writer asks a researcher. Each may die and go on elsewhere meanwhile: the question is
-// asked once, and answered once.
+// A writer asks a researcher. Even if either dies and resumes in another process, the question is
+// asked once and answered once.
 func ExampleTurn_Ask() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()

@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// An agent that reads three pages. The first process dies after the second call,
-// before it has saved what it got; the next one asks for the third page only.
+// An agent reads three pages. The first process dies after the second call, before saving the
+// result. The next process fetches only the third page.
 func ExampleRun() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()
@@ -65,8 +65,8 @@ func ExampleRun() {
 	// second: <nil>
 }
 
-// An agent that is replaced when it is ill: probes, "hawser agent health" and the instances
-// that wait for it learn how it does.
+// An agent is replaced when it becomes unhealthy. Its health is visible to probes, to "hawser agent
+// health" and to the waiting instances.
 func ExampleConfig_health() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()
@@ -96,8 +96,8 @@ func ExampleConfig_health() {
 	// Output: 200
 }
 
-// An agent whose model gets slow. The cluster keeps what is usual, so that the next
-// process knows. The runtime reports what is odd, for "hawser agent anomalies".
+// An agent's model slows down. The cluster stores the baseline for the next process, and the
+// runtime reports the anomaly for "hawser agent anomalies".
 func ExampleConfig_anomalies() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()
@@ -134,7 +134,7 @@ func ExampleConfig_anomalies() {
 	// Output: latency_ms is 4000, its median 201
 }
 
-// reported waits until the cluster knows of an anomaly, and returns what it is.
+// reported waits until the cluster knows of an anomaly, and returns its description.
 func reported(ctx context.Context, c *client.Client) string {
 	for ctx.Err() == nil {
 		list, err := c.Agent("crew/reader").Health(ctx)

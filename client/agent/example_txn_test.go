@@ -16,7 +16,7 @@ import (
 
 type wallet struct{ Credits int }
 
-// Two agents change together, or not at all: each looks at its own state and votes.
+// Two agents change atomically. Each checks its own state and votes.
 func ExampleParticipant() {
 	endpoint, stop := hawsertest.StartExample()
 	defer stop()

@@ -13,9 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// begin notes where the agent stood when this process began to run it: an end that comes
-// later is this process's end, too. It is called before the process waits for the agent,
-// and goes on for as long as the store is away.
+// begin records the agent's head version when this process starts to run it. If a later version
+// marks the agent as finished, this process finishes too. begin runs before the process waits for
+// the claim, and retries while the store is unavailable.
 func (r *runner[S]) begin(ctx context.Context) error {
 	for pause := firstPause; r.isLater == nil; pause = min(2*pause, maxPause) {
 		a, err := r.client.Agent(r.cfg.Name).Show(ctx)
@@ -28,13 +28,13 @@ func (r *runner[S]) begin(ctx context.Context) error {
 			if pause == firstPause || pause == maxPause {
 				r.cfg.Logger.Warn("agent: waiting for the cluster", "agent", r.cfg.Name, "error", err)
 			}
-			async.Sleep(ctx, pause) // then Show says so
+			async.Sleep(ctx, pause) // if ctx ends, the next Show returns its error
 		}
 	}
 	return nil
 }
 
-// isFinished reports whether the newest version leaves this process nothing to do.
+// isFinished reports whether the newest version means that this process has no step to run.
 func (r *runner[S]) isFinished(newest hawser.Version) bool {
 	return client.Finished(newest) && (r.cfg.Once || r.isLater(newest))
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// tell returns a step that sends a message and is the agent's last.
+// sendAndFinish returns a step that sends a message and finishes the agent.
 func tell(ran *atomic.Int64) agent.Step[tally] {
 	return func(_ context.Context, turn *agent.Turn[tally]) error {
 		ran.Add(1)
@@ -37,8 +37,8 @@ func inboxOf(t *testing.T, c *client.Client) []hawser.Message {
 	return cp.Messages
 }
 
-// Claim: the last step of an agent is done once, however many processes wait for it; a
-// process that is started later does steps again, unless done is to be done.
+// Claim: an agent's last step runs once, however many processes wait for the agent. A process that
+// starts later runs steps again, unless Once is set.
 func TestRun_LastStepOnce(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -98,8 +98,8 @@ func TestRun_LastStepOnce(t *testing.T) {
 	})
 }
 
-// Claim: a process that waits learns that the agent is finished from its last version,
-// also when the owner dies before it has said anything else.
+// Claim: a waiting process learns from the last version that the agent is finished, even if the
+// owner dies right after that save.
 func TestRun_OwnerDiesAfterItsLastSave(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -116,7 +116,7 @@ func TestRun_OwnerDiesAfterItsLastSave(t *testing.T) {
 			owner, err := cluster.Client().Agent("a").Owner(t.Context())
 			return err == nil && owner.Waiting == 1
 		})
-		// As the last step does, and nothing after it.
+		// Save as the last step would, and do nothing afterwards.
 		if _, err := claim.Save(t.Context(), []byte("{}"), client.Finish()); err != nil {
 			t.Fatal(err)
 		}
@@ -138,9 +138,8 @@ func claimant(t *testing.T, cluster *hawsertest.Cluster, name string) string {
 	return owner.Holders[0].Instance
 }
 
-// Claim: an agent that is done is not run again by whichever member of its pool gets it,
-// as long as the pool has members: also by one that knows those that were there only from
-// others.
+// Claim: while a pool has members, none of them runs a finished agent again. This includes a member
+// that knows of the original members only through others.
 func TestRunPool_DoneStaysDone(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -200,7 +199,7 @@ func TestRunPool_DoneStaysDone(t *testing.T) {
 	})
 }
 
-// Claim: Done ends an agent well, however it is wrapped, unless there is another error beside it.
+// Claim: a wrapped Done finishes an agent successfully, unless it is joined with another error.
 func TestRun_DoneBesideAnError(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

@@ -35,12 +35,13 @@ var (
 	fleetTTL     = flag.Duration("fleet.ttl", time.Second, "time to live of TestRunPool_Processes")
 )
 
-// fleetEndpoints makes this program a member of a pool instead of a test.
+// fleetEndpoints is the environment variable that makes this program run as a pool member instead
+// of running tests.
 const fleetEndpoints = "HAWSER_TEST_FLEET"
 
-// runMember runs agents that do a step a second until its standard input ends. It
-// writes "+ NAME TIME" when it has restored one, and "- NAME TIME" when it has
-// stopped it, before it gives it back.
+// runMember runs agents at one step per second until its standard input closes. It prints "+ NAME
+// TIME" after restoring an agent, and "- NAME TIME" after stopping an agent and before releasing
+// it.
 func runMember(endpoints []string) error {
 	c, err := client.Dial(client.Config{Endpoints: endpoints})
 	if err != nil {
@@ -80,18 +81,18 @@ func runMember(endpoints []string) error {
 	}})
 }
 
-// tenancy is the begin or the end of the time in which a process runs an agent.
+// ownerChange records that a process started or stopped running an agent.
 type tenancy struct {
 	name, by string
 	begins   bool
 	at       time.Time
 }
 
-// fleet is what the processes of a pool have told.
+// fleet collects the output of the pool's processes.
 type fleet struct {
 	mu     sync.Mutex
 	told   []tenancy
-	runs   map[string]map[string]bool // which agents which process runs
+	runs   map[string]map[string]bool // the agents that each process runs
 	killed map[string]time.Time
 }
 
@@ -99,7 +100,7 @@ func (f *fleet) take(by, line string) {
 	var sign, name string
 	var nano int64
 	if _, err := fmt.Sscan(line, &sign, &name, &nano); err != nil {
-		return // the last line of one that was killed
+		return // the last line of a killed process
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -112,8 +113,8 @@ func (f *fleet) take(by, line string) {
 	}
 }
 
-// counts returns how many agents run, and the fewest and the most of one process of
-// those that were not killed.
+// counts returns the total number of running agents, and the minimum and maximum per surviving
+// process.
 func (f *fleet) counts(members int) (run, least, most int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -133,7 +134,7 @@ func (f *fleet) counts(members int) (run, least, most int) {
 	return run, least, most
 }
 
-// twice returns the agents that two processes ran at a time.
+// twice returns the agents that two processes ran simultaneously.
 func (f *fleet) twice() (names []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -157,9 +158,9 @@ func (f *fleet) twice() (names []string) {
 	return names
 }
 
-// Claim: processes of a pool run all agents, equal parts each; when one is killed
-// with SIGKILL its agents run elsewhere soon after their time to live (of 1,000 and more
-// p99 at most 1 s after it), equal parts again within 10 s; no agent is run by two.
+// Claim: the processes of a pool run all agents in equal shares, and no two run the same agent.
+// After one is killed with SIGKILL, its agents resume elsewhere soon after the TTL (with 1,000 or
+// more agents, p99 is within 1 s of it), and the shares are equal again within 10 s.
 func TestRunPool_Processes(t *testing.T) {
 	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, *fleetNodes)
@@ -176,7 +177,7 @@ func TestRunPool_Processes(t *testing.T) {
 	}
 	within(t, 3*time.Minute, "all run, equal parts each", even(members))
 	t.Logf("%d agents run in %d processes after %v, %v of processor time of the nodes", agents, members, time.Since(began).Round(time.Millisecond), processorTime()-busy)
-	time.Sleep(3 * *fleetTTL) // what is said next is of a pool at rest
+	time.Sleep(3 * *fleetTTL) // let the pool settle before measuring
 	rest, busy := time.Now(), processorTime()
 	time.Sleep(3 * time.Second)
 	t.Logf("at rest the nodes use %.2f of a processor, and have %d MiB; the processes %v MiB", (processorTime()-busy).Seconds()/time.Since(rest).Seconds(), resident(os.Getpid()), residents(processes))
@@ -274,14 +275,14 @@ func (f *fleet) launch(t *testing.T, cluster *hawsertest.Cluster, members int) (
 	return processes
 }
 
-// processorTime is what this process has used.
+// cpuTime returns the CPU time that this process has used.
 func processorTime() time.Duration {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano()).Round(time.Millisecond)
 }
 
-// resident is the memory of a process in MiB, 0 where nobody tells.
+// resident returns the resident memory of a process in MiB, or 0 if it is unavailable.
 func resident(pid int) (mib int) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

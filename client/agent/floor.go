@@ -8,16 +8,16 @@ import (
 	"sync"
 )
 
-// stepper is the step's name on a floor.
+// stepHolder is the name under which a step holds the state lock.
 const stepper = "step"
 
-// floor is held by one at a time, by name: the step, or a transaction, which keeps
-// it from its yes to its decision.
+// stateLock is an exclusive lock on the agent's state, with a named holder. The holder is the step
+// or a transaction. A transaction holds the lock from its yes vote until its decision.
 type floor struct {
-	free chan struct{} // holds one element while nobody has it
+	free chan struct{} // contains one element while the lock is free
 
 	mu sync.Mutex
-	by string // who has it, "" for nobody; guarded by mu
+	by string // "" if the lock is free; guarded by mu
 }
 
 func newFloor() *floor {
@@ -26,7 +26,8 @@ func newFloor() *floor {
 	return f
 }
 
-// take waits until it is free, ctx or stop ends. Who has it already has it again.
+// acquire blocks until it gets the lock, ctx ends or stop is closed. It returns at once for a
+// transaction that already holds the lock.
 func (f *floor) take(ctx context.Context, stop <-chan struct{}, name string) error {
 	if name != stepper && f.has(name) {
 		return nil
@@ -44,19 +45,19 @@ func (f *floor) take(ctx context.Context, stop <-chan struct{}, name string) err
 	}
 }
 
-// has reports whether it is held by name.
+// heldBy reports whether name holds the lock.
 func (f *floor) has(name string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.by == name
 }
 
-// give gives it back, if name has it.
+// release releases the lock if name holds it.
 func (f *floor) give(name string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.by == name {
 		f.by = ""
-		f.free <- struct{}{} // there is room: nobody else has had it
+		f.free <- struct{}{} // cannot block: the channel is empty while the lock is held
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Claim: what one gives back is free, whoever else asks at that moment whether he has
-// it. Method: a step takes it again and again while a transaction asks.
+// Claim: a released lock is free, even if another goroutine is checking the holder at that moment.
+// Method: a step acquires the lock repeatedly while a transaction checks it.
 func TestFloor_GiveWhileOthersAsk(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -23,7 +23,7 @@ func TestFloor_GiveWhileOthersAsk(t *testing.T) {
 			case <-over:
 				return
 			default:
-				f.give("transaction 1") // has nothing to give
+				f.give("transaction 1") // does not hold the lock
 			}
 		}
 	})
@@ -37,7 +37,8 @@ func TestFloor_GiveWhileOthersAsk(t *testing.T) {
 	}
 }
 
-// Claim: a transaction that has it has it again, and others wait until it gives it back.
+// Claim: the lock is reentrant for a transaction, and others wait until the transaction releases
+// it.
 func TestFloor_OneAtATime(t *testing.T) {
 	f := newFloor()
 	for range 2 {
@@ -48,7 +49,7 @@ func TestFloor_OneAtATime(t *testing.T) {
 	stop := make(chan struct{})
 	close(stop)
 	f.give(stepper)
-	if err := f.take(t.Context(), stop, stepper); err != ErrStopping { //nolint:errorlint // as it is returned
+	if err := f.take(t.Context(), stop, stepper); err != ErrStopping { //nolint:errorlint // the error is not wrapped
 		t.Fatalf("a step takes what a transaction has: %v", err)
 	}
 	f.give("transaction 1")

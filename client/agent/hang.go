@@ -16,26 +16,30 @@ import (
 )
 
 const (
-	// firstPatience is the limit for a silence where a takeover may do harm or repeat itself.
+	// extendedHangLimit is the hang limit in cases where a takeover could do harm or could repeat
+	// itself.
 	firstPatience = watchdog.Long
-	// maxDoublings bounds that limit at about a week.
+	// maxDoublings caps the extended limit at about a week.
 	maxDoublings = 10
-	// repeatedSteps is how many steps of a later owner may lead up to the step that the owner
-	// before did not finish.
+	// repeatedSteps is the number of steps that a new owner may need to reach the step that the
+	// previous owner did not finish.
 	repeatedSteps = 3
 )
 
-// habit decides how long a step may be silent if the program has set no limit. A long silent
-// step and a hang look alike, so the repetition of a step gets much more time, and more with each
-// owner that saves nothing. Thus every step finishes. The mutex of vitals guards a habit.
+// hangDetector decides how long a step may run without progress if the program sets no limit. A
+// slow step looks like a hang, so a repeated step gets much more time, and the limit doubles with
+// each owner that saves nothing. Every slow step therefore finishes eventually. statusTracker.mu
+// guards all fields.
 type habit struct {
-	// longest is the longest silence of this process that has ended well.
-	// longestCall is the same during effects and saves, and does not raise the limit outside of them.
+	// longest is the longest period without progress after which a step of this process continued
+	// normally. longestCall is the same for periods during effects and saves, and raises the limit
+	// only for those.
 	longest, longestCall time.Duration
-	// patient is the limit until untried more steps are saved, and during effects and saves.
+	// extended is the limit during effects and saves, and until another warmupSteps steps are
+	// saved.
 	patient time.Duration
 	untried int
-	// fruitless counts the ownerships of this process since it has saved a whole step.
+	// failedOwnerships counts the ownerships of this process since it last saved a complete step.
 	fruitless uint64
 }
 
@@ -49,13 +53,14 @@ func (h *habit) limit(inCall bool) time.Duration {
 	return watchdog.Limit(h.longest)
 }
 
-// begin notes a new ownership, and the epoch under which the newest version was saved.
+// begin records a new ownership under epoch. saved is the epoch under which the newest version was
+// saved.
 func (h *habit) begin(epoch, saved uint64) {
 	h.patient, h.untried = firstPatience, 1
 	if epoch > 1 {
 		h.untried = repeatedSteps
 	}
-	doublings := h.fruitless // the epochs miss owners that saved only in the middle of a step
+	doublings := h.fruitless // the epochs do not count owners that saved only in the middle of a step
 	if epoch > saved {
 		doublings = max(doublings, epoch-saved-1)
 	}
@@ -63,10 +68,10 @@ func (h *habit) begin(epoch, saved uint64) {
 	h.fruitless++
 }
 
-// stepSaved notes a save that holds a whole step.
+// stepSaved records a save that contains a complete step.
 func (h *habit) stepSaved() { h.untried, h.fruitless = max(h.untried-1, 0), 0 }
 
-// allowedLocked returns how long the present silence of the step may last.
+// allowedLocked returns how long the step may currently run without progress.
 func (v *vitals) allowedLocked() time.Duration {
 	if v.habit == nil {
 		return v.patience
@@ -74,8 +79,9 @@ func (v *vitals) allowedLocked() time.Duration {
 	return max(v.patience, v.habit.limit(v.inCallLocked()))
 }
 
-// learnLocked notes that a silence has ended well. A silence that the step has announced, or that
-// the loss of the agent has ended, says nothing about the next one.
+// learnLocked records the length of a period without progress that ended normally. It ignores a
+// period that the step announced or that ended with the loss of the claim, because those do not
+// predict the next one.
 func (v *vitals) learnLocked() {
 	if v.habit != nil && v.patience <= v.limit && v.waiting.IsZero() && !v.began.IsZero() && (v.claim == nil || v.claim.Err() == nil) {
 		longest := &v.habit.longest
@@ -86,7 +92,7 @@ func (v *vitals) learnLocked() {
 	}
 }
 
-// adjust changes the habit, if the agent is judged by one.
+// adjust applies change to the hang detector, if the agent has one.
 func (v *vitals) adjust(change func(*habit)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -95,8 +101,9 @@ func (v *vitals) adjust(change func(*habit)) {
 	}
 }
 
-// keepListed keeps the agent in the cluster's lists if its step goes on after the claim was lost.
-// Without that, an agent that hangs through an outage has no owner, and nobody reports on it.
+// keepListed keeps the agent in the cluster's health lists if its step continues after the claim
+// was lost. Otherwise an agent that hangs through an outage would have no owner, and no process
+// would report its health.
 func (r *runner[S]) keepListed(ctx context.Context, lost *client.Claim) (stop func()) {
 	if r.claim != nil || r.cfg.StepLimit < 0 {
 		return func() {}
@@ -115,7 +122,8 @@ func (r *runner[S]) keepListed(ctx context.Context, lost *client.Claim) (stop fu
 	}
 }
 
-// standIn owns the agent while nobody else wants it, only to report what is wrong.
+// reportWhileUnowned claims the agent only to report the hung step, and holds the claim while no
+// other process wants it.
 func (r *runner[S]) standIn(ctx context.Context) {
 	a := r.client.Agent(r.cfg.Name)
 	if h, err := a.Owner(ctx); err != nil || len(h.Holders)+h.Waiting > 0 {

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Claim: by default a silence is a hang when it is far longer than the agent's habit, the first
-// steps of an owner get more time with each owner, and settings keep their meaning.
+// Claim: by default, a step hangs if it shows no progress for far longer than earlier steps. An
+// owner's first steps get more time with each new owner, and explicit settings keep their meaning.
 func TestVitals_TellsAHangFromLongWork(t *testing.T) {
 	step := func(v *vitals, d time.Duration) {
 		v.beginStep()
@@ -85,7 +85,8 @@ func TestVitals_TellsAHangFromLongWork(t *testing.T) {
 	}
 }
 
-// Claim: a save in the middle of a step, which a slow line makes long, gets the patience of a first step.
+// Claim: a mid-step save, which takes long on a slow connection, gets the same extended limit as a
+// first step.
 func TestTurnSave_IsNoHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := Config[int]{Name: "slow"}

@@ -20,66 +20,67 @@ import (
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 )
 
-// Status is how an agent does that is run by this process.
+// Status describes the health of an agent that this process runs.
 type Status struct {
 	Agent string `json:"agent"`
-	// State is "waiting" for the ownership, "restoring" or "active".
+	// State is "waiting" (for ownership), "restoring" or "active".
 	State string    `json:"state"`
 	Since time.Time `json:"since"`
-	// Version is the newest that was restored or saved here.
+	// Version is the newest version that this process restored or saved.
 	Version uint64 `json:"version,omitempty"`
-	// Steps were done by this process. Step is for how long the one under way has been
-	// done, without the time in which it has waited for a message; 0 for none.
+	// Steps is the number of steps that this process completed. Step is the running time of the
+	// current step, excluding waits for messages, or 0 between steps.
 	Steps uint64        `json:"steps"`
 	Step  time.Duration `json:"step,omitempty"`
-	// Problem is what is wrong, "" for nothing: a save that fails, a step that hangs or
-	// takes longer than Config.StepLimit, a check of Config.Health that fails.
+	// Problem describes a failing save, a step that hangs or exceeds Config.StepLimit, or a failing
+	// check of Config.Health. It is empty if there is no problem.
 	Problem string `json:"problem,omitempty"`
-	// Ready: it waits for the ownership or is active, the store takes its saves, no
-	// step hangs, and all checks have passed.
+	// Ready is true if the agent is waiting or active, the store accepts its saves, no step hangs,
+	// and all checks have passed.
 	Ready bool `json:"ready"`
-	// WaitsFor is the outage of others that has ended the last step or holds up its save, "" for
-	// none. The agent goes on when the outage is over, and that is no problem of this process.
+	// WaitsFor describes the external outage that ended the last step or blocks its save, and is
+	// empty if there is none. The agent resumes when the outage ends. An outage does not count as a
+	// problem of this process.
 	WaitsFor string `json:"waits_for,omitempty"`
-	// refused: the problem is that the store takes no saves, which another process would
-	// not do better.
+	// refused is true if the problem is that the store rejects saves. Another process would have
+	// the same problem.
 	refused bool
-	// hangs: a step shows no progress.
+	// hangs is true if a step shows no progress.
 	hangs bool
-	// Checks are those of Config.Health.
+	// Checks holds the results of the checks of Config.Health.
 	Checks []health.CheckReport `json:"checks,omitempty"`
 }
 
-// vitals are kept of each agent that is run.
+// statusTracker tracks the status and progress of one running agent.
 type vitals struct {
 	limit   time.Duration
-	byQuiet bool            // the limit is for a time without progress, not for the whole step
-	monitor *health.Monitor // nil for none
+	byQuiet bool            // limit applies to time without progress, not to the whole step
+	monitor *health.Monitor // may be nil
 
 	mu      sync.Mutex
 	status  Status
-	claim   *client.Claim // the newest one, nil before the first
-	problem string        // that a save has
-	refused bool          // that is the store's, and the save is tried again
-	heldUp  string        // why a save waits for another agent, "" if none does
-	began   time.Time     // of the step, zero for none; moved on by what it has waited
-	waiting time.Time     // since when it waits for others, zero for not
-	awaited string        // for what
-	// gotOn is when the step has shown progress last, moved on as began is; the next sign may
-	// take until patience is over.
+	claim   *client.Claim // the newest claim, or nil before the first
+	problem string        // why a save fails
+	refused bool          // the store causes the problem, and the save is retried
+	heldUp  string        // why a save waits for another agent, or ""
+	began   time.Time     // start of the step, advanced by the time spent waiting; zero between steps
+	waiting time.Time     // when the step began to wait, or zero
+	awaited string        // what the step waits for
+	// lastProgress is when the step last showed progress. The end of a wait counts as progress. The
+	// next progress is due within timeout.
 	gotOn    time.Time
 	patience time.Duration
-	habit    *habit // nil if the program has set how it is judged
+	habit    *habit // nil if the program set its own limit
 	calls    inFlight
 }
 
-// running are the agents that this process runs.
+// running holds the trackers of all agents that this process runs.
 var running struct {
 	mu  sync.Mutex
 	all map[*vitals]struct{}
 }
 
-// admit notes an agent that is run, until discharge is called.
+// register adds a tracker for the agent to running, until unregister is called.
 func admit[S any](cfg *Config[S]) (v *vitals, discharge func()) {
 	v = &vitals{limit: cfg.StepLimit, byQuiet: cfg.Failover, monitor: cfg.Health, status: Status{Agent: cfg.Name, Since: time.Now()}}
 	if cfg.StepLimit == 0 && !cfg.Yield {
@@ -98,7 +99,7 @@ func admit[S any](cfg *Config[S]) (v *vitals, discharge func()) {
 	}
 }
 
-// note notes what an event says.
+// record updates the status from an event.
 func (v *vitals) note(e Event) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -121,7 +122,7 @@ func (v *vitals) note(e Event) {
 	}
 }
 
-// hold notes under which claim the agent is run.
+// setClaim records the claim under which the agent runs.
 func (v *vitals) hold(claim *client.Claim) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -136,7 +137,7 @@ func (v *vitals) hold(claim *client.Claim) {
 	}
 }
 
-// endSave is called when a save is not tried again, whatever came of it.
+// endSave records that a save will not be retried, whether or not it succeeded.
 func (v *vitals) endSave() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -146,8 +147,8 @@ func (v *vitals) endSave() {
 	}
 }
 
-// holdUp notes that a save waits for another agent, until endSave. That is no problem of this
-// process. It reports whether the reason is new.
+// blockSave records that a save waits for another agent, until endSave is called. The wait does not
+// count as a problem of this process. blockSave reports whether the reason changed.
 func (v *vitals) holdUp(err error) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -156,8 +157,8 @@ func (v *vitals) holdUp(err error) bool {
 	return v.heldUp != before
 }
 
-// beginStep and endStep are called around each step, pause and resume around its wait
-// for a message. A step that failed is no progress.
+// beginStep records the start of a step, and endStep records its end. A failed step does not count
+// as progress. pause and resume bracket the waits within a step.
 func (v *vitals) beginStep() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -165,7 +166,8 @@ func (v *vitals) beginStep() {
 	v.gotOn, v.patience = v.began, v.limit
 }
 
-// progress notes that the step gets on, and how long the next sign of that may take.
+// progress records that the step made progress. The next progress is due within next or the step
+// limit, whichever is longer.
 func (v *vitals) progress(next time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -173,7 +175,7 @@ func (v *vitals) progress(next time.Duration) {
 	v.gotOn, v.patience = time.Now(), max(next, v.limit)
 }
 
-// busy says for how long the step works, and how long it may still need if it has said so.
+// busy describes how long the step has run, and how much more time it has announced.
 func (v *vitals) busy() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -187,7 +189,7 @@ func (v *vitals) busy() string {
 	return text
 }
 
-// overdueLocked says that the step takes too long, "" if it does not.
+// overdueLocked returns a description of the problem if the step is overdue, and otherwise "".
 func (v *vitals) overdueLocked() string {
 	if v.limit <= 0 || v.began.IsZero() || v.heldUp != "" {
 		return ""
@@ -219,7 +221,7 @@ func (v *vitals) endStep(succeeded bool) {
 	v.began, v.calls.begun = time.Time{}, nil
 }
 
-// stall notes why the last step is done again, and returns how many were done.
+// stall records why the last step is retried, and returns the number of completed steps.
 func (v *vitals) stall(reason string) (steps uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -227,11 +229,10 @@ func (v *vitals) stall(reason string) (steps uint64) {
 	return v.status.Steps
 }
 
-// triedFor is for how long a step that an outage has ended before may take to find out that
-// it lasts.
+// outageProbeTime is how long a retried step may take to find out that the outage continues.
 const triedFor = time.Minute
 
-// isStalledLocked reports whether no step is to be expected because of an outage.
+// isStalledLocked reports whether an outage prevents steps from completing.
 func (v *vitals) isStalledLocked() bool {
 	return v.heldUp != "" || v.status.WaitsFor != "" && (v.began.IsZero() || time.Since(v.began) < triedFor)
 }
@@ -243,7 +244,7 @@ func (v *vitals) pause(awaited string) {
 	v.waiting, v.awaited = time.Now(), awaited
 }
 
-// waitsForLocked says what the step waits for, "" for nothing.
+// waitsForLocked describes what the step waits for, or returns "".
 func (v *vitals) waitsForLocked() string {
 	if !v.waiting.IsZero() && v.heldUp == "" {
 		return v.awaited
@@ -255,24 +256,24 @@ func (v *vitals) resume() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.began, v.waiting = v.began.Add(time.Since(v.waiting)), time.Time{}
-	v.gotOn = time.Now() // it has a message
+	v.gotOn = time.Now() // the end of a wait counts as progress
 }
 
-// now returns the status of an agent.
+// snapshot returns the agent's current status, including the health checks.
 func (v *vitals) now() Status {
 	s := v.own()
 	s.checked(v.monitor)
 	return s
 }
 
-// own is the status without the checks.
+// baseStatus returns the agent's current status without the health checks.
 func (v *vitals) own() Status {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s := v.status
 	s.WaitsFor = cmp.Or(v.heldUp, s.WaitsFor)
 	if s.State != "" && v.claim != nil && v.claim.Err() != nil {
-		s.State = "waiting" // or about to: a step may take long to notice that the agent is lost
+		s.State = "waiting" // or soon will be: a step may be slow to notice the loss of the claim
 	}
 	if !v.began.IsZero() {
 		until := time.Now()
@@ -291,7 +292,7 @@ func (v *vitals) own() Status {
 	return s
 }
 
-// Running returns how the agents do that this process runs, by name.
+// Running returns the status of each agent that this process runs, sorted by name.
 func Running() []Status {
 	running.mu.Lock()
 	defer running.mu.Unlock()
@@ -303,12 +304,13 @@ func Running() []Status {
 	return list
 }
 
-// HealthHandler serves probes about the agents that this process runs: /health answers
-// 503 while one of them has a problem that is not the store's, /ready while one is not
-// ready, or none is run. Both answer with a JSON list of [Status].
+// HealthHandler returns a handler for probes of the agents that this process runs. /health responds
+// with 503 while any agent has a problem that the store did not cause. /ready responds with 503
+// while any agent is not ready, or while the process runs no agent. Both return a JSON list of
+// [Status].
 //
-// /ready?active=only also answers 503 while this process owns none of its agents: as the
-// readiness probe of a pod it has a Kubernetes Service send traffic to the active instance.
+// /ready?active=only also responds with 503 while this process owns none of its agents. Use it as a
+// pod's readiness probe to make a Kubernetes Service route traffic to the active instance.
 func HealthHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) {
@@ -341,5 +343,5 @@ func answer(w http.ResponseWriter, list []Status, well bool) {
 	if !well {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	_, _ = w.Write(data) // who asked may have gone
+	_, _ = w.Write(data) // the client may have disconnected
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// probe asks the handler, for the status of one agent.
+// probe requests path from the handler, and returns the status code and the status of one agent.
 func probe(t *testing.T, path, name string) (code int, s agent.Status) {
 	t.Helper()
 	w := httptest.NewRecorder()
@@ -32,8 +32,9 @@ func probe(t *testing.T, path, name string) (code int, s agent.Status) {
 	return w.Code, s
 }
 
-// Claim: a step that takes too long is a problem, one that waits for a message is
-// none; an agent that has ended is not told of. Not parallel: others are told of, too.
+// Claim: an overdue step is a problem, a step that waits for a message is not, and an agent that
+// has ended is not listed. The test is not parallel, because the handler lists the agents of other
+// tests too.
 func TestHealthHandler(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -79,9 +80,9 @@ func TestHealthHandler(t *testing.T) {
 	})
 }
 
-// Claim: by choice an instance is ready only while it owns its agent: not while it waits,
-// and not when the agent was taken from it, though its step goes on regardless. Not
-// parallel: others are told of, too.
+// Claim: with active=only, an instance is ready only while it owns its agent. It is not ready while
+// it waits, or after it loses the agent while its step continues. The test is not parallel, because
+// the handler lists the agents of other tests too.
 func TestHealthHandler_ActiveOnly(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const activeOnly = "/ready?active=only"

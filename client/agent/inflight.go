@@ -5,7 +5,7 @@ package agent
 
 import "time"
 
-// inFlight counts the calls that have the long hang limit. The mutex of vitals guards it.
+// inFlight counts the calls that get the extended hang limit. statusTracker.mu guards it.
 type inFlight struct {
 	effects, saves int
 	// begun holds the effects that the current step began with BeginEffect.
@@ -45,7 +45,8 @@ func (v *vitals) Begun(name string) {
 // Finished implements watchdog.Tracker.
 func (v *vitals) Finished(name string) { v.track(func(c *inFlight) { delete(c.begun, name) }) }
 
-// saving records a save in the middle of a step, until done is called. A failed save is no progress.
+// saving records a save in the middle of a step, until done is called. A failed save does not count
+// as progress.
 func (v *vitals) saving() (done func()) {
 	v.track(func(c *inFlight) { c.saves++ })
 	return func() {

@@ -23,7 +23,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// sealed is a codec that asks a service for a key, which is away the first time.
+// sealed is a codec that fetches a key from a service, which is unavailable the first time.
 type sealed struct {
 	agent.Codec
 
@@ -37,7 +37,7 @@ func (s sealed) Encode(state any) ([]byte, error) {
 	return s.Codec.Encode(state)
 }
 
-// Claim: the last step is done again when its state could not be encoded because of an outage.
+// Claim: the last step is repeated if an outage prevented its state from being encoded.
 func TestRun_LastStateNotEncoded(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -51,8 +51,8 @@ func TestRun_LastStateNotEncoded(t *testing.T) {
 	})
 }
 
-// Claim: a transaction does not go on with what a step has left behind that an outage has ended,
-// also when the state could not be restored.
+// Claim: a transaction never sees the changes of a step that an outage ended, even if the state
+// could not be restored.
 func TestRun_OutageLeavesNothingToTransactions(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -89,7 +89,7 @@ func TestRun_OutageLeavesNothingToTransactions(t *testing.T) {
 				denied.Store(1)
 				return call.Transient(errors.New("the model is away"))
 			}
-			_, err := turn.Message(ctx) // transactions go on meanwhile
+			_, err := turn.Message(ctx) // transactions can run during this wait
 			return err
 		})
 		<-works

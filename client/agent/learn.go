@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	// sendEvery is how often the cluster gets the sets of metrics that the detector has seen.
+	// sendInterval is how often the detector's new metric sets are sent to the cluster.
 	sendEvery = 250 * time.Millisecond
-	// mostUnsent is how many of those wait for the cluster, which keeps no more.
+	// maxUnsent limits the metric sets that wait to be sent. The cluster keeps no more than this
+	// either.
 	mostUnsent = 500
 )
 
-// learn gives Config.Anomalies the metrics that earlier owners have seen, and has the cluster keep
-// the new ones until stop is called. The agent runs on if the cluster cannot do that.
+// learn loads the metrics of earlier owners into Config.Anomalies, and sends new metrics to the
+// cluster until stop is called. The agent keeps running if either fails.
 func (r *runner[S]) learn(ctx context.Context) (stop func()) {
 	if r.cfg.Anomalies == nil {
 		return func() {}
@@ -55,11 +56,11 @@ func (r *runner[S]) learn(ctx context.Context) (stop func()) {
 	}
 }
 
-// sendMetrics sends sets and the detector's new sets, and returns those to send again.
+// sendMetrics sends sets and the detector's new sets, and returns the sets to retry.
 func (r *runner[S]) sendMetrics(ctx context.Context, sets []map[string]float64) []map[string]float64 {
 	agent := r.client.Agent(r.cfg.Name)
 	for _, set := range r.cfg.Anomalies.Unsent(mostUnsent) {
-		if wire.CheckMetricSet(agent.ID(), set) == nil { // the detector takes longer names
+		if wire.CheckMetricSet(agent.ID(), set) == nil { // the detector accepts longer names than the cluster
 			sets = append(sets, set)
 		}
 	}

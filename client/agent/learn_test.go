@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: the detector of a new process goes on from what earlier processes have seen, also if none
-// of them has seen enough to judge. Method: each run has a new detector and 40 sets.
+// Claim: a new process's detector starts from the metrics of earlier processes, even if none of
+// them saw enough to score. Method: each run has a new detector and 40 sets.
 func TestRun_DetectorOutlivesItsProcess(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -39,7 +39,7 @@ func TestRun_DetectorOutlivesItsProcess(t *testing.T) {
 				if sent += count; count > 1 { // the end of a run waits only briefly for a starved cluster
 					eventually(t, "the cluster has the sets", func() bool {
 						sets, _ := cluster.Client().Agent("reader").UsualMetrics(ctx)
-						return len(sets) >= min(sent, 80) // later sets are judged, and odd ones are not listed
+						return len(sets) >= min(sent, 80) // later sets are scored, and anomalous ones are not listed
 					})
 				}
 				return agent.Done

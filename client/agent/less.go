@@ -10,9 +10,10 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// doLess lowers the limit of a process that its supervisor has told to do less, because it ran
-// out of memory: to half of its part, each time that it was told. The other members run the
-// rest. Without a Max the limit yields when they do not.
+// shedLoad lowers the agent limit of a process that its supervisor asked to shed load after it ran
+// out of memory. Each request halves the process's share, and the other members run the remaining
+// agents. If Max was not set, the new limit is soft: the process exceeds it when the other members
+// have no capacity.
 func (f *fleet[S]) doLess(ctx context.Context, lease *client.Lease) error {
 	if f.level == 0 {
 		return nil
@@ -33,8 +34,8 @@ func (f *fleet[S]) doLess(ctx context.Context, lease *client.Lease) error {
 	return nil
 }
 
-// limitName is how a limit stands in the name of a member's lock: with a 0 before one that
-// yields, which is the same number for members of released builds.
+// limitName formats a limit for the name of a member's lock. A soft limit gets a leading 0, which
+// members of older releases parse as the same number.
 func limitName(limit int, yields bool) string {
 	if yields {
 		return "0" + strconv.Itoa(limit)

@@ -15,32 +15,33 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// maxRest is the longest pause before a step is done again, unless a service requests more.
+// maxBackoff is the longest pause before a step is retried, unless a service requests a longer one.
 const maxRest = 3 * time.Second
 
-// IsTransient reports whether a step that failed with err may succeed later: errors of the
-// network, timeouts, answers of gRPC and of the store that say that somebody is away or
-// overloaded, HTTP statuses such as 429 and 503 in the fields or the text of an error, and every
-// error of [client/call] that is not permanent. So are the errors of
-// a message or a transaction for an agent that has not started, and of a transaction that was
-// aborted because a participant was away or busy.
+// IsTransient reports whether a step that failed with err may succeed later. It returns true for:
+//   - network errors and timeouts
+//   - errors from gRPC or the store that indicate an unavailable or overloaded server
+//   - HTTP statuses such as 429 and 503 in the fields or the text of an error
+//   - every error of [client/call] that is not permanent
+//   - errors of a message or transaction for an agent that has not started
+//   - errors of a transaction that was aborted because a participant was unavailable or busy
 //
 // [client/call]: https://pkg.go.dev/github.com/hawserdb/hawser/client/call
 func IsTransient(err error) bool { return transient.Outage(err) || transient.Partner(err) }
 
-// isOutage reports whether the agent is kept, and its step done again, after err.
+// isOutage reports whether this process keeps the agent and retries the step after err.
 func (r *runner[S]) isOutage(err error) bool {
 	return err != nil && !transient.Lost(err) && (r.awaitedEffect(err) != nil || r.cfg.IsTransient(err))
 }
 
-// persist uses the ownership, and goes on from the last save whenever an outage of others
-// has ended a step, as after a crash.
+// runWithRetries runs the agent under claim. Whenever an external outage ends a step, it resumes
+// from the last save, as it would after a crash.
 func (r *runner[S]) persist(ctx, owned context.Context, claim *client.Claim) error {
 	for {
 		err := r.use(ctx, owned, claim)
 		reclaim := r.reclaim
 		r.reclaim = false
-		_, isSaved := errors.AsType[*StepError](err) // all but the step that has failed
+		_, isSaved := errors.AsType[*StepError](err) // everything except the failed step is saved
 		switch {
 		case !r.isOutage(err):
 			return err
@@ -56,8 +57,9 @@ func (r *runner[S]) persist(ctx, owned context.Context, claim *client.Claim) err
 	}
 }
 
-// rest waits after a failure, longer each time that no step was done since the last one. It waits
-// at least as long as the service has requested, or until an unknown effect is resolved.
+// backoff waits after a failure. The pause doubles if no step has completed since the previous
+// failure. backoff waits at least as long as the service requested, or until an unknown effect is
+// resolved.
 func (r *runner[S]) rest(ctx, owned context.Context, claim *client.Claim, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -80,11 +82,11 @@ func (r *runner[S]) rest(ctx, owned context.Context, claim *client.Claim, err er
 	}
 }
 
-// trialTime is the pause while a breaker lets one call through to see how it goes.
+// halfOpenPause caps the pause while a circuit breaker's trial call is in flight.
 const trialTime = 500 * time.Millisecond
 
-// restAfter returns the pause after an error. After a call that an open breaker refused it is
-// over when the breaker lets one through, for the two would add up.
+// backoffAfter returns the pause after err. If an open circuit breaker rejected the call, the pause
+// ends when the breaker allows the next call, so that the two delays do not add up.
 func restAfter(err error, pause time.Duration) time.Duration {
 	until, isOpen := transient.OpenUntil(err)
 	switch {
@@ -96,17 +98,16 @@ func restAfter(err error, pause time.Duration) time.Duration {
 	return min(pause, max(time.Until(until), firstPause))
 }
 
-// recover follows a step that an outage has ended: what the steps before it came to is
-// saved. What the step has done to the state nobody sees: transactions go on from the saved
-// state, and so does the next step.
+// recover saves the results of earlier steps after an outage has ended a step. The failed step's
+// changes are discarded: transactions and the next step start from the saved state.
 func (t *tenure[S]) recover(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, releaseTime)
 	defer cancel()
 	return t.saveFinished(ctx)
 }
 
-// stall waits until the step is to be done again. If the steps before it are saved,
-// transactions change it meanwhile, and stall ends between two of them.
+// stall waits until the step should be retried. If the earlier steps are saved, transactions may
+// change the state during the wait, and stall returns only when none of them holds the state lock.
 func (t *tenure[S]) stall(ctx, owned context.Context, err error) error {
 	t.rest(ctx, owned, t.claim, err)
 	if t.turns.has(stepper) {

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// Claim: after a call that an open breaker refused, the step is done again when the breaker
-// lets a call through, at most one pause later.
+// Claim: after an open breaker rejects a call, the step is retried when the breaker allows a call,
+// and after one pause at the latest.
 func TestRestAfter_OpenBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		refused := func(until time.Time) error {

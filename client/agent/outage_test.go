@@ -22,7 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// service is one that can be away: connections to it are refused then.
+// service is a server that can be made unavailable. It then refuses connections.
 type service struct {
 	url  string
 	away atomic.Bool
@@ -54,7 +54,7 @@ func (s *service) ask(ctx context.Context, c *http.Client) error {
 	return resp.Body.Close()
 }
 
-// active returns the status of an agent where it is active.
+// active returns the status of an agent's active instance.
 func active(name string) agent.Status {
 	for _, s := range agent.Running() {
 		if s.Agent == name && s.State == "active" {
@@ -64,9 +64,9 @@ func active(name string) agent.Status {
 	return agent.Status{}
 }
 
-// Claim: while a service is away its agent stays with its owner, says what it waits for and
-// counts as healthy; then it goes on with the step that failed, which gets its message again,
-// and nothing of the attempts before is left. That holds with plain calls and with a breaker.
+// Claim: while a service is down, the agent stays with its owner, reports what it waits for and
+// counts as healthy. It then retries the failed step with the same message, and the earlier
+// attempts leave no trace. This holds with and without a circuit breaker.
 func TestRun_ServiceAway(t *testing.T) {
 	for _, name := range []string{"plain", "breaker"} {
 		t.Run(name, func(t *testing.T) {
@@ -130,8 +130,8 @@ func TestRun_ServiceAway(t *testing.T) {
 	}
 }
 
-// Claim: what the steps before an outage came to is saved, and transactions are taken part in
-// while it lasts.
+// Claim: the steps before an outage are saved, and the agent takes part in transactions during the
+// outage.
 func TestRun_StalledTakesPart(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -163,7 +163,7 @@ func TestRun_StalledTakesPart(t *testing.T) {
 	})
 }
 
-// Claim: with IsTransient that says no, an outage ends Run as any error does.
+// Claim: if IsTransient returns false, an outage ends Run like any other error.
 func TestRun_OutageEndsRun(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cfg, _ := config("a", func(cfg *agent.Config[tally]) { cfg.IsTransient = func(error) bool { return false } })

@@ -14,21 +14,21 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// Participant is the agent's part in transactions, between its steps and while a step waits
-// ([Turn.Wait], [Turn.Message]): from its yes to the decision no step goes on, and steps see what
-// a committed one has made of the state. A transaction whose time runs out while it waits for a
-// step is aborted, with that as the reason. Its functions may be called again for one
-// transaction, as those of [client.Participant].
+// Participant defines how the agent takes part in transactions. Transactions run between steps, and
+// while a step waits in [Turn.Wait] or [Turn.Message]. No step runs between a yes vote and the
+// decision, and steps see the changes of a committed transaction. A transaction that times out
+// while it waits for a step is aborted with that reason. As with [client.Participant], each
+// function may be called more than once for the same transaction.
 //
-// A step that waits may have changed the state without saving it. Prepare is then called twice,
-// and both calls must agree to the transaction: with the saved state, which gives the next
-// version, and with the state of the step, which gives what the step goes on with.
+// A waiting step may have unsaved changes. Prepare is then called twice, and both calls must accept
+// the transaction. The first call gets the saved state and produces the next version. The second
+// gets the step's state and produces the state with which the step resumes.
 type Participant[S any] struct {
-	// Prepare returns what the state becomes if the transaction commits; nil leaves it
-	// as it is. The state that it gets is a copy, to be changed at will. [client.VoteNo]
-	// votes no; after any other error it is called again until the deadline.
+	// Prepare returns the state that the agent will have if the transaction commits, or nil for no
+	// change. It receives a copy of the state, which it may modify. Return [client.VoteNo] to vote
+	// no. After any other error, Prepare is retried until the deadline.
 	Prepare func(ctx context.Context, state *S, req client.TxnRequest) (next *S, err error)
-	// Commit and Rollback are told of the decision; nil is nothing to do.
+	// Commit and Rollback are called with the decision. Either may be nil.
 	Commit   func(ctx context.Context, id hawser.TxnID, version uint64) error
 	Rollback func(ctx context.Context, id hawser.TxnID) error
 }
@@ -41,21 +41,21 @@ func (t *tenure[S]) participate(ctx context.Context) error {
 	})
 }
 
-// snapshot is the state of a version, encoded in the schema of this process.
+// snapshot is the state of a version, encoded with this process's schema.
 type snapshot struct {
 	version uint64
-	state   []byte // nil if it is not known
+	state   []byte // nil if unknown
 }
 
-// staged is what a transaction makes of the agent if it commits. A nil field stays as it is.
+// staged holds the changes to apply if a transaction commits. A nil field means no change.
 type staged[S any] struct {
-	saved []byte // the next version
-	state *S     // what steps go on with
+	saved []byte // the content of the next version
+	state *S     // the state with which steps resume
 }
 
-// prepare waits until the step is over, or waits itself, and has the state changed. The vote
-// holds nothing of a step that is not over: its messages, which a vote cannot carry, would be
-// lost or sent twice if the step were done again.
+// prepare waits until the step ends or starts to wait, then calls Participant.Prepare and stages
+// the result. The vote excludes the changes of an unfinished step. A vote cannot carry the step's
+// messages, so they would be lost or sent twice if the step were repeated.
 func (t *tenure[S]) prepare(ctx context.Context, req client.TxnRequest) (next []byte, err error) {
 	holder := holderOf(req.ID)
 	if err := t.takeInTime(ctx, holder); err != nil {
@@ -91,7 +91,7 @@ func (t *tenure[S]) prepare(ctx context.Context, req client.TxnRequest) (next []
 	return next, nil
 }
 
-// bases returns the state of the newest version, and that of the step that waits if it differs.
+// bases returns the state of the newest version and, if it differs, the state of the waiting step.
 func (t *tenure[S]) bases(ctx context.Context) (saved, unsaved []byte, err error) {
 	if saved, err = t.savedState(ctx); err != nil || !t.isAside {
 		return saved, nil, err
@@ -99,10 +99,10 @@ func (t *tenure[S]) bases(ctx context.Context) (saved, unsaved []byte, err error
 	if unsaved, err = t.encode(t.state); err != nil || bytes.Equal(saved, unsaved) {
 		return saved, nil, err
 	}
-	return saved, unsaved, t.saveFirst(ctx) // a step that has begun its work leaves an agent behind
+	return saved, unsaved, t.saveFirst(ctx) // once a step has changed the state, the agent must outlive its process
 }
 
-// savedState returns the state with which the agent would go on after a crash.
+// savedState returns the state from which the agent would resume after a crash.
 func (t *tenure[S]) savedState(ctx context.Context) ([]byte, error) {
 	t.mu.Lock()
 	kept := t.kept
@@ -125,7 +125,7 @@ func (t *tenure[S]) savedState(ctx context.Context) ([]byte, error) {
 	return t.encode(state)
 }
 
-// keep notes the state of a version, so that the next transaction need not restore it.
+// keep caches the state of a version, so that the next transaction need not restore it.
 func (t *tenure[S]) keep(version uint64, state []byte) {
 	if t.cfg.Participant.Prepare == nil {
 		return
@@ -135,7 +135,7 @@ func (t *tenure[S]) keep(version uint64, state []byte) {
 	t.kept = snapshot{version, state}
 }
 
-// change returns what a transaction makes of a state, nil if it stays as it is.
+// change returns the result of applying a transaction to a state, or nil for no change.
 func (t *tenure[S]) change(ctx context.Context, data []byte, req client.TxnRequest) (*S, error) {
 	state := new(S)
 	if err := t.cfg.Codec.Decode(bytes.Clone(data), state); err != nil { // a codec may keep the bytes
@@ -144,8 +144,9 @@ func (t *tenure[S]) change(ctx context.Context, data []byte, req client.TxnReque
 	return t.cfg.Participant.Prepare(ctx, state, req)
 }
 
-// changeUnsaved is change after Prepare has agreed for the saved state. A no undoes what that
-// call has prepared elsewhere: an agent that votes no is not told of the decision.
+// changeUnsaved calls change for the step's state, after Prepare has accepted the saved state. On a
+// no vote it calls Rollback to undo the external work of the first call, because an agent that
+// votes no is not notified of the decision.
 func (t *tenure[S]) changeUnsaved(ctx context.Context, data []byte, req client.TxnRequest) (*S, error) {
 	state, err := t.change(ctx, data, req)
 	if rollback := t.cfg.Participant.Rollback; rollback != nil && errors.Is(err, client.VoteNo("")) {
@@ -156,11 +157,12 @@ func (t *tenure[S]) changeUnsaved(ctx context.Context, data []byte, req client.T
 	return state, err
 }
 
-// lastMoment is the part of a transaction's time that is left when an agent that works says so.
+// voteReserveDivisor determines the fraction of a transaction's remaining time that a busy agent
+// reserves for voting no.
 const lastMoment = 20
 
-// takeInTime waits for the step as long as the transaction can. Then the agent votes no, and
-// whoever began the transaction learns what it has waited for.
+// acquireInTime waits for the state lock until shortly before the transaction's deadline. If a step
+// still holds the lock, it votes no, so that the initiator learns what the transaction waited for.
 func (t *tenure[S]) takeInTime(ctx context.Context, holder string) error {
 	patience := ctx
 	if deadline, ok := ctx.Deadline(); ok {
@@ -175,8 +177,8 @@ func (t *tenure[S]) takeInTime(ctx context.Context, holder string) error {
 	return err
 }
 
-// checkHead ends the tenure if the agent has a version that this process does not know, such as
-// one for which an owner before has voted: what was done here is based on another state.
+// checkHead ends the ownership if the agent has a version that this process has not seen, such as
+// one that a previous owner voted for. The state in this process is then outdated.
 func (t *tenure[S]) checkHead(id hawser.TxnID, version uint64) error {
 	if version <= t.claim.Agent().Head() {
 		return nil
@@ -186,13 +188,13 @@ func (t *tenure[S]) checkHead(id hawser.TxnID, version uint64) error {
 	return err
 }
 
-// commit has the state be what the transaction has made of it.
+// commit applies a committed transaction to the agent's state.
 func (t *tenure[S]) commit(ctx context.Context, id hawser.TxnID, version uint64) error {
 	if err := t.checkHead(id, version); err != nil {
 		return err
 	}
 	holder := holderOf(id)
-	if !t.turns.has(holder) { // an owner before has voted, and its state was restored
+	if !t.turns.has(holder) { // a previous owner voted, and the resulting state was restored
 		if err := t.turns.take(ctx, nil, holder); err != nil {
 			return err
 		}

@@ -28,8 +28,8 @@ func onlyVotes(ctx context.Context, turn *agent.Turn[tally]) error {
 
 func noGrace(c *agent.Config[tally]) { c.Grace = time.Millisecond }
 
-// awaitStalled waits until the log, the probe and the cluster say that an agent waits for a
-// partner, and that it is healthy.
+// awaitStalled waits until the log, the probe and the cluster all report that an agent is healthy
+// and waits for a partner.
 func awaitStalled(t *testing.T, c *client.Client, name, partner string, events *seen) {
 	t.Helper()
 	eventually(t, "it says for whom it waits", func() bool {
@@ -46,10 +46,10 @@ func awaitStalled(t *testing.T, c *client.Client, name, partner string, events *
 	})
 }
 
-// Claim: an agent whose partner has not started waits for it, says so, and then reaches it once.
-// A step that only sends is not done again for that.
+// Claim: an agent whose partner has not started waits for the partner, reports the wait, and then
+// reaches it once. A step that only sends is not repeated.
 func TestRun_PartnerNotStarted(t *testing.T) {
-	var c *client.Client // of the subtest that runs
+	var c *client.Client // set by the running subtest
 	for how, reach := range map[string]func(ctx context.Context, turn *agent.Turn[tally], partner string) error{
 		"send": func(_ context.Context, turn *agent.Turn[tally], partner string) error {
 			turn.Send(partner, []byte("hello"))
@@ -101,8 +101,8 @@ func TestRun_PartnerNotStarted(t *testing.T) {
 	}
 }
 
-// Claim: a transaction whose partner is down or busy is tried until the partner votes, also
-// under an id of the program's.
+// Claim: a transaction whose partner is down or busy is retried until the partner votes, even if
+// the program chose the transaction ID.
 func TestRun_PartnerDoesNotVote(t *testing.T) {
 	for _, how := range []string{"down", "busy"} {
 		t.Run(how, func(t *testing.T) {
@@ -142,8 +142,8 @@ func TestRun_PartnerDoesNotVote(t *testing.T) {
 	}
 }
 
-// Claim: Run ends for a partner that votes no, and for an absent one if the program wants that
-// or stops it. Then nothing of the step is saved.
+// Claim: Run ends if a partner votes no. It ends for an absent partner if the program is configured
+// that way or is stopped. None of the step's changes are saved.
 func TestRun_PartnerEndsRun(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

@@ -22,57 +22,57 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// Pool describes this process's part of a fleet: of processes that run the agents
-// of one prefix together.
+// Pool configures this process as a member of a pool: a group of processes that together run all
+// agents under one prefix.
 type Pool[S any] struct {
-	// Prefix is that of the agents' names: all that exist below it are run. Required.
+	// Prefix selects the agents. The pool runs every existing agent under it. Required.
 	Prefix string
-	// Max is how many agents this process runs at most; 0 is as many as its part is.
-	// It never runs more than 9,500. A process that its supervisor has told to do less
-	// (HAWSER_SHED, see package recovery) runs half as many each time.
+	// Max limits the number of agents that this process runs. If zero, the process runs its full
+	// share. It never runs more than 9,500. Each time its supervisor asks it to shed load
+	// (HAWSER_SHED, see package recovery), it runs half as many.
 	Max int
-	// New describes an agent by its name, and what it does. Its Name, TTL and Priority
-	// are the pool's. Required.
+	// New returns the configuration and the step of the named agent. The pool determines the Name,
+	// TTL and Priority. Required.
 	New func(name string) (Config[S], Step[S])
-	// TTL is how soon the others notice that this process is gone and run its
-	// agents, 0 is hawser.DefaultTTL.
+	// TTL is how soon the other members notice that this process is gone and take over its agents.
+	// If zero, hawser.DefaultTTL is used.
 	TTL time.Duration
-	// OnError is told of an agent whose Run has failed; it is run again 1 s later, and
-	// later each time, up to a minute. It must not block.
+	// OnError is called when an agent's run fails. The agent is restarted after 1 s, with a backoff
+	// of up to a minute. OnError must not block.
 	OnError func(name string, err error)
-	// Logger takes the same; nil is slog.Default().
+	// Logger logs the same failures. If nil, slog.Default() is used.
 	Logger *slog.Logger
 }
 
 const (
-	// lookEvery is how often a member looks whether it has its part. A change of the
-	// members is told at once; while it has too few agents it looks again after
-	// lookSoon, and longer each time.
+	// rebalanceInterval is how often a member checks that it runs its share. A membership change
+	// triggers a check at once. While a member has too few agents, it checks again after
+	// minRebalanceInterval, with backoff.
 	lookEvery, lookSoon = 2 * time.Second, 50 * time.Millisecond
-	// tidyEvery is how often it looks whether what it holds is still to be run.
+	// cleanupInterval is how often a member checks for agents that it no longer needs to hold.
 	tidyEvery = 30 * time.Second
-	// firstRetry is the pause after the first failure of an agent, maxRetry the
-	// longest.
+	// firstRetry is the pause after an agent's first failure, and maxRetry is the longest pause.
 	firstRetry, maxRetry = time.Second, time.Minute
-	// maxStarting is how many agents are restored at a time.
+	// maxStarting limits the number of agents that are restored concurrently.
 	maxStarting = 64
 )
 
-// RunPool runs this process's part of the agents until ctx ends; then it saves and
-// gives back each, and returns nil. The members of a pool know of each other by
-// locks. All have equal parts: one that has too few agents claims whichever are free,
-// one that has too many gives some up, each after the step that it does. So a member
-// that comes gets its part, and when one dies its agents run elsewhere a time to live
-// later. All that a process runs it holds under one lease: when that is lost, which
-// takes that none of its renewals was confirmed for a time to live, it has to
-// restore all of them. That one agent is not run by two is ensured by its claim, as
-// with [Run].
+// RunPool runs this process's share of the pool's agents until ctx ends. It then saves and releases
+// each agent, and returns nil.
 //
-// An agent that is done stays with its member until somebody waits for it or it is
-// deleted, which is noticed within half a minute. No member runs it again, for as long as
-// the pool has any: one that begins when there is none does, unless Config.Once is set.
+// The members of a pool discover each other through locks, and all have equal shares. A member with
+// too few agents claims free ones. A member with too many releases some, each after its current
+// step. A new member therefore gets its share, and the agents of a dead member resume elsewhere
+// after one TTL. As with [Run], each agent's claim ensures that no two processes run it at once.
 //
-// Instances of the client (client.Config.Instance) must have different names.
+// A process holds all of its agents under one lease. If no renewal is confirmed for one TTL, the
+// lease is lost and the process must restore all of its agents.
+//
+// A finished agent stays with its member until another process waits for it or it is deleted, which
+// the member notices within half a minute. No member runs it again while the pool has members. A
+// member that starts in an empty pool does run it again, unless Config.Once is set.
+//
+// Each member needs a distinct instance name (client.Config.Instance).
 func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 	if p.New == nil || p.Prefix == "" || p.Max < 0 {
 		return &hawser.Error{Code: hawser.CodeInvalid, Op: "run pool", Key: p.Prefix, Msg: "it needs a prefix, New, and a Max that is not negative"}
@@ -99,28 +99,28 @@ func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 	return nil
 }
 
-// hopeless is for errors that no repeat can heal.
+// isPermanent reports whether a retry cannot resolve err.
 func hopeless(err error) bool {
 	return !transient.Lost(err) && !transient.Is(err)
 }
 
-// fleet is a pool while it runs.
+// poolRunner holds the state of one call to RunPool.
 type fleet[S any] struct {
 	Pool[S]
 
 	client *client.Client
-	// starting bounds the agents that begin at a time.
+	// starting is a semaphore that limits how many agents start concurrently.
 	starting chan struct{}
-	// began is the earliest time at which this process knows the pool to have had
-	// members: unix nanoseconds of the cluster's clock, 0 for not known.
+	// began is the earliest known time at which the pool had members, in Unix nanoseconds of the
+	// cluster's clock, or 0 if unknown.
 	began atomic.Int64
-	// level is how often this process was told to do less, 0 when it does; yields is that its
-	// Max is a wish.
+	// level is the number of requests to shed load, and is reset to 0 once they are applied. soft
+	// is true if Max is a soft limit.
 	level  int
 	yields bool
 }
 
-// serve runs agents under one lease, until that is lost or ctx ends.
+// serve runs agents under one lease until the lease is lost or ctx ends.
 func (f *fleet[S]) serve(ctx context.Context) error {
 	lease, err := f.client.OpenLease(ctx, f.TTL)
 	if err != nil {
@@ -144,10 +144,10 @@ func (f *fleet[S]) serve(ctx context.Context) error {
 func (f *fleet[S]) release(ctx context.Context, lease *client.Lease) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
 	defer cancel()
-	_ = lease.Release(ctx) // else it ends with its time to live
+	_ = lease.Release(ctx) // otherwise the lease expires after its TTL
 }
 
-// roll is where the members of a pool have their locks.
+// lockPrefix returns the prefix of the members' locks.
 func (f *fleet[S]) roll() string { return "pool/" + f.Prefix }
 
 // isLater reports whether a version was saved after the pool began.
@@ -156,7 +156,8 @@ func (f *fleet[S]) isLater(v hawser.Version) bool {
 	return began != 0 && v.CreatedAt.UnixNano() >= began
 }
 
-// noteBegin notes when a member says that the pool began, or when it came itself.
+// recordStart lowers f.began to the start time that a member advertises, or to the time at which
+// that member joined if it advertises none.
 func (f *fleet[S]) noteBegin(said string, came time.Time) {
 	at, err := strconv.ParseInt(said, 10, 64)
 	if err != nil || at <= 0 {
@@ -169,8 +170,8 @@ func (f *fleet[S]) noteBegin(said string, came time.Time) {
 	}
 }
 
-// seatName is the name of this process's lock: how many agents it takes, who it is, and
-// since when the pool has had members if there are others.
+// lockName returns the name of this process's membership lock. The name encodes the agent limit,
+// the instance and, if there are other members, the time since which the pool has had members.
 func (f *fleet[S]) seatName() string {
 	name := f.roll() + "/" + limitName(f.Max, f.yields) + "-" + url.PathEscape(f.client.Instance())
 	if began := f.began.Load(); began != 0 {
@@ -179,7 +180,7 @@ func (f *fleet[S]) seatName() string {
 	return name
 }
 
-// seats returns the members.
+// members lists the members of the pool.
 func (f *fleet[S]) seats(ctx context.Context) (seats []seat, err error) {
 	seen := map[string]bool{}
 	for h, err := range f.client.Holdings(ctx, hawser.ResourceLock, f.roll()) {
@@ -200,14 +201,14 @@ func (f *fleet[S]) seats(ctx context.Context) (seats []seat, err error) {
 	return seats, nil
 }
 
-// member is an agent that is run here, or kept.
+// pooledAgent is an agent that this process runs, or holds after the agent has finished.
 type member struct {
 	claim *client.Claim
 	since time.Time
 	stop  context.CancelFunc
-	// stopped: it was told to stop. It belongs to the loop.
+	// stopped is true once stop was called. Only the poolMonitor's loop accesses it.
 	stopped bool
-	// idle is closed when the agent is done, done when it is given back.
+	// idle is closed when the agent finishes, and done when it is released.
 	idle, done chan struct{}
 }
 
@@ -220,8 +221,8 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// tend runs an agent that was claimed, again and again while it fails, until ctx
-// ends or the claim is lost, and gives it back.
+// supervise runs a claimed agent and restarts it after each failure, until ctx ends or the claim is
+// lost. It then releases the claim.
 func (f *fleet[S]) tend(ctx context.Context, m *member) {
 	defer close(m.done)
 	defer giveBack(ctx, m.claim)
@@ -251,8 +252,8 @@ func (f *fleet[S]) tend(ctx context.Context, m *member) {
 	}
 }
 
-// wait waits for a time, and reports whether it came before the end of ctx or the
-// claim.
+// wait blocks until the channel until fires, ctx ends or the claim ends. It reports whether the
+// channel fired.
 func wait(ctx context.Context, claim *client.Claim, until <-chan time.Time) bool {
 	select {
 	case <-until:

@@ -31,8 +31,8 @@ var (
 	poolNodes   = flag.Int("pool.nodes", 1, "nodes of TestRunPool")
 )
 
-// judgeMoves says how soon the agents of a member that is gone ran elsewhere, and judges
-// that if there are enough of them for a p99.
+// checkMoveTimes logs how soon a lost member's agents resumed elsewhere, and checks the p99 if
+// there are enough samples.
 func judgeMoves(t *testing.T, took []time.Duration, agents int, ttl time.Duration) {
 	t.Helper()
 	if len(took) == 0 {
@@ -55,12 +55,12 @@ func within(t *testing.T, limit time.Duration, what string, is func() bool) {
 	}
 }
 
-// watched is who does steps of which agent.
+// watched records which instance runs the steps of each agent.
 type watched struct {
 	mu    sync.Mutex
-	by    map[string]string    // who is in a step of it
-	last  map[string]string    // who has done one last
-	since map[string]time.Time // since when that one does
+	by    map[string]string    // the instance that is running a step
+	last  map[string]string    // the instance that ran the last step
+	since map[string]time.Time // when that instance took over
 	twice []string
 }
 
@@ -91,10 +91,10 @@ func (w *watched) spread() map[string]int {
 	return n
 }
 
-// Claim: the members of a pool run all its agents, each one of them, about as many
-// each; when one is cut off its agents run elsewhere soon after their time to live, equal
-// parts again (of 1,000 and more p99 at most 1 s after it, and equal parts within 10 s), and when
-// one comes it gets its share. No agent is run by two, and no step is lost that was saved.
+// Claim: the members of a pool run all of its agents in roughly equal shares, and a new member gets
+// its share. When a member is cut off, its agents resume elsewhere soon after the TTL (with 1,000
+// or more agents, p99 is within 1 s of it, and shares are equal within 10 s). No two members run
+// the same agent, and no saved step is lost.
 func TestRunPool(t *testing.T) {
 	testutil.Medium(t)
 	cluster := hawsertest.StartCluster(t, *poolNodes)
@@ -192,8 +192,8 @@ func TestRunPool(t *testing.T) {
 	}
 }
 
-// Claim: an agent that fails is run again by the process that has it, and one that is
-// done is not; neither goes to another process that has room.
+// Claim: a failed agent is restarted by the same process, and a finished agent is not restarted.
+// Neither moves to another process that has capacity.
 func TestRunPool_FailedAndDoneStay(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -230,7 +230,7 @@ func TestRunPool_FailedAndDoneStay(t *testing.T) {
 					t.Error(err)
 				}
 			})
-			if instance == "a" { // has both when b comes, and gives up one
+			if instance == "a" { // a holds both agents when b joins, and releases one
 				eventually(t, "one process runs both", func() bool { mu.Lock(); defer mu.Unlock(); return len(ran) == 2 })
 			}
 		}
@@ -252,8 +252,8 @@ func TestRunPool_Refuses(t *testing.T) {
 	}
 }
 
-// Claim: a process that its supervisor has told to do less runs half of its part, and the
-// others the rest, which is all when it ends.
+// Claim: a process that is asked to shed load runs half of its share, and the others run the rest.
+// When it exits, they run all agents.
 func TestRunPool_DoesLess(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

@@ -17,12 +17,12 @@ import (
 	"github.com/hawserdb/hawser/client/internal/harmless"
 )
 
-// RecordPrefix is below what names the records of agents are kept: that of crew/a is
-// the agent recovery/crew/a, whose versions are the decisions about it.
+// RecordPrefix is the prefix of the agents that store recovery records. The record of crew/a is the
+// agent recovery/crew/a, and each of its versions is one decision about crew/a.
 const RecordPrefix = "recovery/"
 
-// RecordName returns the agent that keeps the record of another one. A name that is too long
-// to stand below [RecordPrefix] is replaced by its SHA-256.
+// RecordName returns the name of the agent that stores the record of the named agent. A name that
+// is too long to fit under [RecordPrefix] is replaced by its SHA-256 hash.
 func RecordName(name string) string {
 	if full := RecordPrefix + name; len(full) <= hawser.MaxAgentName {
 		return full
@@ -30,33 +30,34 @@ func RecordName(name string) string {
 	return fmt.Sprintf("%s~%x", RecordPrefix, sha256.Sum256([]byte(name)))
 }
 
-// Record is what was decided about an agent that has failed.
+// Record holds the recovery decisions about an agent that has failed.
 type Record struct {
-	// Quarantined: nobody is to run it, for Reason, until somebody releases it.
+	// Quarantined means that no process may run the agent until the quarantine is lifted. Reason
+	// explains why.
 	Quarantined bool   `json:"quarantined,omitempty"`
 	Reason      string `json:"reason,omitempty"`
 	// Last is the newest decision.
 	Last Decision `json:"last"`
 }
 
-// Decision is one about an agent, and what it was made from.
+// Decision is one recovery decision about an agent, with its evidence.
 type Decision struct {
 	At time.Time `json:"at"`
-	// By is the instance of the client that decided, or whom a person says to be.
+	// By is the client instance that made the decision, or the name that a person gave.
 	By string `json:"by,omitempty"`
-	// Failure is its kind, Evidence what that was derived from.
+	// Failure is the kind of failure, and Evidence lists the observations that it was derived from.
 	Failure  string   `json:"failure,omitempty"`
 	Evidence []string `json:"evidence,omitempty"`
-	// Action is what was done, Attempt how often in a row by now.
+	// Action is the action taken, and Attempt counts how many times in a row it has been taken.
 	Action  string `json:"action"`
 	Attempt int    `json:"attempt,omitempty"`
-	// Outcome is what came of it; empty while that is not known.
+	// Outcome is the result of the action. It is empty until the result is known.
 	Outcome string `json:"outcome,omitempty"`
 	// Took is the time from the evidence to the outcome.
 	Took time.Duration `json:"took,omitempty"`
 }
 
-// QuarantinedError is an agent that nobody is to run.
+// QuarantinedError reports that an agent is quarantined and must not run.
 type QuarantinedError struct {
 	Agent  string
 	Record Record
@@ -69,16 +70,16 @@ func (e *QuarantinedError) Error() string {
 		hawser.Suggest("hawser agent events", []string{e.Agent}).InText(), hawser.Suggest("hawser agent unquarantine", []string{e.Agent}).InText())
 }
 
-// ReadRecord returns the record of an agent, the zero value when nothing was ever
-// decided about it.
+// ReadRecord returns the record of an agent, or the zero value if no decision was ever recorded.
 func ReadRecord(ctx context.Context, c *client.Client, name string) (Record, error) {
 	r, _, err := readRecord(ctx, c, name)
 	return r, err
 }
 
-// readRecord returns the record and its version, 0 for none.
+// readRecord returns the record and its version, which is 0 if there is no record.
 func readRecord(ctx context.Context, c *client.Client, name string) (r Record, version uint64, err error) {
-	// The record belongs to the agent: where that exists, no record is an answer.
+	// The record belongs to the agent: in a cluster that has the agent, "not found" is a valid
+	// answer.
 	cp, err := c.Agent(RecordName(name)).Restore(harmless.Mark(ctx), client.WithoutMessages())
 	if errors.Is(err, hawser.ErrNotFound) {
 		return r, 0, nil
@@ -96,8 +97,8 @@ func decodeRecord(name string, cp client.Checkpoint, r *Record) error {
 	return nil
 }
 
-// Allowed returns a *[QuarantinedError] if nobody is to run the agent. Programs that run
-// agents without [Run] ask when they own one, before they start it.
+// Allowed returns a *[QuarantinedError] if the agent is quarantined. A program that runs agents
+// without [Run] should call it after claiming an agent and before starting it.
 func Allowed(ctx context.Context, c *client.Client, name string) error {
 	record, err := ReadRecord(ctx, c, name)
 	if err == nil && record.Quarantined {
@@ -106,7 +107,7 @@ func Allowed(ctx context.Context, c *client.Client, name string) error {
 	return err
 }
 
-// String says what was decided, in a line.
+// String describes the decision in one line.
 func (d Decision) String() string {
 	s := d.Action
 	if d.Failure != "" {
@@ -121,9 +122,9 @@ func (d Decision) String() string {
 	return s
 }
 
-// WriteRecord adds a decision to the record of an agent, and makes an event of it
-// (hawser.EventRuntimeRecovery). It returns what is recorded: a quarantine lasts, for the
-// reason that was given first, whatever else is decided, until [Release].
+// WriteRecord adds a decision to an agent's record, emits a hawser.EventRuntimeRecovery event, and
+// returns the stored record. An existing quarantine and its original reason are kept, whatever the
+// decision, until [Unquarantine] is called.
 func WriteRecord(ctx context.Context, c *client.Client, name string, r Record) (Record, error) {
 	err := changeRecord(ctx, c, name, func(before Record) (Record, error) {
 		if before.Quarantined {
@@ -134,7 +135,8 @@ func WriteRecord(ctx context.Context, c *client.Client, name string, r Record) (
 	return r, err
 }
 
-// changeRecord makes a record of the one before, again if somebody else has meanwhile.
+// changeRecord applies change to the current record and saves the result. It retries if another
+// writer changed the record concurrently.
 func changeRecord(ctx context.Context, c *client.Client, name string, change func(before Record) (Record, error)) error {
 	for {
 		before, version, err := readRecord(ctx, c, name)
@@ -150,7 +152,7 @@ func changeRecord(ctx context.Context, c *client.Client, name string, change fun
 			return err
 		}
 		action := r.Last.Action
-		if r.Quarantined { // lists find the quarantine by this label, whatever was decided since
+		if r.Quarantined { // listings find quarantined agents by this label, so later decisions must keep it
 			action = "quarantine"
 		}
 		_, err = c.Agent(RecordName(name)).Save(ctx, data, client.ExpectVersion(version), client.ContentType("application/json"), client.Label("action", action))
@@ -161,14 +163,14 @@ func changeRecord(ctx context.Context, c *client.Client, name string, change fun
 			return err
 		}
 		what := r.Last.String()
-		if r.Reason != "" && r.Last.Failure == "" { // a person's, which is no evidence
+		if r.Reason != "" && r.Last.Failure == "" { // a person's reason, which is not in the evidence
 			what += ": " + r.Reason
 		}
 		return c.Agent(name).Note(ctx, hawser.EventRuntimeRecovery, 0, what)
 	}
 }
 
-// Records returns the decisions about an agent, newest first, at most n.
+// Records returns up to n decisions about an agent, newest first.
 func Records(ctx context.Context, c *client.Client, name string, n int) (records []Record, err error) {
 	a := c.Agent(RecordName(name))
 	for v, err := range a.Versions(ctx, client.Limit(n)) {
@@ -194,7 +196,8 @@ func Records(ctx context.Context, c *client.Client, name string, n int) (records
 	return records, nil
 }
 
-// Quarantine keeps an agent from being run, until [Unquarantine]. One that runs goes on.
+// Quarantine prevents an agent from being started until [Unquarantine] is called. It does not stop
+// an agent that is already running.
 func Quarantine(ctx context.Context, c *client.Client, name, by, reason string) error {
 	_, err := WriteRecord(ctx, c, name, Record{Quarantined: true, Reason: reason, Last: Decision{At: time.Now(), By: by, Action: "quarantine"}})
 	return err
@@ -202,7 +205,7 @@ func Quarantine(ctx context.Context, c *client.Client, name, by, reason string) 
 
 // Release ends a quarantine.
 //
-// Deprecated: [Unquarantine] does the same under a name that says so.
+// Deprecated: Use [Unquarantine], which does the same.
 func Release(ctx context.Context, c *client.Client, name, by, reason string) error {
 	return Unquarantine(ctx, c, name, by, reason)
 }

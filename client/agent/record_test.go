@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: an agent that somebody has put in quarantine stays there, for the same reason,
-// when a supervisor records what it has decided before it knew, until it is released.
+// Claim: a quarantine and its reason last until it is lifted, even if a supervisor then records a
+// decision that it made earlier.
 func TestQuarantine_Lasts(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -45,7 +45,7 @@ func TestQuarantine_Lasts(t *testing.T) {
 	})
 }
 
-// Claim: an agent with the longest valid name runs, and is put in quarantine, as others are.
+// Claim: an agent with the longest valid name can run and be quarantined like any other.
 func TestRun_LongestName(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

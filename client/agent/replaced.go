@@ -11,13 +11,13 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// replacementPatience is the time that an operator has to restore an archive into the new cluster.
+// replacementTimeout is the time that an operator has to restore an archive into the new cluster.
 const replacementPatience = 15 * time.Second
 
 const replacedText = `the cluster was replaced ("hawser dev" keeps nothing without --data-dir)`
 
-// replacement notices that a cluster on this machine was replaced for good. A program waits for
-// a cluster on other machines without a limit, because a restore of that cluster may take hours.
+// replacement detects that a cluster on this machine was permanently replaced. A program waits
+// indefinitely for a cluster on other machines, because restoring that cluster may take hours.
 type replacement struct{ since time.Time }
 
 // isFinal takes the error of each attempt, and reports whether the program should end.
@@ -32,8 +32,8 @@ func (r *replacement) isFinal(err error) bool {
 	return time.Since(r.since) >= replacementPatience
 }
 
-// isReplaced reports whether err says that an endpoint on this machine belongs to another cluster,
-// and that the client has no other endpoint left.
+// isReplaced reports whether err indicates that an endpoint on this machine belongs to another
+// cluster, and that the client has no other endpoint left.
 func isReplaced(err error) bool {
 	e, ok := errors.AsType[*hawser.Error](err)
 	if !ok || e.Code != hawser.CodeWrongCluster {

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// logged passes on the lines of a log, and drops the lines that nobody waits for.
+// logged forwards log lines, and drops a line if no receiver is waiting.
 type logged chan string
 
 func (l logged) Write(line []byte) (int, error) {
@@ -32,7 +32,7 @@ func (l logged) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Claim: an agent that is started before its cluster says why it waits.
+// Claim: an agent that starts before its cluster logs why it waits.
 func TestRun_SaysThatNoNodeAnswers(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		refuse := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, errors.New("connection refused") })
@@ -60,8 +60,8 @@ func TestRun_SaysThatNoNodeAnswers(t *testing.T) {
 	})
 }
 
-// Claim: the owner of an agent, a process that waits for it, and a pool all end when their cluster
-// on this machine is replaced. They say so, and start nothing in the new cluster.
+// Claim: an owner, a waiting process and a pool all exit when their cluster on this machine is
+// replaced. They report the cause, and start nothing in the new cluster.
 func TestRun_EndsWhenItsClusterIsReplaced(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1)
@@ -73,7 +73,7 @@ func TestRun_EndsWhenItsClusterIsReplaced(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { _ = c.Close() })
-			if _, err := c.Agent("counter").Show(ctx); err != nil && !errors.Is(err, hawser.ErrNotFound) { // now it knows its cluster
+			if _, err := c.Agent("counter").Show(ctx); err != nil && !errors.Is(err, hawser.ErrNotFound) { // the client now knows its cluster's ID
 				t.Fatal(err)
 			}
 			return c

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// reportEvery is how often an instance reports how it does.
+	// reportInterval is how often an instance reports its health.
 	reportEvery = time.Second
-	// oddWithin is for how long an anomaly is reported.
+	// anomalyWindow is how long an anomaly stays in the reports.
 	oddWithin = 10 * time.Minute
 )
 
-// report tells the cluster how this instance does, until ctx ends.
+// report sends this instance's health to the cluster periodically, until ctx ends.
 func (r *runner[S]) report(ctx context.Context, to *client.Reporter) {
 	ticker := time.NewTicker(reportEvery)
 	defer ticker.Stop()
@@ -47,7 +47,7 @@ func (r *runner[S]) report(ctx context.Context, to *client.Reporter) {
 	}
 }
 
-// addOdd adds what was found odd about metrics.
+// addAnomalies adds the detector's summary to r.
 func addOdd(r *hawser.HealthReport, s anomaly.Summary) {
 	r.Observed, r.Odd = uint64(s.Count), uint64(s.Anomalies)
 	if len(s.Last) > 0 {
@@ -55,7 +55,8 @@ func addOdd(r *hawser.HealthReport, s anomaly.Summary) {
 	}
 }
 
-// addMeasured adds what checks have measured, as far as there is room, as "CHECK METRIC".
+// addMeasured adds the metrics of the checks to r, each named "CHECK METRIC". Metrics beyond the
+// limit of a report are not sent.
 func addMeasured(r *hawser.HealthReport, checks []health.CheckReport) {
 	for _, c := range checks {
 		for _, name := range slices.Sorted(maps.Keys(c.Metrics)) {
@@ -64,16 +65,16 @@ func addMeasured(r *hawser.HealthReport, checks []health.CheckReport) {
 	}
 }
 
-// report returns the agent's report, and the checks of Config.Health. How long a step takes
-// is judged by who takes the report.
+// report returns the agent's health report and the results of Config.Health. The leader, which
+// receives the report, evaluates the duration of steps.
 func (v *vitals) report() (hawser.HealthReport, []health.CheckReport) {
 	v.mu.Lock()
 	r := hawser.HealthReport{
 		Steps: v.status.Steps, Waiting: v.status.State != "active" || !v.waiting.IsZero() || v.refused || v.isStalledLocked(), Limit: v.limit, Problem: v.problem,
 		WaitsFor: v.waitsForLocked(),
-		Yield:    v.habit != nil && !v.refused, // the store would refuse the saves of another process too
+		Yield:    v.habit != nil && !v.refused, // the store would reject the saves of another process too
 	}
-	if v.byQuiet { // the leader knows of whole steps only
+	if v.byQuiet { // the leader sees only whole steps, not progress within them
 		r.Limit = 0
 		r.Problem = cmp.Or(r.Problem, v.overdueLocked())
 	}
@@ -93,7 +94,7 @@ func (v *vitals) report() (hawser.HealthReport, []health.CheckReport) {
 	return r, checks.Checks
 }
 
-// checked adds to a status what the checks of its process say.
+// addChecks sets s.Ready and adds the results of the process's health checks to s.
 func (s *Status) checked(m *health.Monitor) {
 	s.Ready = (s.State == "waiting" || s.State == "active") && !s.refused && !s.hangs
 	if m == nil {
@@ -107,7 +108,8 @@ func (s *Status) checked(m *health.Monitor) {
 	}
 }
 
-// note records a bad version in the cluster's log, which is worth no outage.
+// recordBadVersion records a bad version in the cluster's event log. A failure is only logged,
+// because it must not stop the agent.
 func (r *runner[S]) note(ctx context.Context, e Event) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTime)
 	defer cancel()
@@ -116,5 +118,5 @@ func (r *runner[S]) note(ctx context.Context, e Event) {
 	}
 }
 
-// noteTime bounds the recording of an event.
+// noteTimeout limits the time spent recording an event.
 const noteTime = 2 * time.Second

@@ -25,7 +25,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// instance is a process that runs agents.
+// instance returns a client that represents one process.
 func instance(t *testing.T, cluster *hawsertest.Cluster, name string) *client.Client {
 	t.Helper()
 	var endpoints []string
@@ -40,7 +40,7 @@ func instance(t *testing.T, cluster *hawsertest.Cluster, name string) *client.Cl
 	return c
 }
 
-// ailing returns a monitor with a check that fails when it is told to.
+// failableMonitor returns a monitor whose check fails while the returned flag is set.
 func ailing(t *testing.T) (*health.Monitor, *atomic.Bool) {
 	t.Helper()
 	var ill atomic.Bool
@@ -60,7 +60,7 @@ func ailing(t *testing.T) (*health.Monitor, *atomic.Bool) {
 	return m, &ill
 }
 
-// idle is a step that takes a moment.
+// idle is a step that sleeps briefly.
 func idle(ctx context.Context, _ *agent.Turn[tally]) error {
 	select {
 	case <-time.After(100 * time.Millisecond):
@@ -69,7 +69,7 @@ func idle(ctx context.Context, _ *agent.Turn[tally]) error {
 	return nil
 }
 
-// stateOf returns how an instance of an agent does.
+// stateOf returns the health of one instance of an agent.
 func stateOf(t *testing.T, c *client.Client, name, instance string) hawser.InstanceHealth {
 	t.Helper()
 	list, err := c.Agent(name).Health(t.Context())
@@ -93,8 +93,8 @@ func ownerOf(t *testing.T, c *client.Client, name string) string {
 	return h.Holders[0].Instance
 }
 
-// Claim: instances report with their signs of life, the leader judges them, the log is
-// told of a change, and after a change of the leader all is unknown first.
+// Claim: instances send reports with their keep-alives, the leader evaluates them, and each change
+// is logged as an event. After a leader change, all health starts as unknown.
 func TestReport_JudgedByTheLeader(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -148,8 +148,8 @@ func TestReport_JudgedByTheLeader(t *testing.T) {
 	})
 }
 
-// Claim: of two instances that wait the one that does better gets the agent, though the
-// other has waited for longer; and an unhealthy owner that has asked for it is relieved.
+// Claim: the healthier of two waiting instances gets the agent, even if the other has waited
+// longer. An unhealthy owner that has opted in is replaced.
 func TestReport_PromotesTheHealthiest(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -185,8 +185,8 @@ func TestReport_PromotesTheHealthiest(t *testing.T) {
 	})
 }
 
-// Claim: with Failover an owner whose step hangs is relieved by an instance that waits; one
-// whose step works for long, and shows it, is not.
+// Claim: with Failover, a waiting instance replaces an owner whose step hangs, but not an owner
+// whose long step shows progress.
 func TestReport_FailsOver(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -218,8 +218,8 @@ func TestReport_FailsOver(t *testing.T) {
 	})
 }
 
-// Claim: a metric that cannot be reported, such as a mean of nothing, is left out: it costs
-// neither the other metrics nor the ownership.
+// Claim: an invalid metric, such as the mean of no values, is omitted. The other metrics and the
+// ownership are unaffected.
 func TestReport_BadMetrics(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -246,8 +246,8 @@ func TestReport_BadMetrics(t *testing.T) {
 	})
 }
 
-// Claim: with defaults a step that follows quick steps and is silent for too long moves to the
-// instance that waits, and finishes there. A payment that takes as long stays where it is.
+// Claim: by default, a step that follows quick steps and shows no progress for too long moves to
+// the waiting instance and finishes there. A payment that takes equally long does not move.
 func TestReport_LongSilentStepFinishes(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -295,8 +295,8 @@ func TestReport_LongSilentStepFinishes(t *testing.T) {
 	})
 }
 
-// Claim: an agent whose step goes on after the claim was lost is listed as unhealthy, and another
-// process gets the agent all the same.
+// Claim: an agent whose step continues after the claim was lost is listed as unhealthy, and another
+// process can still claim it.
 func TestReport_HungAgentStaysListed(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

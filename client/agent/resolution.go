@@ -44,7 +44,7 @@ func (r *runner[S]) awaitResolution(ctx context.Context, claim *client.Claim, ef
 		case err != nil || e.State != hawser.EffectOpen:
 			return // the repeated step gets the outcome, or the error
 		case journal.ID() == claim.Agent().ID() && e.Epoch == epoch && !e.Inherited && r.reclaimed != token && !r.vitals.hasEffects():
-			r.reclaim, r.reclaimed = true, token // only once: the claim of "hawser agent run" stays the same
+			r.reclaim, r.reclaimed = true, token // only once per claim: under "hawser agent run" the claim never changes
 			return
 		}
 		if !async.Sleep(ctx, resolutionPoll) {

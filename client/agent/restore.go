@@ -12,17 +12,17 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// restored is what an agent goes on with.
+// restored is the state from which an agent resumes.
 type restored[S any] struct {
 	state   *S
 	version uint64
 	effects []hawser.Effect
-	// finished: there is nothing left to do.
+	// finished is true if the agent has no steps left to run.
 	finished bool
 }
 
-// restore returns the newest state that is good, and rolls back to it if that is
-// not the newest.
+// restore returns the newest valid state. If that state is not the head, restore rolls the agent
+// back to it.
 func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[S], error) {
 	head, err := claim.Restore(ctx, client.WithoutMessages())
 	if errors.Is(err, hawser.ErrNotFound) {
@@ -48,13 +48,14 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 	return r.walkBack(ctx, claim, bad)
 }
 
-// damage is for errors that an older version may not have.
+// isDamaged reports whether err is specific to one version, so that an older version may still be
+// usable.
 func damage(err error) bool {
 	_, own := errors.AsType[unsoundError](err)
 	return own || errors.Is(err, hawser.ErrCorrupt)
 }
 
-// walkBack rolls back to the newest version that is good.
+// walkBack searches the history for the newest valid version and rolls back to it.
 func (r *runner[S]) walkBack(ctx context.Context, claim *client.Claim, bad error) (restored[S], error) {
 	a := claim.Agent()
 	var newest uint64
@@ -85,20 +86,20 @@ func (r *runner[S]) walkBack(ctx context.Context, claim *client.Claim, bad error
 	}
 }
 
-// bad tells of a version with which the agent cannot go on.
+// reportBad reports a version from which the agent cannot resume.
 func (r *runner[S]) bad(ctx context.Context, version uint64, err error) {
 	e := Event{Kind: Bad, Version: version, Err: err}
 	r.tell(e)
 	r.note(ctx, e)
 }
 
-// rollBack makes a version of a good one, after it has pinned the newest bad one.
+// rollBack pins the newest bad version, then rolls the agent back to the version good.
 func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, newest uint64) (restored[S], error) {
-	// That it is kept for people to look at is worth no outage.
+	// The pin only keeps the version for inspection, so a failure must not stop the agent.
 	if _, err := claim.Agent().Pin(ctx, newest); err != nil {
 		r.cfg.Logger.Warn("agent: the bad version could not be pinned", "agent", r.cfg.Name, "version", newest, "error", err)
 	}
-	// Conditional on the bad one, which the handle may not have seen.
+	// Expect the bad version explicitly, because the handle may not have seen it.
 	v, err := claim.Rollback(ctx, good, client.ExpectVersion(newest))
 	if err != nil {
 		return restored[S]{}, fmt.Errorf("roll back from version %d to %d: %w", newest, good, err)

@@ -22,27 +22,27 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// Done is what a step returns that was the agent's last. What the step made of the
-// state is saved. Processes that wait for the agent at that moment end with it, and do no
-// step; one that is started later does, unless [Config].Once is set.
-var Done = errors.New("the agent is done") //nolint:errname,staticcheck // it is no failure, as io.EOF is none
+// Done is returned by a step to indicate that it was the agent's last. The step's changes are
+// saved. Processes that are waiting for the agent at that moment also finish, without running a
+// step. A process that starts later runs steps again, unless [Config].Once is set.
+var Done = errors.New("the agent is done") //nolint:errname,staticcheck // like io.EOF, it is not a failure
 
-// isDone reports whether err says that the agent is done, and nothing else: an error that
-// is joined with [Done] is one.
+// isDone reports whether err is or wraps [Done] and contains no other error. An error that is
+// joined with Done still counts as a failure.
 func isDone(err error) bool {
 	if several, ok := err.(interface{ Unwrap() []error }); ok {
 		return !slices.ContainsFunc(several.Unwrap(), func(e error) bool { return !isDone(e) })
 	}
-	return err == Done || err != nil && isDone(errors.Unwrap(err)) //nolint:errorlint // looks at each layer itself
+	return err == Done || err != nil && isDone(errors.Unwrap(err)) //nolint:errorlint // unwraps each layer itself
 }
 
-// Step is what an agent does over and over. It changes the state of its turn, and
-// returns nil, [Done], or an error, which ends [Run] unless it passes; what it has done to
-// the state is then dropped. One step runs at a time. It ends soon when its context does.
+// Step is the function that an agent runs repeatedly. It modifies t.State and returns nil, [Done]
+// or an error. After an error, the step's changes are discarded, and [Run] returns unless the error
+// is transient. Only one step runs at a time. A step must return promptly when its context ends.
 type Step[S any] func(ctx context.Context, t *Turn[S]) error
 
-// StepError is an error that a step has returned. What it is about is the step's: an
-// error of another agent that it has looked at says nothing about this one.
+// StepError wraps an error that a step returned. The wrapped error concerns the step's own work: it
+// may, for example, be about another agent that the step read, and not about this agent.
 type StepError struct {
 	Agent string
 	Err   error
@@ -54,93 +54,95 @@ func (e *StepError) Error() string { return fmt.Sprintf("agent %q: step: %v", e.
 // Unwrap returns Err.
 func (e *StepError) Unwrap() error { return e.Err }
 
-// Config describes an agent.
+// Config configures an agent.
 type Config[S any] struct {
-	// Name of the agent. Required.
+	// Name is the name of the agent. Required.
 	Name string
-	// New returns the state of an agent that has no version; nil is the zero value.
+	// New returns the initial state of an agent that has no version. If nil, the zero value is
+	// used.
 	New func() *S
-	// Check returns an error for a state with which the agent must not go on.
+	// Check returns an error for a state from which the agent must not resume.
 	Check func(*S) error
-	// Codec makes bytes of states; nil is [JSON].
+	// Codec encodes and decodes the state. If nil, [JSON] is used.
 	Codec Codec
-	// Schema is recorded with each version, Migrations lead from older ones to it.
+	// Schema is recorded with each version. Migrations convert older schemas to it.
 	Schema     string
 	Migrations []Migration
 
-	// Once has an agent that is done stay done: Run returns nil without a step, however late
-	// it is called, until somebody saves another version or rolls the agent back. Set it
-	// where processes are started again whatever they end with.
+	// Once keeps a finished agent finished: every later call to Run returns nil without running a
+	// step, until another version is saved or the agent is rolled back. Set it if processes are
+	// restarted regardless of their exit status.
 	Once bool
 
-	// Every is after how many steps the state is saved; 0 is 1, after each.
+	// Every is the number of steps between saves. If zero, the state is saved after each step.
 	Every int
-	// Interval is after how long it is saved at the latest, if there is something
-	// new; 0 is 5 minutes. A step need not end for that: what the ones before it
-	// came to is saved.
+	// Interval is the longest time that completed steps stay unsaved. If zero, it is 5 minutes.
+	// They are saved even while a later step is still running.
 	Interval time.Duration
-	// TTL is how long the ownership outlives this process; 0 is hawser.DefaultTTL.
+	// TTL is how long the claim outlives this process. If zero, hawser.DefaultTTL is used.
 	TTL time.Duration
-	// Priority puts this instance before others that wait.
+	// Priority ranks this instance among the instances that wait for the agent. Higher values go
+	// first.
 	Priority int32
-	// Grace is how long a step may go on once Run's context has ended; 0 is 5
-	// seconds.
+	// Grace is how long a step may continue after Run's context ends. If zero, it is 5 seconds.
 	Grace time.Duration
 
-	// StepLimit is how long a step may take, without its waits for messages, until
-	// [HealthHandler] says that the agent has a problem; a negative limit is for ever.
+	// StepLimit is how long a step may run, excluding waits for messages, before [HealthHandler]
+	// reports a problem. A negative value means no limit.
 	//
-	// If StepLimit, Failover and Yield are all unset, an instance that waits takes over when this
-	// one fails checks or hangs. A step hangs if it shows no progress for 20 s, and for four times
-	// as long as any step before. Effects in flight and the first steps of an owner have 10 minutes
-	// or more. See docs/agents.md.
+	// If StepLimit, Failover and Yield are all unset, a waiting instance takes over when this one
+	// fails checks or hangs. A step hangs if it shows no progress for 20 s, and for four times as
+	// long as any earlier step. Effects in flight and the first steps of an owner get at least 10
+	// minutes. See docs/agents.md.
 	StepLimit time.Duration
 
-	// Health are checks of this process, which the caller starts and closes: what they
-	// come to is part of what [HealthHandler] and the reports say. Nil is none.
+	// Health holds optional health checks of this process. Their results are included in
+	// [HealthHandler] and in the reports to the cluster. The caller starts and closes the monitor.
 	Health *health.Monitor
-	// Report adds to what this instance reports to the cluster every second, such as
-	// metrics of its own. It must not block. See docs/resilience.md.
+	// Report can add data, such as custom metrics, to the report that this instance sends to the
+	// cluster every second. It must not block. See docs/resilience.md.
 	Report func(*hawser.HealthReport)
-	// Anomalies judges the metrics that the steps give it (Observe); what it has found in
-	// the last ten minutes is reported too, and shown by "hawser agent anomalies". The
-	// cluster keeps the newest metrics, and the detector of the next owner starts with them. The
-	// caller closes it. Nil is none.
+	// Anomalies is an optional detector for the metrics that steps pass to its Observe method.
+	// Anomalies of the last ten minutes are reported to the cluster and shown by "hawser agent
+	// anomalies". The cluster stores the newest metrics, and the next owner's detector starts from
+	// them. The caller closes the detector.
 	Anomalies *anomaly.Detector
-	// Failover has an instance that waits for the agent take it over within half a minute of
-	// when this one has become unhealthy: it fails checks, or a step shows no progress for
-	// StepLimit, 20 s if that is 0. A step shows progress when it saves, gets a message, or
-	// begins or ends an effect; one that works for longer says so ([Turn.Progress]). Unlike
+	// Failover makes a waiting instance take over the agent within half a minute after this
+	// instance becomes unhealthy. An instance is unhealthy if it fails checks, or if a step shows
+	// no progress for StepLimit (20 s if zero). A step shows progress when it saves, receives a
+	// message, or begins or ends an effect. A step that needs longer calls [Turn.Progress]. Unlike
 	// the default, this limit is the same for every step.
 	Failover bool
-	// Yield is Failover without a limit of its own, and with StepLimit for the whole step: it
-	// has the cluster give the agent to a healthy instance that waits for it while
-	// this one is unhealthy: it fails checks, or takes longer than StepLimit for a step.
+	// Yield is like Failover, except that StepLimit has no default and applies to the whole step.
+	// The cluster moves the agent to a healthy waiting instance while this instance fails checks or
+	// a step exceeds StepLimit.
 	Yield bool
 
-	// IsTransient reports whether a step that failed with an error may succeed later. The
-	// step is then done again, for as long as it takes; the agent stays here. The pauses last at
-	// most 3 s, or as long as the service requests with Retry-After. Nil is [IsTransient]. With a
-	// function that always returns false every such error ends Run, except errors of the store.
+	// IsTransient reports whether a step that failed with an error may succeed later. If so, this
+	// process keeps the agent and retries the step indefinitely. It pauses between attempts for at
+	// most 3 s, or for as long as the service requests with Retry-After. If nil, [IsTransient] is
+	// used. If the function always returns false, every error ends Run, except transient errors of
+	// the store.
 	IsTransient func(error) bool
 	// WaitForResolution makes Run wait when a step returns a *hawser.UnknownEffectError, and repeat
 	// the step after the effect is resolved ("hawser effect resolve"). By default that error ends
 	// Run, in the owner and then in every standby.
 	WaitForResolution bool
 
-	// Participant takes part in transactions; its zero value in none.
+	// Participant lets the agent take part in transactions. With the zero value it takes part in
+	// none.
 	Participant Participant[S]
 
-	// OnEvent is told what happens, one event at a time; it must not block.
+	// OnEvent is called for each event, one at a time. It must not block.
 	OnEvent func(Event)
-	// Logger takes the same; nil is slog.Default().
+	// Logger logs the same events. If nil, slog.Default() is used.
 	Logger *slog.Logger
 }
 
 const (
 	defaultInterval = 5 * time.Minute
 	defaultGrace    = 5 * time.Second
-	// releaseTime bounds the last save and the release of the ownership.
+	// releaseTimeout limits the last save and the release of the claim.
 	releaseTime = 10 * time.Second
 )
 
@@ -179,24 +181,25 @@ func (c *Config[S]) withDefaults() error {
 	return nil
 }
 
-// Run runs an agent: it waits until this process owns it, restores its state, and
-// does one step after the other. It returns nil when a step has returned [Done], here or,
-// while this process waited, in another one; and when ctx has ended and what was done is
-// saved. It goes on through the loss of
-// the ownership: it waits for it again, and goes on from what was saved last. After an error
-// that passes, of the store or of a step ([Config].IsTransient), it keeps the agent and does
-// the step again.
+// Run runs an agent. It waits until this process owns the agent, restores the state, and calls step
+// repeatedly. If the process loses ownership, Run waits to regain it and resumes from the last
+// save. After a transient error of the store or of a step ([Config].IsTransient), Run keeps the
+// agent and retries the step.
 //
-// Errors: *StepError with any other of a step; *SchemaError; *QuarantinedError; one that
-// matches hawser.ErrCorrupt when the agent has versions and none is good; that of a save
-// that no repeat can heal, such as hawser.ErrTooLarge; hawser.ErrWrongCluster when a cluster on
-// this machine was replaced. The agent is then free for another instance.
+// Run returns nil when a step returns [Done], either in this process or in another one while this
+// process waits. It also returns nil when ctx has ended and all completed steps are saved.
+// Otherwise it frees the agent for another instance and returns:
+//   - a *StepError for any other error of a step
+//   - a *SchemaError or a *QuarantinedError
+//   - an error that matches hawser.ErrCorrupt if the agent has versions but none is valid
+//   - the permanent error of a save, such as hawser.ErrTooLarge
+//   - hawser.ErrWrongCluster if a cluster on this machine was replaced
 func Run[S any](ctx context.Context, c *client.Client, cfg Config[S], step Step[S]) error {
 	return run(ctx, &runner[S]{cfg: &cfg, client: c, step: step})
 }
 
-// run is Run, or, with a claim, runs the agent under that: until it is lost, and
-// without giving it back.
+// run implements Run. If r.claim is set, run uses that claim until it is lost, and does not release
+// it.
 func run[S any](ctx context.Context, r *runner[S]) (err error) {
 	cfg, claim := r.cfg, r.claim
 	if r.step == nil {
@@ -240,11 +243,11 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 		if time.Since(began) > maxPause {
 			pause = firstPause
 		}
-		async.Sleep(ctx, pause) // then own says so
+		async.Sleep(ctx, pause) // if ctx ends, the next call to own notices
 	}
 }
 
-// over reports whether nothing can be done under a claim any more.
+// isClaimOver reports whether the claim can no longer be used after err.
 func over(claim *client.Claim, err error) bool {
 	return claim.Err() != nil || errors.Is(err, hawser.ErrFenced) || errors.Is(err, errReclaim)
 }
@@ -253,15 +256,15 @@ type runner[S any] struct {
 	cfg    *Config[S]
 	client *client.Client
 	step   Step[S]
-	// claim is the one that it was given, nil for none: then it waits for one.
+	// claim is the claim that the caller supplied. If nil, the runner acquires its own.
 	claim *client.Claim
-	// isLater reports whether a version was saved after this process, or its pool, began to
-	// run the agent; nil while it is not known when that was.
+	// isLater reports whether a version was saved after this process, or its pool, began to run the
+	// agent. It is nil until that start is known.
 	isLater  func(hawser.Version) bool
 	vitals   *vitals
 	reporter client.Reporter
-	// pause is the last one after an outage, when rested steps had been done; stalled is what
-	// was told of it.
+	// pause is the latest backoff after an outage, and stepsAtBackoff is the number of steps
+	// completed at that time. stalled is the reason in the latest Stalled event.
 	pause   time.Duration
 	rested  uint64
 	stalled string
@@ -281,14 +284,14 @@ func (r *runner[S]) tell(e Event) {
 	if e.Err != nil {
 		attrs = append(attrs, "error", e.Err)
 	}
-	r.cfg.Logger.Log(context.Background(), e.Kind.level(), "agent: "+e.Kind.String(), attrs...) //nolint:sloglint // the kinds are few
+	r.cfg.Logger.Log(context.Background(), e.Kind.level(), "agent: "+e.Kind.String(), attrs...) //nolint:sloglint // the set of messages is small and fixed
 	if r.cfg.OnEvent != nil {
 		r.cfg.OnEvent(e)
 	}
 }
 
-// own waits for the ownership and uses it until it is lost, the agent is done, or
-// ctx ends.
+// own acquires the claim and runs the agent until the claim is lost, the agent finishes, or ctx
+// ends.
 func (r *runner[S]) own(ctx context.Context) (err error) {
 	claim := r.claim
 	if claim == nil {
@@ -309,7 +312,7 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	r.tell(Event{Kind: Owned})
 	r.logTakeover(ctx, claim)
 	stopLearning := r.learn(ctx)
-	// The ownership outlives ctx: the last save needs it.
+	// The ownership outlives ctx, because the last save needs it.
 	err = claim.Do(context.WithoutCancel(ctx), func(owned context.Context) error {
 		defer r.keepListed(ctx, claim)()
 		defer r.logLoss(owned, claim)()
@@ -323,7 +326,7 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	return err
 }
 
-// release gives back a claim that it was not given.
+// release releases the claim, unless the caller supplied it.
 func (r *runner[S]) release(ctx context.Context, claim *client.Claim) {
 	if r.claim != nil {
 		return
@@ -334,11 +337,11 @@ func (r *runner[S]) release(ctx context.Context, claim *client.Claim) {
 func giveBack(ctx context.Context, claim *client.Claim) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
 	defer cancel()
-	// If it cannot be released it ends with its time to live.
+	// If the release fails, the claim expires after its TTL.
 	_ = claim.Release(ctx)
 }
 
-// wait waits until the agent is this process's, and keeps up with its state until
+// wait blocks until this process owns the agent, and keeps its copy of the state current until
 // then.
 func (r *runner[S]) wait(ctx context.Context) (*client.Claim, error) {
 	r.tell(Event{Kind: Waiting})
@@ -358,8 +361,8 @@ func (r *runner[S]) wait(ctx context.Context) (*client.Claim, error) {
 	return r.client.Agent(r.cfg.Name).Claim(ctx, client.TTL(r.cfg.TTL), client.Priority(r.cfg.Priority), client.Reports(&r.reporter))
 }
 
-// follow keeps up with the agent until ctx ends. It is a help only: what is not here
-// at the grant is fetched then.
+// follow keeps the cached state current until ctx ends. It is only an optimization: missing data is
+// fetched when the claim is granted.
 func (r *runner[S]) follow(ctx context.Context) {
 	for _, err := range r.client.Agent(r.cfg.Name).Follow(ctx) {
 		if err != nil {

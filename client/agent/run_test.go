@@ -33,7 +33,7 @@ type tally struct {
 	Heard []string
 }
 
-// seen gathers events.
+// seen collects events.
 type seen struct {
 	mu     sync.Mutex
 	events []agent.Event
@@ -99,8 +99,7 @@ func dial(t *testing.T, cluster *hawsertest.Cluster) *client.Client {
 	return c
 }
 
-// start runs an agent until the test ends, or the returned func is called, which
-// returns how it ended.
+// start runs an agent until the test ends or stop is called. stop returns Run's error.
 func start(t *testing.T, c *client.Client, cfg agent.Config[tally], step agent.Step[tally]) (stop func() error) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -123,8 +122,8 @@ func eventually(t *testing.T, what string, check func() bool) {
 	}
 }
 
-// Claim: the state is saved after as many steps as asked for, and at the end; a
-// second run goes on from there.
+// Claim: the state is saved after the configured number of steps and at the end. A second run
+// resumes from it.
 func TestRun_Saves(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.Start(t)
@@ -135,7 +134,7 @@ func TestRun_Saves(t *testing.T) {
 			t.Fatal(err)
 		}
 		state, v := head(t, c, name)
-		// Seven steps, and the one that says that it is done.
+		// Seven steps, plus the step that returns Done.
 		if want := uint64((8 + every - 1) / every); state.N != 7 || v.Number != want {
 			t.Errorf("every %d: counted to %d in %d versions, want %d", every, state.N, v.Number, want)
 		}
@@ -157,8 +156,8 @@ func TestRun_Saves(t *testing.T) {
 	}
 }
 
-// Claim: what a step that fails has done to the state is dropped, what the steps
-// before it came to is kept by the next run, and the error says whose it is.
+// Claim: a failed step's changes are discarded, the next run keeps the results of earlier steps,
+// and the error identifies its source.
 func TestRun_StepFails(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -183,9 +182,8 @@ func TestRun_StepFails(t *testing.T) {
 	})
 }
 
-// Claim: of a state that cannot be decoded, or does not pass the check, the run
-// goes back to the newest that can, by a version of its own; what is bad stays, and
-// its newest is pinned.
+// Claim: if a state cannot be decoded or fails the check, Run rolls back to the newest valid state
+// by creating a new version. The bad versions remain, and the newest of them is pinned.
 func TestRun_WalksBack(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -222,7 +220,7 @@ func TestRun_WalksBack(t *testing.T) {
 	})
 }
 
-// Claim: an agent of which no version is good is left as it is.
+// Claim: an agent with no valid version is left unchanged.
 func TestRun_NothingGood(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -240,8 +238,8 @@ func TestRun_NothingGood(t *testing.T) {
 	})
 }
 
-// Claim: states of older schemas are migrated, over several steps if need be; one
-// that no migration leads from stops the run, and nothing is written.
+// Claim: states with older schemas are migrated, through several migrations if necessary. A schema
+// with no migration path stops the run, and nothing is written.
 func TestRun_Migrates(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -280,8 +278,8 @@ func TestRun_Migrates(t *testing.T) {
 	})
 }
 
-// Claim: of two that run an agent one does its steps; when it is stopped the other
-// goes on where it was. No step is done twice or left out.
+// Claim: only one of two processes runs an agent's steps. When it stops, the other resumes at the
+// same point. No step is repeated or skipped.
 func TestRun_Takeover(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -325,8 +323,8 @@ func TestRun_Takeover(t *testing.T) {
 	}
 }
 
-// Claim: when the ownership is taken away the step's context ends, nothing of that
-// step is saved, and the run waits and goes on.
+// Claim: when the claim is revoked, the step's context ends and none of its changes are saved. Run
+// then reclaims the agent and resumes.
 func TestRun_LosesOwnership(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -363,8 +361,8 @@ func TestRun_LosesOwnership(t *testing.T) {
 	})
 }
 
-// Claim: what is finished is saved in time though a step goes on, and when the run
-// is stopped in the middle of one, which gets its grace.
+// Claim: completed steps are saved on time while a later step runs, and also when Run is stopped
+// during a step. That step gets its grace period.
 func TestRun_Interval(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -399,8 +397,8 @@ func TestRun_Interval(t *testing.T) {
 	})
 }
 
-// Claim: an agent of which something else has saved a version under its fence finds that
-// out while a step goes on, which is ended, and goes on from that version.
+// Claim: if another writer saves a version under the agent's fence, the agent notices during a
+// step, cancels the step, and resumes from that version.
 func TestRun_ChangedByOthersDuringAStep(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -433,8 +431,8 @@ func TestRun_ChangedByOthersDuringAStep(t *testing.T) {
 	})
 }
 
-// Claim: a save that fails for good while a step goes on is told, and tried again later
-// each time; the step is left alone.
+// Claim: a save that fails permanently during a step is reported and retried with backoff. The step
+// is not interrupted.
 func TestRun_SaveFailsDuringAStep(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -463,8 +461,8 @@ func TestRun_SaveFailsDuringAStep(t *testing.T) {
 	})
 }
 
-// Claim: messages are consumed and sent with the save after the step, and an effect
-// runs once, though the step is done again.
+// Claim: messages are consumed and sent with the save after the step, and an effect runs once even
+// if the step is repeated.
 func TestRun_MessagesAndEffects(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.Start(t)
@@ -534,8 +532,8 @@ func TestRun_MessagesAndEffects(t *testing.T) {
 	}
 }
 
-// Claim: steps that take and send more than one save carries are saved in between, each
-// as it was at its end.
+// Claim: if steps receive and send more than one save can carry, they are saved separately, each
+// with the state at its end.
 func TestRun_FullSaves(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -582,8 +580,8 @@ func TestRun_FullSaves(t *testing.T) {
 	})
 }
 
-// Claim: what a step sends goes out once, and all of it, though nobody knows for a while
-// what became of the save in its middle that sent the first part.
+// Claim: all of a step's messages are sent exactly once, even if the outcome of the mid-step save
+// that sent the first ones is unknown for a while.
 func TestRun_SaveWithoutAnswer(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -631,7 +629,7 @@ func TestRun_SaveWithoutAnswer(t *testing.T) {
 	})
 }
 
-// Claim: an agent ends when it is told to, also while the store refuses its saves.
+// Claim: an agent stops on request, even while the store rejects its saves.
 func TestRun_StopsWhileSavesAreRefused(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -662,8 +660,7 @@ func TestRun_StopsWhileSavesAreRefused(t *testing.T) {
 	})
 }
 
-// Claim: a state that a step has put in the place of the one before stays while it waits
-// for a message.
+// Claim: if a step replaces the state pointer, the new state survives a wait for a message.
 func TestRun_MessageKeepsTheState(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -692,8 +689,8 @@ func TestRun_MessageKeepsTheState(t *testing.T) {
 	})
 }
 
-// Claim: transactions change the states of agents between their steps, those that
-// wait for messages too; nothing of either is lost.
+// Claim: transactions change the states of agents between steps and during waits for messages. No
+// change of a step or a transaction is lost.
 func TestRun_Transactions(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -778,8 +775,8 @@ func TestRun_Transactions(t *testing.T) {
 	})
 }
 
-// Claim: while the store is away an agent does no step that could be lost, and goes on
-// when it is back, from what was saved last.
+// Claim: while the store is down, an agent runs no step that could be lost. When the store returns,
+// the agent resumes from its last save.
 func TestRun_Outage(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -806,8 +803,8 @@ func TestRun_Outage(t *testing.T) {
 		if err := stop(); err != nil {
 			t.Fatal(err)
 		}
-		// One step may have been done before the end of the ownership was known, and was
-		// dropped or saved.
+		// One step may have run before the loss of ownership was detected. It was either dropped or
+		// saved.
 		state, _ := head(t, cluster.Client(), "a")
 		if lost := steps.Load() - int64(state.N); lost < 0 || lost > 2 || before > int64(saved)+2 {
 			t.Errorf("%d steps were done, %d of them before the store was back, of which %d were saved; %d are in the state", steps.Load(), before, saved, state.N)

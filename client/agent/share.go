@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// maxPart is the most agents that one member runs: what one lease holds, less some
-// for what is being given back.
+// maxShare is the maximum number of agents that one member runs: the capacity of one lease, less a
+// margin for claims that are being released.
 const maxPart = 9_500
 
-// seat is a member of a pool and how many agents it takes, 0 for any number.
+// poolMember is a member of a pool and its agent limit. A limit of 0 means no limit.
 type seat struct {
 	instance string
 	limit    int
-	// yields: it takes more than limit rather than have agents that nobody runs.
+	// soft is true if the member exceeds its limit when agents would otherwise not run.
 	yields bool
 }
 
@@ -28,11 +28,11 @@ func (s seat) most() int {
 	return min(s.limit, maxPart)
 }
 
-// parts returns how many agents each member is to run: equal parts, with one more
-// for some where they do not divide, and less for those with a low limit. All that
-// know of the same number of agents and the same members come to the same. The
-// parts add up to the agents, unless all limits are reached that do not yield: what one
-// has too many there is room for elsewhere.
+// shares returns the number of agents that each member should run. Shares are equal, except that
+// some members get one more if the total does not divide evenly, and members with a low limit get
+// fewer. The result depends only on the number of agents and the set of members, so all members
+// compute the same shares. The shares add up to agents unless every hard limit is reached, so an
+// agent that one member releases always fits elsewhere.
 func parts(agents int, seats []seat) map[string]int {
 	seats = slices.Clone(seats)
 	slices.SortFunc(seats, func(a, b seat) int {

@@ -18,9 +18,8 @@ func seatsOf(limits ...int) (seats []seat) {
 	return seats
 }
 
-// Claim: the parts add up to the agents, differ by one at most, and stay within the
-// limits, whatever order the members are in; agents are left out only where all
-// limits are reached.
+// Claim: in any order of the members, the shares add up to the number of agents, differ by at most
+// one, and respect the limits. Agents are left over only if all limits are reached.
 func TestParts(t *testing.T) {
 	for name, c := range map[string]struct {
 		agents int
@@ -56,8 +55,8 @@ func TestParts(t *testing.T) {
 	}
 }
 
-// Claim: a limit that yields is kept to while others have room, and no agent is left out for
-// it; members of released builds read it as a limit.
+// Claim: a soft limit is respected while other members have capacity, and never leaves an agent
+// without a member. Members of older releases read it as a hard limit.
 func TestParts_Yielding(t *testing.T) {
 	for name, c := range map[string]struct {
 		agents int

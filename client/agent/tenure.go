@@ -20,47 +20,45 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// tenure is the time in which this process owns the agent.
+// ownership holds the state of one period in which this process owns the agent.
 type tenure[S any] struct {
 	*runner[S]
 
 	claim   *client.Claim
 	effects []hawser.Effect
-	// quit ends the tenure.
+	// quit ends the ownership.
 	quit context.CancelCauseFunc
 	// stopping is closed when Run's context ends.
 	stopping <-chan struct{}
-	// turns holds who changes the state: a step, or a transaction.
+	// lock is held by the step or the transaction that may change the state.
 	turns *floor
-	// inbox delivers messages, from the first one that a step waits for.
+	// inbox delivers messages. Delivery starts when a step first waits for a message.
 	inbox  chan delivery
 	listen sync.Once
 	tasks  sync.WaitGroup
-	ctx    context.Context //nolint:containedctx // the ownership, with which its tasks end
-	state  *S              // owned by who has the turn
-	staged staged[S]       // what the transaction that has the turn makes of it
-	saving chan struct{}   // a semaphore of one: saves are in order
-	// unsettled is the last save if nobody knows what became of it. It belongs to who holds
-	// saving.
+	ctx    context.Context //nolint:containedctx // ends with the ownership, and stops its tasks
+	state  *S              // guarded by lock
+	staged staged[S]       // the changes of the transaction that holds lock
+	saving chan struct{}   // a semaphore of size one that serializes saves
+	// unsettled is the last save, if its outcome is unknown. The saving semaphore guards it.
 	unsettled *attempt[S]
 	mu        sync.Mutex
 	finished  finished // guarded by mu
-	kept      snapshot // of the newest version that was made here, or of a new agent; guarded by mu
-	// isAside says that a step waits, so that state may hold changes that no save will. It
-	// belongs to who has the turn.
+	kept      snapshot // the newest version created by this process, or a new agent's initial state; guarded by mu
+	// stepWaiting is true while a step waits, when state may contain unsaved changes. lock guards
+	// it.
 	isAside bool
-	// current is the turn of the step that runs, nil for none. It belongs to the goroutine of
-	// the steps.
+	// current is the turn of the running step, or nil. Only the step goroutine accesses it.
 	current *Turn[S]
 }
 
-// finished is what the steps up to now have come to and no save holds.
+// pendingSave holds the results of completed steps that are not saved yet.
 type finished struct {
-	state []byte // encoded; nil when all is saved
+	state []byte // encoded; nil if everything is saved
 	opts  []client.SaveOption
 	load  load
 	steps int
-	since time.Time // of the last save
+	since time.Time // time of the last save
 }
 
 type delivery struct {
@@ -68,14 +66,14 @@ type delivery struct {
 	err     error
 }
 
-// Bounds of the time between two attempts of a save.
+// The minimum and maximum pause between attempts of a save.
 const (
 	firstPause = 50 * time.Millisecond
 	maxPause   = 2 * time.Second
 )
 
-// use restores the agent and does its steps, until the ownership ends, a step says
-// so, or ctx ends; then all that is finished is saved.
+// restoreAndRun restores the agent and runs its steps until the ownership ends, a step ends the
+// run, or ctx ends. Unless it fails, it then saves all completed steps.
 func (r *runner[S]) use(ctx, owned context.Context, claim *client.Claim) error {
 	found, err := r.restore(owned, claim)
 	if r.isOutage(err) {
@@ -89,7 +87,7 @@ func (r *runner[S]) use(ctx, owned context.Context, claim *client.Claim) error {
 		runner: r, claim: claim, effects: found.effects, stopping: ctx.Done(), turns: newFloor(), inbox: make(chan delivery),
 		ctx: owned, quit: cancel, state: found.state, saving: make(chan struct{}, 1), finished: finished{since: time.Now()},
 	}
-	if found.version == 0 { // Config.New may return another state next time, or the one that the step changes
+	if found.version == 0 { // Config.New may later return a different state, or the pointer that the step modifies
 		t.kept.state, _ = t.encode(found.state) // savedState reports the error
 	}
 	defer t.tasks.Wait()
@@ -113,7 +111,7 @@ func (r *runner[S]) use(ctx, owned context.Context, claim *client.Claim) error {
 	return t.saveFinished(last)
 }
 
-// outlast returns a context that ends with parent, or some time after other has ended.
+// outlast returns a context that ends when parent ends, or the duration by after other ends.
 func outlast(parent, other context.Context, by time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
 	stop := context.AfterFunc(other, func() {
@@ -127,14 +125,14 @@ func outlast(parent, other context.Context, by time.Duration) (context.Context, 
 	}
 }
 
-// steps does steps until one says that it was the last, or ctx ends; what they have
-// come to may not all be saved.
+// steps runs steps until one returns Done or ctx ends. Some of their results may still be unsaved
+// when it returns.
 func (t *tenure[S]) steps(ctx, owned context.Context) error {
 	for ctx.Err() == nil {
 		done, err := t.doStep(ctx, owned)
 		switch {
 		case err != nil && ctx.Err() != nil && owned.Err() == nil:
-			return nil // it was cut short
+			return nil // the stop interrupted the step
 		case done || err != nil:
 			return err
 		}
@@ -142,14 +140,14 @@ func (t *tenure[S]) steps(ctx, owned context.Context) error {
 	return nil
 }
 
-// doStep does one step, and saves what it comes to if that is due.
+// doStep runs one step, and saves the result if a save is due.
 func (t *tenure[S]) doStep(ctx, owned context.Context) (done bool, err error) {
 	if err := t.turns.take(owned, ctx.Done(), stepper); err != nil {
 		return false, err
 	}
 	isSound := false
 	defer func() {
-		if isSound { // else a transaction would go on with a state that is finished, or half done
+		if isSound { // otherwise keep the lock, so that no transaction uses a final or half-modified state
 			t.turns.give(stepper)
 		}
 	}()
@@ -176,7 +174,7 @@ func (t *tenure[S]) doStep(ctx, owned context.Context) (done bool, err error) {
 		return false, err
 	}
 	t.state = turn.State
-	if !t.carried().add(turn.load).fits() { // one save does not carry both
+	if !t.carried().add(turn.load).fits() { // too much for one save
 		if err := t.saveFinished(working); err != nil {
 			return false, err
 		}
@@ -189,8 +187,8 @@ func (t *tenure[S]) doStep(ctx, owned context.Context) (done bool, err error) {
 	return done, err
 }
 
-// finish notes what a step has come to, and reports whether it is to be saved now. The
-// version of the last step says that it was.
+// finish records the result of a step, and reports whether a save is due. If last is true, the next
+// version marks the agent as finished.
 func (t *tenure[S]) finish(turn *Turn[S], last bool) (due bool, err error) {
 	data, err := t.encode(turn.State)
 	if err != nil {
@@ -206,29 +204,29 @@ func (t *tenure[S]) finish(turn *Turn[S], last bool) (due bool, err error) {
 	return turn.urgent || f.steps >= t.cfg.Every || time.Since(f.since) >= t.cfg.Interval, nil
 }
 
-// carried is what the next save carries by now.
+// carried returns the load of the next save so far.
 func (t *tenure[S]) carried() load {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.finished.load
 }
 
-// encode returns bytes that stay as they are when a step changes the state.
+// encode encodes the state into bytes that later changes to the state do not affect.
 func (t *tenure[S]) encode(state *S) ([]byte, error) {
 	data, err := t.cfg.Codec.Encode(state)
 	if err != nil {
 		return nil, fmt.Errorf("agent %q: encode the state: %w", t.cfg.Name, err)
 	}
-	if t.cfg.Codec != JSON { // another codec may return bytes of the state itself
+	if t.cfg.Codec != JSON { // another codec may return bytes that alias the state
 		data = slices.Clone(data)
 	}
 	return data, nil
 }
 
-// saveInTime saves what is finished when it has waited for the interval. When that
-// cannot succeed because the agent is lost, or has another state than is known here, it
-// ends the tenure. Other failures it tells, and tries again later each time: what they
-// come to is the next step's to report.
+// savePeriodically saves completed steps that have been unsaved for Config.Interval. It ends the
+// ownership if the save fails because the claim was lost or the agent has a version unknown to this
+// process. It reports other failures as events and retries with backoff, and leaves it to the next
+// step to return the error.
 func (t *tenure[S]) saveInTime(ctx context.Context) {
 	for pause := firstPause; ; {
 		t.mu.Lock()
@@ -238,7 +236,7 @@ func (t *tenure[S]) saveInTime(ctx context.Context) {
 			return
 		}
 		if wait > pause {
-			continue // there may have been a save meanwhile
+			continue // another save may have happened during the sleep
 		}
 		err := t.saveFinished(ctx)
 		switch {
@@ -256,20 +254,20 @@ func (t *tenure[S]) saveInTime(ctx context.Context) {
 	}
 }
 
-// attempt is one save: the same state and options, however often it is sent.
+// attempt is one save. Every retry sends the same state and options.
 type attempt[S any] struct {
 	finished finished
 	state    []byte
 	opts     []client.SaveOption
-	// carried is how many of them are of the turn in whose step it is, load what they
-	// take.
+	// carried is the number of opts that come from the running step, and load is their size.
 	carried int
 	load    load
-	// unknown: it was sent, and nobody knows what became of it. executed: it is saved.
+	// unknown is true if the save was sent and its outcome is unknown. executed is true once it has
+	// succeeded.
 	unknown, executed bool
 }
 
-// saveFinished saves what steps have come to, if there is anything new.
+// saveFinished saves the results of completed steps, if any are unsaved.
 func (t *tenure[S]) saveFinished(ctx context.Context) error {
 	f, done, err := t.beginSave(ctx)
 	if err != nil {
@@ -310,8 +308,8 @@ func (t *tenure[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Version,
 	return v, err
 }
 
-// settle finds out what became of a save in the middle of a step, if that is not known:
-// what it has carried is not to be in another one.
+// settle determines the outcome of a mid-step save if it is unknown, so that no later save carries
+// the same messages.
 func (t *tenure[S]) settle(ctx context.Context, turn *Turn[S]) error {
 	if turn.open == nil {
 		return nil
@@ -325,15 +323,15 @@ func (t *tenure[S]) settle(ctx context.Context, turn *Turn[S]) error {
 	return nil
 }
 
-// beginSave waits for other saves, finds out what became of the last one if that is not
-// known, and returns what is finished by then.
+// beginSave waits for other saves and resolves the last save if its outcome is unknown. It returns
+// the results that are still unsaved. The caller must call done after its save.
 func (t *tenure[S]) beginSave(ctx context.Context) (f finished, done func(), err error) {
 	select {
 	case t.saving <- struct{}{}:
 	case <-ctx.Done():
 		return f, nil, context.Cause(ctx)
 	}
-	if t.unsettled != nil { // what it consumes is not to be consumed again
+	if t.unsettled != nil { // its messages must not be consumed twice
 		if _, err := t.save(ctx, t.unsettled); err != nil {
 			<-t.saving
 			return f, nil, err
@@ -344,9 +342,9 @@ func (t *tenure[S]) beginSave(ctx context.Context) (f finished, done func(), err
 	return t.finished, func() { <-t.saving }, nil
 }
 
-// save saves until it is done, is known to fail for good, or ctx ends. One of which
-// nobody knows what became of it then is to be repeated before there is another one. A save
-// that sends to an agent that does not exist waits for that agent, until Run is stopped.
+// save retries a until it succeeds, fails permanently, or ctx ends. If the outcome is then unknown,
+// save records a in t.unsettled, and a must be repeated before any other save. A save that sends to
+// an agent that does not exist waits for that agent until Run is stopped.
 func (t *tenure[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, error) {
 	t.unsettled = nil
 	defer t.vitals.endSave()
@@ -361,7 +359,7 @@ func (t *tenure[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, er
 		}
 		isAbsent := transient.Absent(err) && t.cfg.IsTransient(err) && !isClosed(t.stopping)
 		if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok {
-			// The same save again: another one would consume and send once more.
+			// Reuse the request ID. A new save would consume and send the messages again.
 			a.opts, a.unknown = append(slices.Clip(a.opts), client.WithRequestID(unknown.RequestID)), true
 		} else if !isAbsent && !transient.Is(err) {
 			if a.unknown && ctx.Err() != nil {
@@ -383,7 +381,7 @@ func (t *tenure[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, er
 	}
 }
 
-// saved notes that f is, beside which more may have been finished meanwhile.
+// saved records that f was saved as v. More steps may have completed during the save.
 func (t *tenure[S]) saved(f finished, v hawser.Version) {
 	t.mu.Lock()
 	now := &t.finished
@@ -400,7 +398,7 @@ func (t *tenure[S]) saved(f finished, v hawser.Version) {
 	t.tell(Event{Kind: Saved, Version: v.Number})
 }
 
-// message returns the next one of the inbox. Others may change the state meanwhile.
+// message returns the next message of the inbox. Transactions may change the state while it waits.
 func (t *tenure[S]) message(ctx context.Context, turn *Turn[S]) (hawser.Message, error) {
 	t.listen.Do(func() { t.tasks.Go(t.deliver) })
 	select {
@@ -429,11 +427,11 @@ func (t *tenure[S]) delivery(ctx context.Context) (delivery, error) {
 	}
 }
 
-// deliver has the inbox delivered, one message at a time, until the ownership ends.
+// deliver feeds t.inbox, one message at a time, until the ownership ends.
 func (t *tenure[S]) deliver() {
 	for m, err := range t.claim.Agent().Inbox(t.ctx) {
 		if !client.Answers(m).IsZero() {
-			continue // Ask takes it, or drops it
+			continue // Ask consumes or drops answers
 		}
 		select {
 		case t.inbox <- delivery{m, err}:

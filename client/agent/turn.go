@@ -14,34 +14,34 @@ import (
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 )
 
-// ErrStopping is what waiting in a step ends with when Run's context has ended. A
-// step that returns it is dropped like any other that fails, but is no failure.
+// ErrStopping is returned by a wait within a step when Run's context has ended. If the step returns
+// it, the step's changes are discarded as after any error, but Run does not fail.
 var ErrStopping = errors.New("the agent is being stopped")
 
-// Turn is what a step has to do with. It is for the step's goroutine alone, and
-// until the step returns; [Turn.Effect] and [Turn.Ask] may be called by several at once.
+// Turn gives a step access to the agent. It is valid until the step returns. Only the step's
+// goroutine may use it, except that [Turn.Effect] and [Turn.Ask] may be called concurrently.
 type Turn[S any] struct {
-	// State is the agent's, for the step to change.
+	// State is the agent's state, which the step may modify.
 	State *S
 
 	tenure *tenure[S]
-	// opts is what the next save is to do besides.
+	// opts holds additional options for the next save.
 	opts []client.SaveOption
 	load load
-	// open is a save in the middle of the step of which nobody knows what became of it.
+	// open is a mid-step save whose outcome is unknown, or nil.
 	open *attempt[S]
-	// urgent: it is to be saved when the step is over.
+	// urgent forces a save when the step ends.
 	urgent bool
 	asking asking
 }
 
-// forget drops what a save has carried; there may be more by now.
+// forget removes the options that the save a carried. Options that were added later remain.
 func (t *Turn[S]) forget(a *attempt[S]) {
 	t.opts, t.load = t.opts[a.carried:], t.load.less(a.load)
 }
 
-// closeOpen notes what became of the open save. It is called by who may save, before which
-// that has been found out.
+// closeOpen applies the outcome of the open save. Call it only after beginSave, which determines
+// that outcome.
 func (t *Turn[S]) closeOpen() {
 	if t.open != nil && t.open.executed {
 		t.forget(t.open)
@@ -49,7 +49,7 @@ func (t *Turn[S]) closeOpen() {
 	t.open = nil
 }
 
-// load is how much of what a save may carry there is.
+// load counts the messages and payload bytes that a save carries.
 type load struct{ consumed, emitted, bytes int }
 
 func (l load) add(m load) load {
@@ -60,24 +60,24 @@ func (l load) less(m load) load {
 	return load{l.consumed - m.consumed, l.emitted - m.emitted, l.bytes - m.bytes}
 }
 
-// fits reports whether one save carries it, labels and names left aside.
+// fits reports whether l is within the limits of one save. It does not count labels and names.
 func (l load) fits() bool {
 	return l.consumed <= hawser.MaxConsumed && l.emitted <= hawser.MaxEmitted && l.bytes <= hawser.MaxEmittedBytes/2
 }
 
-// Claim is the ownership under which the step runs, for what the turn has no
-// method for. What is saved through it the turn does not know of.
+// Claim returns the claim under which the step runs, for operations that Turn does not offer. The
+// turn does not track saves that are made directly through the claim.
 func (t *Turn[S]) Claim() *client.Claim { return t.tenure.claim }
 
-// Version is the newest version that was restored or saved, 0 for none.
+// Version returns the newest version that was restored or saved, or 0 if there is none.
 func (t *Turn[S]) Version() uint64 { return t.tenure.claim.Agent().Head() }
 
-// Unreflected returns the effects that were open when the agent was restored, and
-// those whose end the restored version did not reflect.
+// Unreflected returns the effects that were open when the agent was restored, and the effects whose
+// outcome the restored version does not reflect.
 func (t *Turn[S]) Unreflected() []hawser.Effect { return slices.Clone(t.tenure.effects) }
 
-// Save saves the state as it is in the middle of the step, with what was consumed
-// and sent.
+// Save saves the current state in the middle of the step, and commits the messages that were
+// consumed and sent so far.
 func (t *Turn[S]) Save(ctx context.Context) (hawser.Version, error) {
 	if err := t.mayWait(); err != nil {
 		return hawser.Version{}, err
@@ -90,15 +90,15 @@ func (t *Turn[S]) Save(ctx context.Context) (hawser.Version, error) {
 	return v, err
 }
 
-// Progress says that the step gets on, and that the next sign of that may take so long if that
-// is longer than the limit (see Config.StepLimit). An agent that is silent for longer is given to
-// another instance.
+// Progress reports that the step is making progress. If next is longer than the limit (see
+// Config.StepLimit), the step has that long to show progress again. An agent that shows no progress
+// in time is moved to another instance.
 func (t *Turn[S]) Progress(next time.Duration) { t.tenure.vitals.progress(next) }
 
-// Effect runs a call to the world outside once for all repetitions of the step, as
-// [client.Agent.Effect] describes. The id is to be the same when the step is done
-// again. Unless the program sets a limit, an effect in flight counts as a hang only after 10
-// minutes or more. A limit announced with [Turn.Progress] before the effect lasts until its end.
+// Effect runs an external call once across all repetitions of the step, as [client.Agent.Effect]
+// describes. The id must be the same in every repetition. Unless the program sets a limit, an
+// effect in flight counts as a hang only after 10 minutes or more. A limit announced with
+// [Turn.Progress] before the effect applies until the effect ends.
 func (t *Turn[S]) Effect(
 	ctx context.Context, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) ([]byte, error), opts ...client.EffectOption,
 ) ([]byte, error) {
@@ -110,10 +110,10 @@ func (t *Turn[S]) Effect(
 	return result, err
 }
 
-// Message waits for the next message of the agent's inbox, which is consumed by the
-// next save. While it waits, a transaction may change the state, as with [Turn.Wait]. It ends with
-// [ErrStopping] when the agent is being stopped. A step takes at most
-// hawser.MaxConsumed messages.
+// Message waits for the next message in the agent's inbox. The next save consumes the message.
+// While Message waits, a transaction may change the state, as with [Turn.Wait]. Message returns
+// [ErrStopping] if the agent is being stopped. A step may receive at most hawser.MaxConsumed
+// messages.
 func (t *Turn[S]) Message(ctx context.Context) (hawser.Message, error) {
 	if err := t.mayWait(); err != nil {
 		return hawser.Message{}, err
@@ -127,16 +127,16 @@ func (t *Turn[S]) Message(ctx context.Context) (hawser.Message, error) {
 	return m, nil
 }
 
-// Send sends a message to another agent with the next save: both happen or neither. A
-// step sends hawser.MaxEmitted messages at most, of hawser.MaxEmittedBytes together. If the
-// other agent has not started yet, the save waits for it, and an event [Stalled] names it.
+// Send sends a message to another agent, atomically with the next save. A step may send at most
+// hawser.MaxEmitted messages, with a total size of hawser.MaxEmittedBytes. If the other agent has
+// not started yet, the save waits for it, and a [Stalled] event names it.
 func (t *Turn[S]) Send(to string, payload []byte, opts ...client.MessageOption) {
 	t.load = t.load.add(load{emitted: 1, bytes: len(payload)})
 	t.opts = append(t.opts, client.Emit(to, slices.Clone(payload), opts...))
 }
 
-// With has the save after this step carry further options, such as [client.Label] or
-// [client.EffectDone].
+// With adds options, such as [client.Label] or [client.EffectDone], to the save that follows this
+// step.
 func (t *Turn[S]) With(opts ...client.SaveOption) {
 	t.opts, t.urgent = append(t.opts, opts...), true
 }

@@ -17,30 +17,29 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// watchman sees to it that a member of a pool runs its part, for as long as its
-// lease lasts. All but changed belongs to the loop.
+// poolMonitor keeps a pool member running its share of the agents while its lease lasts. Only the
+// loop in run accesses the mutable fields, except changed.
 type watchman[S any] struct {
 	*fleet[S]
 
 	lease *client.Lease
-	// changed has capacity 1: the members have.
+	// changed signals a membership change. Its capacity is 1.
 	changed chan struct{}
 	tasks   sync.WaitGroup
 	running map[string]*member
-	// agents is how many there are.
+	// agents is the total number of agents in the pool.
 	agents int
-	// pause is until the next look, tidied when it was last tidied up.
+	// pause is the time until the next rebalance, and lastCleanup is the time of the last cleanup.
 	pause  time.Duration
 	tidied time.Time
 }
 
-// run looks after the agents until ctx or the lease ends; then it waits for all of
-// them.
+// run manages the agents until ctx or the lease ends, and then waits for all of them to stop.
 func (w *watchman[S]) run(ctx context.Context) error {
 	working, cancel := context.WithCancel(ctx)
 	defer w.tasks.Wait()
 	defer w.stopAll()
-	defer cancel() // first, so that others claim the agents that are then given up
+	defer cancel() // leave the pool first, so that other members claim the released agents
 	w.tasks.Go(func() { w.enrol(working) })
 	w.tasks.Go(func() { w.listen(working) })
 	for {
@@ -69,11 +68,10 @@ func (w *watchman[S]) run(ctx context.Context) error {
 	}
 }
 
-// enrol holds the lock by which others know of this process, until ctx or the lease
-// ends.
+// join holds the lock that identifies this process as a member, until ctx or the lease ends.
 func (w *watchman[S]) enrol(ctx context.Context) {
 	for ctx.Err() == nil && w.lease.Err() == nil {
-		_, err := w.seats(ctx) // tells when the pool began
+		_, err := w.seats(ctx) // learns when the pool began
 		var lock *client.Lock
 		if err == nil {
 			lock, err = w.client.Lock(harmless.Mark(ctx), w.seatName(), client.Under(w.lease))
@@ -89,13 +87,13 @@ func (w *watchman[S]) enrol(ctx context.Context) {
 		case <-lock.Done():
 		case <-ctx.Done():
 			releasing, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
-			_ = lock.Release(releasing) // else it ends with the lease
+			_ = lock.Release(releasing) // otherwise the lock ends with the lease
 			cancel()
 		}
 	}
 }
 
-// listen signals changes of the members.
+// listen signals membership changes on w.changed.
 func (w *watchman[S]) listen(ctx context.Context) {
 	for ctx.Err() == nil {
 		for _, err := range w.client.Watch(ctx, client.Prefix(w.roll()), client.Kinds(hawser.EventLockGranted, hawser.EventLockEnded)) {
@@ -111,8 +109,8 @@ func (w *watchman[S]) listen(ctx context.Context) {
 	}
 }
 
-// look claims agents as long as there is room for them here and some are free, or
-// gives up what is too many.
+// rebalance claims free agents until this member has its share, and stops any agents beyond its
+// share.
 func (w *watchman[S]) look(ctx context.Context) error {
 	for name, m := range w.running {
 		if isClosed(m.done) {
@@ -143,11 +141,11 @@ func (w *watchman[S]) look(ctx context.Context) error {
 	return nil
 }
 
-// part is how many agents are to be run here.
+// share returns the number of agents that this member should run.
 func (w *watchman[S]) part(seats []seat) int { return parts(w.agents, seats)[w.client.Instance()] }
 
-// rest sets the pause until the next look: short while there is room, and longer
-// each time that nothing was free.
+// setPause sets the time until the next rebalance. The pause is short while this member is below
+// its share, and doubles each time that no agent is free.
 func (w *watchman[S]) rest(found bool, seats []seat) {
 	switch {
 	case len(w.running) >= w.part(seats):
@@ -159,7 +157,7 @@ func (w *watchman[S]) rest(found bool, seats []seat) {
 	}
 }
 
-// start runs an agent that was claimed.
+// start runs a claimed agent in a new goroutine.
 func (w *watchman[S]) start(ctx context.Context, claim *client.Claim) {
 	name := claim.Agent().ID().Name
 	ctx, stop := context.WithCancel(ctx)
@@ -167,7 +165,7 @@ func (w *watchman[S]) start(ctx context.Context, claim *client.Claim) {
 	before := w.running[name]
 	w.running[name] = m
 	w.tasks.Go(func() {
-		if before != nil { // its claim has ended, and it was claimed again
+		if before != nil { // the agent was claimed again after its earlier claim ended
 			before.stop()
 			<-before.done
 		}
@@ -175,7 +173,7 @@ func (w *watchman[S]) start(ctx context.Context, claim *client.Claim) {
 	})
 }
 
-// shrink stops agents until no more than part are left.
+// shrink stops agents until at most part remain.
 func (w *watchman[S]) shrink(part int) {
 	left := 0
 	for _, m := range w.running {
@@ -199,8 +197,7 @@ func (m *member) halt() {
 	m.stop()
 }
 
-// tidy stops agents that do not exist any more, and gives back those that are done
-// and that somebody waits for.
+// cleanup stops deleted agents, and releases finished agents that another process waits for.
 func (w *watchman[S]) tidy(ctx context.Context) error {
 	began := time.Now()
 	exists, err := w.existing(ctx)
@@ -229,8 +226,8 @@ func (w *watchman[S]) tidy(ctx context.Context) error {
 	return nil
 }
 
-// existing returns which agents have a version, at least of those that run here. It asks for these
-// alone: a pool may have many times as many.
+// existing reports which agents have a version. The result covers at least the agents that this
+// member runs. It queries only those, because the pool may be many times larger.
 func (w *watchman[S]) existing(ctx context.Context) (map[string]bool, error) {
 	exists := make(map[string]bool, len(w.running))
 	for names := range slices.Chunk(slices.Collect(maps.Keys(w.running)), hawser.MaxPage) {
@@ -239,7 +236,7 @@ func (w *watchman[S]) existing(ctx context.Context) (map[string]bool, error) {
 			ids[i] = w.client.Agent(name).ID()
 		}
 		heads, _, err := w.client.Heads(ctx, ids)
-		if errors.Is(err, hawser.ErrUnimplemented) { // a node of 4d792ae
+		if errors.Is(err, hawser.ErrUnimplemented) { // a node of release 0.0.1
 			return w.listed(ctx)
 		}
 		if err != nil {
@@ -252,7 +249,7 @@ func (w *watchman[S]) existing(ctx context.Context) (map[string]bool, error) {
 	return exists, nil
 }
 
-// listed is existing for all agents of the pool.
+// listed is like existing, but lists all agents of the pool.
 func (w *watchman[S]) listed(ctx context.Context) (map[string]bool, error) {
 	exists := map[string]bool{}
 	for a, err := range w.client.Agents(ctx, w.Prefix) {

@@ -14,8 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: of the agents that are done, those that were deleted and those that somebody
-// waits for are given back, and no others.
+// Claim: a finished agent is released only if it was deleted or another process waits for it.
 func TestWatchman_Tidies(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
