@@ -6,6 +6,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -35,7 +36,7 @@ func (t *Turn[S]) Ask(ctx context.Context, agent string, question []byte, opts .
 	defer cancel(nil)
 	watching.Go(func() {
 		select {
-		case <-t.tenure.stopping:
+		case <-t.ownership.stopping:
 			cancel(ErrStopping)
 		case <-ctx.Done():
 		}
@@ -66,27 +67,27 @@ func (t *Turn[S]) beginAsking(ctx context.Context) (*client.Questions, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.questions == nil || t.open != nil || a.questions.Outdated() {
-		if err := t.tenure.saveFinished(ctx); err != nil {
+		if err := t.ownership.saveFinished(ctx); err != nil {
 			return nil, err
 		}
 		t.closeOpen()
-		if err := t.tenure.saveFirst(ctx); err != nil {
+		if err := t.ownership.saveFirst(ctx); err != nil {
 			return nil, err
 		}
 	}
 	if a.questions == nil || a.questions.Outdated() {
-		a.questions = t.tenure.claim.Questions()
+		a.questions = t.ownership.claim.Questions()
 		t.With(a.questions.Settle())
 	}
 	if a.waiting++; a.waiting == 1 {
-		t.tenure.vitals.pause("an answer")
+		t.ownership.tracker.pause("an answer")
 	}
 	return a.questions, nil
 }
 
 // saveFirst saves the initial state of an agent that has no version. Without a version, the agent
 // would disappear with its process, and the answers to its questions would be dropped.
-func (t *tenure[S]) saveFirst(ctx context.Context) error {
+func (t *ownership[S]) saveFirst(ctx context.Context) error {
 	_, done, err := t.beginSave(ctx)
 	if err != nil {
 		return err
@@ -111,6 +112,43 @@ func (t *Turn[S]) endAsking() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.waiting--; a.waiting == 0 {
-		t.tenure.vitals.resume()
+		t.ownership.tracker.resume()
 	}
+}
+
+// Answer answers a question in the inbox of an agent that no process runs, such as an agent that
+// represents a person. It saves the agent's state again, together with the answer. The error
+// matches hawser.ErrBusy if the agent has an owner, and hawser.ErrNotFound if the question does not
+// exist.
+func Answer(ctx context.Context, c *client.Client, name string, number uint64, payload []byte) error {
+	a := c.Agent(name)
+	info, err := a.Show(ctx)
+	if err != nil {
+		return err
+	}
+	restore, save := a.Restore, a.Save
+	if info.Fenced {
+		own, err := a.Claim(ctx, client.NoWait())
+		if err != nil {
+			return err
+		}
+		defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // otherwise the claim expires with its lease
+		restore, save = own.Restore, own.Save
+	}
+	cp, err := restore(ctx, client.WithoutMessages())
+	if err != nil {
+		return err
+	}
+	for m, err := range a.Messages(ctx) {
+		if err != nil {
+			return err
+		}
+		if m.Number != number || m.Labels[hawser.LabelAnswerTo] == "" {
+			continue
+		}
+		_, err := save(ctx, cp.State, client.Consume(number), client.Answer(m, payload),
+			client.Labels(cp.Version.Labels), client.ContentType(cp.Version.ContentType), client.Schema(cp.Version.Schema))
+		return err
+	}
+	return &hawser.Error{Code: hawser.CodeNotFound, Op: "answer", Key: name, Msg: fmt.Sprintf("message %d is not there any more, or is no question", number)}
 }

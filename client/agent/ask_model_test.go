@@ -31,19 +31,19 @@ var (
 )
 
 // faultInjector injects random faults into a group of agents. It is safe for concurrent use.
-type trouble struct {
+type faultInjector struct {
 	mu  sync.Mutex
 	rng *rand.Rand
 }
 
-func (r *trouble) in(n int) int {
+func (r *faultInjector) in(n int) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.rng.IntN(n)
 }
 
 // lose drops some responses of the store after the request has taken effect.
-func (r *trouble) lose(
+func (r *faultInjector) lose(
 	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
 	err := invoke(ctx, method, req, reply, conn, opts...)
@@ -55,7 +55,7 @@ func (r *trouble) lose(
 
 // between is called between any two operations of a step. It may interrupt the step with an outage
 // or end its process.
-func (r *trouble) between(die context.CancelFunc) error {
+func (r *faultInjector) between(die context.CancelFunc) error {
 	switch r.in(10) {
 	case 0:
 		return call.Transient(errors.New("somebody is away"))
@@ -67,10 +67,10 @@ func (r *trouble) between(die context.CancelFunc) error {
 }
 
 // faultyStep is a step that calls its fault hook between any two operations.
-type troubled func(ctx context.Context, turn *agent.Turn[tally], trouble func() error) error
+type faultyStep func(ctx context.Context, turn *agent.Turn[tally], trouble func() error) error
 
 // instance runs an agent in successive processes until the agent finishes or life ends.
-func (r *trouble) instance(life context.Context, t *testing.T, endpoint, name string, step troubled) {
+func (r *faultInjector) instance(life context.Context, t *testing.T, endpoint, name string, step faultyStep) {
 	t.Helper()
 	for {
 		c, err := simtest.Client(client.Config{Endpoints: []string{endpoint}, DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(r.lose)}})
@@ -106,7 +106,7 @@ func TestTurn_AskModel(t *testing.T) {
 			seed = testutil.Seed(t)
 		}
 		t.Logf("-ask.seed=%d", seed)
-		r := &trouble{rng: rand.New(rand.NewPCG(seed, 0))}
+		r := &faultInjector{rng: rand.New(rand.NewPCG(seed, 0))}
 		life, end := context.WithCancel(t.Context())
 		var answerers, askers sync.WaitGroup
 		defer answerers.Wait()

@@ -137,7 +137,7 @@ func empty(t *testing.T, c *client.Client, name string) {
 
 // Claim: a question to a missing agent fails with a clear error, and the asker resumes once that
 // agent exists.
-func TestTurn_AskNobody(t *testing.T) {
+func TestTurn_AskMissingAgent(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
 		done, _ := config("done")

@@ -22,7 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-var errModelAway = call.Transient(errors.New("the model is away"))
+var errModelDown = call.Transient(errors.New("the model is away"))
 
 // longTTL sets a TTL that lets an agent keep its claim on a busy machine.
 func longTTL(c *agent.Config[tally]) { c.TTL = time.Minute }
@@ -59,7 +59,7 @@ func waitingFor(t *testing.T, c *client.Client, name string) (payloads []string)
 // Claim: a transaction within Wait saves none of the step's changes. If the step then fails or is
 // stopped, it runs again with its message, and its changes and messages take effect once.
 func TestTurn_WaitIsAtomic(t *testing.T) {
-	for name, failure := range map[string]error{"outage": errModelAway, "another run": errors.New("broken")} {
+	for name, failure := range map[string]error{"outage": errModelDown, "another run": errors.New("broken")} {
 		t.Run(name, func(t *testing.T) {
 			simtest.Run(t, func(t *testing.T) {
 				c := simtest.Start(t)

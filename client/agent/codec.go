@@ -49,16 +49,16 @@ func (e *SchemaError) Error() string {
 }
 
 // badStateError reports content that is intact but that the agent cannot resume from.
-type unsoundError struct{ error }
+type badStateError struct{ error }
 
 // Unwrap returns the cause.
-func (e unsoundError) Unwrap() error { return e.error }
+func (e badStateError) Unwrap() error { return e.error }
 
-func unsound(what string, err error) error { return unsoundError{fmt.Errorf("%s: %w", what, err)} }
+func badState(what string, err error) error { return badStateError{fmt.Errorf("%s: %w", what, err)} }
 
 // migrationPath returns the shortest chain of migrations from one schema to another, and reports
 // whether a chain exists.
-func path(migrations []Migration, from, to string) ([]Migration, bool) {
+func migrationPath(migrations []Migration, from, to string) ([]Migration, bool) {
 	type way struct {
 		at    string
 		steps []Migration
@@ -82,25 +82,25 @@ func path(migrations []Migration, from, to string) ([]Migration, bool) {
 // decode migrates, decodes and checks the content of a version. Its error is a badStateError or a
 // *SchemaError.
 func decode[S any](cfg *Config[S], version uint64, schema string, data []byte) (*S, error) {
-	steps, ok := path(cfg.Migrations, schema, cfg.Schema)
+	steps, ok := migrationPath(cfg.Migrations, schema, cfg.Schema)
 	if !ok {
 		return nil, &SchemaError{Agent: cfg.Name, Version: version, Schema: schema, Want: cfg.Schema}
 	}
 	for _, m := range steps {
 		var err error
 		if data, err = m.Migrate(data); err != nil {
-			return nil, unsound(fmt.Sprintf("migrate from schema %q to %q", m.From, m.To), err)
+			return nil, badState(fmt.Sprintf("migrate from schema %q to %q", m.From, m.To), err)
 		}
 	}
 	state := new(S)
 	if err := cfg.Codec.Decode(data, state); err != nil {
-		return nil, unsound("decode", err)
+		return nil, badState("decode", err)
 	}
 	if cfg.Check == nil {
 		return state, nil
 	}
 	if err := cfg.Check(state); err != nil {
-		return nil, unsound("check", err)
+		return nil, badState("check", err)
 	}
 	return state, nil
 }

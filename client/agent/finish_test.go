@@ -20,7 +20,7 @@ import (
 )
 
 // sendAndFinish returns a step that sends a message and finishes the agent.
-func tell(ran *atomic.Int64) agent.Step[tally] {
+func sendAndFinish(ran *atomic.Int64) agent.Step[tally] {
 	return func(_ context.Context, turn *agent.Turn[tally]) error {
 		ran.Add(1)
 		turn.Send("inbox", []byte("done"))
@@ -57,7 +57,7 @@ func TestRun_LastStepOnce(t *testing.T) {
 			processes.Go(func() {
 				if err := agent.Run(t.Context(), own, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
 					<-finish
-					return tell(&ran)(ctx, turn)
+					return sendAndFinish(&ran)(ctx, turn)
 				}); err != nil {
 					t.Error(err)
 				}
@@ -81,18 +81,18 @@ func TestRun_LastStepOnce(t *testing.T) {
 		}
 
 		cfg, _ := config("a", func(c *agent.Config[tally]) { c.Once = true })
-		if err := agent.Run(t.Context(), c, cfg, tell(&ran)); err != nil || ran.Load() != 1 {
+		if err := agent.Run(t.Context(), c, cfg, sendAndFinish(&ran)); err != nil || ran.Load() != 1 {
 			t.Errorf("a later start with Once did %d steps, want none: %v", ran.Load()-1, err)
 		}
 		cfg.Once = false
-		if err := agent.Run(t.Context(), c, cfg, tell(&ran)); err != nil || ran.Load() != 2 {
+		if err := agent.Run(t.Context(), c, cfg, sendAndFinish(&ran)); err != nil || ran.Load() != 2 {
 			t.Errorf("a later start did %d steps, want one: %v", ran.Load()-1, err)
 		}
 		if _, err := c.Agent("a").Rollback(t.Context(), 1, client.Overwrite(), client.Force()); err != nil {
 			t.Fatal(err)
 		}
 		cfg.Once = true
-		if err := agent.Run(t.Context(), c, cfg, tell(&ran)); err != nil || ran.Load() != 3 {
+		if err := agent.Run(t.Context(), c, cfg, sendAndFinish(&ran)); err != nil || ran.Load() != 3 {
 			t.Errorf("after a rollback it did %d steps, want one: %v", ran.Load()-2, err)
 		}
 	})
@@ -111,7 +111,7 @@ func TestRun_OwnerDiesAfterItsLastSave(t *testing.T) {
 		cfg, events := config("a")
 		ended := make(chan error, 1)
 		waits := dial(t, cluster)
-		go func() { ended <- agent.Run(t.Context(), waits, cfg, tell(&ran)) }()
+		go func() { ended <- agent.Run(t.Context(), waits, cfg, sendAndFinish(&ran)) }()
 		eventually(t, "the other one waits", func() bool {
 			owner, err := cluster.Client().Agent("a").Owner(t.Context())
 			return err == nil && owner.Waiting == 1
@@ -167,7 +167,7 @@ func TestRunPool_DoneStaysDone(t *testing.T) {
 			t.Cleanup(leave)
 			return leave, events
 		}
-		seats := func(n int) func() bool {
+		members := func(n int) func() bool {
 			return func() bool {
 				found := 0
 				for h, err := range cluster.Client().Holdings(t.Context(), hawser.ResourceLock, "pool/crew") {
@@ -182,7 +182,7 @@ func TestRunPool_DoneStaysDone(t *testing.T) {
 		eventually(t, "it is done", func() bool { return len(events.of(agent.Ended)) == 1 })
 		for _, next := range []string{"second", "third"} {
 			leaveNext, events := member(next)
-			eventually(t, next+" is a member", seats(2))
+			eventually(t, next+" is a member", members(2))
 			leave()
 			eventually(t, next+" has the agent", func() bool { return len(events.of(agent.Finished)) == 1 })
 			leave = leaveNext

@@ -18,7 +18,7 @@ import (
 const (
 	// extendedHangLimit is the hang limit in cases where a takeover could do harm or could repeat
 	// itself.
-	firstPatience = watchdog.Long
+	extendedHangLimit = watchdog.Long
 	// maxDoublings caps the extended limit at about a week.
 	maxDoublings = 10
 	// repeatedSteps is the number of steps that a new owner may need to reach the step that the
@@ -30,74 +30,74 @@ const (
 // slow step looks like a hang, so a repeated step gets much more time, and the limit doubles with
 // each owner that saves nothing. Every slow step therefore finishes eventually. statusTracker.mu
 // guards all fields.
-type habit struct {
+type hangDetector struct {
 	// longest is the longest period without progress after which a step of this process continued
 	// normally. longestCall is the same for periods during effects and saves, and raises the limit
 	// only for those.
 	longest, longestCall time.Duration
 	// extended is the limit during effects and saves, and until another warmupSteps steps are
 	// saved.
-	patient time.Duration
-	untried int
+	extended    time.Duration
+	warmupSteps int
 	// failedOwnerships counts the ownerships of this process since it last saved a complete step.
-	fruitless uint64
+	failedOwnerships uint64
 }
 
-func (h *habit) limit(inCall bool) time.Duration {
+func (h *hangDetector) limit(inCall bool) time.Duration {
 	switch {
 	case inCall:
-		return max(h.patient, watchdog.Limit(max(h.longest, h.longestCall)))
-	case h.untried > 0:
-		return max(h.patient, watchdog.Limit(h.longest))
+		return max(h.extended, watchdog.Limit(max(h.longest, h.longestCall)))
+	case h.warmupSteps > 0:
+		return max(h.extended, watchdog.Limit(h.longest))
 	}
 	return watchdog.Limit(h.longest)
 }
 
 // begin records a new ownership under epoch. saved is the epoch under which the newest version was
 // saved.
-func (h *habit) begin(epoch, saved uint64) {
-	h.patient, h.untried = firstPatience, 1
+func (h *hangDetector) begin(epoch, saved uint64) {
+	h.extended, h.warmupSteps = extendedHangLimit, 1
 	if epoch > 1 {
-		h.untried = repeatedSteps
+		h.warmupSteps = repeatedSteps
 	}
-	doublings := h.fruitless // the epochs do not count owners that saved only in the middle of a step
+	doublings := h.failedOwnerships // the epochs do not count owners that saved only in the middle of a step
 	if epoch > saved {
 		doublings = max(doublings, epoch-saved-1)
 	}
-	h.patient <<= min(doublings, maxDoublings)
-	h.fruitless++
+	h.extended <<= min(doublings, maxDoublings)
+	h.failedOwnerships++
 }
 
 // stepSaved records a save that contains a complete step.
-func (h *habit) stepSaved() { h.untried, h.fruitless = max(h.untried-1, 0), 0 }
+func (h *hangDetector) stepSaved() { h.warmupSteps, h.failedOwnerships = max(h.warmupSteps-1, 0), 0 }
 
 // allowedLocked returns how long the step may currently run without progress.
-func (v *vitals) allowedLocked() time.Duration {
-	if v.habit == nil {
-		return v.patience
+func (v *statusTracker) allowedLocked() time.Duration {
+	if v.detector == nil {
+		return v.timeout
 	}
-	return max(v.patience, v.habit.limit(v.inCallLocked()))
+	return max(v.timeout, v.detector.limit(v.inCallLocked()))
 }
 
 // learnLocked records the length of a period without progress that ended normally. It ignores a
 // period that the step announced or that ended with the loss of the claim, because those do not
 // predict the next one.
-func (v *vitals) learnLocked() {
-	if v.habit != nil && v.patience <= v.limit && v.waiting.IsZero() && !v.began.IsZero() && (v.claim == nil || v.claim.Err() == nil) {
-		longest := &v.habit.longest
+func (v *statusTracker) learnLocked() {
+	if v.detector != nil && v.timeout <= v.limit && v.waiting.IsZero() && !v.began.IsZero() && (v.claim == nil || v.claim.Err() == nil) {
+		longest := &v.detector.longest
 		if v.inCallLocked() {
-			longest = &v.habit.longestCall
+			longest = &v.detector.longestCall
 		}
-		*longest = max(*longest, time.Since(v.gotOn))
+		*longest = max(*longest, time.Since(v.lastProgress))
 	}
 }
 
 // adjust applies change to the hang detector, if the agent has one.
-func (v *vitals) adjust(change func(*habit)) {
+func (v *statusTracker) adjust(change func(*hangDetector)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.habit != nil {
-		change(v.habit)
+	if v.detector != nil {
+		change(v.detector)
 	}
 }
 
@@ -112,8 +112,8 @@ func (r *runner[S]) keepListed(ctx context.Context, lost *client.Claim) (stop fu
 	var task sync.WaitGroup
 	task.Go(func() {
 		wait(ctx, lost, nil)
-		for pause := r.cfg.Grace; async.Sleep(ctx, pause); pause = reportEvery {
-			r.standIn(ctx)
+		for pause := r.cfg.Grace; async.Sleep(ctx, pause); pause = reportInterval {
+			r.reportWhileUnowned(ctx)
 		}
 	})
 	return func() {
@@ -124,7 +124,7 @@ func (r *runner[S]) keepListed(ctx context.Context, lost *client.Claim) (stop fu
 
 // reportWhileUnowned claims the agent only to report the hung step, and holds the claim while no
 // other process wants it.
-func (r *runner[S]) standIn(ctx context.Context) {
+func (r *runner[S]) reportWhileUnowned(ctx context.Context) {
 	a := r.client.Agent(r.cfg.Name)
 	if h, err := a.Owner(ctx); err != nil || len(h.Holders)+h.Waiting > 0 {
 		return
@@ -134,16 +134,74 @@ func (r *runner[S]) standIn(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	defer giveBack(ctx, claim)
+	defer releaseClaim(ctx, claim)
 	for {
-		s := r.vitals.own()
+		s := r.tracker.baseStatus()
 		problem := strings.TrimSuffix("a step goes on although its claim was lost; "+s.Problem, "; ")
 		reporter.Set(hawser.HealthReport{Steps: s.Steps, Problem: problem})
-		if !wait(ctx, claim, time.After(reportEvery)) {
+		if !wait(ctx, claim, time.After(reportInterval)) {
 			return
 		}
 		if h, err := a.Owner(ctx); err == nil && h.Waiting > 0 {
 			return
 		}
 	}
+}
+
+// inFlight counts the calls that get the extended hang limit. statusTracker.mu guards it.
+type inFlight struct {
+	effects, saves int
+	// begun holds the effects that the current step began with BeginEffect.
+	begun map[string]struct{}
+}
+
+func (v *statusTracker) inCallLocked() bool {
+	return v.calls.effects+v.calls.saves+len(v.calls.begun) > 0
+}
+
+// track records progress and changes the calls in flight. A limit that the step has announced
+// with [Turn.Progress] stays in force.
+func (v *statusTracker) track(change func(*inFlight)) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.learnLocked()
+	v.lastProgress = time.Now()
+	change(&v.calls)
+}
+
+// Running implements watchdog.Tracker.
+func (v *statusTracker) Running() (done func()) {
+	v.track(func(c *inFlight) { c.effects++ })
+	return func() { v.track(func(c *inFlight) { c.effects-- }) }
+}
+
+// Begun implements watchdog.Tracker.
+func (v *statusTracker) Begun(name string) {
+	v.track(func(c *inFlight) {
+		if c.begun == nil {
+			c.begun = map[string]struct{}{}
+		}
+		c.begun[name] = struct{}{}
+	})
+}
+
+// Finished implements watchdog.Tracker.
+func (v *statusTracker) Finished(name string) { v.track(func(c *inFlight) { delete(c.begun, name) }) }
+
+// saving records a save in the middle of a step, until done is called. A failed save does not count
+// as progress.
+func (v *statusTracker) saving() (done func()) {
+	v.track(func(c *inFlight) { c.saves++ })
+	return func() {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		v.calls.saves--
+	}
+}
+
+// hasEffects reports whether the function of an effect is running, or its result is being recorded.
+func (v *statusTracker) hasEffects() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.calls.effects > 0
 }

@@ -52,44 +52,44 @@ type Status struct {
 }
 
 // statusTracker tracks the status and progress of one running agent.
-type vitals struct {
-	limit   time.Duration
-	byQuiet bool            // limit applies to time without progress, not to the whole step
-	monitor *health.Monitor // may be nil
+type statusTracker struct {
+	limit      time.Duration
+	byProgress bool            // limit applies to time without progress, not to the whole step
+	monitor    *health.Monitor // may be nil
 
-	mu      sync.Mutex
-	status  Status
-	claim   *client.Claim // the newest claim, or nil before the first
-	problem string        // why a save fails
-	refused bool          // the store causes the problem, and the save is retried
-	heldUp  string        // why a save waits for another agent, or ""
-	began   time.Time     // start of the step, advanced by the time spent waiting; zero between steps
-	waiting time.Time     // when the step began to wait, or zero
-	awaited string        // what the step waits for
+	mu        sync.Mutex
+	status    Status
+	claim     *client.Claim // the newest claim, or nil before the first
+	problem   string        // why a save fails
+	refused   bool          // the store causes the problem, and the save is retried
+	blockedBy string        // why a save waits for another agent, or ""
+	began     time.Time     // start of the step, advanced by the time spent waiting; zero between steps
+	waiting   time.Time     // when the step began to wait, or zero
+	awaited   string        // what the step waits for
 	// lastProgress is when the step last showed progress. The end of a wait counts as progress. The
 	// next progress is due within timeout.
-	gotOn    time.Time
-	patience time.Duration
-	habit    *habit // nil if the program set its own limit
-	calls    inFlight
+	lastProgress time.Time
+	timeout      time.Duration
+	detector     *hangDetector // nil if the program set its own limit
+	calls        inFlight
 }
 
 // running holds the trackers of all agents that this process runs.
 var running struct {
 	mu  sync.Mutex
-	all map[*vitals]struct{}
+	all map[*statusTracker]struct{}
 }
 
 // register adds a tracker for the agent to running, until unregister is called.
-func admit[S any](cfg *Config[S]) (v *vitals, discharge func()) {
-	v = &vitals{limit: cfg.StepLimit, byQuiet: cfg.Failover, monitor: cfg.Health, status: Status{Agent: cfg.Name, Since: time.Now()}}
+func register[S any](cfg *Config[S]) (v *statusTracker, unregister func()) {
+	v = &statusTracker{limit: cfg.StepLimit, byProgress: cfg.Failover, monitor: cfg.Health, status: Status{Agent: cfg.Name, Since: time.Now()}}
 	if cfg.StepLimit == 0 && !cfg.Yield {
-		v.limit, v.byQuiet, v.habit = watchdog.Quiet, true, &habit{}
+		v.limit, v.byProgress, v.detector = watchdog.Quiet, true, &hangDetector{}
 	}
 	running.mu.Lock()
 	defer running.mu.Unlock()
 	if running.all == nil {
-		running.all = map[*vitals]struct{}{}
+		running.all = map[*statusTracker]struct{}{}
 	}
 	running.all[v] = struct{}{}
 	return v, func() {
@@ -100,7 +100,7 @@ func admit[S any](cfg *Config[S]) (v *vitals, discharge func()) {
 }
 
 // record updates the status from an event.
-func (v *vitals) note(e Event) {
+func (v *statusTracker) record(e Event) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	state := v.status.State
@@ -123,94 +123,94 @@ func (v *vitals) note(e Event) {
 }
 
 // setClaim records the claim under which the agent runs.
-func (v *vitals) hold(claim *client.Claim) {
+func (v *statusTracker) setClaim(claim *client.Claim) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.claim = claim
-	if v.habit != nil {
+	if v.detector != nil {
 		var saved uint64
 		if head := claim.Head(); head != nil {
 			saved = head.Epoch
 		}
 		_, epoch := hawser.SplitToken(claim.Fence().Token)
-		v.habit.begin(epoch, saved)
+		v.detector.begin(epoch, saved)
 	}
 }
 
 // endSave records that a save will not be retried, whether or not it succeeded.
-func (v *vitals) endSave() {
+func (v *statusTracker) endSave() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.refused = false
-	if v.heldUp != "" {
-		v.heldUp, v.gotOn = "", time.Now()
+	if v.blockedBy != "" {
+		v.blockedBy, v.lastProgress = "", time.Now()
 	}
 }
 
 // blockSave records that a save waits for another agent, until endSave is called. The wait does not
 // count as a problem of this process. blockSave reports whether the reason changed.
-func (v *vitals) holdUp(err error) bool {
+func (v *statusTracker) blockSave(err error) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	before := v.heldUp
-	v.heldUp, v.problem, v.refused = err.Error(), "", false
-	return v.heldUp != before
+	before := v.blockedBy
+	v.blockedBy, v.problem, v.refused = err.Error(), "", false
+	return v.blockedBy != before
 }
 
 // beginStep records the start of a step, and endStep records its end. A failed step does not count
 // as progress. pause and resume bracket the waits within a step.
-func (v *vitals) beginStep() {
+func (v *statusTracker) beginStep() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.began, v.waiting = time.Now(), time.Time{}
-	v.gotOn, v.patience = v.began, v.limit
+	v.lastProgress, v.timeout = v.began, v.limit
 }
 
 // progress records that the step made progress. The next progress is due within next or the step
 // limit, whichever is longer.
-func (v *vitals) progress(next time.Duration) {
+func (v *statusTracker) progress(next time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.learnLocked()
-	v.gotOn, v.patience = time.Now(), max(next, v.limit)
+	v.lastProgress, v.timeout = time.Now(), max(next, v.limit)
 }
 
 // busy describes how long the step has run, and how much more time it has announced.
-func (v *vitals) busy() string {
+func (v *statusTracker) busy() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.began.IsZero() || v.heldUp != "" {
+	if v.began.IsZero() || v.blockedBy != "" {
 		return transient.InStep + " that waits for its save"
 	}
 	text := fmt.Sprintf("%s that has taken %v", transient.InStep, time.Since(v.began).Round(100*time.Millisecond))
-	if left := time.Until(v.gotOn.Add(v.patience)).Round(time.Second); v.patience > v.limit && left > 0 {
+	if left := time.Until(v.lastProgress.Add(v.timeout)).Round(time.Second); v.timeout > v.limit && left > 0 {
 		text += fmt.Sprintf(" and may need %v more", left)
 	}
 	return text
 }
 
 // overdueLocked returns a description of the problem if the step is overdue, and otherwise "".
-func (v *vitals) overdueLocked() string {
-	if v.limit <= 0 || v.began.IsZero() || v.heldUp != "" {
+func (v *statusTracker) overdueLocked() string {
+	if v.limit <= 0 || v.began.IsZero() || v.blockedBy != "" {
 		return ""
 	}
 	now := time.Now()
 	if !v.waiting.IsZero() {
 		now = v.waiting
 	}
-	took, quiet := now.Sub(v.began).Round(time.Millisecond), now.Sub(v.gotOn).Round(time.Millisecond)
+	took, quiet := now.Sub(v.began).Round(time.Millisecond), now.Sub(v.lastProgress).Round(time.Millisecond)
 	switch {
-	case !v.byQuiet && took > v.limit:
+	case !v.byProgress && took > v.limit:
 		return fmt.Sprintf("a step takes %v, more than %v", took, v.limit)
-	case !v.byQuiet || quiet <= v.allowedLocked() || v.isStalledLocked():
+	case !v.byProgress || quiet <= v.allowedLocked() || v.isStalledLocked():
 		return ""
-	case v.habit != nil:
+	case v.detector != nil:
 		return fmt.Sprintf("a step shows no progress for %v and %s", quiet, watchdog.SeemsToHang)
 	}
 	return fmt.Sprintf("a step shows no progress for %v", quiet)
 }
 
-func (v *vitals) endStep(succeeded bool) {
+func (v *statusTracker) endStep(succeeded bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if succeeded {
@@ -222,7 +222,7 @@ func (v *vitals) endStep(succeeded bool) {
 }
 
 // stall records why the last step is retried, and returns the number of completed steps.
-func (v *vitals) stall(reason string) (steps uint64) {
+func (v *statusTracker) stall(reason string) (steps uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.status.WaitsFor = reason
@@ -230,14 +230,14 @@ func (v *vitals) stall(reason string) (steps uint64) {
 }
 
 // outageProbeTime is how long a retried step may take to find out that the outage continues.
-const triedFor = time.Minute
+const outageProbeTime = time.Minute
 
 // isStalledLocked reports whether an outage prevents steps from completing.
-func (v *vitals) isStalledLocked() bool {
-	return v.heldUp != "" || v.status.WaitsFor != "" && (v.began.IsZero() || time.Since(v.began) < triedFor)
+func (v *statusTracker) isStalledLocked() bool {
+	return v.blockedBy != "" || v.status.WaitsFor != "" && (v.began.IsZero() || time.Since(v.began) < outageProbeTime)
 }
 
-func (v *vitals) pause(awaited string) {
+func (v *statusTracker) pause(awaited string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.learnLocked()
@@ -245,33 +245,33 @@ func (v *vitals) pause(awaited string) {
 }
 
 // waitsForLocked describes what the step waits for, or returns "".
-func (v *vitals) waitsForLocked() string {
-	if !v.waiting.IsZero() && v.heldUp == "" {
+func (v *statusTracker) waitsForLocked() string {
+	if !v.waiting.IsZero() && v.blockedBy == "" {
 		return v.awaited
 	}
-	return cmp.Or(v.heldUp, v.status.WaitsFor)
+	return cmp.Or(v.blockedBy, v.status.WaitsFor)
 }
 
-func (v *vitals) resume() {
+func (v *statusTracker) resume() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.began, v.waiting = v.began.Add(time.Since(v.waiting)), time.Time{}
-	v.gotOn = time.Now() // the end of a wait counts as progress
+	v.lastProgress = time.Now() // the end of a wait counts as progress
 }
 
 // snapshot returns the agent's current status, including the health checks.
-func (v *vitals) now() Status {
-	s := v.own()
-	s.checked(v.monitor)
+func (v *statusTracker) snapshot() Status {
+	s := v.baseStatus()
+	s.addChecks(v.monitor)
 	return s
 }
 
 // baseStatus returns the agent's current status without the health checks.
-func (v *vitals) own() Status {
+func (v *statusTracker) baseStatus() Status {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s := v.status
-	s.WaitsFor = cmp.Or(v.heldUp, s.WaitsFor)
+	s.WaitsFor = cmp.Or(v.blockedBy, s.WaitsFor)
 	if s.State != "" && v.claim != nil && v.claim.Err() != nil {
 		s.State = "waiting" // or soon will be: a step may be slow to notice the loss of the claim
 	}
@@ -287,7 +287,7 @@ func (v *vitals) own() Status {
 		s.Problem, s.refused = v.problem, v.refused
 	default:
 		s.Problem = v.overdueLocked()
-		s.hangs = v.byQuiet && s.Problem != ""
+		s.hangs = v.byProgress && s.Problem != ""
 	}
 	return s
 }
@@ -298,7 +298,7 @@ func Running() []Status {
 	defer running.mu.Unlock()
 	list := make([]Status, 0, len(running.all))
 	for v := range running.all {
-		list = append(list, v.now())
+		list = append(list, v.snapshot())
 	}
 	slices.SortFunc(list, func(a, b Status) int { return strings.Compare(a.Agent, b.Agent) })
 	return list
@@ -315,7 +315,7 @@ func HealthHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) {
 		list := Running()
-		answer(w, list, !slices.ContainsFunc(list, func(s Status) bool { return s.Problem != "" && !s.refused }))
+		writeStatus(w, list, !slices.ContainsFunc(list, func(s Status) bool { return s.Problem != "" && !s.refused }))
 	})
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, r *http.Request) {
 		active := r.URL.Query()["active"]
@@ -328,19 +328,19 @@ func HealthHandler() http.Handler {
 		if len(active) > 0 {
 			isReady = isReady && slices.ContainsFunc(list, func(s Status) bool { return s.State == "active" })
 		}
-		answer(w, list, isReady)
+		writeStatus(w, list, isReady)
 	})
 	return mux
 }
 
-func answer(w http.ResponseWriter, list []Status, well bool) {
+func writeStatus(w http.ResponseWriter, list []Status, healthy bool) {
 	data, err := json.Marshal(list)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	if !well {
+	if !healthy {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 	_, _ = w.Write(data) // the client may have disconnected

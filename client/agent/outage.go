@@ -8,15 +8,17 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/internal/async"
 )
 
 // maxBackoff is the longest pause before a step is retried, unless a service requests a longer one.
-const maxRest = 3 * time.Second
+const maxBackoff = 3 * time.Second
 
 // IsTransient reports whether a step that failed with err may succeed later. It returns true for:
 //   - network errors and timeouts
@@ -36,9 +38,9 @@ func (r *runner[S]) isOutage(err error) bool {
 
 // runWithRetries runs the agent under claim. Whenever an external outage ends a step, it resumes
 // from the last save, as it would after a crash.
-func (r *runner[S]) persist(ctx, owned context.Context, claim *client.Claim) error {
+func (r *runner[S]) runWithRetries(ctx, owned context.Context, claim *client.Claim) error {
 	for {
-		err := r.use(ctx, owned, claim)
+		err := r.restoreAndRun(ctx, owned, claim)
 		reclaim := r.reclaim
 		r.reclaim = false
 		_, isSaved := errors.AsType[*StepError](err) // everything except the failed step is saved
@@ -60,7 +62,7 @@ func (r *runner[S]) persist(ctx, owned context.Context, claim *client.Claim) err
 // backoff waits after a failure. The pause doubles if no step has completed since the previous
 // failure. backoff waits at least as long as the service requested, or until an unknown effect is
 // resolved.
-func (r *runner[S]) rest(ctx, owned context.Context, claim *client.Claim, err error) {
+func (r *runner[S]) backoff(ctx, owned context.Context, claim *client.Claim, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(owned, cancel)()
@@ -68,50 +70,121 @@ func (r *runner[S]) rest(ctx, owned context.Context, claim *client.Claim, err er
 	if effect != nil {
 		reason = fmt.Sprintf("the resolution of effect %q", effect.ID)
 	}
-	steps := r.vitals.stall(reason)
-	if r.pause = min(2*r.pause, maxRest); r.pause == 0 || steps != r.rested {
+	steps := r.tracker.stall(reason)
+	if r.pause = min(2*r.pause, maxBackoff); r.pause == 0 || steps != r.stepsAtBackoff {
 		r.pause = firstPause
 	}
-	if r.rested = steps; r.stalled != err.Error() {
+	if r.stepsAtBackoff = steps; r.stalled != err.Error() {
 		r.stalled = err.Error()
-		r.tell(Event{Kind: Stalled, Err: err})
+		r.emit(Event{Kind: Stalled, Err: err})
 	}
-	pause := max(restAfter(err, r.pause/2+rand.N(r.pause/2+1)), transient.RetryAfter(err))
+	pause := max(backoffAfter(err, r.pause/2+rand.N(r.pause/2+1)), transient.RetryAfter(err))
 	if async.Sleep(ctx, pause) && effect != nil {
 		r.awaitResolution(ctx, claim, effect)
 	}
 }
 
 // halfOpenPause caps the pause while a circuit breaker's trial call is in flight.
-const trialTime = 500 * time.Millisecond
+const halfOpenPause = 500 * time.Millisecond
 
 // backoffAfter returns the pause after err. If an open circuit breaker rejected the call, the pause
 // ends when the breaker allows the next call, so that the two delays do not add up.
-func restAfter(err error, pause time.Duration) time.Duration {
+func backoffAfter(err error, pause time.Duration) time.Duration {
 	until, isOpen := transient.OpenUntil(err)
 	switch {
 	case !isOpen:
 		return pause
 	case until.IsZero():
-		return min(pause, trialTime)
+		return min(pause, halfOpenPause)
 	}
 	return min(pause, max(time.Until(until), firstPause))
 }
 
 // recover saves the results of earlier steps after an outage has ended a step. The failed step's
 // changes are discarded: transactions and the next step start from the saved state.
-func (t *tenure[S]) recover(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, releaseTime)
+func (t *ownership[S]) recover(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
 	return t.saveFinished(ctx)
 }
 
 // stall waits until the step should be retried. If the earlier steps are saved, transactions may
 // change the state during the wait, and stall returns only when none of them holds the state lock.
-func (t *tenure[S]) stall(ctx, owned context.Context, err error) error {
-	t.rest(ctx, owned, t.claim, err)
-	if t.turns.has(stepper) {
+func (t *ownership[S]) stall(ctx, owned context.Context, err error) error {
+	t.backoff(ctx, owned, t.claim, err)
+	if t.lock.heldBy(stepHolder) {
 		return err
 	}
-	return errors.Join(err, t.turns.take(owned, ctx.Done(), stepper))
+	return errors.Join(err, t.lock.acquire(owned, ctx.Done(), stepHolder))
+}
+
+// resolutionPoll is the interval at which an unknown effect is polled.
+const resolutionPoll = time.Second
+
+// errReclaim ends an ownership that must be released and claimed again.
+var errReclaim = errors.New("the claim is released so that an effect can be resolved")
+
+// awaitedEffect returns the unknown effect in err if Run waits for its resolution, and otherwise nil.
+func (r *runner[S]) awaitedEffect(err error) *hawser.Effect {
+	if unknown, ok := errors.AsType[*hawser.UnknownEffectError](err); ok && r.cfg.WaitForResolution && !unknown.Skipped {
+		return &unknown.Effect
+	}
+	return nil
+}
+
+// awaitResolution waits until the effect is no longer open, or until ctx ends.
+//
+// The cluster refuses to resolve an effect while the claim that began it lasts. In that case
+// awaitResolution sets r.reclaim and returns. It first lets the other effects finish, because a
+// new claim would reject their results.
+func (r *runner[S]) awaitResolution(ctx context.Context, claim *client.Claim, effect *hawser.Effect) {
+	token := claim.Fence().Token
+	_, epoch := hawser.SplitToken(token)
+	journal := r.client.Agent(effect.Agent.Name)
+	for {
+		e, err := journal.ShowEffect(ctx, effect.ID)
+		switch {
+		case transient.Is(err):
+		case err != nil || e.State != hawser.EffectOpen:
+			return // the repeated step gets the outcome, or the error
+		case journal.ID() == claim.Agent().ID() && e.Epoch == epoch && !e.Inherited && r.reclaimed != token && !r.tracker.hasEffects():
+			r.reclaim, r.reclaimed = true, token // only once per claim: under "hawser agent run" the claim never changes
+			return
+		}
+		if !async.Sleep(ctx, resolutionPoll) {
+			return
+		}
+	}
+}
+
+// replacementTimeout is the time that an operator has to restore an archive into the new cluster.
+const replacementTimeout = 15 * time.Second
+
+const replacedText = `the cluster was replaced ("hawser dev" keeps nothing without --data-dir)`
+
+// replacement detects that a cluster on this machine was permanently replaced. A program waits
+// indefinitely for a cluster on other machines, because restoring that cluster may take hours.
+type replacement struct{ since time.Time }
+
+// isFinal takes the error of each attempt, and reports whether the program should end.
+func (r *replacement) isFinal(err error) bool {
+	switch {
+	case !isReplaced(err):
+		r.since = time.Time{}
+		return false
+	case r.since.IsZero():
+		r.since = time.Now()
+	}
+	return time.Since(r.since) >= replacementTimeout
+}
+
+// isReplaced reports whether err indicates that an endpoint on this machine belongs to another
+// cluster, and that the client has no other endpoint left.
+func isReplaced(err error) bool {
+	e, ok := errors.AsType[*hawser.Error](err)
+	if !ok || e.Code != hawser.CodeWrongCluster {
+		return false
+	}
+	host, _, _ := net.SplitHostPort(e.Key)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }

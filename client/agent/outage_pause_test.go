@@ -15,7 +15,7 @@ import (
 
 // Claim: after an open breaker rejects a call, the step is retried when the breaker allows a call,
 // and after one pause at the latest.
-func TestRestAfter_OpenBreaker(t *testing.T) {
+func TestBackoffAfter_OpenBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		refused := func(until time.Time) error {
 			return fmt.Errorf("ask the model: %w", &call.Error{Target: "model", Reason: call.ErrOpen, Until: until})
@@ -25,14 +25,14 @@ func TestRestAfter_OpenBreaker(t *testing.T) {
 			err  error
 			want time.Duration
 		}{
-			{"no breaker", errors.New("connection refused"), maxRest},
+			{"no breaker", errors.New("connection refused"), maxBackoff},
 			{"a breaker that opens soon", refused(time.Now().Add(time.Second)), time.Second},
-			{"a breaker that opens late", refused(time.Now().Add(time.Minute)), maxRest},
+			{"a breaker that opens late", refused(time.Now().Add(time.Minute)), maxBackoff},
 			{"a breaker that has just let a call through", refused(time.Now()), firstPause},
-			{"a breaker that waits for its trial", refused(time.Time{}), trialTime},
-			{"a full service", &call.Error{Target: "model", Reason: call.ErrFull}, maxRest},
+			{"a breaker that waits for its trial", refused(time.Time{}), halfOpenPause},
+			{"a full service", &call.Error{Target: "model", Reason: call.ErrFull}, maxBackoff},
 		} {
-			if got := restAfter(test.err, maxRest); got != test.want {
+			if got := backoffAfter(test.err, maxBackoff); got != test.want {
 				t.Errorf("%s: a pause of %v, want %v", test.what, got, test.want)
 			}
 		}

@@ -34,7 +34,7 @@ type Participant[S any] struct {
 }
 
 // participate takes part in transactions until the ownership ends.
-func (t *tenure[S]) participate(ctx context.Context) error {
+func (t *ownership[S]) participate(ctx context.Context) error {
 	return t.claim.Participate(ctx, client.Participant{
 		Prepare: t.prepare, Commit: t.commit, Rollback: t.rollback,
 		Schema: t.cfg.Schema, ContentType: t.cfg.Codec.ContentType(),
@@ -56,14 +56,14 @@ type staged[S any] struct {
 // prepare waits until the step ends or starts to wait, then calls Participant.Prepare and stages
 // the result. The vote excludes the changes of an unfinished step. A vote cannot carry the step's
 // messages, so they would be lost or sent twice if the step were repeated.
-func (t *tenure[S]) prepare(ctx context.Context, req client.TxnRequest) (next []byte, err error) {
+func (t *ownership[S]) prepare(ctx context.Context, req client.TxnRequest) (next []byte, err error) {
 	holder := holderOf(req.ID)
-	if err := t.takeInTime(ctx, holder); err != nil {
+	if err := t.acquireInTime(ctx, holder); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil {
-			t.turns.give(holder)
+			t.lock.release(holder)
 		}
 	}()
 	t.staged = staged[S]{}
@@ -92,8 +92,8 @@ func (t *tenure[S]) prepare(ctx context.Context, req client.TxnRequest) (next []
 }
 
 // bases returns the state of the newest version and, if it differs, the state of the waiting step.
-func (t *tenure[S]) bases(ctx context.Context) (saved, unsaved []byte, err error) {
-	if saved, err = t.savedState(ctx); err != nil || !t.isAside {
+func (t *ownership[S]) bases(ctx context.Context) (saved, unsaved []byte, err error) {
+	if saved, err = t.savedState(ctx); err != nil || !t.stepWaiting {
 		return saved, nil, err
 	}
 	if unsaved, err = t.encode(t.state); err != nil || bytes.Equal(saved, unsaved) {
@@ -103,7 +103,7 @@ func (t *tenure[S]) bases(ctx context.Context) (saved, unsaved []byte, err error
 }
 
 // savedState returns the state from which the agent would resume after a crash.
-func (t *tenure[S]) savedState(ctx context.Context) ([]byte, error) {
+func (t *ownership[S]) savedState(ctx context.Context) ([]byte, error) {
 	t.mu.Lock()
 	kept := t.kept
 	t.mu.Unlock()
@@ -126,7 +126,7 @@ func (t *tenure[S]) savedState(ctx context.Context) ([]byte, error) {
 }
 
 // keep caches the state of a version, so that the next transaction need not restore it.
-func (t *tenure[S]) keep(version uint64, state []byte) {
+func (t *ownership[S]) keep(version uint64, state []byte) {
 	if t.cfg.Participant.Prepare == nil {
 		return
 	}
@@ -136,7 +136,7 @@ func (t *tenure[S]) keep(version uint64, state []byte) {
 }
 
 // change returns the result of applying a transaction to a state, or nil for no change.
-func (t *tenure[S]) change(ctx context.Context, data []byte, req client.TxnRequest) (*S, error) {
+func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRequest) (*S, error) {
 	state := new(S)
 	if err := t.cfg.Codec.Decode(bytes.Clone(data), state); err != nil { // a codec may keep the bytes
 		return nil, err
@@ -147,7 +147,7 @@ func (t *tenure[S]) change(ctx context.Context, data []byte, req client.TxnReque
 // changeUnsaved calls change for the step's state, after Prepare has accepted the saved state. On a
 // no vote it calls Rollback to undo the external work of the first call, because an agent that
 // votes no is not notified of the decision.
-func (t *tenure[S]) changeUnsaved(ctx context.Context, data []byte, req client.TxnRequest) (*S, error) {
+func (t *ownership[S]) changeUnsaved(ctx context.Context, data []byte, req client.TxnRequest) (*S, error) {
 	state, err := t.change(ctx, data, req)
 	if rollback := t.cfg.Participant.Rollback; rollback != nil && errors.Is(err, client.VoteNo("")) {
 		if err := rollback(ctx, req.ID); err != nil {
@@ -159,27 +159,27 @@ func (t *tenure[S]) changeUnsaved(ctx context.Context, data []byte, req client.T
 
 // voteReserveDivisor determines the fraction of a transaction's remaining time that a busy agent
 // reserves for voting no.
-const lastMoment = 20
+const voteReserveDivisor = 20
 
 // acquireInTime waits for the state lock until shortly before the transaction's deadline. If a step
 // still holds the lock, it votes no, so that the initiator learns what the transaction waited for.
-func (t *tenure[S]) takeInTime(ctx context.Context, holder string) error {
-	patience := ctx
+func (t *ownership[S]) acquireInTime(ctx context.Context, holder string) error {
+	waitCtx := ctx
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
-		patience, cancel = context.WithDeadline(ctx, deadline.Add(-time.Until(deadline)/lastMoment))
+		waitCtx, cancel = context.WithDeadline(ctx, deadline.Add(-time.Until(deadline)/voteReserveDivisor))
 		defer cancel()
 	}
-	err := t.turns.take(patience, nil, holder)
-	if err != nil && ctx.Err() == nil && t.turns.has(stepper) {
-		return client.VoteNo(t.vitals.busy())
+	err := t.lock.acquire(waitCtx, nil, holder)
+	if err != nil && ctx.Err() == nil && t.lock.heldBy(stepHolder) {
+		return client.VoteNo(t.tracker.busy())
 	}
 	return err
 }
 
 // checkHead ends the ownership if the agent has a version that this process has not seen, such as
 // one that a previous owner voted for. The state in this process is then outdated.
-func (t *tenure[S]) checkHead(id hawser.TxnID, version uint64) error {
+func (t *ownership[S]) checkHead(id hawser.TxnID, version uint64) error {
 	if version <= t.claim.Agent().Head() {
 		return nil
 	}
@@ -189,13 +189,13 @@ func (t *tenure[S]) checkHead(id hawser.TxnID, version uint64) error {
 }
 
 // commit applies a committed transaction to the agent's state.
-func (t *tenure[S]) commit(ctx context.Context, id hawser.TxnID, version uint64) error {
+func (t *ownership[S]) commit(ctx context.Context, id hawser.TxnID, version uint64) error {
 	if err := t.checkHead(id, version); err != nil {
 		return err
 	}
 	holder := holderOf(id)
-	if !t.turns.has(holder) { // a previous owner voted, and the resulting state was restored
-		if err := t.turns.take(ctx, nil, holder); err != nil {
+	if !t.lock.heldBy(holder) { // a previous owner voted, and the resulting state was restored
+		if err := t.lock.acquire(ctx, nil, holder); err != nil {
 			return err
 		}
 		t.staged = staged[S]{}
@@ -212,17 +212,17 @@ func (t *tenure[S]) commit(ctx context.Context, id hawser.TxnID, version uint64)
 		}
 	}
 	t.staged = staged[S]{}
-	t.turns.give(holder)
+	t.lock.release(holder)
 	return nil
 }
 
-func (t *tenure[S]) rollback(ctx context.Context, id hawser.TxnID) error {
+func (t *ownership[S]) rollback(ctx context.Context, id hawser.TxnID) error {
 	if rollback := t.cfg.Participant.Rollback; rollback != nil {
 		if err := rollback(ctx, id); err != nil {
 			return err
 		}
 	}
-	t.turns.give(holderOf(id))
+	t.lock.release(holderOf(id))
 	return nil
 }
 

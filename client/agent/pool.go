@@ -48,9 +48,9 @@ const (
 	// rebalanceInterval is how often a member checks that it runs its share. A membership change
 	// triggers a check at once. While a member has too few agents, it checks again after
 	// minRebalanceInterval, with backoff.
-	lookEvery, lookSoon = 2 * time.Second, 50 * time.Millisecond
+	rebalanceInterval, minRebalanceInterval = 2 * time.Second, 50 * time.Millisecond
 	// cleanupInterval is how often a member checks for agents that it no longer needs to hold.
-	tidyEvery = 30 * time.Second
+	cleanupInterval = 30 * time.Second
 	// firstRetry is the pause after an agent's first failure, and maxRetry is the longest pause.
 	firstRetry, maxRetry = time.Second, time.Minute
 	// maxStarting limits the number of agents that are restored concurrently.
@@ -81,13 +81,13 @@ func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 	if p.Logger == nil {
 		p.Logger = slog.Default()
 	}
-	f := &fleet[S]{Pool: p, client: c, starting: make(chan struct{}, maxStarting), level: shed.Level()}
+	f := &poolRunner[S]{Pool: p, client: c, starting: make(chan struct{}, maxStarting), level: shed.Level()}
 	var replaced replacement
 	for ctx.Err() == nil {
 		err := f.serve(ctx)
 		switch {
 		case ctx.Err() != nil:
-		case err != nil && hopeless(err):
+		case err != nil && isPermanent(err):
 			return err
 		case replaced.isFinal(err):
 			return fmt.Errorf("pool %q: %s: %w", p.Prefix, replacedText, err)
@@ -100,12 +100,12 @@ func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 }
 
 // isPermanent reports whether a retry cannot resolve err.
-func hopeless(err error) bool {
+func isPermanent(err error) bool {
 	return !transient.Lost(err) && !transient.Is(err)
 }
 
 // poolRunner holds the state of one call to RunPool.
-type fleet[S any] struct {
+type poolRunner[S any] struct {
 	Pool[S]
 
 	client *client.Client
@@ -116,22 +116,22 @@ type fleet[S any] struct {
 	began atomic.Int64
 	// level is the number of requests to shed load, and is reset to 0 once they are applied. soft
 	// is true if Max is a soft limit.
-	level  int
-	yields bool
+	level int
+	soft  bool
 }
 
 // serve runs agents under one lease until the lease is lost or ctx ends.
-func (f *fleet[S]) serve(ctx context.Context) error {
+func (f *poolRunner[S]) serve(ctx context.Context) error {
 	lease, err := f.client.OpenLease(ctx, f.TTL)
 	if err != nil {
 		return err
 	}
-	if err := f.doLess(ctx, lease); err != nil {
+	if err := f.shedLoad(ctx, lease); err != nil {
 		f.release(ctx, lease)
 		return err
 	}
-	w := &watchman[S]{
-		fleet: f, lease: lease, running: map[string]*member{}, changed: make(chan struct{}, 1), pause: lookSoon, tidied: time.Now(),
+	w := &poolMonitor[S]{
+		poolRunner: f, lease: lease, running: map[string]*pooledAgent{}, changed: make(chan struct{}, 1), pause: minRebalanceInterval, lastCleanup: time.Now(),
 	}
 	err = w.run(ctx)
 	if lease.Err() == nil {
@@ -141,27 +141,27 @@ func (f *fleet[S]) serve(ctx context.Context) error {
 	return lease.Err()
 }
 
-func (f *fleet[S]) release(ctx context.Context, lease *client.Lease) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
+func (f *poolRunner[S]) release(ctx context.Context, lease *client.Lease) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	_ = lease.Release(ctx) // otherwise the lease expires after its TTL
 }
 
 // lockPrefix returns the prefix of the members' locks.
-func (f *fleet[S]) roll() string { return "pool/" + f.Prefix }
+func (f *poolRunner[S]) lockPrefix() string { return "pool/" + f.Prefix }
 
 // isLater reports whether a version was saved after the pool began.
-func (f *fleet[S]) isLater(v hawser.Version) bool {
+func (f *poolRunner[S]) isLater(v hawser.Version) bool {
 	began := f.began.Load()
 	return began != 0 && v.CreatedAt.UnixNano() >= began
 }
 
 // recordStart lowers f.began to the start time that a member advertises, or to the time at which
 // that member joined if it advertises none.
-func (f *fleet[S]) noteBegin(said string, came time.Time) {
-	at, err := strconv.ParseInt(said, 10, 64)
+func (f *poolRunner[S]) recordStart(advertised string, joined time.Time) {
+	at, err := strconv.ParseInt(advertised, 10, 64)
 	if err != nil || at <= 0 {
-		at = came.UnixNano()
+		at = joined.UnixNano()
 	}
 	for before := f.began.Load(); before == 0 || at < before; before = f.began.Load() {
 		if f.began.CompareAndSwap(before, at) {
@@ -172,8 +172,8 @@ func (f *fleet[S]) noteBegin(said string, came time.Time) {
 
 // lockName returns the name of this process's membership lock. The name encodes the agent limit,
 // the instance and, if there are other members, the time since which the pool has had members.
-func (f *fleet[S]) seatName() string {
-	name := f.roll() + "/" + limitName(f.Max, f.yields) + "-" + url.PathEscape(f.client.Instance())
+func (f *poolRunner[S]) lockName() string {
+	name := f.lockPrefix() + "/" + limitName(f.Max, f.soft) + "-" + url.PathEscape(f.client.Instance())
 	if began := f.began.Load(); began != 0 {
 		name += "/" + strconv.FormatInt(began, 10)
 	}
@@ -181,28 +181,28 @@ func (f *fleet[S]) seatName() string {
 }
 
 // members lists the members of the pool.
-func (f *fleet[S]) seats(ctx context.Context) (seats []seat, err error) {
+func (f *poolRunner[S]) members(ctx context.Context) (members []poolMember, err error) {
 	seen := map[string]bool{}
-	for h, err := range f.client.Holdings(ctx, hawser.ResourceLock, f.roll()) {
+	for h, err := range f.client.Holdings(ctx, hawser.ResourceLock, f.lockPrefix()) {
 		if err != nil {
 			return nil, err
 		}
-		segment, ok := strings.CutPrefix(h.Resource.Name.Name, f.roll()+"/")
+		segment, ok := strings.CutPrefix(h.Resource.Name.Name, f.lockPrefix()+"/")
 		limit, member, split := strings.Cut(segment, "-")
-		n, yields, err := parseLimit(limit)
+		n, soft, err := parseLimit(limit)
 		if !ok || !split || err != nil || len(h.Holders) == 0 || seen[h.Holders[0].Instance] {
 			continue
 		}
 		seen[h.Holders[0].Instance] = true
 		_, began, _ := strings.Cut(member, "/")
-		f.noteBegin(began, h.Holders[0].Since)
-		seats = append(seats, seat{h.Holders[0].Instance, n, yields})
+		f.recordStart(began, h.Holders[0].Since)
+		members = append(members, poolMember{h.Holders[0].Instance, n, soft})
 	}
-	return seats, nil
+	return members, nil
 }
 
 // pooledAgent is an agent that this process runs, or holds after the agent has finished.
-type member struct {
+type pooledAgent struct {
 	claim *client.Claim
 	since time.Time
 	stop  context.CancelFunc
@@ -223,15 +223,15 @@ func isClosed(c <-chan struct{}) bool {
 
 // supervise runs a claimed agent and restarts it after each failure, until ctx ends or the claim is
 // lost. It then releases the claim.
-func (f *fleet[S]) tend(ctx context.Context, m *member) {
+func (f *poolRunner[S]) supervise(ctx context.Context, m *pooledAgent) {
 	defer close(m.done)
-	defer giveBack(ctx, m.claim)
+	defer releaseClaim(ctx, m.claim)
 	defer m.stop()
 	name := m.claim.Agent().ID().Name
 	for failures := 0; ; failures++ {
 		began := time.Now()
 		err := f.runOne(ctx, name, m.claim)
-		if ctx.Err() != nil || over(m.claim, err) {
+		if ctx.Err() != nil || isClaimOver(m.claim, err) {
 			return
 		}
 		if err == nil {
@@ -264,7 +264,7 @@ func wait(ctx context.Context, claim *client.Claim, until <-chan time.Time) bool
 	return false
 }
 
-func (f *fleet[S]) runOne(ctx context.Context, name string, claim *client.Claim) error {
+func (f *poolRunner[S]) runOne(ctx context.Context, name string, claim *client.Claim) error {
 	cfg, step := f.New(name)
 	cfg.Name, cfg.TTL = name, f.TTL
 	if step == nil {
@@ -279,13 +279,13 @@ func (f *fleet[S]) runOne(ctx context.Context, name string, claim *client.Claim)
 	}
 	begun := sync.OnceFunc(func() { <-f.starting })
 	defer begun()
-	tell := cfg.OnEvent
+	onEvent := cfg.OnEvent
 	cfg.OnEvent = func(e Event) {
 		if e.Kind == Restored {
 			begun()
 		}
-		if tell != nil {
-			tell(e)
+		if onEvent != nil {
+			onEvent(e)
 		}
 	}
 	return run(ctx, &runner[S]{cfg: &cfg, client: f.client, step: step, claim: claim, isLater: f.isLater})

@@ -33,7 +33,7 @@ var (
 
 // checkMoveTimes logs how soon a lost member's agents resumed elsewhere, and checks the p99 if
 // there are enough samples.
-func judgeMoves(t *testing.T, took []time.Duration, agents int, ttl time.Duration) {
+func checkMoveTimes(t *testing.T, took []time.Duration, agents int, ttl time.Duration) {
 	t.Helper()
 	if len(took) == 0 {
 		t.Fatal("no agent has moved")
@@ -175,7 +175,7 @@ func TestRunPool(t *testing.T) {
 		}
 	}
 	w.mu.Unlock()
-	judgeMoves(t, took, agents, ttl)
+	checkMoveTimes(t, took, agents, ttl)
 	limit := time.Minute
 	if agents >= 1000 {
 		limit = 10*time.Second - time.Since(began)
@@ -254,7 +254,7 @@ func TestRunPool_Refuses(t *testing.T) {
 
 // Claim: a process that is asked to shed load runs half of its share, and the others run the rest.
 // When it exits, they run all agents.
-func TestRunPool_DoesLess(t *testing.T) {
+func TestRunPool_ShedsLoad(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		const agents = 16

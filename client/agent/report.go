@@ -6,33 +6,36 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/anomaly"
 	"github.com/hawserdb/hawser/client/health"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 const (
 	// reportInterval is how often an instance reports its health.
-	reportEvery = time.Second
+	reportInterval = time.Second
 	// anomalyWindow is how long an anomaly stays in the reports.
-	oddWithin = 10 * time.Minute
+	anomalyWindow = 10 * time.Minute
 )
 
 // report sends this instance's health to the cluster periodically, until ctx ends.
 func (r *runner[S]) report(ctx context.Context, to *client.Reporter) {
-	ticker := time.NewTicker(reportEvery)
+	ticker := time.NewTicker(reportInterval)
 	defer ticker.Stop()
 	for {
-		report, checks := r.vitals.report()
+		report, checks := r.tracker.report()
 		report.Yield = report.Yield || r.cfg.Yield
 		if r.cfg.Anomalies != nil {
-			addOdd(&report, r.cfg.Anomalies.Summary(time.Now().Add(-oddWithin), time.Time{}))
+			addAnomalies(&report, r.cfg.Anomalies.Summary(time.Now().Add(-anomalyWindow), time.Time{}))
 		}
 		if r.cfg.Report != nil {
 			r.cfg.Report(&report)
@@ -48,7 +51,7 @@ func (r *runner[S]) report(ctx context.Context, to *client.Reporter) {
 }
 
 // addAnomalies adds the detector's summary to r.
-func addOdd(r *hawser.HealthReport, s anomaly.Summary) {
+func addAnomalies(r *hawser.HealthReport, s anomaly.Summary) {
 	r.Observed, r.Odd = uint64(s.Count), uint64(s.Anomalies)
 	if len(s.Last) > 0 {
 		r.LastOdd = s.Last[0].Why()
@@ -67,14 +70,14 @@ func addMeasured(r *hawser.HealthReport, checks []health.CheckReport) {
 
 // report returns the agent's health report and the results of Config.Health. The leader, which
 // receives the report, evaluates the duration of steps.
-func (v *vitals) report() (hawser.HealthReport, []health.CheckReport) {
+func (v *statusTracker) report() (hawser.HealthReport, []health.CheckReport) {
 	v.mu.Lock()
 	r := hawser.HealthReport{
 		Steps: v.status.Steps, Waiting: v.status.State != "active" || !v.waiting.IsZero() || v.refused || v.isStalledLocked(), Limit: v.limit, Problem: v.problem,
 		WaitsFor: v.waitsForLocked(),
-		Yield:    v.habit != nil && !v.refused, // the store would reject the saves of another process too
+		Yield:    v.detector != nil && !v.refused, // the store would reject the saves of another process too
 	}
-	if v.byQuiet { // the leader sees only whole steps, not progress within them
+	if v.byProgress { // the leader sees only whole steps, not progress within them
 		r.Limit = 0
 		r.Problem = cmp.Or(r.Problem, v.overdueLocked())
 	}
@@ -95,7 +98,7 @@ func (v *vitals) report() (hawser.HealthReport, []health.CheckReport) {
 }
 
 // addChecks sets s.Ready and adds the results of the process's health checks to s.
-func (s *Status) checked(m *health.Monitor) {
+func (s *Status) addChecks(m *health.Monitor) {
 	s.Ready = (s.State == "waiting" || s.State == "active") && !s.refused && !s.hangs
 	if m == nil {
 		return
@@ -110,8 +113,8 @@ func (s *Status) checked(m *health.Monitor) {
 
 // recordBadVersion records a bad version in the cluster's event log. A failure is only logged,
 // because it must not stop the agent.
-func (r *runner[S]) note(ctx context.Context, e Event) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTime)
+func (r *runner[S]) recordBadVersion(ctx context.Context, e Event) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTimeout)
 	defer cancel()
 	if err := r.client.Agent(r.cfg.Name).Note(ctx, hawser.EventRuntimeStateBad, e.Version, e.Err.Error()); err != nil {
 		r.cfg.Logger.Warn("agent: that a version is bad was not recorded", "agent", r.cfg.Name, "version", e.Version, "error", err)
@@ -119,4 +122,69 @@ func (r *runner[S]) note(ctx context.Context, e Event) {
 }
 
 // noteTimeout limits the time spent recording an event.
-const noteTime = 2 * time.Second
+const noteTimeout = 2 * time.Second
+
+const (
+	// sendInterval is how often the detector's new metric sets are sent to the cluster.
+	sendInterval = 250 * time.Millisecond
+	// maxUnsent limits the metric sets that wait to be sent. The cluster keeps no more than this
+	// either.
+	maxUnsent = 500
+)
+
+// learn loads the metrics of earlier owners into Config.Anomalies, and sends new metrics to the
+// cluster until stop is called. The agent keeps running if either fails.
+func (r *runner[S]) learn(ctx context.Context) (stop func()) {
+	if r.cfg.Anomalies == nil {
+		return func() {}
+	}
+	usual, err := r.client.Agent(r.cfg.Name).UsualMetrics(ctx)
+	if err != nil && ctx.Err() == nil {
+		r.cfg.Logger.Warn("agent: its earlier metrics cannot be read; the detector goes on without them", "agent", r.cfg.Name, "error", err)
+	}
+	r.cfg.Anomalies.Learn(usual)
+	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	last := make(chan struct{})
+	var sender sync.WaitGroup
+	sender.Go(func() {
+		ticker := time.NewTicker(sendInterval)
+		defer ticker.Stop()
+		var unsent []map[string]float64
+		for isLast := false; !isLast; unsent = r.sendMetrics(sending, unsent) {
+			select {
+			case <-ticker.C:
+			case <-last:
+				isLast = true
+			}
+		}
+	})
+	return func() {
+		defer cancel()
+		defer time.AfterFunc(noteTimeout, cancel).Stop()
+		close(last)
+		sender.Wait()
+	}
+}
+
+// sendMetrics sends sets and the detector's new sets, and returns the sets to retry.
+func (r *runner[S]) sendMetrics(ctx context.Context, sets []map[string]float64) []map[string]float64 {
+	agent := r.client.Agent(r.cfg.Name)
+	for _, set := range r.cfg.Anomalies.Unsent(maxUnsent) {
+		if wire.CheckMetricSet(agent.ID(), set) == nil { // the detector accepts longer names than the cluster
+			sets = append(sets, set)
+		}
+	}
+	sets = sets[max(0, len(sets)-maxUnsent):]
+	for len(sets) > 0 {
+		n := min(len(sets), hawser.MaxMetricSets)
+		_, err := agent.ObserveMetrics(ctx, sets[:n]...)
+		if errors.Is(err, hawser.ErrUnimplemented) {
+			return nil
+		}
+		if err != nil {
+			break
+		}
+		sets = slices.Delete(sets, 0, n)
+	}
+	return sets
+}

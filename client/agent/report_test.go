@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/client/anomaly"
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -41,7 +42,7 @@ func instance(t *testing.T, cluster *hawsertest.Cluster, name string) *client.Cl
 }
 
 // failableMonitor returns a monitor whose check fails while the returned flag is set.
-func ailing(t *testing.T) (*health.Monitor, *atomic.Bool) {
+func failableMonitor(t *testing.T) (*health.Monitor, *atomic.Bool) {
 	t.Helper()
 	var ill atomic.Bool
 	m, err := health.Start(health.Config{Checks: []health.Check{{
@@ -95,12 +96,12 @@ func ownerOf(t *testing.T, c *client.Client, name string) string {
 
 // Claim: instances send reports with their keep-alives, the leader evaluates them, and each change
 // is logged as an event. After a leader change, all health starts as unknown.
-func TestReport_JudgedByTheLeader(t *testing.T) {
+func TestReport_EvaluatedByLeader(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
 		c := cluster.Client()
-		monitor, ill := ailing(t)
+		monitor, ill := failableMonitor(t)
 		cfg, _ := config("a", func(cfg *agent.Config[tally]) {
 			cfg.Health = monitor
 			cfg.Report = func(r *hawser.HealthReport) { r.Metrics = []hawser.Metric{{Name: "tokens", Value: 7}} }
@@ -160,15 +161,15 @@ func TestReport_PromotesTheHealthiest(t *testing.T) {
 				cfg.Health, cfg.Yield, cfg.TTL = m, true, hawser.DefaultTTL
 			}
 		}
-		first, firstIll := ailing(t)
+		first, firstIll := failableMonitor(t)
 		cfg, _ := config("a", yield(first))
 		start(t, instance(t, cluster, "first"), cfg, idle)
 		eventually(t, "the first owns it", func() bool { return ownerOf(t, c, "a") == "first" })
-		second, secondIll := ailing(t)
+		second, secondIll := failableMonitor(t)
 		cfg, _ = config("a", yield(second))
 		start(t, instance(t, cluster, "second"), cfg, idle)
 		eventually(t, "the second waits", func() bool { return stateOf(t, c, "a", "second").Report.Waiting })
-		third, _ := ailing(t)
+		third, _ := failableMonitor(t)
 		cfg, _ = config("a", yield(third))
 		start(t, instance(t, cluster, "third"), cfg, idle)
 		secondIll.Store(true)
@@ -316,5 +317,51 @@ func TestReport_HungAgentStaysListed(t *testing.T) {
 		})
 		start(t, instance(t, cluster, "next"), cfg, idle)
 		eventually(t, "the next owns it", func() bool { return ownerOf(t, c, "a") == "next" })
+	})
+}
+
+// Claim: a new process's detector starts from the metrics of earlier processes, even if none of
+// them saw enough to score. Method: each run has a new detector and 40 sets.
+func TestRun_DetectorOutlivesItsProcess(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		cluster.Eventually("the feature level", func() error {
+			_, err := cluster.Client().Agent("other").ObserveMetrics(t.Context(), map[string]float64{"n": 1})
+			return err
+		})
+		sent := 0
+		process := func(count int, latency float64) (last anomaly.Verdict) {
+			d, err := anomaly.New(anomaly.Config{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer d.Close()
+			err = agent.Run(t.Context(), cluster.Client(), agent.Config[int]{Name: "reader", TTL: time.Minute, Anomalies: d}, func(ctx context.Context, _ *agent.Turn[int]) (err error) {
+				for i := range count {
+					if last, err = d.ObserveMap(time.Now(), map[string]float64{"latency_ms": latency + float64(i)}); err != nil {
+						return err
+					}
+				}
+				if sent += count; count > 1 { // the end of a run waits only briefly for a starved cluster
+					eventually(t, "the cluster has the sets", func() bool {
+						sets, _ := cluster.Client().Agent("reader").UsualMetrics(ctx)
+						return len(sets) >= min(sent, 80) // later sets are scored, and anomalous ones are not listed
+					})
+				}
+				return agent.Done
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return last
+		}
+		for run, isJudged := range []bool{false, false, true} {
+			if v := process(40, 180); v.Judged != isJudged {
+				t.Errorf("run %d: %+v", run, v)
+			}
+		}
+		if v := process(1, 4000); !strings.HasPrefix(v.Why(), "latency_ms is 4000, its median ") {
+			t.Errorf("the outlier: %+v", v)
+		}
 	})
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // restored is the state from which an agent resumes.
@@ -26,23 +28,23 @@ type restored[S any] struct {
 func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[S], error) {
 	head, err := claim.Restore(ctx, client.WithoutMessages())
 	if errors.Is(err, hawser.ErrNotFound) {
-		r.tell(Event{Kind: Restored})
+		r.emit(Event{Kind: Restored})
 		return restored[S]{state: r.cfg.New()}, nil
 	}
 	bad := err
 	if err == nil && r.isFinished(head.Version) {
-		r.tell(Event{Kind: Finished, Version: head.Version.Number})
+		r.emit(Event{Kind: Finished, Version: head.Version.Number})
 		return restored[S]{finished: true}, nil
 	}
 	if err == nil {
 		state, err := decode(r.cfg, head.Version.Number, head.Version.Schema, head.State)
 		if err == nil {
-			r.tell(Event{Kind: Restored, Version: head.Version.Number})
+			r.emit(Event{Kind: Restored, Version: head.Version.Number})
 			return restored[S]{state: state, version: head.Version.Number, effects: head.Effects}, nil
 		}
 		bad = err
 	}
-	if !damage(bad) {
+	if !isDamaged(bad) {
 		return restored[S]{}, bad
 	}
 	return r.walkBack(ctx, claim, bad)
@@ -50,8 +52,8 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 
 // isDamaged reports whether err is specific to one version, so that an older version may still be
 // usable.
-func damage(err error) bool {
-	_, own := errors.AsType[unsoundError](err)
+func isDamaged(err error) bool {
+	_, own := errors.AsType[badStateError](err)
 	return own || errors.Is(err, hawser.ErrCorrupt)
 }
 
@@ -65,7 +67,7 @@ func (r *runner[S]) walkBack(ctx context.Context, claim *client.Claim, bad error
 		}
 		if newest == 0 {
 			newest = v.Number
-			r.bad(ctx, v.Number, bad)
+			r.reportBad(ctx, v.Number, bad)
 			continue
 		}
 		cp, err := a.Restore(ctx, client.AtVersion(v.Number))
@@ -75,10 +77,10 @@ func (r *runner[S]) walkBack(ctx context.Context, claim *client.Claim, bad error
 		if err == nil {
 			return r.rollBack(ctx, claim, v.Number, newest)
 		}
-		if !damage(err) && !errors.Is(err, hawser.ErrVersionGone) {
+		if !isDamaged(err) && !errors.Is(err, hawser.ErrVersionGone) {
 			return restored[S]{}, err
 		}
-		r.bad(ctx, v.Number, err)
+		r.reportBad(ctx, v.Number, err)
 	}
 	return restored[S]{}, &hawser.Error{
 		Code: hawser.CodeCorrupt, Op: "restore", Key: r.cfg.Name,
@@ -87,10 +89,10 @@ func (r *runner[S]) walkBack(ctx context.Context, claim *client.Claim, bad error
 }
 
 // reportBad reports a version from which the agent cannot resume.
-func (r *runner[S]) bad(ctx context.Context, version uint64, err error) {
+func (r *runner[S]) reportBad(ctx context.Context, version uint64, err error) {
 	e := Event{Kind: Bad, Version: version, Err: err}
-	r.tell(e)
-	r.note(ctx, e)
+	r.emit(e)
+	r.recordBadVersion(ctx, e)
 }
 
 // rollBack pins the newest bad version, then rolls the agent back to the version good.
@@ -104,7 +106,7 @@ func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, new
 	if err != nil {
 		return restored[S]{}, fmt.Errorf("roll back from version %d to %d: %w", newest, good, err)
 	}
-	r.tell(Event{Kind: RolledBack, Version: v.Number, Err: fmt.Errorf("version %d is bad, %d is the newest that is good", newest, good)})
+	r.emit(Event{Kind: RolledBack, Version: v.Number, Err: fmt.Errorf("version %d is bad, %d is the newest that is good", newest, good)})
 	cp, err := claim.Restore(ctx, client.WithoutMessages())
 	if err != nil {
 		return restored[S]{}, err
@@ -113,6 +115,32 @@ func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, new
 	if err != nil {
 		return restored[S]{}, err
 	}
-	r.tell(Event{Kind: Restored, Version: cp.Version.Number})
+	r.emit(Event{Kind: Restored, Version: cp.Version.Number})
 	return restored[S]{state: state, version: cp.Version.Number, effects: cp.Effects}, nil
+}
+
+// begin records the agent's head version when this process starts to run it. If a later version
+// marks the agent as finished, this process finishes too. begin runs before the process waits for
+// the claim, and retries while the store is unavailable.
+func (r *runner[S]) begin(ctx context.Context) error {
+	for pause := firstPause; r.isLater == nil; pause = min(2*pause, maxPause) {
+		a, err := r.client.Agent(r.cfg.Name).Show(ctx)
+		switch {
+		case err == nil, errors.Is(err, hawser.ErrNotFound):
+			r.isLater = func(v hawser.Version) bool { return v.Number > a.Head }
+		case ctx.Err() != nil || !transient.Is(err) || isReplaced(err):
+			return err
+		default:
+			if pause == firstPause || pause == maxPause {
+				r.cfg.Logger.Warn("agent: waiting for the cluster", "agent", r.cfg.Name, "error", err)
+			}
+			async.Sleep(ctx, pause) // if ctx ends, the next Show returns its error
+		}
+	}
+	return nil
+}
+
+// isFinished reports whether the newest version means that this process has no step to run.
+func (r *runner[S]) isFinished(newest hawser.Version) bool {
+	return client.Finished(newest) && (r.cfg.Once || r.isLater(newest))
 }

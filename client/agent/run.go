@@ -143,7 +143,7 @@ const (
 	defaultInterval = 5 * time.Minute
 	defaultGrace    = 5 * time.Second
 	// releaseTimeout limits the last save and the release of the claim.
-	releaseTime = 10 * time.Second
+	releaseTimeout = 10 * time.Second
 )
 
 func (c *Config[S]) withDefaults() error {
@@ -208,9 +208,9 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 	if err := cfg.withDefaults(); err != nil {
 		return err
 	}
-	vitals, discharge := admit(cfg)
-	defer discharge()
-	r.vitals = vitals
+	tracker, unregister := register(cfg)
+	defer unregister()
+	r.tracker = tracker
 	reporting, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var reporter sync.WaitGroup
 	reporter.Go(func() { r.report(reporting, &r.reporter) })
@@ -219,7 +219,7 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 	if claim != nil {
 		defer claim.Report(&r.reporter)()
 	}
-	defer func() { r.tell(Event{Kind: Ended, Err: err}) }()
+	defer func() { r.emit(Event{Kind: Ended, Err: err}) }()
 	var replaced replacement
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		began := time.Now()
@@ -236,8 +236,8 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 		case replaced.isFinal(err):
 			return fmt.Errorf("agent %q: %s: %w", cfg.Name, replacedText, err)
 		}
-		r.tell(Event{Kind: Lost, Err: err})
-		if claim != nil && over(claim, err) {
+		r.emit(Event{Kind: Lost, Err: err})
+		if claim != nil && isClaimOver(claim, err) {
 			return err
 		}
 		if time.Since(began) > maxPause {
@@ -248,7 +248,7 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 }
 
 // isClaimOver reports whether the claim can no longer be used after err.
-func over(claim *client.Claim, err error) bool {
+func isClaimOver(claim *client.Claim, err error) bool {
 	return claim.Err() != nil || errors.Is(err, hawser.ErrFenced) || errors.Is(err, errReclaim)
 }
 
@@ -261,22 +261,22 @@ type runner[S any] struct {
 	// isLater reports whether a version was saved after this process, or its pool, began to run the
 	// agent. It is nil until that start is known.
 	isLater  func(hawser.Version) bool
-	vitals   *vitals
+	tracker  *statusTracker
 	reporter client.Reporter
 	// pause is the latest backoff after an outage, and stepsAtBackoff is the number of steps
 	// completed at that time. stalled is the reason in the latest Stalled event.
-	pause   time.Duration
-	rested  uint64
-	stalled string
+	pause          time.Duration
+	stepsAtBackoff uint64
+	stalled        string
 	// reclaim is set when the claim must be released so that an effect can be resolved. reclaimed
 	// is the fence of the last claim that was released for that reason.
 	reclaim   bool
 	reclaimed uint64
 }
 
-func (r *runner[S]) tell(e Event) {
+func (r *runner[S]) emit(e Event) {
 	e.Agent, e.At = r.cfg.Name, time.Now()
-	r.vitals.note(e)
+	r.tracker.record(e)
 	attrs := []any{"agent", e.Agent}
 	if e.Version != 0 {
 		attrs = append(attrs, "version", e.Version)
@@ -308,19 +308,19 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	case err != nil:
 		return err
 	}
-	r.vitals.hold(claim)
-	r.tell(Event{Kind: Owned})
+	r.tracker.setClaim(claim)
+	r.emit(Event{Kind: Owned})
 	r.logTakeover(ctx, claim)
 	stopLearning := r.learn(ctx)
 	// The ownership outlives ctx, because the last save needs it.
 	err = claim.Do(context.WithoutCancel(ctx), func(owned context.Context) error {
 		defer r.keepListed(ctx, claim)()
 		defer r.logLoss(owned, claim)()
-		return r.persist(ctx, owned, claim)
+		return r.runWithRetries(ctx, owned, claim)
 	})
 	stopLearning()
-	if gone := claim.Err(); gone != nil && err != nil {
-		return errors.Join(gone, err)
+	if lost := claim.Err(); lost != nil && err != nil {
+		return errors.Join(lost, err)
 	}
 	r.release(ctx, claim)
 	return err
@@ -331,11 +331,11 @@ func (r *runner[S]) release(ctx context.Context, claim *client.Claim) {
 	if r.claim != nil {
 		return
 	}
-	giveBack(ctx, claim)
+	releaseClaim(ctx, claim)
 }
 
-func giveBack(ctx context.Context, claim *client.Claim) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
+func releaseClaim(ctx context.Context, claim *client.Claim) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	// If the release fails, the claim expires after its TTL.
 	_ = claim.Release(ctx)
@@ -344,7 +344,7 @@ func giveBack(ctx context.Context, claim *client.Claim) {
 // wait blocks until this process owns the agent, and keeps its copy of the state current until
 // then.
 func (r *runner[S]) wait(ctx context.Context) (*client.Claim, error) {
-	r.tell(Event{Kind: Waiting})
+	r.emit(Event{Kind: Waiting})
 	if err := r.begin(ctx); err != nil {
 		return nil, err
 	}

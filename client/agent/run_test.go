@@ -221,7 +221,7 @@ func TestRun_WalksBack(t *testing.T) {
 }
 
 // Claim: an agent with no valid version is left unchanged.
-func TestRun_NothingGood(t *testing.T) {
+func TestRun_NoValidVersion(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
 		if _, err := c.Agent("a").Save(t.Context(), []byte("no JSON")); err != nil {

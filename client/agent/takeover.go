@@ -23,7 +23,7 @@ func (r *runner[S]) logTakeover(ctx context.Context, claim *client.Claim) {
 	if _, epoch := hawser.SplitToken(claim.Fence().Token); epoch <= 1 || r.claim != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, noteTime)
+	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
 	defer cancel()
 	holding, err := claim.Agent().Owner(ctx)
 	if err != nil || len(holding.Holders) == 0 {

@@ -24,7 +24,7 @@ type Turn[S any] struct {
 	// State is the agent's state, which the step may modify.
 	State *S
 
-	tenure *tenure[S]
+	ownership *ownership[S]
 	// opts holds additional options for the next save.
 	opts []client.SaveOption
 	load load
@@ -67,23 +67,23 @@ func (l load) fits() bool {
 
 // Claim returns the claim under which the step runs, for operations that Turn does not offer. The
 // turn does not track saves that are made directly through the claim.
-func (t *Turn[S]) Claim() *client.Claim { return t.tenure.claim }
+func (t *Turn[S]) Claim() *client.Claim { return t.ownership.claim }
 
 // Version returns the newest version that was restored or saved, or 0 if there is none.
-func (t *Turn[S]) Version() uint64 { return t.tenure.claim.Agent().Head() }
+func (t *Turn[S]) Version() uint64 { return t.ownership.claim.Agent().Head() }
 
 // Unreflected returns the effects that were open when the agent was restored, and the effects whose
 // outcome the restored version does not reflect.
-func (t *Turn[S]) Unreflected() []hawser.Effect { return slices.Clone(t.tenure.effects) }
+func (t *Turn[S]) Unreflected() []hawser.Effect { return slices.Clone(t.ownership.effects) }
 
 // Save saves the current state in the middle of the step, and commits the messages that were
 // consumed and sent so far.
 func (t *Turn[S]) Save(ctx context.Context) (hawser.Version, error) {
-	if err := t.mayWait(); err != nil {
+	if err := t.checkNotWaiting(); err != nil {
 		return hawser.Version{}, err
 	}
-	defer t.tenure.vitals.saving()() // on a slow link it may take minutes
-	v, err := t.tenure.saveNow(ctx, t)
+	defer t.ownership.tracker.saving()() // on a slow link it may take minutes
+	v, err := t.ownership.saveNow(ctx, t)
 	if err == nil {
 		t.Progress(0)
 	}
@@ -93,7 +93,7 @@ func (t *Turn[S]) Save(ctx context.Context) (hawser.Version, error) {
 // Progress reports that the step is making progress. If next is longer than the limit (see
 // Config.StepLimit), the step has that long to show progress again. An agent that shows no progress
 // in time is moved to another instance.
-func (t *Turn[S]) Progress(next time.Duration) { t.tenure.vitals.progress(next) }
+func (t *Turn[S]) Progress(next time.Duration) { t.ownership.tracker.progress(next) }
 
 // Effect runs an external call once across all repetitions of the step, as [client.Agent.Effect]
 // describes. The id must be the same in every repetition. Unless the program sets a limit, an
@@ -102,9 +102,9 @@ func (t *Turn[S]) Progress(next time.Duration) { t.tenure.vitals.progress(next) 
 func (t *Turn[S]) Effect(
 	ctx context.Context, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) ([]byte, error), opts ...client.EffectOption,
 ) ([]byte, error) {
-	vitals := t.tenure.vitals
-	result, err := t.tenure.claim.Effect(watchdog.WithTracker(ctx, vitals), id, policy, run, opts...)
-	if !vitals.hasEffects() {
+	tracker := t.ownership.tracker
+	result, err := t.ownership.claim.Effect(watchdog.WithTracker(ctx, tracker), id, policy, run, opts...)
+	if !tracker.hasEffects() {
 		t.Progress(0)
 	}
 	return result, err
@@ -115,10 +115,10 @@ func (t *Turn[S]) Effect(
 // [ErrStopping] if the agent is being stopped. A step may receive at most hawser.MaxConsumed
 // messages.
 func (t *Turn[S]) Message(ctx context.Context) (hawser.Message, error) {
-	if err := t.mayWait(); err != nil {
+	if err := t.checkNotWaiting(); err != nil {
 		return hawser.Message{}, err
 	}
-	m, err := t.tenure.message(ctx, t)
+	m, err := t.ownership.message(ctx, t)
 	if err != nil {
 		return m, err
 	}

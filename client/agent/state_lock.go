@@ -9,34 +9,34 @@ import (
 )
 
 // stepHolder is the name under which a step holds the state lock.
-const stepper = "step"
+const stepHolder = "step"
 
 // stateLock is an exclusive lock on the agent's state, with a named holder. The holder is the step
 // or a transaction. A transaction holds the lock from its yes vote until its decision.
-type floor struct {
+type stateLock struct {
 	free chan struct{} // contains one element while the lock is free
 
-	mu sync.Mutex
-	by string // "" if the lock is free; guarded by mu
+	mu     sync.Mutex
+	holder string // "" if the lock is free; guarded by mu
 }
 
-func newFloor() *floor {
-	f := &floor{free: make(chan struct{}, 1)}
+func newStateLock() *stateLock {
+	f := &stateLock{free: make(chan struct{}, 1)}
 	f.free <- struct{}{}
 	return f
 }
 
 // acquire blocks until it gets the lock, ctx ends or stop is closed. It returns at once for a
 // transaction that already holds the lock.
-func (f *floor) take(ctx context.Context, stop <-chan struct{}, name string) error {
-	if name != stepper && f.has(name) {
+func (f *stateLock) acquire(ctx context.Context, stop <-chan struct{}, name string) error {
+	if name != stepHolder && f.heldBy(name) {
 		return nil
 	}
 	select {
 	case <-f.free:
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.by = name
+		f.holder = name
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -46,18 +46,18 @@ func (f *floor) take(ctx context.Context, stop <-chan struct{}, name string) err
 }
 
 // heldBy reports whether name holds the lock.
-func (f *floor) has(name string) bool {
+func (f *stateLock) heldBy(name string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.by == name
+	return f.holder == name
 }
 
 // release releases the lock if name holds it.
-func (f *floor) give(name string) {
+func (f *stateLock) release(name string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.by == name {
-		f.by = ""
+	if f.holder == name {
+		f.holder = ""
 		f.free <- struct{}{} // cannot block: the channel is empty while the lock is held
 	}
 }

@@ -12,10 +12,10 @@ import (
 
 // Claim: a released lock is free, even if another goroutine is checking the holder at that moment.
 // Method: a step acquires the lock repeatedly while a transaction checks it.
-func TestFloor_GiveWhileOthersAsk(t *testing.T) {
+func TestStateLock_ReleaseDuringCheck(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	f, over := newFloor(), make(chan struct{})
+	f, over := newStateLock(), make(chan struct{})
 	var others sync.WaitGroup
 	others.Go(func() {
 		for {
@@ -23,37 +23,37 @@ func TestFloor_GiveWhileOthersAsk(t *testing.T) {
 			case <-over:
 				return
 			default:
-				f.give("transaction 1") // does not hold the lock
+				f.release("transaction 1") // does not hold the lock
 			}
 		}
 	})
 	defer others.Wait()
 	defer close(over)
 	for i := range 200_000 {
-		if err := f.take(ctx, nil, stepper); err != nil {
+		if err := f.acquire(ctx, nil, stepHolder); err != nil {
 			t.Fatalf("turn %d: it was given back and is not free: %v", i, err)
 		}
-		f.give(stepper)
+		f.release(stepHolder)
 	}
 }
 
 // Claim: the lock is reentrant for a transaction, and others wait until the transaction releases
 // it.
-func TestFloor_OneAtATime(t *testing.T) {
-	f := newFloor()
+func TestStateLock_Exclusive(t *testing.T) {
+	f := newStateLock()
 	for range 2 {
-		if err := f.take(t.Context(), nil, "transaction 1"); err != nil {
+		if err := f.acquire(t.Context(), nil, "transaction 1"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	stop := make(chan struct{})
 	close(stop)
-	f.give(stepper)
-	if err := f.take(t.Context(), stop, stepper); err != ErrStopping { //nolint:errorlint // the error is not wrapped
+	f.release(stepHolder)
+	if err := f.acquire(t.Context(), stop, stepHolder); err != ErrStopping { //nolint:errorlint // the error is not wrapped
 		t.Fatalf("a step takes what a transaction has: %v", err)
 	}
-	f.give("transaction 1")
-	if err := f.take(t.Context(), nil, stepper); err != nil || !f.has(stepper) || f.has("transaction 1") {
-		t.Fatalf("the step has it: %t, %v", f.has(stepper), err)
+	f.release("transaction 1")
+	if err := f.acquire(t.Context(), nil, stepHolder); err != nil || !f.heldBy(stepHolder) || f.heldBy("transaction 1") {
+		t.Fatalf("the step has it: %t, %v", f.heldBy(stepHolder), err)
 	}
 }

@@ -82,21 +82,21 @@ func runMember(endpoints []string) error {
 }
 
 // ownerChange records that a process started or stopped running an agent.
-type tenancy struct {
+type ownerChange struct {
 	name, by string
 	begins   bool
 	at       time.Time
 }
 
-// fleet collects the output of the pool's processes.
-type fleet struct {
+// processPool collects the output of the pool's processes.
+type processPool struct {
 	mu     sync.Mutex
-	told   []tenancy
+	told   []ownerChange
 	runs   map[string]map[string]bool // the agents that each process runs
 	killed map[string]time.Time
 }
 
-func (f *fleet) take(by, line string) {
+func (f *processPool) take(by, line string) {
 	var sign, name string
 	var nano int64
 	if _, err := fmt.Sscan(line, &sign, &name, &nano); err != nil {
@@ -104,7 +104,7 @@ func (f *fleet) take(by, line string) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.told = append(f.told, tenancy{name, by, sign == "+", time.Unix(0, nano)})
+	f.told = append(f.told, ownerChange{name, by, sign == "+", time.Unix(0, nano)})
 	if f.runs[by] == nil {
 		f.runs[by] = map[string]bool{}
 	}
@@ -115,7 +115,7 @@ func (f *fleet) take(by, line string) {
 
 // counts returns the total number of running agents, and the minimum and maximum per surviving
 // process.
-func (f *fleet) counts(members int) (run, least, most int) {
+func (f *processPool) counts(members int) (run, least, most int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	alive := 0
@@ -135,11 +135,11 @@ func (f *fleet) counts(members int) (run, least, most int) {
 }
 
 // twice returns the agents that two processes ran simultaneously.
-func (f *fleet) twice() (names []string) {
+func (f *processPool) twice() (names []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	told := slices.Clone(f.told)
-	slices.SortStableFunc(told, func(a, b tenancy) int { return cmp.Compare(a.at.UnixNano(), b.at.UnixNano()) })
+	slices.SortStableFunc(told, func(a, b ownerChange) int { return cmp.Compare(a.at.UnixNano(), b.at.UnixNano()) })
 	by := map[string]string{}
 	for _, x := range told {
 		other := by[x.name]
@@ -166,8 +166,8 @@ func TestRunPool_Processes(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, *fleetNodes)
 	agents, members := *fleetAgents, *fleetMembers
 	saveCrew(t, cluster.Client(), agents)
-	f := &fleet{runs: map[string]map[string]bool{}, killed: map[string]time.Time{}}
-	began, busy := time.Now(), processorTime()
+	f := &processPool{runs: map[string]map[string]bool{}, killed: map[string]time.Time{}}
+	began, busy := time.Now(), cpuTime()
 	processes := f.launch(t, cluster, members)
 	even := func(members int) func() bool {
 		return func() bool {
@@ -176,11 +176,11 @@ func TestRunPool_Processes(t *testing.T) {
 		}
 	}
 	within(t, 3*time.Minute, "all run, equal parts each", even(members))
-	t.Logf("%d agents run in %d processes after %v, %v of processor time of the nodes", agents, members, time.Since(began).Round(time.Millisecond), processorTime()-busy)
+	t.Logf("%d agents run in %d processes after %v, %v of processor time of the nodes", agents, members, time.Since(began).Round(time.Millisecond), cpuTime()-busy)
 	time.Sleep(3 * *fleetTTL) // let the pool settle before measuring
-	rest, busy := time.Now(), processorTime()
+	rest, busy := time.Now(), cpuTime()
 	time.Sleep(3 * time.Second)
-	t.Logf("at rest the nodes use %.2f of a processor, and have %d MiB; the processes %v MiB", (processorTime()-busy).Seconds()/time.Since(rest).Seconds(), resident(os.Getpid()), residents(processes))
+	t.Logf("at rest the nodes use %.2f of a processor, and have %d MiB; the processes %v MiB", (cpuTime()-busy).Seconds()/time.Since(rest).Seconds(), resident(os.Getpid()), residents(processes))
 
 	at := time.Now()
 	f.mu.Lock()
@@ -190,7 +190,7 @@ func TestRunPool_Processes(t *testing.T) {
 		t.Fatal(err)
 	}
 	within(t, time.Minute, "all run elsewhere", func() bool { run, _, _ := f.counts(members - 1); return run == agents })
-	judgeMoves(t, f.since(at), agents, *fleetTTL)
+	checkMoveTimes(t, f.since(at), agents, *fleetTTL)
 	within(t, 10*time.Second-time.Since(at), "equal parts again", even(members-1))
 	run, least, most := f.counts(members - 1)
 	t.Logf("%d agents run, %d to %d in each process, %v after the kill", run, least, most, time.Since(at).Round(time.Millisecond))
@@ -201,7 +201,7 @@ func TestRunPool_Processes(t *testing.T) {
 
 // since returns how long after a kill each agent of the killed process was restored
 // elsewhere.
-func (f *fleet) since(at time.Time) (took []time.Duration) {
+func (f *processPool) since(at time.Time) (took []time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	first := map[string]time.Duration{}
@@ -237,7 +237,7 @@ func saveCrew(t *testing.T, c *client.Client, agents int) {
 }
 
 // launch starts processes that end with the test.
-func (f *fleet) launch(t *testing.T, cluster *hawsertest.Cluster, members int) (processes []*exec.Cmd) {
+func (f *processPool) launch(t *testing.T, cluster *hawsertest.Cluster, members int) (processes []*exec.Cmd) {
 	t.Helper()
 	var endpoints []string
 	for i := range cluster.Size() {
@@ -276,7 +276,7 @@ func (f *fleet) launch(t *testing.T, cluster *hawsertest.Cluster, members int) (
 }
 
 // cpuTime returns the CPU time that this process has used.
-func processorTime() time.Duration {
+func cpuTime() time.Duration {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano()).Round(time.Millisecond)

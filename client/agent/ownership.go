@@ -21,7 +21,7 @@ import (
 )
 
 // ownership holds the state of one period in which this process owns the agent.
-type tenure[S any] struct {
+type ownership[S any] struct {
 	*runner[S]
 
 	claim   *client.Claim
@@ -31,7 +31,7 @@ type tenure[S any] struct {
 	// stopping is closed when Run's context ends.
 	stopping <-chan struct{}
 	// lock is held by the step or the transaction that may change the state.
-	turns *floor
+	lock *stateLock
 	// inbox delivers messages. Delivery starts when a step first waits for a message.
 	inbox  chan delivery
 	listen sync.Once
@@ -43,17 +43,17 @@ type tenure[S any] struct {
 	// unsettled is the last save, if its outcome is unknown. The saving semaphore guards it.
 	unsettled *attempt[S]
 	mu        sync.Mutex
-	finished  finished // guarded by mu
-	kept      snapshot // the newest version created by this process, or a new agent's initial state; guarded by mu
+	pending   pendingSave // guarded by mu
+	kept      snapshot    // the newest version created by this process, or a new agent's initial state; guarded by mu
 	// stepWaiting is true while a step waits, when state may contain unsaved changes. lock guards
 	// it.
-	isAside bool
+	stepWaiting bool
 	// current is the turn of the running step, or nil. Only the step goroutine accesses it.
 	current *Turn[S]
 }
 
 // pendingSave holds the results of completed steps that are not saved yet.
-type finished struct {
+type pendingSave struct {
 	state []byte // encoded; nil if everything is saved
 	opts  []client.SaveOption
 	load  load
@@ -74,25 +74,25 @@ const (
 
 // restoreAndRun restores the agent and runs its steps until the ownership ends, a step ends the
 // run, or ctx ends. Unless it fails, it then saves all completed steps.
-func (r *runner[S]) use(ctx, owned context.Context, claim *client.Claim) error {
+func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Claim) error {
 	found, err := r.restore(owned, claim)
 	if r.isOutage(err) {
-		r.rest(ctx, owned, claim, err)
+		r.backoff(ctx, owned, claim, err)
 	}
 	if err != nil || found.finished {
 		return err
 	}
 	owned, cancel := context.WithCancelCause(owned)
-	t := &tenure[S]{
-		runner: r, claim: claim, effects: found.effects, stopping: ctx.Done(), turns: newFloor(), inbox: make(chan delivery),
-		ctx: owned, quit: cancel, state: found.state, saving: make(chan struct{}, 1), finished: finished{since: time.Now()},
+	t := &ownership[S]{
+		runner: r, claim: claim, effects: found.effects, stopping: ctx.Done(), lock: newStateLock(), inbox: make(chan delivery),
+		ctx: owned, quit: cancel, state: found.state, saving: make(chan struct{}, 1), pending: pendingSave{since: time.Now()},
 	}
 	if found.version == 0 { // Config.New may later return a different state, or the pointer that the step modifies
 		t.kept.state, _ = t.encode(found.state) // savedState reports the error
 	}
 	defer t.tasks.Wait()
 	defer cancel(nil)
-	t.tasks.Go(func() { t.saveInTime(owned) })
+	t.tasks.Go(func() { t.savePeriodically(owned) })
 	if r.cfg.Participant.Prepare != nil {
 		t.tasks.Go(func() { cancel(t.participate(owned)) })
 		defer stepping.Enter(claim.Agent().ID(), t.awaitOwn)()
@@ -106,7 +106,7 @@ func (r *runner[S]) use(ctx, owned context.Context, claim *client.Claim) error {
 		}
 		return err
 	}
-	last, done := outlast(owned, ctx, releaseTime)
+	last, done := outlast(owned, ctx, releaseTimeout)
 	defer done()
 	return t.saveFinished(last)
 }
@@ -127,7 +127,7 @@ func outlast(parent, other context.Context, by time.Duration) (context.Context, 
 
 // steps runs steps until one returns Done or ctx ends. Some of their results may still be unsaved
 // when it returns.
-func (t *tenure[S]) steps(ctx, owned context.Context) error {
+func (t *ownership[S]) steps(ctx, owned context.Context) error {
 	for ctx.Err() == nil {
 		done, err := t.doStep(ctx, owned)
 		switch {
@@ -141,30 +141,30 @@ func (t *tenure[S]) steps(ctx, owned context.Context) error {
 }
 
 // doStep runs one step, and saves the result if a save is due.
-func (t *tenure[S]) doStep(ctx, owned context.Context) (done bool, err error) {
-	if err := t.turns.take(owned, ctx.Done(), stepper); err != nil {
+func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error) {
+	if err := t.lock.acquire(owned, ctx.Done(), stepHolder); err != nil {
 		return false, err
 	}
-	isSound := false
+	unlock := false
 	defer func() {
-		if isSound { // otherwise keep the lock, so that no transaction uses a final or half-modified state
-			t.turns.give(stepper)
+		if unlock { // otherwise keep the lock, so that no transaction uses a final or half-modified state
+			t.lock.release(stepHolder)
 		}
 	}()
-	turn := &Turn[S]{State: t.state, tenure: t}
+	turn := &Turn[S]{State: t.state, ownership: t}
 	working, cancel := outlast(owned, ctx, t.cfg.Grace)
 	defer cancel()
-	t.vitals.beginStep()
+	t.tracker.beginStep()
 	t.current = turn
-	err = t.step(watchdog.WithTracker(working, t.vitals), turn)
+	err = t.step(watchdog.WithTracker(working, t.tracker), turn)
 	t.current = nil
 	done = isDone(err)
-	t.vitals.endStep(err == nil || done)
+	t.tracker.endStep(err == nil || done)
 	if err != nil && !done {
 		err = &StepError{Agent: t.cfg.Name, Err: err}
 		if t.isOutage(err) && ctx.Err() == nil && owned.Err() == nil {
 			unsaved := t.recover(owned)
-			if isSound = unsaved == nil; !isSound {
+			if unlock = unsaved == nil; !unlock {
 				err = unsaved
 			}
 		}
@@ -183,20 +183,20 @@ func (t *tenure[S]) doStep(ctx, owned context.Context) (done bool, err error) {
 	if err == nil && due && !done {
 		err = t.saveFinished(working)
 	}
-	isSound = err == nil && !done
+	unlock = err == nil && !done
 	return done, err
 }
 
 // finish records the result of a step, and reports whether a save is due. If last is true, the next
 // version marks the agent as finished.
-func (t *tenure[S]) finish(turn *Turn[S], last bool) (due bool, err error) {
+func (t *ownership[S]) finish(turn *Turn[S], last bool) (due bool, err error) {
 	data, err := t.encode(turn.State)
 	if err != nil {
 		return false, err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	f := &t.finished
+	f := &t.pending
 	f.state, f.opts, f.load, f.steps = data, append(f.opts, turn.opts...), f.load.add(turn.load), f.steps+1
 	if last {
 		f.opts = append(f.opts, client.Finish())
@@ -205,14 +205,14 @@ func (t *tenure[S]) finish(turn *Turn[S], last bool) (due bool, err error) {
 }
 
 // carried returns the load of the next save so far.
-func (t *tenure[S]) carried() load {
+func (t *ownership[S]) carried() load {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.finished.load
+	return t.pending.load
 }
 
 // encode encodes the state into bytes that later changes to the state do not affect.
-func (t *tenure[S]) encode(state *S) ([]byte, error) {
+func (t *ownership[S]) encode(state *S) ([]byte, error) {
 	data, err := t.cfg.Codec.Encode(state)
 	if err != nil {
 		return nil, fmt.Errorf("agent %q: encode the state: %w", t.cfg.Name, err)
@@ -227,10 +227,10 @@ func (t *tenure[S]) encode(state *S) ([]byte, error) {
 // ownership if the save fails because the claim was lost or the agent has a version unknown to this
 // process. It reports other failures as events and retries with backoff, and leaves it to the next
 // step to return the error.
-func (t *tenure[S]) saveInTime(ctx context.Context) {
+func (t *ownership[S]) savePeriodically(ctx context.Context) {
 	for pause := firstPause; ; {
 		t.mu.Lock()
-		wait := time.Until(t.finished.since.Add(t.cfg.Interval))
+		wait := time.Until(t.pending.since.Add(t.cfg.Interval))
 		t.mu.Unlock()
 		if !async.Sleep(ctx, max(wait, pause)) {
 			return
@@ -248,7 +248,7 @@ func (t *tenure[S]) saveInTime(ctx context.Context) {
 			t.quit(err)
 			return
 		default:
-			t.tell(Event{Kind: SaveFailed, Err: err})
+			t.emit(Event{Kind: SaveFailed, Err: err})
 			pause = min(2*pause, max(t.cfg.Interval, firstPause))
 		}
 	}
@@ -256,7 +256,7 @@ func (t *tenure[S]) saveInTime(ctx context.Context) {
 
 // attempt is one save. Every retry sends the same state and options.
 type attempt[S any] struct {
-	finished finished
+	finished pendingSave
 	state    []byte
 	opts     []client.SaveOption
 	// carried is the number of opts that come from the running step, and load is their size.
@@ -268,7 +268,7 @@ type attempt[S any] struct {
 }
 
 // saveFinished saves the results of completed steps, if any are unsaved.
-func (t *tenure[S]) saveFinished(ctx context.Context) error {
+func (t *ownership[S]) saveFinished(ctx context.Context) error {
 	f, done, err := t.beginSave(ctx)
 	if err != nil {
 		return err
@@ -277,7 +277,7 @@ func (t *tenure[S]) saveFinished(ctx context.Context) error {
 	if f.state == nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.finished.since = time.Now()
+		t.pending.since = time.Now()
 		return nil
 	}
 	_, err = t.save(ctx, &attempt[S]{finished: f, state: f.state, opts: f.opts})
@@ -285,7 +285,7 @@ func (t *tenure[S]) saveFinished(ctx context.Context) error {
 }
 
 // saveNow saves the state of a turn in the middle of its step.
-func (t *tenure[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Version, error) {
+func (t *ownership[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Version, error) {
 	data, err := t.encode(turn.State)
 	if err != nil {
 		return hawser.Version{}, err
@@ -310,7 +310,7 @@ func (t *tenure[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Version,
 
 // settle determines the outcome of a mid-step save if it is unknown, so that no later save carries
 // the same messages.
-func (t *tenure[S]) settle(ctx context.Context, turn *Turn[S]) error {
+func (t *ownership[S]) settle(ctx context.Context, turn *Turn[S]) error {
 	if turn.open == nil {
 		return nil
 	}
@@ -325,7 +325,7 @@ func (t *tenure[S]) settle(ctx context.Context, turn *Turn[S]) error {
 
 // beginSave waits for other saves and resolves the last save if its outcome is unknown. It returns
 // the results that are still unsaved. The caller must call done after its save.
-func (t *tenure[S]) beginSave(ctx context.Context) (f finished, done func(), err error) {
+func (t *ownership[S]) beginSave(ctx context.Context) (f pendingSave, done func(), err error) {
 	select {
 	case t.saving <- struct{}{}:
 	case <-ctx.Done():
@@ -339,15 +339,15 @@ func (t *tenure[S]) beginSave(ctx context.Context) (f finished, done func(), err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.finished, func() { <-t.saving }, nil
+	return t.pending, func() { <-t.saving }, nil
 }
 
 // save retries a until it succeeds, fails permanently, or ctx ends. If the outcome is then unknown,
 // save records a in t.unsettled, and a must be repeated before any other save. A save that sends to
 // an agent that does not exist waits for that agent until Run is stopped.
-func (t *tenure[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, error) {
+func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, error) {
 	t.unsettled = nil
-	defer t.vitals.endSave()
+	defer t.tracker.endSave()
 	common := []client.SaveOption{client.Schema(t.cfg.Schema), client.ContentType(t.cfg.Codec.ContentType())}
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		v, err := t.claim.Save(ctx, a.state, slices.Concat(a.opts, common)...)
@@ -368,9 +368,9 @@ func (t *tenure[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, er
 			return v, err
 		}
 		if !isAbsent {
-			t.tell(Event{Kind: SaveFailed, Err: err})
-		} else if t.vitals.holdUp(err) {
-			t.tell(Event{Kind: Stalled, Err: err})
+			t.emit(Event{Kind: SaveFailed, Err: err})
+		} else if t.tracker.blockSave(err) {
+			t.emit(Event{Kind: Stalled, Err: err})
 		}
 		if !async.Sleep(ctx, pause/2+rand.N(pause)) {
 			if a.unknown {
@@ -382,9 +382,9 @@ func (t *tenure[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, er
 }
 
 // saved records that f was saved as v. More steps may have completed during the save.
-func (t *tenure[S]) saved(f finished, v hawser.Version) {
+func (t *ownership[S]) saved(f pendingSave, v hawser.Version) {
 	t.mu.Lock()
-	now := &t.finished
+	now := &t.pending
 	now.since = time.Now()
 	now.opts, now.steps = now.opts[len(f.opts):], now.steps-f.steps
 	now.load = now.load.less(f.load)
@@ -393,13 +393,13 @@ func (t *tenure[S]) saved(f finished, v hawser.Version) {
 	}
 	t.mu.Unlock()
 	if f.steps > 0 {
-		t.vitals.adjust((*habit).stepSaved)
+		t.tracker.adjust((*hangDetector).stepSaved)
 	}
-	t.tell(Event{Kind: Saved, Version: v.Number})
+	t.emit(Event{Kind: Saved, Version: v.Number})
 }
 
 // message returns the next message of the inbox. Transactions may change the state while it waits.
-func (t *tenure[S]) message(ctx context.Context, turn *Turn[S]) (hawser.Message, error) {
+func (t *ownership[S]) message(ctx context.Context, turn *Turn[S]) (hawser.Message, error) {
 	t.listen.Do(func() { t.tasks.Go(t.deliver) })
 	select {
 	case d := <-t.inbox:
@@ -408,15 +408,15 @@ func (t *tenure[S]) message(ctx context.Context, turn *Turn[S]) (hawser.Message,
 	}
 	var d delivery
 	var err error
-	gone := t.stepAside(turn, func() {
-		t.vitals.pause("a message")
-		defer t.vitals.resume()
+	lost := t.waitUnlocked(turn, func() {
+		t.tracker.pause("a message")
+		defer t.tracker.resume()
 		d, err = t.delivery(ctx)
 	})
-	return d.message, errors.Join(err, gone, d.err)
+	return d.message, errors.Join(err, lost, d.err)
 }
 
-func (t *tenure[S]) delivery(ctx context.Context) (delivery, error) {
+func (t *ownership[S]) delivery(ctx context.Context) (delivery, error) {
 	select {
 	case d := <-t.inbox:
 		return d, nil
@@ -428,7 +428,7 @@ func (t *tenure[S]) delivery(ctx context.Context) (delivery, error) {
 }
 
 // deliver feeds t.inbox, one message at a time, until the ownership ends.
-func (t *tenure[S]) deliver() {
+func (t *ownership[S]) deliver() {
 	for m, err := range t.claim.Agent().Inbox(t.ctx) {
 		if !client.Answers(m).IsZero() {
 			continue // Ask consumes or drops answers

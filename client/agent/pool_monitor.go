@@ -19,36 +19,36 @@ import (
 
 // poolMonitor keeps a pool member running its share of the agents while its lease lasts. Only the
 // loop in run accesses the mutable fields, except changed.
-type watchman[S any] struct {
-	*fleet[S]
+type poolMonitor[S any] struct {
+	*poolRunner[S]
 
 	lease *client.Lease
 	// changed signals a membership change. Its capacity is 1.
 	changed chan struct{}
 	tasks   sync.WaitGroup
-	running map[string]*member
+	running map[string]*pooledAgent
 	// agents is the total number of agents in the pool.
 	agents int
 	// pause is the time until the next rebalance, and lastCleanup is the time of the last cleanup.
-	pause  time.Duration
-	tidied time.Time
+	pause       time.Duration
+	lastCleanup time.Time
 }
 
 // run manages the agents until ctx or the lease ends, and then waits for all of them to stop.
-func (w *watchman[S]) run(ctx context.Context) error {
+func (w *poolMonitor[S]) run(ctx context.Context) error {
 	working, cancel := context.WithCancel(ctx)
 	defer w.tasks.Wait()
 	defer w.stopAll()
 	defer cancel() // leave the pool first, so that other members claim the released agents
-	w.tasks.Go(func() { w.enrol(working) })
+	w.tasks.Go(func() { w.join(working) })
 	w.tasks.Go(func() { w.listen(working) })
 	for {
-		err := w.look(ctx)
-		if err == nil && time.Since(w.tidied) >= tidyEvery {
-			err = w.tidy(ctx)
+		err := w.rebalance(ctx)
+		if err == nil && time.Since(w.lastCleanup) >= cleanupInterval {
+			err = w.cleanup(ctx)
 		}
 		if err != nil && ctx.Err() == nil && w.lease.Err() == nil {
-			if hopeless(err) {
+			if isPermanent(err) {
 				return err
 			}
 			w.Logger.Warn("pool: its members or agents cannot be looked at; what runs goes on", "prefix", w.Prefix, "error", err)
@@ -57,7 +57,7 @@ func (w *watchman[S]) run(ctx context.Context) error {
 		select {
 		case <-timer.C:
 		case <-w.changed:
-			w.pause = lookSoon
+			w.pause = minRebalanceInterval
 		case <-w.lease.Done():
 		case <-ctx.Done():
 		}
@@ -69,12 +69,12 @@ func (w *watchman[S]) run(ctx context.Context) error {
 }
 
 // join holds the lock that identifies this process as a member, until ctx or the lease ends.
-func (w *watchman[S]) enrol(ctx context.Context) {
+func (w *poolMonitor[S]) join(ctx context.Context) {
 	for ctx.Err() == nil && w.lease.Err() == nil {
-		_, err := w.seats(ctx) // learns when the pool began
+		_, err := w.members(ctx) // learns when the pool began
 		var lock *client.Lock
 		if err == nil {
-			lock, err = w.client.Lock(harmless.Mark(ctx), w.seatName(), client.Under(w.lease))
+			lock, err = w.client.Lock(harmless.Mark(ctx), w.lockName(), client.Under(w.lease))
 		}
 		if err != nil {
 			if ctx.Err() == nil && w.lease.Err() == nil {
@@ -86,7 +86,7 @@ func (w *watchman[S]) enrol(ctx context.Context) {
 		select {
 		case <-lock.Done():
 		case <-ctx.Done():
-			releasing, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
+			releasing, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 			_ = lock.Release(releasing) // otherwise the lock ends with the lease
 			cancel()
 		}
@@ -94,9 +94,9 @@ func (w *watchman[S]) enrol(ctx context.Context) {
 }
 
 // listen signals membership changes on w.changed.
-func (w *watchman[S]) listen(ctx context.Context) {
+func (w *poolMonitor[S]) listen(ctx context.Context) {
 	for ctx.Err() == nil {
-		for _, err := range w.client.Watch(ctx, client.Prefix(w.roll()), client.Kinds(hawser.EventLockGranted, hawser.EventLockEnded)) {
+		for _, err := range w.client.Watch(ctx, client.Prefix(w.lockPrefix()), client.Kinds(hawser.EventLockGranted, hawser.EventLockEnded)) {
 			select {
 			case w.changed <- struct{}{}:
 			default:
@@ -111,19 +111,19 @@ func (w *watchman[S]) listen(ctx context.Context) {
 
 // rebalance claims free agents until this member has its share, and stops any agents beyond its
 // share.
-func (w *watchman[S]) look(ctx context.Context) error {
+func (w *poolMonitor[S]) rebalance(ctx context.Context) error {
 	for name, m := range w.running {
 		if isClosed(m.done) {
 			delete(w.running, name)
 		}
 	}
-	seats, err := w.seats(ctx)
+	members, err := w.members(ctx)
 	if err != nil {
 		return err
 	}
 	for {
-		room := w.part(seats) - len(w.running)
-		claims, agents, err := w.lease.ClaimAny(ctx, w.Prefix, max(room, 0))
+		free := w.share(members) - len(w.running)
+		claims, agents, err := w.lease.ClaimAny(ctx, w.Prefix, max(free, 0))
 		if err != nil {
 			return err
 		}
@@ -132,36 +132,38 @@ func (w *watchman[S]) look(ctx context.Context) error {
 		for _, claim := range claims {
 			w.start(ctx, claim)
 		}
-		if w.part(seats) <= len(w.running) || len(claims) == 0 && !more {
-			w.rest(len(claims) > 0 && room > 0, seats)
+		if w.share(members) <= len(w.running) || len(claims) == 0 && !more {
+			w.setPause(len(claims) > 0 && free > 0, members)
 			break
 		}
 	}
-	w.shrink(w.part(seats))
+	w.shrink(w.share(members))
 	return nil
 }
 
 // share returns the number of agents that this member should run.
-func (w *watchman[S]) part(seats []seat) int { return parts(w.agents, seats)[w.client.Instance()] }
+func (w *poolMonitor[S]) share(members []poolMember) int {
+	return shares(w.agents, members)[w.client.Instance()]
+}
 
 // setPause sets the time until the next rebalance. The pause is short while this member is below
 // its share, and doubles each time that no agent is free.
-func (w *watchman[S]) rest(found bool, seats []seat) {
+func (w *poolMonitor[S]) setPause(found bool, members []poolMember) {
 	switch {
-	case len(w.running) >= w.part(seats):
-		w.pause = lookEvery
+	case len(w.running) >= w.share(members):
+		w.pause = rebalanceInterval
 	case found:
-		w.pause = lookSoon
+		w.pause = minRebalanceInterval
 	default:
-		w.pause = min(2*w.pause, lookEvery)
+		w.pause = min(2*w.pause, rebalanceInterval)
 	}
 }
 
 // start runs a claimed agent in a new goroutine.
-func (w *watchman[S]) start(ctx context.Context, claim *client.Claim) {
+func (w *poolMonitor[S]) start(ctx context.Context, claim *client.Claim) {
 	name := claim.Agent().ID().Name
 	ctx, stop := context.WithCancel(ctx)
-	m := &member{claim: claim, since: time.Now(), stop: stop, idle: make(chan struct{}), done: make(chan struct{})}
+	m := &pooledAgent{claim: claim, since: time.Now(), stop: stop, idle: make(chan struct{}), done: make(chan struct{})}
 	before := w.running[name]
 	w.running[name] = m
 	w.tasks.Go(func() {
@@ -169,12 +171,12 @@ func (w *watchman[S]) start(ctx context.Context, claim *client.Claim) {
 			before.stop()
 			<-before.done
 		}
-		w.tend(ctx, m)
+		w.supervise(ctx, m)
 	})
 }
 
 // shrink stops agents until at most part remain.
-func (w *watchman[S]) shrink(part int) {
+func (w *poolMonitor[S]) shrink(part int) {
 	left := 0
 	for _, m := range w.running {
 		if !m.stopped {
@@ -192,13 +194,13 @@ func (w *watchman[S]) shrink(part int) {
 	}
 }
 
-func (m *member) halt() {
+func (m *pooledAgent) halt() {
 	m.stopped = true
 	m.stop()
 }
 
 // cleanup stops deleted agents, and releases finished agents that another process waits for.
-func (w *watchman[S]) tidy(ctx context.Context) error {
+func (w *poolMonitor[S]) cleanup(ctx context.Context) error {
 	began := time.Now()
 	exists, err := w.existing(ctx)
 	if err != nil {
@@ -211,7 +213,7 @@ func (w *watchman[S]) tidy(ctx context.Context) error {
 		}
 		idle = idle || isClosed(m.idle)
 	}
-	w.tidied = began
+	w.lastCleanup = began
 	if !idle {
 		return nil
 	}
@@ -228,7 +230,7 @@ func (w *watchman[S]) tidy(ctx context.Context) error {
 
 // existing reports which agents have a version. The result covers at least the agents that this
 // member runs. It queries only those, because the pool may be many times larger.
-func (w *watchman[S]) existing(ctx context.Context) (map[string]bool, error) {
+func (w *poolMonitor[S]) existing(ctx context.Context) (map[string]bool, error) {
 	exists := make(map[string]bool, len(w.running))
 	for names := range slices.Chunk(slices.Collect(maps.Keys(w.running)), hawser.MaxPage) {
 		ids := make([]hawser.AgentID, len(names))
@@ -250,7 +252,7 @@ func (w *watchman[S]) existing(ctx context.Context) (map[string]bool, error) {
 }
 
 // listed is like existing, but lists all agents of the pool.
-func (w *watchman[S]) listed(ctx context.Context) (map[string]bool, error) {
+func (w *poolMonitor[S]) listed(ctx context.Context) (map[string]bool, error) {
 	exists := map[string]bool{}
 	for a, err := range w.client.Agents(ctx, w.Prefix) {
 		if err != nil {
@@ -262,7 +264,7 @@ func (w *watchman[S]) listed(ctx context.Context) (map[string]bool, error) {
 }
 
 // stopAll stops all agents and waits for them.
-func (w *watchman[S]) stopAll() {
+func (w *poolMonitor[S]) stopAll() {
 	for _, m := range w.running {
 		m.stop()
 	}

@@ -251,7 +251,7 @@ func TestTurn_MessageBeforeTransaction(t *testing.T) {
 
 // Claim: a transaction that times out waiting for a step is aborted with that reason. The function
 // passed to Wait can neither save nor wait for messages.
-func TestTurn_TransactionWaitsInVain(t *testing.T) {
+func TestTurn_TransactionTimesOut(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
 		cfg, _ := config("a", hears, func(c *agent.Config[tally]) { c.TTL = time.Minute })

@@ -11,16 +11,16 @@ import (
 	"testing"
 )
 
-func seatsOf(limits ...int) (seats []seat) {
+func membersOf(limits ...int) (members []poolMember) {
 	for i, limit := range limits {
-		seats = append(seats, seat{instance: fmt.Sprintf("host-%d", i), limit: limit})
+		members = append(members, poolMember{instance: fmt.Sprintf("host-%d", i), limit: limit})
 	}
-	return seats
+	return members
 }
 
 // Claim: in any order of the members, the shares add up to the number of agents, differ by at most
 // one, and respect the limits. Agents are left over only if all limits are reached.
-func TestParts(t *testing.T) {
+func TestShares(t *testing.T) {
 	for name, c := range map[string]struct {
 		agents int
 		limits []int
@@ -40,15 +40,15 @@ func TestParts(t *testing.T) {
 		"a limit that is none": {3, []int{-1}, []int{3}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			seats := seatsOf(c.limits...)
-			by := parts(c.agents, seats)
-			for i, s := range seats {
+			members := membersOf(c.limits...)
+			by := shares(c.agents, members)
+			for i, s := range members {
 				if by[s.instance] != c.want[i] {
 					t.Errorf("%s has %d, want %d", s.instance, by[s.instance], c.want[i])
 				}
 			}
-			rand.Shuffle(len(seats), func(i, j int) { seats[i], seats[j] = seats[j], seats[i] })
-			if again := parts(c.agents, seats); len(by) != len(seats) || !maps.Equal(by, again) {
+			rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+			if again := shares(c.agents, members); len(by) != len(members) || !maps.Equal(by, again) {
 				t.Errorf("in another order it comes to %v, not %v", again, by)
 			}
 		})
@@ -57,7 +57,7 @@ func TestParts(t *testing.T) {
 
 // Claim: a soft limit is respected while other members have capacity, and never leaves an agent
 // without a member. Members of older releases read it as a hard limit.
-func TestParts_Yielding(t *testing.T) {
+func TestShares_SoftLimit(t *testing.T) {
 	for name, c := range map[string]struct {
 		agents int
 		limits []string
@@ -68,15 +68,15 @@ func TestParts_Yielding(t *testing.T) {
 		"all yield":             {12, []string{"03", "03"}, []int{6, 6}},
 		"the other one is full": {12, []string{"03", "5"}, []int{7, 5}},
 	} {
-		var seats []seat
+		var members []poolMember
 		for i, text := range c.limits {
-			limit, yields, err := parseLimit(text)
-			if err != nil || limitName(limit, yields) != text {
-				t.Errorf("%q: %d, %t, %v", text, limit, yields, err)
+			limit, soft, err := parseLimit(text)
+			if err != nil || limitName(limit, soft) != text {
+				t.Errorf("%q: %d, %t, %v", text, limit, soft, err)
 			}
-			seats = append(seats, seat{fmt.Sprint(i), limit, yields})
+			members = append(members, poolMember{fmt.Sprint(i), limit, soft})
 		}
-		by := parts(c.agents, seats)
+		by := shares(c.agents, members)
 		for i, want := range c.want {
 			if by[fmt.Sprint(i)] != want {
 				t.Errorf("%s: %v, want %v", name, by, c.want)

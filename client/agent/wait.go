@@ -27,40 +27,40 @@ import (
 // The call must not access the state, and must not use any method of the turn except Effect, Ask
 // and Progress. Wait returns the call's error, or the reason that the step cannot continue.
 func (t *Turn[S]) Wait(ctx context.Context, call func(context.Context) error) error {
-	err := t.mayWait()
+	err := t.checkNotWaiting()
 	if err != nil {
 		return err
 	}
-	if gone := t.tenure.stepAside(t, func() { err = call(ctx) }); gone != nil {
-		return errors.Join(gone, err)
+	if lost := t.ownership.waitUnlocked(t, func() { err = call(ctx) }); lost != nil {
+		return errors.Join(lost, err)
 	}
 	return err
 }
 
 // checkNotWaiting returns an error if it is called from a function that was passed to Wait.
-func (t *Turn[S]) mayWait() error {
-	if t.tenure.turns.has(stepper) || t.tenure.ctx.Err() != nil {
+func (t *Turn[S]) checkNotWaiting() error {
+	if t.ownership.lock.heldBy(stepHolder) || t.ownership.ctx.Err() != nil {
 		return nil //nolint:nilerr // the caller's next operation reports that the ownership ended
 	}
 	return &hawser.Error{
-		Code: hawser.CodeInvalid, Op: "step", Key: t.tenure.cfg.Name,
+		Code: hawser.CodeInvalid, Op: "step", Key: t.ownership.cfg.Name,
 		Msg: "the function passed to Turn.Wait must not save or wait, because a transaction may change the state while it runs: do that after Wait returns",
 	}
 }
 
 // waitUnlocked releases the state lock while wait runs, so that transactions can change the state.
 // It returns once the step holds the lock again.
-func (t *tenure[S]) stepAside(turn *Turn[S], wait func()) error {
+func (t *ownership[S]) waitUnlocked(turn *Turn[S], wait func()) error {
 	t.state = turn.State // the step may have replaced the pointer
-	t.isAside = true
-	t.turns.give(stepper)
+	t.stepWaiting = true
+	t.lock.release(stepHolder)
 	wait()
-	t.vitals.pause("a transaction")
-	defer t.vitals.resume()
-	if err := t.turns.take(t.ctx, nil, stepper); err != nil { // not the caller's context: the step continues after that one ends
+	t.tracker.pause("a transaction")
+	defer t.tracker.resume()
+	if err := t.lock.acquire(t.ctx, nil, stepHolder); err != nil { // not the caller's context: the step continues after that one ends
 		return err
 	}
-	t.isAside = false
+	t.stepWaiting = false
 	if turn.State != nil && t.state != turn.State { // a transaction replaced the state
 		*turn.State = *t.state // copy in place, because the step may have kept the pointer
 	} else {
@@ -70,10 +70,10 @@ func (t *tenure[S]) stepAside(turn *Turn[S], wait func()) error {
 }
 
 // awaitOwn waits for a transaction that the step goroutine started with its own agent.
-func (t *tenure[S]) awaitOwn(wait func()) error {
-	if t.current == nil || !t.turns.has(stepper) { // between steps, or within Wait
+func (t *ownership[S]) awaitOwn(wait func()) error {
+	if t.current == nil || !t.lock.heldBy(stepHolder) { // between steps, or within Wait
 		wait()
 		return nil
 	}
-	return t.stepAside(t.current, wait)
+	return t.waitUnlocked(t.current, wait)
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // Claim: a finished agent is released only if it was deleted or another process waits for it.
-func TestWatchman_Tidies(t *testing.T) {
+func TestPoolMonitor_Cleanup(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
 		for _, name := range []string{"crew/deleted", "crew/wanted", "crew/kept"} {
@@ -28,13 +28,13 @@ func TestWatchman_Tidies(t *testing.T) {
 			t.Fatal(err)
 		}
 		quiet := slog.New(slog.DiscardHandler)
-		f := &fleet[struct{}]{client: c, starting: make(chan struct{}, maxStarting), Pool: Pool[struct{}]{
+		f := &poolRunner[struct{}]{client: c, starting: make(chan struct{}, maxStarting), Pool: Pool[struct{}]{
 			Prefix: "crew", TTL: time.Minute, Logger: quiet,
 			New: func(string) (Config[struct{}], Step[struct{}]) {
 				return Config[struct{}]{Logger: quiet}, func(context.Context, *Turn[struct{}]) error { return Done }
 			},
 		}}
-		w := &watchman[struct{}]{fleet: f, lease: lease, running: map[string]*member{}}
+		w := &poolMonitor[struct{}]{poolRunner: f, lease: lease, running: map[string]*pooledAgent{}}
 		ctx, cancel := context.WithCancel(t.Context())
 		t.Cleanup(w.tasks.Wait)
 		t.Cleanup(cancel)
@@ -61,7 +61,7 @@ func TestWatchman_Tidies(t *testing.T) {
 				break
 			}
 		}
-		if err := w.tidy(t.Context()); err != nil {
+		if err := w.cleanup(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		<-w.running["crew/deleted"].done
