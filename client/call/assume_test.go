@@ -47,9 +47,8 @@ func (c *cuttable) cut() {
 	}
 }
 
-// Claim: a call that must not happen twice is made once when its connection breaks after it
-// was carried out, and when its answer is too large; one that finds no connection is made
-// again.
+// Claim: a non-idempotent call is not retried if its connection breaks after execution, or if its
+// response is too large. It is retried if there was no connection.
 func TestUnaryInterceptor_CarriedOut(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -101,7 +100,7 @@ func TestUnaryInterceptor_CarriedOut(t *testing.T) {
 	}
 }
 
-// Claim: the repetitions of one target take nothing from another one's.
+// Claim: each target has its own retry budget.
 func TestDo_BudgetOfEach(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t)
@@ -127,7 +126,7 @@ func TestDo_BudgetOfEach(t *testing.T) {
 	})
 }
 
-// Claim: a target can have settings of its own, and has the policy's for the rest.
+// Claim: a target can override settings, and inherits the rest from the policy.
 func TestConfig_Targets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, func(c *call.Config) {

@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// BenchmarkDo is what a call costs that succeeds at once, beside what it does.
+// BenchmarkDo measures the overhead of a call that succeeds at once.
 func BenchmarkDo(b *testing.B) {
 	for name, cfg := range map[string]call.Config{
 		"plain": {}, "rate": {PerSecond: 1e9}, "hedge": {Hedge: time.Minute}, "shared": {Shared: &board{}},

@@ -19,36 +19,36 @@ import (
 )
 
 const (
-	// maxBoard is how many targets a board has. Beyond that those go first that are
-	// closed, or that may be tried again soonest.
+	// maxBoard limits the number of targets on a board. Closed targets are evicted first, then the
+	// targets that may be retried soonest.
 	maxBoard = 1024
-	// boardPause is between two attempts to reach the store.
+	// boardPause is the delay between attempts to reach the store.
 	boardPause = time.Second
 )
 
-// Board is a [Shared] in the store: the state of an agent that the instances have for
-// nothing else, as JSON. An instance knows what another one has published as soon as that
-// is saved and a watch has told of it. While the store is away each goes by what it knew,
-// and publishes later what it finds out. Make one with [NewBoard].
+// Board is a [Shared] that keeps its data in the store, as the JSON state of a dedicated agent. An
+// instance sees another's update as soon as it is saved and delivered by a watch. While the store
+// is unavailable, each instance uses the data that it has, and publishes its own updates later.
+// Create a Board with [NewBoard].
 type Board struct {
 	agent  *client.Agent
 	logger *slog.Logger
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
-	news   chan struct{} // capacity 1: there is something to save
+	news   chan struct{} // signals that there is something to save; capacity 1
 
 	mu sync.Mutex
-	// saved is what the store has, as far as is known here, and version its number; own is
-	// what was published here and is not saved yet. All are guarded by mu.
+	// saved is the newest known content in the store, and version is its number. own holds local
+	// updates that are not saved yet. mu guards all three.
 	saved, own map[string]SharedState
 	version    uint64
 }
 
 var _ Shared = (*Board)(nil)
 
-// NewBoard returns the board that all instances have which name the same agent, such as
-// "crew/reader/breakers". Close it before the client. The logger is told when the store
-// cannot be reached; nil is slog.Default().
+// NewBoard returns a board that is shared by all instances that name the same agent, such as
+// "crew/reader/breakers". Close the board before the client. logger receives a warning when the
+// store is unreachable. If it is nil, slog.Default() is used.
 func NewBoard(c *client.Client, agent string, logger *slog.Logger) *Board {
 	if logger == nil {
 		logger = slog.Default()
@@ -60,7 +60,8 @@ func NewBoard(c *client.Client, agent string, logger *slog.Logger) *Board {
 	return b
 }
 
-// Close ends it; what was published last may not be saved then. It still answers.
+// Close stops the board's goroutines. The latest updates may remain unsaved. Load still works after
+// Close.
 func (b *Board) Close() {
 	b.cancel()
 	b.tasks.Wait()
@@ -88,7 +89,7 @@ func (b *Board) Publish(s SharedState) {
 	}
 }
 
-// follow keeps up with what is saved until ctx ends.
+// follow keeps b.saved current until ctx ends.
 func (b *Board) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		for cp, err := range b.agent.Follow(ctx) {
@@ -105,7 +106,7 @@ func (b *Board) follow(ctx context.Context) {
 	}
 }
 
-// save saves what is published here until ctx ends.
+// save writes local updates to the store until ctx ends.
 func (b *Board) save(ctx context.Context) {
 	for {
 		select {
@@ -114,14 +115,14 @@ func (b *Board) save(ctx context.Context) {
 			return
 		}
 		for err := b.saveOwn(ctx); err != nil && ctx.Err() == nil; err = b.saveOwn(ctx) {
-			if !errors.Is(err, hawser.ErrConflict) { // else another instance was quicker
+			if !errors.Is(err, hawser.ErrConflict) { // a conflict only means that another instance saved first
 				b.failed(ctx, err)
 			}
 		}
 	}
 }
 
-// saveOwn adds what is published here to what is saved.
+// saveOwn merges the local updates into the stored board.
 func (b *Board) saveOwn(ctx context.Context) error {
 	b.mu.Lock()
 	own := maps.Clone(b.own)
@@ -151,7 +152,7 @@ func (b *Board) saveOwn(ctx context.Context) error {
 	return nil
 }
 
-// learn takes over what is saved as a version, unless a newer one is known.
+// learn records the content of a version, unless a newer version is known.
 func (b *Board) learn(version uint64, saved map[string]SharedState) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -165,7 +166,7 @@ func decodeBoard(cp client.Checkpoint) (all map[string]SharedState, err error) {
 	return all, json.Unmarshal(cp.State, &all)
 }
 
-// shorten leaves as many targets as a board has.
+// shorten evicts targets until at most maxBoard remain.
 func shorten(all map[string]SharedState) {
 	if len(all) <= maxBoard {
 		return
@@ -178,7 +179,7 @@ func shorten(all map[string]SharedState) {
 	}
 }
 
-// failed tells of an error and waits a moment.
+// failed logs an error and waits for boardPause.
 func (b *Board) failed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return

@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// boardOf returns the board of an instance of its own.
+// boardOf returns the board of a new instance.
 func boardOf(t *testing.T, cluster *hawsertest.Cluster) *call.Board {
 	t.Helper()
 	c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}})
@@ -39,8 +39,8 @@ func eventually(t *testing.T, what string, is func() bool) {
 	}
 }
 
-// Claim: a target that one instance finds to fail is left alone by another one, which has
-// never called it, and by one that starts later, until it is told to work again.
+// Claim: once one instance finds that a target fails, other instances avoid it until it is reported
+// to work again. This includes instances that never called it or that start later.
 func TestBoard_TwoInstances(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -62,7 +62,7 @@ func TestBoard_TwoInstances(t *testing.T) {
 	eventually(t, "the other one calls it again", func() bool { return !refused(b)() })
 }
 
-// Claim: what several publish at once is all there in the end, the newest of each target.
+// Claim: after concurrent updates, the board contains the newest state of every target.
 func TestBoard_AllAtOnce(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -91,8 +91,7 @@ func TestBoard_AllAtOnce(t *testing.T) {
 	}
 }
 
-// Claim: a health report gets the breakers, those that are not closed first, and no more
-// than it has room for.
+// Claim: a health report gets the breakers up to its capacity, with closed breakers last.
 func TestPolicy_Report(t *testing.T) {
 	p := policy(t, one)
 	for n := range hawser.MaxMetrics {

@@ -10,36 +10,39 @@ import (
 	"github.com/failsafe-go/failsafe-go/circuitbreaker"
 )
 
-// breaker is a target's. It is safe for concurrent use.
+// breaker is the circuit breaker of one target. It is safe for concurrent use.
 //
-// Of the library it has the window in which the rate of failures is counted. The states
-// are its own: the library's half-open breaker takes a trial back with a verdict only,
-// and as a policy around an attempt it counts everything that is no failure as a
-// success, an attempt that never began and one that the caller ended among them.
+// It uses failsafe-go only for the window that measures the failure rate, and implements the states
+// itself. The library's half-open breaker cannot cancel a trial without a result. As a policy, the
+// library also counts every non-failure as a success, including attempts that never started or that
+// the caller canceled.
 type breaker struct {
 	cfg    *Config
 	target string
 
-	// mu guards what follows. No callback is called under it.
+	// mu guards the fields below. It is never held during a callback.
 	mu    sync.Mutex
 	state State
-	// until is when an open one lets a trial through, trial is that a half-open one has
-	// done so and waits for what it says.
+	// until is when an open breaker allows a trial attempt. trial is true while a half-open breaker
+	// waits for the result of that attempt.
 	until time.Time
 	trial bool
-	// theirs is that others have opened it, and nothing was decided here since.
+	// openedRemotely is true if another instance opened the breaker and no local attempt has
+	// decided its state since.
 	theirs bool
-	// era is the number of changes. An attempt that began in another one says nothing of
-	// this one.
+	// generation counts the state changes. The result of an attempt from an earlier generation is
+	// ignored.
 	era    uint64
-	inARow uint                               // failures, while closed
-	rate   circuitbreaker.CircuitBreaker[any] // of them, while closed; nil for none
-	// news are changes that nobody was told of yet; telling is that somebody tells.
+	inARow uint                               // consecutive failures while closed
+	rate   circuitbreaker.CircuitBreaker[any] // failure rate while closed; may be nil
+	// pending holds the changes that have not been reported yet. notifying is true while a
+	// goroutine reports them.
 	news    []news
 	telling bool
 }
 
-// news is a change and, unless others have made it, what they are to know.
+// notification is a state change. If the change was decided locally, publish is the state to share
+// with other instances.
 type news struct {
 	change  Change
 	publish *SharedState
@@ -51,7 +54,7 @@ func newBreaker(cfg *Config, target string) *breaker {
 	return b
 }
 
-// forgetLocked forgets what was counted.
+// resetLocked resets the failure counts.
 func (b *breaker) forgetLocked() {
 	b.inARow = 0
 	if b.cfg.Rate > 0 {
@@ -59,7 +62,7 @@ func (b *breaker) forgetLocked() {
 	}
 }
 
-// verdict is what an attempt says of a target.
+// verdict classifies the result of an attempt for the breaker.
 type verdict uint8
 
 const (
@@ -68,8 +71,8 @@ const (
 	ill
 )
 
-// enter reports whether an attempt may begin, and returns its era. Each one that may
-// ends with a call of leave.
+// enter reports whether an attempt may start, and returns the current generation. Every admitted
+// attempt must end with a call to leave.
 func (b *breaker) enter() (era uint64, ok bool) {
 	b.lock()
 	defer b.unlock()
@@ -81,14 +84,14 @@ func (b *breaker) enter() (era uint64, ok bool) {
 	return b.era, ok
 }
 
-// refuses reports whether an attempt now is refused for sure.
+// refuses reports whether the breaker would certainly reject an attempt now.
 func (b *breaker) refuses() bool {
 	b.lock()
 	defer b.unlock()
 	return b.state == Open && time.Now().Before(b.until)
 }
 
-// leave notes what an attempt of an era says.
+// leave records the result of an attempt that started in the given generation.
 func (b *breaker) leave(era uint64, v verdict) {
 	b.mu.Lock()
 	defer b.unlock()
@@ -109,8 +112,8 @@ func (b *breaker) leave(era uint64, v verdict) {
 	}
 }
 
-// tooManyLocked counts what an attempt says of a target whose breaker is closed, and
-// reports whether it has failed too often.
+// tooManyLocked counts the result of an attempt while the breaker is closed, and reports whether
+// the target has failed too often.
 func (b *breaker) tooManyLocked(v verdict) bool {
 	if b.inARow++; v == well {
 		b.inARow = 0
@@ -126,15 +129,15 @@ func (b *breaker) tooManyLocked(v verdict) bool {
 	return b.inARow >= b.cfg.Failures || b.rate.IsOpen()
 }
 
-// openLocked opens it, or leaves it open for another time, and forgets what was counted.
+// openLocked opens the breaker or extends its open period, and resets the counts.
 func (b *breaker) openLocked(until time.Time, mine bool) {
 	b.until = until
 	b.forgetLocked()
 	b.becomeLocked(Open, mine)
 }
 
-// becomeLocked changes the state; mine is that it was decided here, and others are to
-// know.
+// setStateLocked changes the state. local is true if this instance decided the change, which is
+// then published.
 func (b *breaker) becomeLocked(to State, mine bool) {
 	if b.state == to {
 		return
@@ -151,7 +154,7 @@ func (b *breaker) becomeLocked(to State, mine bool) {
 	b.era++
 }
 
-// lock locks mu, and heeds what others have published.
+// lock locks mu, and applies the state that other instances have published.
 func (b *breaker) lock() {
 	if b.cfg.Shared == nil {
 		b.mu.Lock()
@@ -169,7 +172,7 @@ func (b *breaker) lock() {
 	}
 }
 
-// unlock unlocks mu, and tells of what has changed.
+// unlock unlocks mu, and reports any pending changes.
 func (b *breaker) unlock() {
 	mine := len(b.news) > 0 && !b.telling
 	b.telling = b.telling || mine
@@ -179,8 +182,8 @@ func (b *breaker) unlock() {
 	}
 }
 
-// tell tells of all changes in their order. The callbacks may make calls: what changes
-// meanwhile is told next.
+// notify reports all pending changes in order. The callbacks may make calls, and any resulting
+// changes are reported afterwards.
 func (b *breaker) tell() {
 	for n, ok := b.nextNews(); ok; n, ok = b.nextNews() {
 		if b.cfg.OnChange != nil {
@@ -203,7 +206,7 @@ func (b *breaker) nextNews() (n news, ok bool) {
 	return n, true
 }
 
-// now returns the state, and for Open until when.
+// now returns the state and, if it is Open, the end of the open period.
 func (b *breaker) now() (State, time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

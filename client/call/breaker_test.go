@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// board is what instances share.
+// board is an in-memory Shared.
 type board struct {
 	mu        sync.Mutex
 	all       map[string]call.SharedState
@@ -49,10 +49,10 @@ func hangs(ctx context.Context) (int, error) {
 	return 0, ctx.Err()
 }
 
-// one is a config without repetitions.
+// one disables retries.
 func one(c *call.Config) { c.Attempts = 1 }
 
-// breakOpen has a target fail until its breaker is open.
+// breakOpen makes a target fail until its breaker opens.
 func breakOpen(t *testing.T, p *call.Policy, target string) {
 	t.Helper()
 	for range 5 {
@@ -81,9 +81,9 @@ func stateOf(t *testing.T, p *call.Policy, name string) call.State {
 	return targetOf(t, p, name).State
 }
 
-// Claim: a trial decides by what it says of the target: a permanent error closes the
-// breaker, a failure opens it again, and one that the caller ends, or that panics,
-// decides nothing and lets the next one through.
+// Claim: the result of a trial decides the state. A permanent error closes the breaker, and a
+// failure reopens it. A trial that is canceled or panics decides nothing, and the next attempt
+// becomes the trial.
 func TestBreaker_Trial(t *testing.T) {
 	for name, c := range map[string]struct {
 		f     func(ctx context.Context) (int, error)
@@ -122,7 +122,7 @@ func TestBreaker_Trial(t *testing.T) {
 	}
 }
 
-// Claim: while a trial is under way no other attempt is let through.
+// Claim: no other attempt is admitted while a trial is in flight.
 func TestBreaker_OneTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, one)
@@ -149,8 +149,8 @@ func TestBreaker_OneTrial(t *testing.T) {
 	})
 }
 
-// Claim: an attempt that began before the breaker has changed does not count: neither
-// does its success close a half-open one, nor does its failure count for the next time.
+// Claim: an attempt that started before a state change is ignored. Its success does not close a
+// half-open breaker, and its failure is not counted.
 func TestBreaker_OldAttempts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, one, func(c *call.Config) { c.Timeout, c.Failures = time.Hour, 5 })
@@ -187,8 +187,8 @@ func TestBreaker_OldAttempts(t *testing.T) {
 	})
 }
 
-// Claim: callers that end, in an attempt or while they wait for a slot, say nothing
-// against a target, nor for it: failures before and after them are still in a row.
+// Claim: a caller that cancels during an attempt or while waiting for a slot counts as neither
+// success nor failure. The failures before and after it are still consecutive.
 func TestBreaker_CallersEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, one, func(c *call.Config) { c.Concurrent, c.MaxWait = 1, time.Hour })
@@ -229,8 +229,8 @@ func TestBreaker_CallersEnd(t *testing.T) {
 	})
 }
 
-// Claim: a call does not wait for another attempt at a target whose breaker it has
-// opened, and says so.
+// Claim: a call that opens a target's breaker does not wait for another attempt, and reports the
+// reason.
 func TestBreaker_EndsRepetitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, func(c *call.Config) { c.Failures = 2 })
@@ -242,8 +242,8 @@ func TestBreaker_EndsRepetitions(t *testing.T) {
 	})
 }
 
-// Claim: without Rate and Failures a breaker does not open; with a Rate it opens though
-// the attempt that completes the number has succeeded.
+// Claim: with Rate and Failures disabled, a breaker never opens. With a Rate, it opens even if the
+// attempt that reaches the minimum count succeeds.
 func TestBreaker_Never(t *testing.T) {
 	p := policy(t, one, func(c *call.Config) { c.Failures, c.Rate = math.MaxUint, -1 })
 	for range 1000 {
@@ -264,8 +264,8 @@ func TestBreaker_Never(t *testing.T) {
 	}
 }
 
-// Claim: what one instance finds out keeps the others away until its time, without
-// their publishing it anew; then one trial decides at each; all of them see it.
+// Claim: a breaker that one instance opens blocks the others until it expires, and they do not
+// republish it. One trial then decides in each instance, and all see the result.
 func TestShared_Open(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := &board{}
@@ -318,8 +318,8 @@ func TestShared_Open(t *testing.T) {
 	})
 }
 
-// Claim: what others publish as Closed ends what they have opened, before its time too,
-// and not what this instance has found out itself.
+// Claim: a published Closed state closes a remotely opened breaker early, but not a locally opened
+// one.
 func TestShared_Closed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := &board{}
@@ -342,8 +342,8 @@ func TestShared_Closed(t *testing.T) {
 	})
 }
 
-// Claim: two instances that have both opened do not keep each other open: when the
-// target is well again each is through with its first call after its time.
+// Claim: two instances that have both opened do not keep each other open. Once the target recovers,
+// each closes with its first call after the open period.
 func TestShared_NotForEver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := &board{}
@@ -371,7 +371,7 @@ func TestShared_NotForEver(t *testing.T) {
 	})
 }
 
-// Claim: callbacks may call the policy, and are told of changes one after the other.
+// Claim: callbacks may call the policy, and receive changes one at a time.
 func TestOnChange_MayCallBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p *call.Policy

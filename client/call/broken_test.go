@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// Claim: a service that breaks its connections, before the answer or in it, is an outage, in
-// which agent.Run keeps its agent; with the policy as without it.
+// Claim: a connection that breaks before or during the response is an outage, in which agent.Run
+// keeps its agent. This holds with and without the policy.
 func TestTransport_BrokenConnectionIsAnOutage(t *testing.T) {
 	for name, handler := range map[string]http.HandlerFunc{
 		"before the answer": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },

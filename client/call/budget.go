@@ -5,14 +5,14 @@ package call
 
 import "sync"
 
-// reserve is how many repetitions are always possible at first.
+// reserve is the number of retries that a new budget allows.
 const reserve = 10
 
-// tokens is a retry budget: each call adds a part of a token, each repetition takes a
-// whole one, so that repetitions are no more than that part of the calls, but for a
-// reserve. It is the budget of Finagle, and much like gRPC's retry throttling (gRFC
-// A6). The library's own bounds how many repetitions run at a time, and so lets a
-// thousand calls become five thousand while all of them wait for their pauses.
+// retryBudget is a token bucket for retries. Each call adds a fraction of a token, and each retry
+// takes a whole token. Apart from a reserve, retries therefore never exceed that fraction of the
+// calls. This is Finagle's retry budget, and resembles gRPC's retry throttling (gRFC A6). The
+// budget of failsafe-go limits only concurrent retries, so a thousand calls can become five
+// thousand while they all wait in backoff.
 type tokens struct {
 	share, most float64
 
@@ -20,7 +20,7 @@ type tokens struct {
 	have float64 // guarded by mu
 }
 
-// newTokens returns a budget; a negative share is of no repetition at all.
+// newRetryBudget returns a budget. A negative share allows no retries.
 func newTokens(share float64) *tokens {
 	if share < 0 {
 		return &tokens{}
@@ -28,14 +28,14 @@ func newTokens(share float64) *tokens {
 	return &tokens{share: share, have: reserve, most: reserve + 100*share}
 }
 
-// deposit notes a call.
+// deposit adds the share of one call.
 func (t *tokens) deposit() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.have = min(t.have+t.share, t.most)
 }
 
-// take takes one, if there is one.
+// take removes one token, and reports whether one was available.
 func (t *tokens) take() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

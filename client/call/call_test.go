@@ -33,14 +33,14 @@ func policy(t *testing.T, change ...func(*call.Config)) *call.Policy {
 	return p
 }
 
-// Claim: what is permanent is not tried again, what is transient is, with pauses that
-// double and are spread over half to one and a half of that, what is unknown is only if it
-// may happen twice; the error keeps the cause, and says how often it was tried.
+// Claim: permanent errors are not retried, transient errors are, and unknown errors are retried
+// only for idempotent calls. The pauses double, with a jitter of 0.5 to 1.5. The error wraps the
+// cause and reports the number of attempts.
 func TestDo_TriesAgain(t *testing.T) {
 	for name, c := range map[string]struct {
 		err    error
 		opts   []call.Option
-		pauses []time.Duration // plain ones
+		pauses []time.Duration // without jitter
 		asked  time.Duration
 	}{
 		"permanent":          {err: call.Permanent(errBroken)},
@@ -74,8 +74,8 @@ func TestDo_TriesAgain(t *testing.T) {
 	}
 }
 
-// Claim: a target that fails five times in a row is left alone for a minute; then one
-// attempt decides. Others are not concerned. Each change is told, and shared.
+// Claim: a target that fails five times in a row is not called for a minute, and then one attempt
+// decides. Other targets are unaffected. Each change is reported and shared.
 func TestDo_Breaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := &board{}
@@ -132,8 +132,8 @@ func TestDo_Breaker(t *testing.T) {
 	})
 }
 
-// Claim: half of many attempts that fail open a breaker too, though never five in a
-// row do; what is permanent says nothing against a target.
+// Claim: a failure rate of one half opens a breaker without five consecutive failures. Permanent
+// errors do not count against a target.
 func TestDo_BreakerByRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, func(c *call.Config) { c.Attempts = 1 })
@@ -159,8 +159,8 @@ func TestDo_BreakerByRate(t *testing.T) {
 	})
 }
 
-// Claim: an attempt that takes too long ends, and counts as unknown; the caller's own
-// end is told at once, and says nothing against the target.
+// Claim: an attempt that times out is canceled and classified as unknown. The end of the caller's
+// context is reported at once, and does not count against the target.
 func TestDo_Time(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, func(c *call.Config) { c.Timeout = time.Second })
@@ -196,8 +196,8 @@ func TestDo_Time(t *testing.T) {
 	})
 }
 
-// Claim: no more attempts of a target are under way than may be, none waits longer for
-// that than it may, and others are not concerned.
+// Claim: a target's attempts respect the limits on concurrency and waiting time. Other targets are
+// unaffected.
 func TestDo_Bulkhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, func(c *call.Config) { c.Concurrent, c.MaxWait = 3, time.Second })
@@ -231,8 +231,8 @@ func TestDo_Bulkhead(t *testing.T) {
 	})
 }
 
-// Claim: a call that may happen twice and takes long is made a second time beside the
-// first, and the first answer counts; one that must not is made once.
+// Claim: a slow idempotent call is hedged, and the first result is used. A non-idempotent call runs
+// once.
 func TestDo_Hedge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, func(c *call.Config) { c.Hedge = 100 * time.Millisecond })
@@ -263,7 +263,7 @@ func TestDo_Hedge(t *testing.T) {
 	})
 }
 
-// Claim: when everything fails, repetitions are few beside the calls.
+// Claim: when every call fails, retries are a small fraction of the calls.
 func TestDo_RetryBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, func(c *call.Config) { c.Failures, c.Rate, c.Concurrent = math.MaxUint, -1, 1000 })
@@ -289,8 +289,7 @@ func TestDo_RetryBudget(t *testing.T) {
 	})
 }
 
-// Claim: a fallback answers for a call that has failed, and not for a caller that has
-// ended.
+// Claim: the fallback runs for a failed call, but not if the caller's context has ended.
 func TestDoOr(t *testing.T) {
 	p := policy(t, func(c *call.Config) { c.Attempts = 1 })
 	fails := func(context.Context) (string, error) { return "", errBroken }

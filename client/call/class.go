@@ -15,20 +15,21 @@ import (
 	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
-// Class says what may be done after an error.
+// Class classifies an error by whether the call may be retried.
 type Class uint8
 
 // The classes.
 const (
-	// ClassUnknown: it may have happened.
+	// ClassUnknown means that the call may have been executed.
 	ClassUnknown Class = iota
-	// ClassTransient: it has not happened, and may succeed later.
+	// ClassTransient means that the call was not executed and may succeed later.
 	ClassTransient
-	// ClassPermanent: it has not happened, and will not. The target is well.
+	// ClassPermanent means that the call was not executed and will never succeed. The target is
+	// healthy.
 	ClassPermanent
 )
 
-// String returns the class in words.
+// String returns the name of the class.
 func (c Class) String() string {
 	switch c {
 	case ClassUnknown:
@@ -41,12 +42,12 @@ func (c Class) String() string {
 	return fmt.Sprintf("class %d", uint8(c))
 }
 
-// classed is an error that was given a class.
+// classifiedError is an error that is marked with a class.
 type classed struct {
 	error
 
 	class Class
-	// after is when the target asks to be called again, 0 for nothing said.
+	// after is the retry delay that the target requested, or 0.
 	after time.Duration
 }
 
@@ -63,18 +64,18 @@ func mark(err error, class Class) error {
 	return &classed{error: err, class: class}
 }
 
-// Permanent marks an error of what has not happened, and will not. Nil stays nil, as
-// with the other marks.
+// Permanent marks err as [ClassPermanent]: the call was not executed and will never succeed. Like
+// the other marking functions, it returns nil if err is nil.
 func Permanent(err error) error { return mark(err, ClassPermanent) }
 
-// Transient marks an error of what has not happened, and may succeed later.
+// Transient marks err as [ClassTransient]: the call was not executed and may succeed later.
 func Transient(err error) error { return mark(err, ClassTransient) }
 
-// Unknown marks an error of what may have happened.
+// Unknown marks err as [ClassUnknown]: the call may have been executed.
 func Unknown(err error) error { return mark(err, ClassUnknown) }
 
-// TransientAfter is Transient of an error that came with the time after which to
-// call again. That is kept to, up to Config.MaxDelay.
+// TransientAfter is like [Transient] for an error that came with a retry delay. The policy honors
+// the delay, up to Config.MaxDelay.
 func TransientAfter(err error, after time.Duration) error {
 	if err == nil {
 		return nil
@@ -82,8 +83,8 @@ func TransientAfter(err error, after time.Duration) error {
 	return &classed{error: err, class: ClassTransient, after: after}
 }
 
-// Transient reports whether the call may succeed later, whatever has happened: agent.Run
-// then does its step again.
+// Transient reports whether the call may succeed later, whether or not it was executed. If so,
+// agent.Run retries its step.
 func (c *classed) Transient() bool {
 	return c.class == ClassTransient || c.class == ClassUnknown && transient.Outage(c.error)
 }

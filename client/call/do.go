@@ -8,29 +8,28 @@ import "context"
 // Option adjusts one call.
 type Option func(o *options)
 
-// options: twice is that it may happen so, alone that not at the same time, once that
-// it cannot be tried again whatever its error says.
+// options holds the settings of one call. idempotent allows the call to execute twice, noHedge
+// forbids concurrent attempts, and noRetry forbids a retry after any error.
 type options struct{ twice, alone, once bool }
 
-// Idempotent says that the call may happen twice without harm: it is tried again
-// though nobody knows whether it has happened, and may be hedged.
+// Idempotent declares that the call can safely execute twice. The call is then retried even if its
+// outcome is unknown, and may be hedged.
 func Idempotent() Option { return func(o *options) { o.twice = true } }
 
-// Do calls a target. F is called once or more, at most Config.Attempts times one
-// after the other, each time with a context that ends with the attempt, and must
-// return soon after its end: nothing else ends it. With Config.Hedge and [Idempotent]
-// it may be called twice at once, the second time by a goroutine that can outlive Do;
-// what the slower one returns is dropped. A panic of f is that of Do.
+// Do calls the named target. It calls f up to Config.Attempts times in sequence. Each attempt has
+// its own context, and f must return promptly when that context ends, because nothing else stops
+// it. With Config.Hedge and [Idempotent], two calls of f may run concurrently, and the second runs
+// in a goroutine that can outlive Do. The slower result is discarded. If f panics, Do panics.
 //
-// An error is an *[Error]. It matches the caller's own end (context.Canceled,
-// context.DeadlineExceeded and the context's cause) when that was the reason.
+// Every error is an *[Error]. If the caller's context ended the call, the error matches
+// context.Canceled or context.DeadlineExceeded, and the context's cause.
 func Do[T any](ctx context.Context, p *Policy, name string, f func(ctx context.Context) (T, error), opts ...Option) (result T, err error) {
 	var o options
 	for _, opt := range opts {
 		opt(&o)
 	}
 	got, err := p.do(ctx, name, o, func(ctx context.Context) (any, error) { return f(ctx) })
-	result, _ = got.(T) // nil of an interface type is its zero value
+	result, _ = got.(T) // a nil interface yields the zero value
 	return result, err
 }
 
@@ -42,18 +41,18 @@ func (p *Policy) do(ctx context.Context, name string, o options, f func(ctx cont
 	defer t.underWay.Add(-1)
 	w := &work{policy: p, target: t, opts: o, caller: ctx, f: f}
 	switch {
-	case ctx.Err() != nil: // the outcome says so
+	case ctx.Err() != nil: // outcome reports the context's error
 	case t.breaker.refuses():
 		w.reason = ErrOpen
 	default:
 		t.budget.deposit()
-		w.do() //nolint:contextcheck // it has the caller's
+		w.do() //nolint:contextcheck // w holds the caller's context
 	}
 	return w.outcome()
 }
 
-// DoOr is Do with a fallback, which is called with the error of a call that has
-// failed, if it is not the caller's context that has ended, and decides instead.
+// DoOr is like [Do], but if the call fails it passes the error to fallback and returns fallback's
+// result. It does not call fallback if ctx has ended.
 func DoOr[T any](
 	ctx context.Context, p *Policy, name string, f func(ctx context.Context) (T, error), fallback func(ctx context.Context, err error) (T, error), opts ...Option,
 ) (T, error) {

@@ -12,36 +12,35 @@ import (
 	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
-// Reasons for which a call is not made, or not again.
+// Reasons for rejecting or not retrying a call.
 var (
-	// ErrOpen: the target has failed too often, and is left alone for a while.
+	// ErrOpen means that the target has failed too often and is temporarily not called.
 	ErrOpen = errors.New("the circuit breaker is open")
-	// ErrFull: too many calls of the target, or of all targets, are under way.
+	// ErrFull means that too many calls are in flight, to this target or to all targets.
 	ErrFull = errors.New("too many calls are under way")
-	// ErrRate: there were too many calls of the target of late.
+	// ErrRate means that the target's rate limit is reached.
 	ErrRate = errors.New("the rate limit is reached")
-	// ErrBudget: too many of the calls of late are repetitions.
+	// ErrBudget means that too many recent attempts were retries.
 	ErrBudget = errors.New("the retry budget is used up")
 )
 
 // ErrTimeout is the error of an attempt that took longer than Config.Timeout.
 var ErrTimeout = errors.New("the attempt took too long")
 
-// Error is a call that has failed. It matches why it was given up (ErrOpen, ErrFull,
-// ErrRate, ErrBudget, or the end of the caller's context), if the last attempt's own
-// error is not all there is to say, and that error.
+// Error describes a failed call. It wraps the error of the last attempt, and any separate reason
+// for giving up: ErrOpen, ErrFull, ErrRate, ErrBudget, or the error of the caller's context.
 type Error struct {
 	Target string
-	// Attempts were made, hedges included; 0 when the call was refused here.
+	// Attempts is the number of attempts, including hedges. It is 0 if the policy rejected the
+	// call.
 	Attempts int
-	// Reason is one of the above, nil when the last attempt decides: its error is
-	// permanent, or may not be followed by another attempt, or it was the last that
-	// Config.Attempts allows.
+	// Reason is the reason for giving up. It is nil if the last attempt ended the call: its error
+	// is permanent or does not allow a retry, or Config.Attempts was reached.
 	Reason error
-	// Err is that of the last attempt, nil when there was none.
+	// Err is the error of the last attempt, or nil if there was no attempt.
 	Err error
-	// Until is when an open breaker lets an attempt through; zero unless Reason is ErrOpen,
-	// and while such an attempt is under way.
+	// Until is when an open breaker will allow an attempt. It is zero unless Reason is ErrOpen, and
+	// is also zero while a trial attempt is in flight.
 	Until time.Time
 
 	// class is the policy's classification of Err.
@@ -77,9 +76,9 @@ func (e *Error) Unwrap() []error {
 	return errs
 }
 
-// Transient reports whether the call may succeed later, whatever has happened: agent.Run
-// then does its step again. Every error is trouble of the target, unless it is permanent or the
-// caller has cancelled the call.
+// Transient reports whether the call may succeed later, whether or not it was executed. If so,
+// agent.Run retries its step. Every error is attributed to the target, unless it is permanent or
+// the caller canceled the call.
 func (e *Error) Transient() bool {
 	for _, reason := range []error{ErrOpen, ErrFull, ErrRate, ErrBudget} {
 		if errors.Is(e.Reason, reason) {
@@ -97,8 +96,8 @@ func (e *Error) Transient() bool {
 	return e.Reason == nil && !isRefusal(e.Err)
 }
 
-// isRefusal reports whether a repetition would get err again. A mark of this package does not
-// count: it says whether the call has happened.
+// isRefusal reports whether a retry would fail with err again. It ignores the marks of this
+// package, which only indicate whether the call was executed.
 func isRefusal(err error) bool {
 	if c, ok := errors.AsType[*classed](err); ok {
 		err = c.error
@@ -109,13 +108,12 @@ func isRefusal(err error) bool {
 	return transient.Refused(err)
 }
 
-// OpenUntil reports whether an open breaker refused the call, with Until.
+// OpenUntil returns e.Until, and reports whether an open breaker rejected the call.
 func (e *Error) OpenUntil() (until time.Time, isOpen bool) {
 	return e.Until, errors.Is(e.Reason, ErrOpen)
 }
 
-// Timeout reports whether time has run out, the attempt's or the caller's; net/http
-// asks for it.
+// Timeout reports whether the attempt or the caller's context timed out. net/http uses this method.
 func (e *Error) Timeout() bool {
 	return errors.Is(e, ErrTimeout) || errors.Is(e, context.DeadlineExceeded)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// A model that is busy at first.
+// A model is overloaded at first, and the call is retried.
 func ExampleDo() {
 	p, err := call.New(call.Config{Delay: time.Millisecond})
 	if err != nil {

@@ -19,17 +19,20 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol/retryafter"
 )
 
-// UnaryInterceptor makes the unary calls of a gRPC client calls of this policy; their
-// target is the connection's. Transient are ABORTED, and whatever comes before there is a
-// connection; unknown are UNAVAILABLE and RESOURCE_EXHAUSTED otherwise, because they also
-// come when a connection breaks or an answer is too large after the call was carried out,
-// and DEADLINE_EXCEEDED, UNKNOWN, INTERNAL and DATA_LOSS; all others are permanent. Those of
-// methods that idempotent says may happen twice are tried again when it is unknown; nil
-// says so of none. Nothing is hedged. RetryInfo and the trailer grpc-retry-pushback-ms set the pause.
+// UnaryInterceptor returns a gRPC client interceptor that applies the policy to unary calls. The
+// target is the connection's target. Errors are classified as follows:
+//   - Transient: ABORTED, and errors that occur before a connection exists.
+//   - Unknown: DEADLINE_EXCEEDED, UNKNOWN, INTERNAL, DATA_LOSS, and otherwise UNAVAILABLE and
+//     RESOURCE_EXHAUSTED. The last two also occur after the call was executed, if the connection
+//     breaks or the response is too large.
+//   - Permanent: all other codes.
 //
-// An error is an *[Error], and keeps its status: status.Code tells that of the last
-// attempt. When there was none, or the caller's context has ended, it is CANCELED or
-// DEADLINE_EXCEEDED of the context, else UNAVAILABLE.
+// An unknown error is retried only if idempotent is not nil and returns true for the method. Calls
+// are never hedged. RetryInfo and the trailer grpc-retry-pushback-ms set the retry delay.
+//
+// Every error wraps an *[Error], and status.Code returns the code of the last attempt. If the
+// caller's context ended, the code is CANCELED or DEADLINE_EXCEEDED. Otherwise, if there was no
+// attempt, it is UNAVAILABLE.
 func (p *Policy) UnaryInterceptor(idempotent func(method string) bool) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoker grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		target := "grpc"
@@ -53,7 +56,7 @@ func (p *Policy) UnaryInterceptor(idempotent func(method string) bool) grpc.Unar
 	}
 }
 
-// statusError is an error of which gRPC can tell the status.
+// statusError is an error that has a gRPC status.
 type statusError struct{ failed *Error }
 
 // Error implements error.
@@ -62,7 +65,7 @@ func (e *statusError) Error() string { return e.failed.Error() }
 // Unwrap returns the call's error.
 func (e *statusError) Unwrap() error { return e.failed }
 
-// GRPCStatus implements what the package status asks for.
+// GRPCStatus returns the error's status, for use by package status.
 func (e *statusError) GRPCStatus() *status.Status {
 	switch {
 	case errors.Is(e.failed.Reason, context.DeadlineExceeded):
@@ -75,7 +78,7 @@ func (e *statusError) GRPCStatus() *status.Status {
 	return status.Convert(e.failed.Err)
 }
 
-// classOf returns the class of an error; sent is that the call has had a connection.
+// classOf returns the class of a gRPC error. sent is true if the call had a connection.
 func classOf(err error, sent bool) Class {
 	switch status.Code(err) {
 	case codes.Aborted:

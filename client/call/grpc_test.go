@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// Claim: errors of the interceptor tell gRPC a status: that of the last attempt with its
-// details, that of the caller's end, UNAVAILABLE for what was not sent. A connection that
-// is nil does not matter.
+// Claim: the interceptor's errors have a gRPC status: the last attempt's status with its details,
+// the status of the caller's context, or UNAVAILABLE if nothing was sent. A nil connection is
+// allowed.
 func TestUnaryInterceptor_Status(t *testing.T) {
 	detailed, err := status.New(codes.NotFound, "no such model").WithDetails(durationpb.New(time.Hour))
 	if err != nil {

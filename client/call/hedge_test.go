@@ -17,8 +17,7 @@ import (
 
 func hedged(c *call.Config) { c.Hedge = 100 * time.Millisecond }
 
-// slowly returns an f whose first attempt ends after d with err; others begin at once
-// what next does.
+// slowly returns a function whose first call returns err after d. Later calls run next at once.
 func slowly(d time.Duration, err error, next func(ctx context.Context) (int, error)) (f func(ctx context.Context) (int, error), calls *atomic.Int64) {
 	calls = new(atomic.Int64)
 	return func(ctx context.Context) (int, error) {
@@ -34,8 +33,8 @@ func slowly(d time.Duration, err error, next func(ctx context.Context) (int, err
 	}, calls
 }
 
-// Claim: a hedge that is refused (by the budget, the bulkhead or the rate limit) or fails
-// does not win over the first attempt, which is under way.
+// Claim: a hedge that fails or is rejected (by the budget, the bulkhead or the rate limit) does not
+// override a first attempt that is still in flight.
 func TestHedge_DoesNotWinByFailing(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*call.Config)
@@ -63,8 +62,8 @@ func TestHedge_DoesNotWinByFailing(t *testing.T) {
 	}
 }
 
-// Claim: an attempt that has failed before its hedge ends the round at once: what is
-// permanent is not made a second time, what is worth it is after the pause.
+// Claim: an attempt that fails before its hedge starts ends the round at once. A permanent error is
+// not retried, and a retryable error is retried after the pause.
 func TestHedge_NotAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, hedged)
@@ -83,8 +82,8 @@ func TestHedge_NotAfterAFailure(t *testing.T) {
 	})
 }
 
-// Claim: the attempt that was slower is ended, says nothing of the target, and its hedge
-// is a repetition.
+// Claim: the slower attempt is canceled and does not count for the breaker. A hedge counts as a
+// retry.
 func TestHedge_TheSlowerOneIsEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, hedged)
@@ -102,8 +101,8 @@ func TestHedge_TheSlowerOneIsEnded(t *testing.T) {
 	})
 }
 
-// Claim: a panic of a hedged attempt, in a goroutine that the caller did not start, is
-// that of Do, and tells where; slots are given back.
+// Claim: a panic in a hedged attempt's goroutine is raised by Do with the original stack, and the
+// slots are released.
 func TestHedge_Panics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, hedged, func(c *call.Config) { c.Concurrent, c.MaxWait = 2, -1 })

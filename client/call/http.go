@@ -16,27 +16,28 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol/retryafter"
 )
 
-// Of an answer that is dropped so much is read, and for so long, so that its connection
-// can be used again. There was a pause since it came: what is there is there at once.
+// These constants limit the bytes and the time spent draining a discarded response so that its
+// connection can be reused. The time is short because a backoff has already passed since the
+// response arrived.
 const (
 	maxDrained  = 64 << 10
 	maxDraining = 50 * time.Millisecond
 )
 
-// Transport makes the requests of an HTTP client calls of this policy; their target
-// is the host. Nil is http.DefaultTransport.
+// Transport returns a RoundTripper that applies the policy to HTTP requests. The target is the
+// host. If base is nil, http.DefaultTransport is used.
 //
-// The statuses 408, 425 and 429 are transient, and so are errors before there was a connection.
-// Statuses from 500, except 501 and 505, are unknown: a gateway also sends 503 when it has lost
-// the connection after the request. [Policy.Class] decides about other errors. Retry-After is
-// obeyed. Requests with a method that is idempotent (RFC 9110, section 9.2.2) or with an
-// Idempotency-Key may happen twice. One with a body is tried again only if it has GetBody.
-// Nothing is hedged.
+// The statuses 408, 425 and 429 are transient, and so are errors that occur before a connection
+// exists. Statuses from 500, except 501 and 505, are unknown, because a gateway also sends 503 if
+// it loses the connection after forwarding the request. [Policy.Class] classifies other errors.
+// Retry-After is honored. A request is idempotent if its method is (RFC 9110, section 9.2.2) or if
+// it has an Idempotency-Key. A request with a body is retried only if it has GetBody. Requests are
+// never hedged.
 //
-// When the last attempt decides and was answered, the answer is returned, whatever it
-// says; when there was no other attempt for another reason (the breaker has opened, the
-// budget is used up, the caller has ended) that is the error, an *[Error]. The timeout
-// of an attempt ends when its answer begins.
+// If the last attempt ends the call and received a response, that response is returned whatever its
+// status. If the policy gives up for another reason (an open breaker, an exhausted budget, or the
+// end of the caller's context), the result is an *[Error]. An attempt's timeout stops when the
+// response headers arrive.
 func (p *Policy) Transport(base http.RoundTripper) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport
@@ -49,22 +50,22 @@ type transport struct {
 	base   http.RoundTripper
 }
 
-// answerError is an answer that says that the target is not well.
+// responseError is a response whose status indicates an unhealthy target.
 type answerError struct{ status string }
 
 // Error implements error.
 func (a *answerError) Error() string { return "it answered " + a.status }
 
-// Transient says that the target may be well later.
+// Transient reports that the target may recover.
 func (*answerError) Transient() bool { return true }
 
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if req.URL == nil {
-		return t.base.RoundTrip(req) // which says so
+		return t.base.RoundTrip(req) // base reports the error
 	}
-	var last *http.Response // that of the last attempt, when it says that the target is not well
-	sent := false           // the body is the base's to close
+	var last *http.Response // the last attempt's response, if it indicates an unhealthy target
+	sent := false           // once true, base is responsible for closing the request body
 	resp, err := Do(req.Context(), t.policy, req.URL.Host, func(ctx context.Context) (*http.Response, error) {
 		drop(last)
 		last = nil
@@ -84,7 +85,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return resp, nil
 	}, optionsOf(req))
 	if !sent && req.Body != nil {
-		_ = req.Body.Close() // as is every round tripper's duty
+		_ = req.Body.Close() // required of every RoundTripper
 	}
 	if failed, ok := errors.AsType[*Error](err); ok && failed.Reason == nil && last != nil {
 		return last, nil
@@ -93,14 +94,14 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// CloseIdleConnections is what http.Client.CloseIdleConnections calls.
+// CloseIdleConnections forwards http.Client.CloseIdleConnections to the base transport.
 func (t *transport) CloseIdleConnections() {
 	if c, ok := t.base.(interface{ CloseIdleConnections() }); ok {
 		c.CloseIdleConnections()
 	}
 }
 
-// optionsOf says how often a request may happen.
+// optionsOf returns the retry options for a request.
 func optionsOf(req *http.Request) Option {
 	return func(o *options) {
 		o.twice, o.alone = mayHappenTwice(req), true
@@ -110,7 +111,8 @@ func optionsOf(req *http.Request) Option {
 
 func hasBody(req *http.Request) bool { return req.Body != nil && req.Body != http.NoBody }
 
-// repeat returns the request for an attempt; sent says that it was sent before.
+// requestForAttempt returns the request to send. If it was sent before, the result has a fresh
+// body.
 func repeat(req *http.Request, sent bool) (*http.Request, error) {
 	if !sent || !hasBody(req) {
 		return req, nil
@@ -124,11 +126,11 @@ func repeat(req *http.Request, sent bool) (*http.Request, error) {
 	return &r, nil
 }
 
-// send sends a request. Ctx bounds the time until the answer begins.
+// send sends a request. ctx limits only the time until the response headers arrive.
 func (t *transport) send(ctx context.Context, req *http.Request) (*http.Response, error) {
 	whole, cancel := context.WithCancel(req.Context())
 	stop := context.AfterFunc(ctx, cancel)
-	resp, err := t.base.RoundTrip(req.WithContext(whole)) //nolint:contextcheck // the body is the caller's, and outlives ctx
+	resp, err := t.base.RoundTrip(req.WithContext(whole)) //nolint:contextcheck // the caller reads the body after ctx ends
 	inTime := stop()
 	if err != nil {
 		cancel()
@@ -142,8 +144,8 @@ func (t *transport) send(ctx context.Context, req *http.Request) (*http.Response
 	return resp, nil
 }
 
-// ofConnection marks an error from before there was a connection, since the request was not
-// sent then, and that of a connection that broke.
+// classifyConnError marks a dial error as transient, because the request was not sent, and wraps
+// the error of a broken connection.
 func ofConnection(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && (op.Op == "dial" || op.Op == "proxyconnect") {
 		return Transient(err)
@@ -154,16 +156,16 @@ func ofConnection(err error) error {
 	return err
 }
 
-// brokenError is that of a connection that broke before the answer was there, or all of it.
+// brokenError is the error of a connection that broke before the response was complete.
 type brokenError struct{ error }
 
 // Unwrap returns the cause.
 func (b *brokenError) Unwrap() error { return b.error }
 
-// Transient says that the target may be well later.
+// Transient reports that the target may recover.
 func (*brokenError) Transient() bool { return true }
 
-// body ends the context of its request when it is closed.
+// body is a response body that cancels the request's context when it is closed.
 type body struct {
 	io.ReadCloser
 
@@ -185,7 +187,7 @@ func (b *body) Close() error {
 	return b.ReadCloser.Close()
 }
 
-// duplex is the body of an answer that switches protocols.
+// duplex is the body of a response that switches protocols.
 type duplex struct {
 	*body
 	io.Writer
@@ -220,7 +222,7 @@ func mayHappenTwice(req *http.Request) bool {
 	return req.Header.Get("Idempotency-Key") != ""
 }
 
-// drop gives up an answer that send has returned, nil for none.
+// drop drains and closes a response that send returned. resp may be nil.
 func drop(resp *http.Response) {
 	if resp == nil {
 		return

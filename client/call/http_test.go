@@ -27,8 +27,8 @@ import (
 
 func quick(c *call.Config) { c.Delay, c.MaxDelay = 5*time.Millisecond, 20*time.Millisecond }
 
-// Claim: answers are tried again by what they say and by what the method allows; the
-// last one is returned as it came, and bodies are sent whole each time.
+// Claim: requests are retried according to their status and method. The last response is returned
+// unchanged, and each attempt sends the whole body.
 func TestTransport(t *testing.T) {
 	for name, c := range map[string]struct {
 		method  string
@@ -96,8 +96,8 @@ func TestTransport(t *testing.T) {
 	}
 }
 
-// Claim: the time of an attempt ends when its answer begins: a long answer is read
-// whole; an answer that does not come ends the attempt.
+// Claim: an attempt's timeout stops when the response begins, so a slow body is read completely. A
+// missing response times out.
 func TestTransport_Timeout(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/hang" {
@@ -134,7 +134,7 @@ func TestTransport_Timeout(t *testing.T) {
 	}
 }
 
-// Claim: unary calls of gRPC are tried again by their status, which the error keeps.
+// Claim: unary gRPC calls are retried according to their status, which the error preserves.
 func TestUnaryInterceptor(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

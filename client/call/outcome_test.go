@@ -19,15 +19,15 @@ import (
 
 var errCause = errors.New("the day is over")
 
-// Claim: an error says of which target, after how many attempts and why, once each; it
-// matches its reason, and the last attempt's error.
+// Claim: an error states the target, the number of attempts and the reason, once each. It matches
+// its reason and the last attempt's error.
 func TestError(t *testing.T) {
 	transient := func(context.Context) (int, error) { return 0, call.Transient(errBroken) }
 	for name, c := range map[string]struct {
 		change func(*call.Config)
 		open   bool
 		f      func(context.Context) (int, error)
-		end    time.Duration // of the caller, 0 for not
+		end    time.Duration // the caller's timeout, or 0 for none
 		cause  error
 		want   call.Error
 		text   string
@@ -127,7 +127,7 @@ func TestError(t *testing.T) {
 	}
 }
 
-// Claim: a caller that cancels is told so, with its cause, at once, also in a pause.
+// Claim: a canceled call returns at once with the cause, even during a pause.
 func TestError_Canceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t)
@@ -146,7 +146,7 @@ func TestError_Canceled(t *testing.T) {
 	})
 }
 
-// Claim: what the target asks for is kept to up to MaxDelay, whatever it is.
+// Claim: any delay that the target requests is honored, up to MaxDelay.
 func TestTransientAfter_OddTimes(t *testing.T) {
 	for after, want := range map[time.Duration]time.Duration{
 		-time.Hour: time.Second, math.MinInt64: time.Second, 0: time.Second, 90 * time.Second: 90 * time.Second, math.MaxInt64: 2 * time.Minute,
@@ -156,7 +156,7 @@ func TestTransientAfter_OddTimes(t *testing.T) {
 			begin := time.Now()
 			_, err := call.Do(t.Context(), p, "model", func(context.Context) (int, error) { return 0, call.TransientAfter(errBroken, after) })
 			took := time.Since(begin)
-			if want == time.Second && took >= want/2 && took <= want*3/2 { // the pause of nothing said, with its jitter
+			if want == time.Second && took >= want/2 && took <= want*3/2 { // the default pause, with jitter
 				took = want
 			}
 			if !errors.Is(err, errBroken) || took != want {
@@ -166,8 +166,8 @@ func TestTransientAfter_OddTimes(t *testing.T) {
 	}
 }
 
-// Claim: an answer counts, also one that comes when the attempt's time or the caller's
-// is over.
+// Claim: a successful result is used even if it arrives after the attempt's or the caller's
+// deadline.
 func TestDo_LateAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, func(c *call.Config) { c.Timeout = 2 * time.Second })
@@ -188,10 +188,10 @@ func TestDo_LateAnswers(t *testing.T) {
 	})
 }
 
-// Claim: results of all kinds come back as they are, nil ones too.
+// Claim: results of any type are returned unchanged, including nil.
 func TestDo_Results(t *testing.T) {
 	p := policy(t)
-	if got, err := call.Do(t.Context(), p, "a", func(context.Context) (error, error) { return nil, nil }); got != nil || err != nil { //nolint:nilnil // a result that is nil
+	if got, err := call.Do(t.Context(), p, "a", func(context.Context) (error, error) { return nil, nil }); got != nil || err != nil { //nolint:nilnil // tests a nil result
 		t.Errorf("nil of an interface: %v, %v", got, err)
 	}
 	if got, err := call.Do(t.Context(), p, "a", func(context.Context) (error, error) { return io.EOF, nil }); !errors.Is(got, io.EOF) || err != nil {
@@ -201,10 +201,10 @@ func TestDo_Results(t *testing.T) {
 	if got, err := call.Do(t.Context(), p, "a", func(context.Context) (error, error) { return none, nil }); got == nil || err != nil {
 		t.Errorf("a nil pointer in an interface: %v, %v", got, err)
 	}
-	if got, err := call.Do(t.Context(), p, "a", func(context.Context) (*int, error) { return nil, nil }); got != nil || err != nil { //nolint:nilnil // a result that is nil
+	if got, err := call.Do(t.Context(), p, "a", func(context.Context) (*int, error) { return nil, nil }); got != nil || err != nil { //nolint:nilnil // tests a nil result
 		t.Errorf("a nil pointer: %v, %v", got, err)
 	}
-	if got, err := call.Do(t.Context(), p, "a", func(context.Context) (any, error) { return nil, nil }); got != nil || err != nil { //nolint:nilnil // a result that is nil
+	if got, err := call.Do(t.Context(), p, "a", func(context.Context) (any, error) { return nil, nil }); got != nil || err != nil { //nolint:nilnil // tests a nil result
 		t.Errorf("nil of any: %v, %v", got, err)
 	}
 	if got, err := call.Do(t.Context(), p, "a", func(context.Context) (fmt.Stringer, error) { return time.Second, errBroken }); got != nil || err == nil {
@@ -212,8 +212,7 @@ func TestDo_Results(t *testing.T) {
 	}
 }
 
-// Claim: a panic of f, in its first attempt or a later one, reaches the caller as it is,
-// and so does the end of its goroutine; slots are given back.
+// Claim: a panic or Goexit in any attempt reaches the caller unchanged, and the slots are released.
 func TestDo_Panics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, func(c *call.Config) { c.Concurrent, c.MaxWait = 1, -1 })
@@ -221,7 +220,7 @@ func TestDo_Panics(t *testing.T) {
 			attempt := 0
 			func() {
 				defer func() {
-					if v := recover(); v != errCause { //nolint:errorlint // the very value
+					if v := recover(); v != errCause { //nolint:errorlint // must be the identical value
 						t.Errorf("recovered %v", v)
 					}
 				}()

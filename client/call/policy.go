@@ -16,68 +16,72 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Config says how calls are made. Zero values are the defaults that are named; what can
-// be switched off says how.
+// Config configures a [Policy]. A zero field selects the stated default. The comment on each
+// feature explains how to disable it, if that is possible.
 type Config struct {
-	// Attempts is the most of one call, hedges not counted; 5. One is no repetition.
+	// Attempts is the maximum number of attempts per call, excluding hedges. The default is 5, and
+	// 1 disables retries.
 	Attempts int
-	// Delay is the pause before the second attempt, 1 s; each one after it is Factor
-	// times as long, 2, up to MaxDelay: 3 s, or 60 s if Delay is set or the target has asked
-	// for a pause. Each is spread over half to one and a half of that.
+	// Delay is the pause before the second attempt (default 1 s). Each further pause is Factor
+	// times as long (default 2), up to MaxDelay. MaxDelay defaults to 3 s, or to 60 s if Delay is
+	// set or the target requested a pause. Jitter multiplies each pause by 0.5 to 1.5.
 	Delay, MaxDelay time.Duration
 	Factor          float64
-	maxAsked        time.Duration // the longest pause that a target may ask for
-	// Timeout bounds an attempt; 30 s.
+	maxAsked        time.Duration // the longest pause that a target may request
+	// Timeout limits each attempt. The default is 30 s.
 	Timeout time.Duration
 
-	// Failures in a row open a target's breaker, 5, and so does the part Rate of at
-	// least RateOf attempts within RatePeriod: 0.5 of 20 within 60 s. It stays open for
-	// OpenFor, 3 s; then one attempt decides. Failures of math.MaxUint and a negative
-	// Rate are never.
+	// Failures is the number of consecutive failures that open a target's breaker (default 5). The
+	// breaker also opens if the fraction Rate of at least RateOf attempts within RatePeriod fails
+	// (default 0.5 of 20 within 60 s). It stays open for OpenFor (default 3 s), and then one trial
+	// attempt decides. A Failures of math.MaxUint and a negative Rate disable the respective
+	// condition.
 	Failures   uint
 	Rate       float64
 	RateOf     uint
 	RatePeriod time.Duration // 1 ms or more
 	OpenFor    time.Duration
 
-	// Concurrent bounds the attempts of a target that are under way, 64; MaxConcurrent
-	// is as good as no bound.
+	// Concurrent limits the attempts in flight per target. The default is 64, and MaxConcurrent
+	// effectively disables the limit.
 	Concurrent uint
-	// PerSecond bounds the attempts of a target, up to 1e9; 0 is no bound.
+	// PerSecond limits the rate of attempts per target, and may be at most 1e9. Zero means no
+	// limit.
 	PerSecond uint
-	// MaxWait bounds how long an attempt waits for each of the two, 1 s; negative is not
-	// at all.
+	// MaxWait limits the time that an attempt waits for each of the limits Concurrent and
+	// PerSecond. The default is 1 s, and a negative value disables waiting.
 	MaxWait time.Duration
-	// Hedge is after how long a call that may happen twice ([Idempotent]) is made a
-	// second time beside the first; 0 is never. The first answer counts.
+	// Hedge is the delay after which an [Idempotent] call starts a second, concurrent attempt. The
+	// first successful result is used. Zero disables hedging.
 	Hedge time.Duration
-	// RetryShare is the most that repetitions, hedges included, may be of all calls of a
-	// target, 0.2; ten are possible before that counts. Twice Attempts is no bound, negative is
-	// none at all.
+	// RetryShare limits retries and hedges to a fraction of a target's calls, after an initial
+	// reserve of ten. The default is 0.2. A value of twice Attempts removes the limit, and a
+	// negative value disables retries and hedges.
 	RetryShare float64
-	// MaxTargets bounds what is remembered; 1024. The one that was called longest ago is
-	// forgotten, but none that is being called or whose breaker is open: when all are, a
-	// call of another one fails with ErrFull.
+	// MaxTargets limits the number of targets that the policy tracks. The default is 1024. The
+	// least recently called target is evicted, unless it has calls in flight or an open breaker. If
+	// no target can be evicted, a call to a new target fails with ErrFull.
 	MaxTargets int
 
-	// Classify gives an error a class that was not marked by [Permanent], [Transient] or
-	// [Unknown], and is no timeout. If Classify is nil, the status in the error decides: see [Policy.Class].
+	// Classify returns the class of an error that is neither a timeout nor marked by [Permanent],
+	// [Transient] or [Unknown]. If Classify is nil, the status in the error decides: see
+	// [Policy.Class].
 	Classify func(error) Class
-	// OnChange is told of breakers that open and close, one change of a target at a time
-	// and in their order. It must not block.
+	// OnChange is called when a breaker changes state. The changes of one target are reported one
+	// at a time, in order. It must not block.
 	OnChange func(Change)
-	// Shared tells other instances of what this one finds out; nil does not.
+	// Shared, if not nil, shares breaker states with other instances.
 	Shared Shared
 
-	// Targets are settings of single targets, by name. What is zero there is as it is here;
-	// MaxTargets, Classify, OnChange, Shared and Targets are the policy's.
+	// Targets overrides settings for individual targets, by name. Zero fields inherit the policy's
+	// value. MaxTargets, Classify, OnChange, Shared and Targets cannot be overridden.
 	Targets map[string]Config
 }
 
-// MaxConcurrent is the most that Config.Concurrent may be.
+// MaxConcurrent is the largest valid value of Config.Concurrent.
 const MaxConcurrent = math.MaxInt32
 
-// Policy makes calls. It is safe for concurrent use.
+// Policy applies timeouts, retries and limits to calls. It is safe for concurrent use.
 type Policy struct {
 	cfg     Config
 	retries failsafe.Policy[any]
@@ -86,9 +90,9 @@ type Policy struct {
 	targets map[string]*target
 }
 
-// New returns a policy. Errors match hawser.ErrInvalid, and name all that is wrong.
+// New returns a policy. Its error matches hawser.ErrInvalid, and lists every invalid setting.
 func New(cfg Config) (*Policy, error) {
-	maxDelay := cfg.MaxDelay // 0 if it follows from Delay
+	maxDelay := cfg.MaxDelay // 0 if it is derived from Delay
 	cfg = cfg.withDefaults(&defaults)
 	faults := cfg.faults()
 	targets := make(map[string]Config, len(cfg.Targets))
@@ -107,7 +111,7 @@ func New(cfg Config) (*Policy, error) {
 	return &Policy{cfg: cfg, retries: newRetries(), targets: map[string]*target{}}, nil
 }
 
-// defaults are those of a policy; those of a target are the policy's settings.
+// defaults holds the defaults of a policy. A target's defaults are the policy's settings.
 var defaults = Config{
 	Attempts: 5, Delay: time.Second, MaxDelay: 3 * time.Second, maxAsked: time.Minute, Factor: 2, Timeout: 30 * time.Second,
 	Failures: 5, Rate: 0.5, RateOf: 20, RatePeriod: time.Minute, OpenFor: 3 * time.Second,
@@ -141,8 +145,8 @@ func (c Config) withDefaults(d *Config) Config {
 	return c
 }
 
-// faults returns what is wrong with a config that has its defaults. The bounds are those
-// beyond which the library panics. Conditions are what must hold, so that NaN does not.
+// faults lists the invalid settings of a config whose defaults were applied. The library panics
+// beyond these bounds. Each condition states what must hold, so that NaN fails it.
 func (c Config) faults() []string {
 	var faults []string
 	must := func(holds bool, format string, args ...any) {

@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// Claim: what makes no sense, or would make the library panic, is refused, and all of
-// it is named.
+// Claim: New rejects settings that are invalid or would make the library panic, and lists all of
+// them.
 func TestNew_Refuses(t *testing.T) {
 	for name, cfg := range map[string]call.Config{
 		"Attempts": {Attempts: -1}, "Delay": {Delay: -1}, "MaxDelay": {Delay: time.Hour}, "Factor": {Factor: 0.5}, "Timeout": {Timeout: -1},
@@ -42,7 +42,7 @@ func TestNew_Refuses(t *testing.T) {
 	}
 }
 
-// Claim: what is just allowed works.
+// Claim: values at the limits work.
 func TestNew_Edges(t *testing.T) {
 	for name, cfg := range map[string]call.Config{
 		"least": {
@@ -71,8 +71,8 @@ func TestNew_Edges(t *testing.T) {
 	}
 }
 
-// Claim: a negative RetryShare is no repetition at all, Attempts-1 is no bound, and a
-// negative MaxWait does not wait.
+// Claim: a negative RetryShare disables retries, a RetryShare of Attempts-1 does not limit them,
+// and a negative MaxWait disables waiting.
 func TestConfig_SwitchedOff(t *testing.T) {
 	for share, want := range map[float64]int{-1: 100, 4: 500} {
 		synctest.Test(t, func(t *testing.T) {
@@ -101,7 +101,7 @@ func TestConfig_SwitchedOff(t *testing.T) {
 	})
 }
 
-// Claim: what is remembered is bounded; the one that was called longest ago is forgotten.
+// Claim: the number of tracked targets is bounded, and the least recently called target is evicted.
 func TestPolicy_ForgetsTargets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, func(c *call.Config) { c.MaxTargets = 10 })
@@ -119,9 +119,8 @@ func TestPolicy_ForgetsTargets(t *testing.T) {
 	})
 }
 
-// Claim: an open breaker is not forgotten before its time, nor is the target of a call
-// that is under way, in a pause too, or of a hedged attempt that outlives its call: when
-// there is nothing else to forget, other targets are refused.
+// Claim: a target is not evicted while its breaker is open, a call is in flight or in backoff, or a
+// hedged attempt outlives its call. If no target can be evicted, new targets are rejected.
 func TestPolicy_DoesNotForgetBounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, one, hedged, func(c *call.Config) { c.MaxTargets, c.Concurrent, c.MaxWait, c.OpenFor = 2, 1, -1, time.Minute })

@@ -21,8 +21,8 @@ import (
 
 var errRefused = &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 
-// Claim: a refused connection does not show that the call was not carried out: the request
-// before it was, when a client follows a redirection.
+// Claim: a refused connection does not prove that the call was not executed. If the client followed
+// a redirect, the earlier request was.
 func TestDo_RefusedAfterRedirection(t *testing.T) {
 	var paid atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -50,8 +50,8 @@ func TestDo_RefusedAfterRedirection(t *testing.T) {
 	}
 }
 
-// Claim: Classify decides about every error that is not marked and is no timeout, also about
-// refused connections.
+// Claim: Classify classifies every error that is unmarked and not a timeout, including refused
+// connections.
 func TestConfig_ClassifyRefused(t *testing.T) {
 	for _, class := range []call.Class{call.ClassPermanent, call.ClassTransient} {
 		p := policy(t, quick, func(c *call.Config) { c.Classify = func(error) call.Class { return class } })

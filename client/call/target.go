@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// State is that of a target's breaker.
+// State is the state of a target's circuit breaker.
 type State string
 
 // The states.
@@ -27,40 +27,41 @@ const (
 	HalfOpen State = "half-open"
 )
 
-// Change is one of a breaker. One that others have opened (Config.Shared) is told when
-// a call meets it.
+// Change describes a state change of a breaker. If another instance opened the breaker
+// (Config.Shared), the change is reported at the next call to the target.
 type Change struct {
 	Target   string
 	From, To State
 	At       time.Time
 }
 
-// Target is what is known of one, counted since it is remembered.
+// Target holds the state and counters of one target. The counters start when the policy begins to
+// track the target.
 type Target struct {
 	Name  string
 	State State
-	// Until is when an attempt may be made again; zero unless the state is Open.
+	// Until is when the next attempt is allowed. It is zero unless State is Open.
 	Until time.Time
-	// Calls were made, of which Failed have failed in the end. Of those, Refused made no
-	// attempt, and OverBudget were not repeated because of the retry budget.
+	// Calls counts all calls, and Failed counts the calls that ultimately failed. Among the failed
+	// calls, Refused made no attempt, and OverBudget were not retried because of the retry budget.
 	Calls, Failed, Refused, OverBudget uint64
-	// Attempts were made; Repeats of them were repetitions and hedges.
+	// Attempts counts all attempts, and Repeats counts the retries and hedges among them.
 	Attempts, Repeats uint64
-	// UnderWay are calls that have not returned.
+	// UnderWay is the number of calls in flight.
 	UnderWay int64
-	// Last is when it was called last.
+	// Last is the time of the latest call.
 	Last time.Time
 }
 
-// target is one that is called.
+// target holds the policy's state for one target.
 type target struct {
 	name     string
 	cfg      *Config
 	budget   *tokens
-	hedge    failsafe.Policy[any] // nil for none
+	hedge    failsafe.Policy[any] // nil without hedging
 	last     time.Time            // guarded by the policy's mu
-	underWay atomic.Int64         // calls; raised under the policy's mu
-	busy     atomic.Int64         // attempts that hold or want a slot; one may outlive its call
+	underWay atomic.Int64         // calls in flight; incremented under the policy's mu
+	busy     atomic.Int64         // attempts that hold or wait for a slot; an attempt may outlive its call
 	breaker  *breaker
 	slots    bulkhead.Bulkhead[any]
 	rate     ratelimiter.RateLimiter[any] // nil for no limit
@@ -84,8 +85,8 @@ func (p *Policy) newTarget(name string) *target {
 	return t
 }
 
-// enter returns the target of a name, and notes that a call of it is under way; nil if
-// all that may be remembered are.
+// enter returns the named target and counts a call in flight. It returns nil if the target is new
+// and no other target can be evicted.
 func (p *Policy) enter(name string) *target {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,9 +104,8 @@ func (p *Policy) enter(name string) *target {
 	return t
 }
 
-// forgetLocked forgets the target that was called longest ago, of those that are not
-// being called and are not open: that would forget their bounds. It reports whether
-// there was one.
+// evictLocked evicts the least recently called target, and reports whether it found one. It skips
+// targets with calls in flight or an open breaker, because evicting them would reset their limits.
 func (p *Policy) forgetLocked() bool {
 	now := time.Now()
 	var oldest *target
@@ -124,7 +124,7 @@ func (p *Policy) forgetLocked() bool {
 	return true
 }
 
-// Targets returns what is known of each, by name.
+// Targets returns the state of each tracked target, sorted by name.
 func (p *Policy) Targets() []Target {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -136,10 +136,10 @@ func (p *Policy) Targets() []Target {
 	return list
 }
 
-// Report adds the breakers to the metrics of a health report, as agent.Config.Report or
-// within it: "breaker NAME" is 1 for a target whose breaker is open, 0.5 if it is half
-// open, and 0 if it is closed. A report has room for hawser.MaxMetrics: those that are not
-// closed come first.
+// Report adds the breaker states to the metrics of a health report. Use it as agent.Config.Report,
+// or call it from that function. The metric "breaker NAME" is 1 if the breaker is open, 0.5 if it
+// is half open, and 0 if it is closed. A report holds at most hawser.MaxMetrics metrics, so closed
+// breakers are added last.
 func (p *Policy) Report(r *hawser.HealthReport) {
 	values := map[State]float64{Open: 1, HalfOpen: 0.5}
 	targets := p.Targets()
@@ -151,7 +151,7 @@ func (p *Policy) Report(r *hawser.HealthReport) {
 	}
 }
 
-// snapshot is called with the policy's mu held.
+// snapshot returns the target's state. The caller must hold the policy's mu.
 func (t *target) snapshot() Target {
 	state, until := t.breaker.now()
 	return Target{

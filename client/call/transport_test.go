@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// roundTrip is a base.
+// roundTrip adapts a function to http.RoundTripper.
 type roundTrip func(*http.Request) (*http.Response, error)
 
 func (f roundTrip) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -47,7 +47,7 @@ func answer(status int, body io.ReadCloser) *http.Response {
 	return &http.Response{StatusCode: status, Status: http.StatusText(status), Header: http.Header{}, Body: body}
 }
 
-func request(t *testing.T, ctx context.Context, method string, body io.Reader) *http.Request { //nolint:revive // as testing's own helpers
+func request(t *testing.T, ctx context.Context, method string, body io.Reader) *http.Request { //nolint:revive // t comes first, as in other test helpers
 	t.Helper()
 	req, err := http.NewRequestWithContext(ctx, method, "http://model/answer", body)
 	if err != nil {
@@ -56,7 +56,7 @@ func request(t *testing.T, ctx context.Context, method string, body io.Reader) *
 	return req
 }
 
-// failing makes a request that must not be answered.
+// failing sends a request that must return an error.
 func failing(t *testing.T, transport http.RoundTripper, req *http.Request) error {
 	t.Helper()
 	resp, err := transport.RoundTrip(req)
@@ -67,8 +67,8 @@ func failing(t *testing.T, transport http.RoundTripper, req *http.Request) error
 	return err
 }
 
-// Claim: the body of a request is closed also when it was not sent at all, and the caller
-// sees why.
+// Claim: a request's body is closed even if the request is never sent, and the caller gets the
+// reason.
 func TestTransport_RefusedBeforeIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		base := roundTrip(func(*http.Request) (*http.Response, error) {
@@ -111,8 +111,8 @@ func TestTransport_RefusedBeforeIt(t *testing.T) {
 	})
 }
 
-// Claim: answers that are not returned are closed, the bodies that are sent are whole and
-// closed each, and the caller's request stays as it was.
+// Claim: discarded responses are closed, every request body is sent completely and closed, and the
+// caller's request is not modified.
 func TestTransport_ClosesBodies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t)
@@ -156,7 +156,7 @@ func TestTransport_ClosesBodies(t *testing.T) {
 	})
 }
 
-// stalled is a body of which nothing comes, until it is closed.
+// stalled is a body whose Read blocks until it is closed.
 type stalled struct {
 	once   sync.Once
 	closed chan struct{}
@@ -172,7 +172,7 @@ func (s *stalled) Close() error {
 	return nil
 }
 
-// Claim: a body that does not end holds up neither the next attempt nor the caller.
+// Claim: a body that never ends blocks neither the next attempt nor the caller.
 func TestTransport_StalledBodies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, func(c *call.Config) { c.Attempts = 2 })
@@ -191,8 +191,8 @@ func TestTransport_StalledBodies(t *testing.T) {
 	})
 }
 
-// Claim: when there is no other attempt for a reason of this side, the caller sees it and
-// what was answered last; the answer is closed.
+// Claim: if the policy rejects a retry, the caller gets the reason and the last status, and the
+// response is closed.
 func TestTransport_RefusedAfterAttempts(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*call.Config)
@@ -231,8 +231,8 @@ func TestTransport_RefusedAfterAttempts(t *testing.T) {
 	}
 }
 
-// Claim: an error that leaves open whether a request has happened is followed by another
-// attempt only if it may happen twice; one from before there was a connection always is.
+// Claim: an error with an unknown outcome is retried only for an idempotent request. A dial error
+// is always retried.
 func TestTransport_UnknownOutcome(t *testing.T) {
 	dial := &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}
 	for name, c := range map[string]struct {
@@ -266,7 +266,7 @@ func TestTransport_UnknownOutcome(t *testing.T) {
 	}
 }
 
-// Claim: the library's transport says so of an address where nobody listens.
+// Claim: the standard transport returns a dial error for an address with no listener.
 func TestTransport_NobodyListens(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -288,8 +288,8 @@ func TestTransport_NobodyListens(t *testing.T) {
 	}
 }
 
-// Claim: Retry-After is kept to, as seconds or as a date, up to MaxDelay; what makes no
-// sense is not.
+// Claim: Retry-After is honored in seconds or as a date, up to MaxDelay. Invalid values are
+// ignored.
 func TestTransport_RetryAfter(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"": 0, "30": 30 * time.Second, "date": 40 * time.Second, "3600": time.Minute, "99999999999": time.Minute, "99999999999999999999999": time.Minute,
@@ -326,8 +326,8 @@ func TestTransport_RetryAfter(t *testing.T) {
 	}
 }
 
-// Claim: an answer that comes when the time of its attempt is over, from a base that does
-// not heed that, is none: it is closed, and its attempt took too long.
+// Claim: if the base transport ignores the attempt's deadline, its late response is closed and the
+// attempt times out.
 func TestTransport_LateAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, one, func(c *call.Config) { c.Timeout = time.Second })
@@ -343,7 +343,7 @@ func TestTransport_LateAnswer(t *testing.T) {
 	})
 }
 
-// duplex is the body of an answer that switches protocols.
+// duplex is the body of a response that switches protocols.
 type duplex struct {
 	tracked
 	bytes.Buffer
@@ -351,7 +351,7 @@ type duplex struct {
 
 func (d *duplex) Read(b []byte) (int, error) { return d.Buffer.Read(b) }
 
-// idle is a base that can end idle connections.
+// idle is a base transport that can close idle connections.
 type idle struct {
 	roundTrip
 
@@ -360,8 +360,8 @@ type idle struct {
 
 func (i *idle) CloseIdleConnections() { i.ended++ }
 
-// Claim: what else a base can do is not lost: a body that can be written to, and the end
-// of connections that are idle; a request without a URL is the base's to refuse.
+// Claim: the base transport's optional features still work: writable bodies and closing idle
+// connections. The base transport rejects a request without a URL.
 func TestTransport_KeepsWhatTheBaseCan(t *testing.T) {
 	stream := new(duplex)
 	base := &idle{roundTrip: func(req *http.Request) (*http.Response, error) {
@@ -392,8 +392,8 @@ func TestTransport_KeepsWhatTheBaseCan(t *testing.T) {
 	}
 }
 
-// Claim: requests through one transport do not get into each other's way, when some
-// answers are bad and some callers give up. The race detector judges.
+// Claim: concurrent requests through one transport do not interfere, even if some responses fail
+// and some callers cancel. The race detector checks this.
 func TestTransport_Concurrently(t *testing.T) {
 	var n atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -22,15 +22,15 @@ import (
 	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
-// again is what a round tells the library's retry policy: the pause before the next
-// one. The work keeps what really happened.
+// retryError asks the library's retry policy for another round after the given pause. The execution
+// holds the real error.
 type again time.Duration
 
 // Error implements error.
 func (a again) Error() string { return fmt.Sprintf("again after %v", time.Duration(a)) }
 
-// errOther is what an attempt tells the library's hedge policy: another attempt of the
-// round is under way, and decides.
+// errOther signals to the library's hedge policy that another attempt of the round is still in
+// flight and will decide the result.
 var errOther = errors.New("another attempt is under way")
 
 func newRetries() failsafe.Policy[any] {
@@ -45,29 +45,30 @@ func newHedge(after time.Duration) failsafe.Policy[any] {
 	return hedgepolicy.NewBuilderWithDelay[any](after).CancelIf(func(_ any, err error) bool { return err == nil }).Build()
 }
 
-// work is one call. It is made in rounds: one attempt each, with its hedge.
+// execution is the state of one call. A call consists of rounds, and each round is one attempt and
+// its optional hedge.
 type work struct {
 	policy *Policy
 	target *target
 	opts   options
-	caller context.Context //nolint:containedctx // whose end is no failure of the target
+	caller context.Context //nolint:containedctx // its end does not count as a failure of the target
 	f      func(ctx context.Context) (any, error)
 
-	mu       sync.Mutex // guards what follows: hedged attempts run beside each other
-	attempts int        // that were made
-	result   any        // of the first attempt that succeeded
+	mu       sync.Mutex // guards the fields below, because hedged attempts run concurrently
+	attempts int        // attempts made so far
+	result   any        // result of the first successful attempt
 	success  bool
-	last     error // of the last attempt that failed
-	reason   error // to give up
-	panicked error // what f has panicked with, in a goroutine of the hedge policy
-	// Of this round:
-	rounds  int   // it is the how many-th
-	running int   // attempts that have not ended
-	failure error // of the last attempt that failed, nil for none
-	refused error // why an attempt was not made, nil if none was refused
+	last     error // error of the last failed attempt
+	reason   error // reason for giving up
+	panicked error // the panic of f in a goroutine of the hedge policy
+	// State of the current round.
+	rounds  int   // number of the round
+	running int   // attempts in flight
+	failure error // error of the last failed attempt, or nil
+	refused error // why an attempt was rejected, or nil
 }
 
-// do makes the call. The library's part begins with the first repetition.
+// do runs the call. It uses the library's retry policy only if the first round needs a retry.
 func (w *work) do() {
 	next := w.round()
 	if next == nil {
@@ -82,7 +83,7 @@ func (w *work) do() {
 	})
 }
 
-// round makes an attempt and its hedge. An error is an again.
+// round runs one attempt and its hedge. It returns nil or a retryError.
 func (w *work) round() error {
 	w.mu.Lock()
 	w.rounds++
@@ -99,7 +100,8 @@ func (w *work) round() error {
 	return w.next()
 }
 
-// catch keeps a panic for the caller: in a goroutine it would end the process.
+// catch saves a panic for the caller, because a panic in a separate goroutine would crash the
+// process.
 func (w *work) catch() {
 	v := recover()
 	if v == nil {
@@ -114,7 +116,7 @@ func (w *work) catch() {
 	}
 }
 
-// try makes an attempt, if it may be made. It returns errOther while another one may
+// try runs an attempt if it is admitted. It returns errOther while another attempt may still
 // succeed.
 func (w *work) try(ctx context.Context, hedge bool) (err error) {
 	w.mu.Lock()
@@ -133,11 +135,11 @@ func (w *work) try(ctx context.Context, hedge bool) (err error) {
 	return nil
 }
 
-// ask makes an attempt if the target's bounds and the budget allow it, and returns why
-// not. What becomes of it is in w.
+// admitAndRun runs an attempt if the target's limits and the budget allow it, and otherwise returns
+// the reason. The attempt's result is stored in w.
 func (w *work) ask(ctx context.Context, hedge bool) (refused error) {
 	t := w.target
-	maxWait := max(t.cfg.MaxWait, 0) // the library waits for ever when it is -1
+	maxWait := max(t.cfg.MaxWait, 0) // the library treats -1 as no timeout
 	t.busy.Add(1)
 	defer t.busy.Add(-1)
 	if err := t.slots.AcquirePermitWithMaxWait(ctx, maxWait); err != nil {
@@ -159,13 +161,13 @@ func (w *work) ask(ctx context.Context, hedge bool) (refused error) {
 	if !ok {
 		return ErrOpen
 	}
-	v := undecided // as is a panic
+	v := undecided // stays undecided after a panic
 	defer func() { t.breaker.leave(era, v) }()
 	v = w.attempt(ctx)
 	return nil
 }
 
-// refusal is the reason for which an attempt was not made.
+// refusal maps the library's rejections to ErrFull and ErrRate.
 func refusal(err error) error {
 	switch {
 	case errors.Is(err, bulkhead.ErrFull):
@@ -176,7 +178,7 @@ func refusal(err error) error {
 	return err
 }
 
-// attempt calls f. Ctx ends with the caller's, or when another attempt was faster.
+// attempt calls f. ctx ends when the caller's context ends, or when another attempt succeeds first.
 func (w *work) attempt(ctx context.Context) verdict {
 	w.mu.Lock()
 	w.attempts++
@@ -198,7 +200,7 @@ func (w *work) attempt(ctx context.Context) verdict {
 		}
 		return well
 	case w.caller.Err() != nil:
-		if !errors.Is(w.ended(), err) { // else it says no more than that
+		if !errors.Is(w.ended(), err) { // otherwise err only repeats the context's error
 			w.last = err
 		}
 		return undecided
@@ -214,16 +216,16 @@ func (w *work) attempt(ctx context.Context) verdict {
 	return ill
 }
 
-// overtime is the error of an attempt that took too long.
+// timeoutError returns the error for an attempt that exceeded its timeout.
 func overtime(err error) error {
 	if err.Error() == context.DeadlineExceeded.Error() || errors.Is(err, ErrTimeout) {
-		return ErrTimeout // it says no more than that
+		return ErrTimeout // err adds no information
 	}
 	return fmt.Errorf("%w: %w", ErrTimeout, err)
 }
 
-// next decides after a round whether there is another one: an again, or nil and why
-// not.
+// next decides whether another round follows. It returns a retryError if so, and otherwise sets
+// w.reason and returns nil.
 func (w *work) next() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -243,7 +245,7 @@ func (w *work) next() error {
 	return nil
 }
 
-// worthIt reports whether another attempt may do after an error.
+// isRetryable reports whether another attempt is allowed after err.
 func (w *work) worthIt(err error) bool {
 	if w.opts.once {
 		return false
@@ -252,15 +254,15 @@ func (w *work) worthIt(err error) bool {
 	return class == ClassTransient || class == ClassUnknown && w.opts.twice
 }
 
-// pause is the one after so many rounds, of which the last has failed so.
+// pause returns the backoff after the given number of rounds. err is the last round's error.
 func (c *Config) pause(rounds int, err error) time.Duration {
 	d := min(float64(c.Delay)*math.Pow(c.Factor, float64(rounds-1)), float64(c.MaxDelay))
 	d *= 0.5 + rand.Float64() //nolint:gosec // a jitter, not a secret
 	return max(time.Duration(min(d, float64(c.MaxDelay))), min(transient.RetryAfter(err), c.maxAsked))
 }
 
-// outcome is what the call has come to. An answer counts, also one that came when the
-// caller's context ended.
+// outcome returns the result of the call. A successful result is used even if the caller's context
+// has ended.
 func (w *work) outcome() (any, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -290,8 +292,8 @@ func (w *work) outcome() (any, error) {
 	return nil, e
 }
 
-// ended returns how the caller has ended, and why if somebody has said so; nil when it
-// has not.
+// ended returns the error of the caller's context together with its cause, or nil if the context
+// has not ended.
 func (w *work) ended() error {
 	err, cause := w.caller.Err(), context.Cause(w.caller)
 	if err == nil || errors.Is(cause, err) {

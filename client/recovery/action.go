@@ -5,30 +5,30 @@ package recovery
 
 import "fmt"
 
-// Action is what is done about a failure.
+// Action is a remedy for a failure.
 type Action uint8
 
 // The actions.
 const (
-	// Restart: start it again.
+	// Restart starts the agent again.
 	Restart Action = iota + 1
-	// RollBack: make the newest version that can be read and that it has not refused the
-	// newest, and start it again.
+	// RollBack rolls the agent back to the newest readable version that its program has not
+	// rejected, and restarts it.
 	RollBack
-	// Redeploy: start the build before this one.
+	// Redeploy starts the previous build.
 	Redeploy
-	// Shed: start it with less to do, or with more memory.
+	// Shed restarts the agent with less load or with more memory.
 	Shed
-	// HandOver: have it save and end, so that who waits for the agent gets it, and
-	// start it again behind them.
+	// HandOver makes the process save and exit, so that a waiting instance gets the agent, and
+	// restarts the process as a standby.
 	HandOver
-	// Stop: end it; the agent goes into quarantine.
+	// Stop stops the agent and quarantines it.
 	Stop
 )
 
 var actions = [...]string{"", "restart", "roll back", "redeploy", "shed", "hand over", "quarantine"}
 
-// String returns the action in words.
+// String returns the name of the action.
 func (a Action) String() string {
 	if int(a) < len(actions) && a > 0 {
 		return actions[a]
@@ -36,7 +36,7 @@ func (a Action) String() string {
 	return fmt.Sprintf("action %d", uint8(a))
 }
 
-// For returns what is done about a kind of failure.
+// For returns the default action for a kind of failure.
 func For(f Failure) Action {
 	switch f {
 	case CorruptState:

@@ -14,12 +14,13 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-// Custom is a [Subject] made of functions, for agents that are run in another way.
+// Custom is a [Subject] built from functions, for agents that run neither as a child process nor on
+// Kubernetes.
 type Custom struct {
-	// Look is Observe, Do is Act; both are required.
+	// Look implements Observe, and Do implements Act. Both are required.
 	Look func(ctx context.Context) (Evidence, error)
 	Do   func(ctx context.Context, action Action, d agent.Decision) error
-	// Signal is Changed; nil is never.
+	// Signal is the channel that Changed returns. It may be nil.
 	Signal <-chan struct{}
 }
 
@@ -36,10 +37,10 @@ func (c Custom) Act(ctx context.Context, action Action, d agent.Decision) error 
 // Changed implements [Subject].
 func (c Custom) Changed() <-chan struct{} { return c.Signal }
 
-// Hook is a Do for [Custom] that posts each decision about an agent to a URL, as JSON:
-// {"agent": ..., "decision": {"action": ..., "failure": ..., ...}}. An answer from 200
-// to 299 says that the action has begun; one with Retry-After is asked for again then. Nil is
-// http.DefaultClient.
+// Hook returns a Do function for [Custom] that posts each decision about the named agent to url as
+// JSON: {"agent": ..., "decision": {"action": ..., "failure": ..., ...}}. A 2xx response means that
+// the action has started. After a response with Retry-After, the request is retried at that time.
+// If c is nil, http.DefaultClient is used.
 func Hook(c *http.Client, url, name string) func(ctx context.Context, action Action, d agent.Decision) error {
 	if c == nil {
 		c = http.DefaultClient
@@ -53,7 +54,7 @@ func Hook(c *http.Client, url, name string) func(ctx context.Context, action Act
 			return err
 		}
 		err = patiently(ctx, func() error { return post(ctx, c, url, body) })
-		if _, refused := errors.AsType[*statusError](err); refused { // which makes it an attempt in vain, and no outage
+		if _, refused := errors.AsType[*statusError](err); refused { // hide the type, so that this counts as a failed attempt and not as an outage
 			return fmt.Errorf("the hook says %s", err.Error())
 		}
 		return err

@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a hook is told what to do about an agent, and why; one that refuses has the
-// attempt fail, with what it says, and is told again.
+// Claim: a hook receives the action for an agent and its cause. If the hook rejects the request,
+// the attempt fails with the hook's message, and the hook is called again.
 func TestHook(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -39,7 +39,7 @@ func TestHook(t *testing.T) {
 				http.Error(w, "not now", http.StatusConflict)
 				return
 			}
-			if len(told) == 2 { // and that is no refusal
+			if len(told) == 2 { // this response is not a rejection
 				w.Header().Set("Retry-After", "1")
 				w.WriteHeader(http.StatusTooManyRequests)
 				return

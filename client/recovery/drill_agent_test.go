@@ -22,8 +22,8 @@ import (
 	"github.com/hawserdb/hawser/client/recovery"
 )
 
-// What a process that a test starts finds in its environment, beside what its supervisor
-// puts there.
+// The environment variables that a test passes to its child processes, in addition to those of the
+// supervisor.
 const (
 	envEndpoints = "RECOVERY_ENDPOINTS"
 	envJudge     = "RECOVERY_JUDGE"
@@ -35,7 +35,7 @@ const (
 	drillTTL = time.Second
 )
 
-// drilled is the process of a drilled agent.
+// drilled is the main function of an agent's process in the drill.
 func drilled() error {
 	if os.Getenv(recovery.EnvBuild) == "bad" {
 		return errors.New("this build crashes on start")
@@ -76,8 +76,8 @@ func drilled() error {
 			switch {
 			case order == "hog" && os.Getenv(recovery.EnvShed) == "0":
 				hog()
-			case loops || order == "loop": // the same effect again and again, and no step
-				loops = true // also in a step that begins anew, when the agent was lost for a moment
+			case loops || order == "loop": // repeat one effect forever, and complete no step
+				loops = true // keep looping if the step restarts after a brief loss of the agent
 				if sleepUnless(ctx, 10*time.Millisecond) {
 					return ctx.Err()
 				}
@@ -96,12 +96,12 @@ func askJudge(ctx context.Context, name string, n int, key string, fence hawser.
 	})
 }
 
-// untilTold returns a context that ends when the process is told to.
+// signalContext returns a context that ends when the process is asked to exit.
 func untilTold() (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 }
 
-// hog takes memory until there is none.
+// hog allocates memory until none is left.
 func hog() {
 	var all [][]byte
 	for {
@@ -114,7 +114,7 @@ func hog() {
 	}
 }
 
-// sleepUnless reports whether ctx has ended.
+// sleepUnless sleeps for d, and reports whether ctx ended.
 func sleepUnless(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):

@@ -24,8 +24,7 @@ import (
 	"time"
 )
 
-// work is the state of a drilled agent: a chain of hashes over what the judge has
-// answered.
+// work is the state of an agent in the drill: a hash chain over the checker's responses.
 type work struct {
 	N    int
 	Hash string
@@ -36,7 +35,7 @@ func (w *work) add(answer string) {
 	w.N, w.Hash = w.N+1, hex.EncodeToString(sum[:])
 }
 
-// undisturbed is what an agent comes to.
+// undisturbed returns the final state of an agent that suffers no faults.
 func undisturbed(name string, steps int) (w work) {
 	for n := range steps {
 		w.add(answerTo(name, n))
@@ -46,23 +45,22 @@ func undisturbed(name string, steps int) (w work) {
 
 func answerTo(name string, n int) string { return fmt.Sprintf("answer %d to %s", n, name) }
 
-// judge is the resource elsewhere that agents use, in a process of its own. It records
-// every step, tells each new one on its standard output, and says at the end what was
-// not as it should be.
+// checker is the external resource that the agents use. It runs in its own process, records every
+// step, prints each new step to standard output, and reports all violations at the end.
 type judge struct {
-	steps int // of each agent
+	steps int // steps per agent
 
 	mu     sync.Mutex
 	told   *json.Encoder
-	done   map[string]map[int]string // by agent and number, the key
+	done   map[string]map[int]string // the idempotency key, by agent and step number
 	keys   map[string]bool           // accepted
 	tokens map[string]uint64
-	orders map[string]string // what the next step of an agent is told
+	orders map[string]string // the instruction for each agent's next step
 	result verdict
 }
 
-// news is what the judge tells: where it is, or when an agent has done so many steps,
-// or a new process of it has begun its first one.
+// notice is one line of the checker's output. It holds the checker's address, an agent's step
+// count, or the time at which a new process began its first step.
 type news struct {
 	URL   string
 	Agent string
@@ -71,15 +69,15 @@ type news struct {
 	At    time.Time
 }
 
-// verdict is what the judge has found.
+// verdict holds the checker's findings.
 type verdict struct {
 	Broken []string
-	// Repeats are requests with a key that was accepted before, Old those with a fence
-	// that is over.
+	// Repeats counts requests with an already accepted key, and Old counts requests with a stale
+	// fence.
 	Repeats, Old int
 }
 
-// judging is the process of the judge. It ends with its standard input.
+// runChecker is the main function of the checker's process. It returns when standard input closes.
 func judging() error {
 	steps, err := strconv.Atoi(os.Getenv(envSteps))
 	if err != nil {
@@ -112,8 +110,8 @@ func judging() error {
 	return nil
 }
 
-// begin takes that a new process of an agent is about to do its first step, which may
-// be one that the process before had not finished.
+// begin records that an agent's new process is about to run its first step, which the previous
+// process may have left unfinished.
 func (j *judge) begin(_ http.ResponseWriter, r *http.Request) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -172,7 +170,7 @@ func (j *judge) order(_ http.ResponseWriter, r *http.Request) {
 	j.orders[r.FormValue("agent")] = r.FormValue("order")
 }
 
-// verdict looks in the store, too, at what the agents have come to.
+// verdict also checks the agents' final states in the store.
 func (j *judge) verdict(w http.ResponseWriter, r *http.Request) {
 	c, err := dialStore()
 	if err != nil {
@@ -200,16 +198,16 @@ func (j *judge) verdict(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// court is what the drill has of the judge.
+// checkerClient is the drill's handle on the checker.
 type court struct {
 	url string
 
 	mu    sync.Mutex
-	steps map[string]news      // the newest of each agent
-	began map[string]time.Time // when its newest process had its first
+	steps map[string]news      // the newest notice of each agent
+	began map[string]time.Time // when each agent's newest process began its first step
 }
 
-// startJudge starts the process of the judge. It ends with the test.
+// startChecker starts the checker's process, which ends with the test.
 func startJudge(t *testing.T, env []string) *court {
 	t.Helper()
 	cmd := exec.Command(os.Args[0])
@@ -246,7 +244,7 @@ func startJudge(t *testing.T, env []string) *court {
 	return c
 }
 
-// listen takes what the judge tells until it ends.
+// listen reads the checker's output until it ends.
 func (c *court) listen(lines *json.Decoder) {
 	for {
 		var n news
@@ -263,22 +261,22 @@ func (c *court) listen(lines *json.Decoder) {
 	}
 }
 
-// count returns how many steps of an agent there were, and when the last one was.
+// count returns the number of an agent's steps and the time of the last one.
 func (c *court) count(name string) (n int, last time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.steps[name].Steps, c.steps[name].At
 }
 
-// successor returns how long after then a new process of an agent began its first step,
-// 0 if none has.
+// successor returns the time from then until a new process of the agent began its first step, or 0
+// if none has.
 func (c *court) successor(name string, then time.Time) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return max(c.began[name].Sub(then), 0)
 }
 
-// order has the next step of an agent told something.
+// order sets the instruction for an agent's next step.
 func (c *court) order(ctx context.Context, name, order string) error {
 	_, _, err := post(ctx, c.url+"/order", url.Values{"agent": {name}, "order": {order}})
 	return err

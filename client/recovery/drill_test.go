@@ -37,23 +37,24 @@ var (
 const (
 	badBuild = "a build that crashes on start"
 	deadNode = "the leading node of the store killed"
-	// crashBound is how long the median may be from a crash that a supervisor saw to the
-	// first step of the next process, if there were fairCrashes or more: fewer say nothing about a median.
+	// crashBound limits the median time from an observed crash to the next process's first step. It
+	// applies only with at least fairCrashes crashes, because the median of fewer is not
+	// meaningful.
 	crashBound  = 600 * time.Millisecond
 	fairCrashes = 10
-	// bySelf is how many steps more than it needs an agent does until nobody has to notice
-	// any more what was done to it.
+	// bySelf is the number of extra steps after which an agent counts as having recovered without
+	// its supervisor.
 	bySelf = 10
 )
 
-// faults are what is done to agents, in the order of the report, with how each is done to
-// one. The first two are not drawn by lot.
+// faults lists the faults and how to inject each, in the order of the report. The first two are
+// never chosen at random.
 var faults = []struct {
 	name string
 	do   func(ctx context.Context, d *drill, name string) error
-	// unseen: no supervisor is to notice it.
+	// unseen is true if no supervisor is expected to notice the fault.
 	unseen bool
-	// bound is that of the median time to the next process's first step; 0 is none.
+	// bound limits the median time to the next process's first step. 0 means no limit.
 	bound time.Duration
 }{
 	{name: badBuild},
@@ -69,7 +70,8 @@ var faults = []struct {
 	}},
 }
 
-// noMemory is done once to an agent, which then does less and would not take all again.
+// noMemory is injected once per agent, because the agent then sheds load and would not exhaust its
+// memory again.
 const noMemory = "no memory"
 
 func signals(s syscall.Signal) func(context.Context, *drill, string) error {
@@ -84,7 +86,7 @@ func orders(order string) func(context.Context, *drill, string) error {
 	return func(ctx context.Context, d *drill, name string) error { return d.court.order(ctx, name, order) }
 }
 
-// drill is agents under supervision, and what is done to them.
+// drill holds the supervised agents and the faults injected into them.
 type drill struct {
 	t       *testing.T
 	cluster *hawsertest.Cluster
@@ -98,15 +100,15 @@ type drill struct {
 	dealt     []int // how often each fault was drawn
 }
 
-// wound is what was done to an agent, and what came of it.
+// injection records one injected fault and its outcome.
 type wound struct {
 	fault, agent string
 	at           time.Time
-	// failure is what its supervisor is to take it for, "" for whatever that is.
+	// failure is the classification expected from the supervisor, or "" for any.
 	failure   string
-	detected  time.Duration // until that was decided; 0: nobody had to decide
-	resumed   time.Duration // until the next process began a step; 0: there was none
-	recovered time.Duration // until a step that none had done before
+	detected  time.Duration // time to the decision; 0 if none was needed
+	resumed   time.Duration // time until the next process began a step; 0 if there was none
+	recovered time.Duration // time to the first new step
 	decision  agent.Decision
 }
 
@@ -134,7 +136,7 @@ func (d *drill) run(ctx context.Context, name string, builds []recovery.Build) e
 	})
 }
 
-// deal draws what is done to an agent next, of what was done least so far.
+// deal picks an agent's next fault at random from the faults used least so far.
 func (d *drill) deal(name string, lots *rand.Rand) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -154,8 +156,8 @@ func (d *drill) deal(name string, lots *rand.Rand) int {
 	return fault
 }
 
-// hasSeenAll reports whether agents have gone on after each fault. A busy machine needs
-// longer for that: an agent that loses its ownership in a fault gets over it by itself.
+// hasSeenAll reports whether agents have resumed after every kind of fault. That takes longer on a
+// busy machine, where an agent that loses its claim during a fault recovers on its own.
 func (d *drill) hasSeenAll() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -167,14 +169,14 @@ func (d *drill) hasSeenAll() bool {
 	return true
 }
 
-// strike does something to an agent and waits for its next step.
+// inject injects a fault into an agent and waits for its next step.
 func (d *drill) strike(ctx context.Context, name string, lots *rand.Rand) error {
 	i := d.deal(name, lots)
 	fault := faults[i]
 	w := wound{fault: fault.name, agent: name, at: time.Now()}
 	known, next := d.before(name)
 	err := fault.do(ctx, d, name)
-	if errors.Is(err, syscall.ESRCH) { // an agent that was done has ended meanwhile, too
+	if errors.Is(err, syscall.ESRCH) { // the agent finished, and its process has exited
 		d.mu.Lock()
 		d.dealt[i]--
 		d.mu.Unlock()
@@ -186,8 +188,8 @@ func (d *drill) strike(ctx context.Context, name string, lots *rand.Rand) error 
 	return d.heal(ctx, w, known, next, !fault.unseen)
 }
 
-// before returns how many decisions there are about an agent, and the step by which it
-// is to be seen that it goes on: the one under way may still arrive.
+// before returns the number of decisions about an agent, and the step that will prove that it has
+// resumed. The step in flight may still complete, so it proves nothing.
 func (d *drill) before(name string) (known, next int) {
 	n, _ := d.court.count(name)
 	d.mu.Lock()
@@ -195,7 +197,7 @@ func (d *drill) before(name string) (known, next int) {
 	return len(d.decisions[name]), n + 2
 }
 
-// heal waits until an agent goes on after what was done to it, and notes how that went.
+// awaitRecovery waits until an agent resumes after a fault, and records the outcome.
 func (d *drill) heal(ctx context.Context, w wound, known, next int, decides bool) error {
 	for limit := time.Now().Add(60 * time.Second); ; time.Sleep(5 * time.Millisecond) {
 		n, last := d.court.count(w.agent)
@@ -204,14 +206,14 @@ func (d *drill) heal(ctx context.Context, w wound, known, next int, decides bool
 		}
 		switch {
 		case ctx.Err() != nil, n >= d.steps:
-			return nil // the drill is over, or the agent was done before
+			return nil // the drill is over, or the agent finished first
 		case n >= next && !decides:
 			w.resumed, w.recovered = d.court.successor(w.agent, w.at), last.Sub(w.at)
 			d.mu.Lock()
 			d.wounds = append(d.wounds, w)
 			d.mu.Unlock()
 			return nil
-		case n >= next+bySelf: // one that loses its ownership begins its step anew, for example
+		case n >= next+bySelf: // for example, an agent that loses its claim restarts its step
 			d.t.Logf("  %s has got over %s by itself", w.agent, w.fault)
 			return nil
 		case time.Now().After(limit):
@@ -222,7 +224,7 @@ func (d *drill) heal(ctx context.Context, w wound, known, next int, decides bool
 	}
 }
 
-// decided reports whether the supervisor of a wounded agent has noticed.
+// decided reports whether the agent's supervisor has noticed the fault.
 func (d *drill) decided(w *wound, known int) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -235,15 +237,15 @@ func (d *drill) decided(w *wound, known int) bool {
 	return false
 }
 
-// killNode kills the leading node of the store while nothing else happens, and waits until
-// another one leads and all agents go on.
+// killNode kills the store's leader while no other fault is active, and waits until there is a new
+// leader and all agents have resumed.
 func (d *drill) killNode(ctx context.Context, names []string) {
 	next := map[string]int{}
 	for _, name := range names {
 		_, next[name] = d.before(name)
 	}
 	began := time.Now()
-	node := d.cluster.KillLeader() //nolint:contextcheck // that of the test
+	node := d.cluster.KillLeader() //nolint:contextcheck // uses the test's context
 	d.cluster.Leader()
 	detected := time.Since(began)
 	var healing sync.WaitGroup
@@ -256,14 +258,14 @@ func (d *drill) killNode(ctx context.Context, names []string) {
 		})
 	}
 	healing.Wait()
-	d.cluster.Restart(node) //nolint:contextcheck // that of the test
+	d.cluster.Restart(node) //nolint:contextcheck // uses the test's context
 }
 
-// Claim: agents that are killed, frozen, made to loop, out of memory, fed a corrupt
-// state or given a build that crashes on start, while a node of the store is killed,
-// all come to what undisturbed ones do; every step appears at the judge, with one
-// key, in order, under fences that never go back. Each of these faults has struck. The
-// first node dies while nothing else happens, for the times; another one among the rest.
+// Claim: agents reach the same final state as undisturbed agents when they are killed, frozen, made
+// to loop, run out of memory, given a corrupt state or given a build that crashes on start, and
+// when a node of the store is killed. The checker sees every step in order, with one key, under
+// fences that never decrease. Every fault is injected at least once. The first node is killed in
+// isolation, to measure times, and a second one amid the other faults.
 func TestDrill(t *testing.T) {
 	testutil.Long(t)
 	seed := *drillSeed
@@ -278,7 +280,7 @@ func TestDrill(t *testing.T) {
 	}
 	good := as("drilled", d.cluster, envSteps+"="+strconv.Itoa(d.steps))
 	d.court = startJudge(t, good.Env)
-	// The address space that a process may have; it takes most of it at the start.
+	// Limit the address space of each process, which reserves most of it at startup.
 	good.Name, good.Command = "good", []string{"sh", "-c", `ulimit -v 3000000; exec "$0"`, os.Args[0]}
 	good.Env = append(good.Env, envJudge+"="+d.court.url)
 	bad := good
@@ -310,7 +312,7 @@ func TestDrill(t *testing.T) {
 	}
 	d.killNode(ctx, names)
 	over := time.Now().Add(*drillDuration)
-	// An agent works for a while between two faults: up to 4 s if there is time for that.
+	// Let an agent work between two faults, for up to 4 s if the drill is long enough.
 	pause := min(*drillDuration/32, time.Second)
 	for _, name := range names {
 		lots := rand.New(rand.NewPCG(rng.Uint64(), 1))
@@ -351,7 +353,7 @@ func TestDrill(t *testing.T) {
 	d.report()
 }
 
-// report logs each fault with its evidence and a table, and judges the times.
+// report logs each fault with its evidence, prints a table, and checks the times.
 func (d *drill) report() {
 	t := d.t
 	t.Helper()
@@ -381,7 +383,7 @@ func (d *drill) report() {
 	t.Log(table)
 }
 
-// spread sorts times and says their median and the most, or none if there are none.
+// spread sorts times and formats their median and maximum. It returns none if times is empty.
 func spread(times []time.Duration, none string) string {
 	slices.Sort(times)
 	if times[len(times)-1] == 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-// Exit codes by which a process says why it has ended, of sysexits.h of 4.3BSD. See
+// Exit codes with which a process reports why it exited. They come from sysexits.h of 4.3BSD. See
 // [ExitCode].
 const (
 	ExitCorruptState = 65 // EX_DATAERR
@@ -20,19 +20,19 @@ const (
 	ExitSchema       = 78 // EX_CONFIG
 )
 
-// Exit is how a process has ended.
+// Exit describes how a process exited.
 type Exit struct {
-	// Code is its exit code, -1 for one that was ended by Signal.
+	// Code is the exit code, or -1 if Signal terminated the process.
 	Code   int
 	Signal string
-	// Tail is the end of what it has written to its standard error.
+	// Tail is the end of the process's standard error.
 	Tail string
-	// Uptime is how long it has run.
+	// Uptime is the time for which the process ran.
 	Uptime time.Duration
 }
 
-// ExitCode returns the exit code by which a process tells its supervisor how
-// [agent.Run] has ended.
+// ExitCode maps the result of [agent.Run] to the exit code that a process should return to its
+// supervisor.
 func ExitCode(err error) int {
 	if err == nil {
 		return 0

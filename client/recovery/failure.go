@@ -16,30 +16,30 @@ import (
 // Failure is a kind of failure.
 type Failure uint8
 
-// The kinds.
+// The kinds of failures.
 const (
-	// None: nothing is wrong, or the agent is done.
+	// None means that the agent is healthy or has finished.
 	None Failure = iota
-	// Crash: the process has ended, and starting it again may do.
+	// Crash means that the process exited, and that a restart may be enough.
 	Crash
-	// CorruptState: the agent's state is damaged, or does not pass its check.
+	// CorruptState means that the agent's state is damaged or fails its check.
 	CorruptState
-	// FailedDeployment: this build does not come up, or cannot read the state.
+	// FailedDeployment means that the current build does not start or cannot read the state.
 	FailedDeployment
-	// ExhaustedResources: it needs more memory than there is for it.
+	// ExhaustedResources means that the process needs more memory than it has.
 	ExhaustedResources
-	// Stuck: it lives and gets nothing done.
+	// Stuck means that the process is alive but makes no progress.
 	Stuck
-	// Forbidden: it is in quarantine.
+	// Forbidden means that the agent is quarantined.
 	Forbidden
-	// Outage: it has ended because somebody else is away. It is started again for as long as
-	// that takes, and never put into quarantine for it.
+	// Outage means that the process exited because a dependency is unavailable. The agent is
+	// restarted for as long as the outage lasts, and is never quarantined for it.
 	Outage
 )
 
 var failures = [...]string{"none", "crash", "corrupt state", "failed deployment", "exhausted resources", "stuck", "in quarantine", "outage of others"}
 
-// String returns the kind in words.
+// String returns the name of the failure.
 func (f Failure) String() string {
 	if int(f) < len(failures) {
 		return failures[f]
@@ -47,54 +47,59 @@ func (f Failure) String() string {
 	return fmt.Sprintf("failure %d", uint8(f))
 }
 
-// Evidence is what is known of an agent at one moment.
+// Evidence holds the observations of an agent at one moment.
 type Evidence struct {
-	// Instance is the client.Config.Instance of its process, or what that begins with
-	// and a hyphen follows: by it the store is asked whether the agent gets anything done.
-	// Empty: it is not, and Idle and Well are as they are here. After an action there is a
-	// new one; what is known of the old one says nothing about what came of the action.
+	// Instance is the client.Config.Instance of the process, or the part of that name before a
+	// hyphen. The supervisor uses it to ask the store whether the agent makes progress. If it is
+	// empty, the store is not asked, and Idle and Well are used as given. An action creates a new
+	// instance, and evidence about the old instance is ignored when the action's outcome is
+	// checked.
 	Instance string
-	// Restarts counts how often the instance was started again in its place, if whoever runs
-	// it does that: each time is another life of it.
+	// Restarts counts the in-place restarts of the instance, if its platform performs them. Each
+	// restart begins a new incarnation.
 	Restarts int
-	// Exit is how its process has ended, nil while it runs.
+	// Exit describes how the process exited. It is nil while the process runs.
 	Exit *Exit
-	// Ready: since its start it has owned the agent, or saved, or said that it is ready.
+	// Ready is true if, since it started, the process has owned the agent, saved, or reported that
+	// it is ready.
 	Ready bool
-	// Well: since its start it has done a step or saved, or who judges it calls it
-	// healthy. That is what an action has to come to.
+	// Well is true if, since it started, the process has completed a step, saved, or been evaluated
+	// as healthy. An action has succeeded once Well is true.
 	Well bool
-	// FailedStarts counts the starts of this build in a row that have ended before it
-	// was ready, this one included.
+	// FailedStarts counts the consecutive starts of this build that ended before the process was
+	// ready, including this start.
 	FailedStarts int
-	// Idle is for how long it has shown no progress while it was to show some; 0 when
-	// it need not, or when nobody knows.
+	// Idle is the time for which the process has shown no progress although progress was expected.
+	// It is 0 if none is expected or if the time is unknown.
 	Idle time.Duration
-	// Hang says why it seems to hang by its own habits, empty if it does not.
+	// Hang explains why the process appears to hang, compared with its usual pace. It is empty
+	// otherwise.
 	Hang string
-	// Tail is the end of what it has written to standard error while it runs, empty if nobody knows.
+	// Tail is the end of the running process's standard error, or empty if unknown.
 	Tail string
-	// Unhealthy names the checks of its own that fail, with what they say.
+	// Unhealthy lists the process's failing health checks, with their messages.
 	Unhealthy []string
-	// ShortOfMemory is what says that it has too little memory, empty for nothing. If it gets
-	// nothing done that is why.
+	// ShortOfMemory describes the signs of memory pressure, or is empty if there are none. If it is
+	// set, a stuck process is classified as ExhaustedResources.
 	ShortOfMemory string
 }
 
-// Limits are what evidence is measured by.
+// Limits holds the thresholds for classifying evidence.
 type Limits struct {
-	// IdleAfter is how long an agent may show no progress. With 0 it is stuck when it seems to
-	// hang by its own habits (Evidence.Hang). A negative time is for ever.
+	// IdleAfter is the longest time that an agent may show no progress. If zero, the agent is stuck
+	// when Evidence.Hang is set. A negative value means no limit.
 	IdleAfter time.Duration
-	// Starts is how many failed starts in a row make a failed deployment; 0 is 2.
+	// Starts is the number of consecutive failed starts that count as a failed deployment. If zero,
+	// it is 2.
 	Starts int
 }
 
-// outOfMemory is what processes write when they get no memory: Go, the C++ and
-// Python runtimes, Node.js and Java, and the kernel's words for ENOMEM.
+// outOfMemory lists the messages that Go, C++, Python, Node.js and Java print when they run out of
+// memory, and the text of ENOMEM.
 var outOfMemory = []string{"out of memory", "cannot allocate memory", "bad_alloc", "memoryerror", "heap out of memory", "outofmemoryerror"}
 
-// Classify derives the kind of failure from what is known, and says from what.
+// Classify returns the kind of failure that the evidence indicates, and the observations that
+// support it.
 func Classify(e Evidence, l Limits) (Failure, []string) {
 	if e.Exit != nil {
 		return classifyExit(e, max(l.Starts, 0))
@@ -163,11 +168,13 @@ func containsAny(text string, words []string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) })
 }
 
-// farewells begin the lines that runtimes and their tools write after a program's last words.
+// trailerPrefixes match the lines that runtimes and their tools print after a program's own last
+// output.
 var farewells = []string{"Node.js v", "(Use `node --trace-", "Bun v", "note: run with `RUST_BACKTRACE", "exit status ", "make: *** "}
 
-// lastLine returns the line that says most: the first one of a panic or fatal error, else the last
-// one that is not empty, no farewell, and no part of a stack trace of JavaScript or Java.
+// lastLine returns the most informative line of tail: the first line of a panic or fatal error, or
+// else the last line that is not empty, a runtime's trailer, or part of a JavaScript or Java stack
+// trace.
 func lastLine(tail string) (line string) {
 	const most = 200
 	inTrace := false

@@ -15,7 +15,7 @@ import (
 
 func exited(code int, tail string) *Exit { return &Exit{Code: code, Tail: tail, Uptime: time.Second} }
 
-// Claim: evidence maps to one kind of failure, which says from what it was derived.
+// Claim: evidence maps to one kind of failure, together with the observations that support it.
 func TestClassify(t *testing.T) {
 	limits := Limits{IdleAfter: 3 * time.Second}
 	for name, c := range map[string]struct {
@@ -87,8 +87,8 @@ func TestTail_KeepsTheEnd(t *testing.T) {
 	}
 }
 
-// Claim: a process that ends because somebody else is away is told from one that has crashed,
-// by its exit code or its last words, however often it has been started.
+// Claim: an exit caused by an external outage is distinguished from a crash by the exit code or the
+// last output, however often the process was started.
 func TestClassify_Outage(t *testing.T) {
 	for want, exits := range map[Failure][]Exit{
 		Outage: {

@@ -11,41 +11,44 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-// Kubernetes is a deployment that runs an agent, usually with one pod: a [Subject].
-// It speaks to the API server by plain REST, and needs the rights to get, list, watch and
-// delete pods, to list replicasets, and to get and patch the deployment. Without the right
-// to watch it lists the pods once a second.
+// Kubernetes is a [Subject] for a deployment that runs an agent, usually in one pod. It calls the
+// API server's REST API directly. It needs permission to get, list, watch and delete pods, to list
+// replicasets, and to get and patch the deployment. Without permission to watch, it lists the pods
+// once per second. It performs the actions as follows:
 //
-//	restart                      the kubelet does it; a pod that it lets wait is deleted, and the
-//	                             deployment makes another
-//	hand over, roll back         the pod is deleted
-//	redeploy                     the pod template of the build before this one
-//	shed                         HAWSER_SHED counts up in the environment of the pod. If a node
-//	                             has no memory for it, and there are others: half the replicas
-//	quarantine, or it is done    no replicas
+//	restart                leaves it to the kubelet; deletes a pod that is in backoff,
+//	                       so that the deployment creates a new one
+//	hand over, roll back   deletes the pod
+//	redeploy               restores the pod template of the previous build
+//	shed                   increments HAWSER_SHED in the pod's environment; halves the
+//	                       replicas if there are several and the nodes lack memory
+//	quarantine, finish     scales to zero replicas
 //
-// The store is asked how the instance does that is named after the newest pod, as
-// client.Config.Instance is by default.
+// The supervisor asks the store for the health of the instance that is named after the newest pod,
+// which is the default of client.Config.Instance.
 type Kubernetes struct {
 	// Server is the address of the API server, such as "https://10.0.0.1". Required.
 	Server string
-	// Client speaks TLS with it; nil is http.DefaultClient.
+	// Client sends the requests and holds the TLS configuration. If nil, http.DefaultClient is
+	// used.
 	Client *http.Client
-	// Token returns the bearer token of a request; nil sends none. Tokens of service
-	// accounts change: read the file each time.
+	// Token returns the bearer token for a request. If Token is nil, none is sent. Service account
+	// tokens rotate, so read the file on every call.
 	Token func() (string, error)
-	// Namespace, Deployment and Selector, the label selector of its pods, name it; Container
-	// is the container that counts, empty is the pod's default or first one. All but that are required.
+	// Namespace and Deployment identify the deployment, and Selector is the label selector of its
+	// pods. All three are required. Container names the agent's container. If it is empty, the
+	// pod's default or first container is used.
 	Namespace, Deployment, Selector, Container string
-	// RollBack makes an older version of the agent's state the newest; nil leaves that to
-	// the program.
+	// RollBack rolls the agent's state back to an older version. If it is nil, the agent's program
+	// must do that itself.
 	RollBack func(ctx context.Context) error
 
-	// pods are those that are known; busy is for how long the API server wants no request.
-	// Both are made when they are needed first.
+	// pods holds the known pods, and busy holds the API server's latest Retry-After. Both are
+	// created on first use.
 	pods *podView
 	busy *holdOff
-	// seen is what Observe has returned last, until next if nobody follows the pods.
+	// seen is the last result of Observe. Without a watch, the pods are not listed again before
+	// next.
 	seen podEvidence
 	next time.Time
 }
@@ -56,7 +59,7 @@ var (
 	_ Follower = (*Kubernetes)(nil)
 )
 
-// lookEvery is how often the pods are listed if they cannot be watched.
+// podPollInterval is the interval for listing pods that cannot be watched.
 const lookEvery = time.Second
 
 func (k *Kubernetes) view() *podView {
@@ -66,16 +69,17 @@ func (k *Kubernetes) view() *podView {
 	return k.pods
 }
 
-// Follow implements [Follower]: it watches the pods.
+// Follow implements [Follower] by watching the pods.
 func (k *Kubernetes) Follow(ctx context.Context) (stop func()) {
 	w := podWatch{api: k.api(), path: k.podsPath(), view: k.view()}
 	return w.start(ctx)
 }
 
-// Changed implements [Subject]: it signals changes of the pods while they are watched.
+// Changed implements [Subject]. It signals changes to the pods while they are watched.
 func (k *Kubernetes) Changed() <-chan struct{} { return k.view().changed }
 
-// Observe implements [Subject]. If nobody follows the pods it lists them, once a second.
+// Observe implements [Subject]. Unless Follow is running, it lists the pods at most once per
+// second.
 func (k *Kubernetes) Observe(ctx context.Context) (Evidence, error) {
 	v := k.view()
 	if !v.isFollowed() && !time.Now().Before(k.next) {
@@ -107,7 +111,7 @@ func (k *Kubernetes) Act(ctx context.Context, action Action, _ agent.Decision) e
 			}
 		}
 	case Restart:
-		if k.seen.restarts { // in its place, with the logs of the one before
+		if k.seen.restarts { // the kubelet restarts it in place, which keeps the previous logs
 			return nil
 		}
 	case HandOver:
@@ -115,8 +119,8 @@ func (k *Kubernetes) Act(ctx context.Context, action Action, _ agent.Decision) e
 	return k.deletePod(ctx)
 }
 
-// deletePod deletes the pod that was observed: there may be a newer one by now, which is
-// what is wanted.
+// deletePod deletes the pod that was last observed. It leaves a newer pod alone, because a new pod
+// is the goal.
 func (k *Kubernetes) deletePod(ctx context.Context) error {
 	if k.seen.Instance == "" {
 		if _, err := k.Observe(ctx); err != nil || k.seen.Instance == "" {
@@ -130,8 +134,8 @@ func (k *Kubernetes) deletePod(ctx context.Context) error {
 	return err
 }
 
-// Finish implements [Finisher]: a deployment starts again whatever ends, so that it gets no
-// replicas.
+// Finish implements [Finisher]. It scales the deployment to zero replicas, because a deployment
+// restarts every container that exits.
 func (k *Kubernetes) Finish(ctx context.Context) error {
 	return k.patch(ctx, map[string]any{"spec": map[string]any{"replicas": 0}})
 }

@@ -22,19 +22,19 @@ import (
 )
 
 const (
-	// apiTime bounds one request, maxAPI what is read of an answer.
+	// apiTimeout limits one request, and maxAPI limits the bytes read from a response.
 	apiTime = 10 * time.Second
 	maxAPI  = 8 << 20
-	// maxHoldOff is how long an action waits because the server has asked for that.
+	// maxHoldOff is the longest time that an action waits for a server's Retry-After.
 	maxHoldOff = time.Minute
 )
 
-// holdOff is until when a server wants no request.
+// holdOff records the time until which a server has asked clients to send no requests.
 type holdOff struct{ until atomic.Int64 } // unix nanoseconds
 
 func (h *holdOff) set(d time.Duration) { h.until.Store(time.Now().Add(d).UnixNano()) }
 
-// check returns an error while the server wants no request.
+// check returns an error during the hold-off period.
 func (h *holdOff) check() error {
 	if until := time.Unix(0, h.until.Load()); time.Now().Before(until) {
 		return busyError{until}
@@ -42,7 +42,7 @@ func (h *holdOff) check() error {
 	return nil
 }
 
-// busyError is that a server wants no request now.
+// busyError reports that a request was not sent because of a server's Retry-After.
 type busyError struct{ until time.Time }
 
 // Error implements error.
@@ -50,14 +50,14 @@ func (e busyError) Error() string {
 	return "it has asked for no request before " + e.until.UTC().Format(time.RFC3339)
 }
 
-// Transient reports that it passes.
+// Transient reports that a later request may succeed.
 func (busyError) Transient() bool { return true }
 
-// statusError is an answer that is none of success.
+// statusError is an unsuccessful HTTP response.
 type statusError struct {
 	code int
 	text string
-	// after is when to ask again, 0 for not said.
+	// after is the Retry-After delay, or 0 if there was none.
 	after time.Duration
 }
 
@@ -74,17 +74,18 @@ func isStatus(err error, code int) bool {
 	return ok && e.code == code
 }
 
-// checkStatus returns an error for an answer that is none of success, with what it says.
+// checkStatus returns an error for an unsuccessful response. The error includes the start of the
+// body.
 func checkStatus(resp *http.Response) error {
 	if resp.StatusCode < http.StatusMultipleChoices {
 		return nil
 	}
-	said, _ := io.ReadAll(io.LimitReader(resp.Body, maxProbed)) // the status says enough
+	said, _ := io.ReadAll(io.LimitReader(resp.Body, maxProbed)) // the status alone is enough
 	after, _ := retryafter.Parse(resp.Header, time.Now())
 	return &statusError{resp.StatusCode, fmt.Sprintf("%s: %.300s", resp.Status, bytes.TrimSpace(said)), after}
 }
 
-// apiClient speaks with the API server of Kubernetes. It may be used by several goroutines.
+// apiClient sends requests to the Kubernetes API server. It is safe for concurrent use.
 type apiClient struct {
 	server string
 	client *http.Client
@@ -103,22 +104,23 @@ func (k *Kubernetes) api() *apiClient {
 	return &apiClient{strings.TrimSuffix(k.Server, "/"), c, k.Token, k.busy}
 }
 
-// request is one to the API server.
+// request is a request to the API server.
 type request struct {
 	method, path, contentType string
-	// body is sent as JSON, nil is none.
+	// body, if not nil, is sent as JSON.
 	body any
-	// time bounds it, 0 is apiTime.
+	// timeout limits the request. If zero, apiTimeout is used.
 	time time.Duration
 }
 
-// send sends a request, again when the server says when to, and has the answer read; nil
-// drops it.
+// send sends a request, retries it as Retry-After directs, and passes the response body to read. If
+// read is nil, the body is discarded.
 func (a *apiClient) send(ctx context.Context, r request, read func(io.Reader) error) error {
 	return patiently(ctx, func() error { return a.try(ctx, r, read) })
 }
 
-// patiently makes a request again when its server has said when to, unless that is too late.
+// withRetryAfter calls try, and retries it after each delay that the server requests, for at most
+// maxHoldOff in total.
 func patiently(ctx context.Context, try func() error) error {
 	for giveUp := time.Now().Add(maxHoldOff); ; {
 		err := try()
@@ -135,7 +137,7 @@ func patiently(ctx context.Context, try func() error) error {
 	}
 }
 
-// try sends a request once, unless the server has asked for none now.
+// try sends a request once, unless the hold-off period is still running.
 func (a *apiClient) try(ctx context.Context, r request, read func(io.Reader) error) error {
 	err := a.busy.check()
 	if err == nil {
@@ -193,7 +195,7 @@ func decode(into any) func(io.Reader) error {
 	return func(r io.Reader) error { return json.NewDecoder(io.LimitReader(r, maxAPI)).Decode(into) }
 }
 
-// patch merges into the deployment, lists by their names.
+// patch applies a strategic merge patch to the deployment, which merges list items by name.
 func (k *Kubernetes) patch(ctx context.Context, change any) error {
 	return k.patchAs(ctx, "application/strategic-merge-patch+json", change)
 }
@@ -211,7 +213,7 @@ func (k *Kubernetes) path(group, kind, name string) string {
 	return p
 }
 
-// selected is the path of those of the deployment.
+// selected returns the path that lists the deployment's objects of one kind.
 func (k *Kubernetes) selected(group, kind string) string {
 	return k.path(group, kind, "") + "?labelSelector=" + url.QueryEscape(k.Selector)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a crash after good work is a crash, a registry that is away is none, and the container
-// that counts is the pod's first one, whatever the order of the statuses.
+// Claim: a crash after a successful start is a crash, and an unavailable registry is not. The
+// agent's container is the pod's first, whatever the order of the statuses.
 func TestKubernetes_Evidence(t *testing.T) {
 	const t0 = "2026-01-01T10:00:00Z"
 	loop := func(count int, end string) string {
@@ -56,8 +56,8 @@ func TestKubernetes_Evidence(t *testing.T) {
 	}
 }
 
-// Claim: a redeploy goes to another build, not to a revision of the same one that had more to
-// do.
+// Claim: a redeploy switches to another build, not to a revision of the same build with a lower
+// HAWSER_SHED.
 func TestKubernetes_RedeployAfterShed(t *testing.T) {
 	of := func(name string, revision int, image, env string) string {
 		return fmt.Sprintf(`{"metadata":{"name":%q,"annotations":{%q:"%d"}},"spec":{"template":{"spec":{"containers":[{"name":"reader","image":%q%s}]}}}}`,
@@ -74,8 +74,8 @@ func TestKubernetes_RedeployAfterShed(t *testing.T) {
 	}
 }
 
-// Claim: an agent that is done gets no replicas, because its deployment would start it again;
-// the API server is asked once a second.
+// Claim: a finished agent is scaled to zero, because its deployment would restart it. The API
+// server is polled once per second.
 func TestKubernetes_Done(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := &apiServer{pods: podOf("new", "2026-01-01T10:00:00Z", `{"name":"reader","ready":true,"state":{"running":{}}}`)}

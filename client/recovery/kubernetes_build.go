@@ -15,14 +15,14 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Annotations of a replicaset: the number of the revision that it is, and of those that it
-// was before a deployment went back to it, with commas between.
+// These replicaset annotations hold its current revision number, and the comma-separated numbers
+// that it had before the deployment rolled back to it.
 const (
 	revisionLabel   = "deployment.kubernetes.io/revision"
 	revisionHistory = "deployment.kubernetes.io/revision-history"
 )
 
-// revision is a replicaset, which keeps a pod template of the deployment.
+// revision is a replicaset, which stores one of the deployment's pod templates.
 type revision struct {
 	Metadata struct {
 		Annotations map[string]string `json:"annotations"`
@@ -32,7 +32,7 @@ type revision struct {
 	} `json:"spec"`
 }
 
-// numbers are those that it has had, the present one included.
+// numbers returns all revision numbers that r has had, including the current one.
 func (r *revision) numbers() (list []int) {
 	for number := range strings.SplitSeq(r.Metadata.Annotations[revisionHistory]+","+r.Metadata.Annotations[revisionLabel], ",") {
 		if n, err := strconv.Atoi(number); err == nil {
@@ -42,7 +42,7 @@ func (r *revision) numbers() (list []int) {
 	return list
 }
 
-// undo turns to the pod template of the build before the present one.
+// undo switches the deployment to the pod template of the previous build.
 func (k *Kubernetes) undo(ctx context.Context) error {
 	var list struct {
 		Items []revision `json:"items"`
@@ -63,8 +63,8 @@ func (k *Kubernetes) undo(ctx context.Context) error {
 	return k.patchAs(ctx, "application/json-patch+json", []map[string]any{{"op": "replace", "path": "/spec/template", "value": template}})
 }
 
-// buildBefore returns the newest revision of another build than the present one, nil for
-// none. A build is passed over that was left for an older one: it did not do.
+// buildBefore returns the newest revision whose build differs from the current one, or nil. It
+// skips a build that was rolled back to an older one, because that build failed.
 func buildBefore(revisions []revision) *revision {
 	type tenure struct {
 		number   int
@@ -79,7 +79,7 @@ func buildBefore(revisions []revision) *revision {
 		}
 	}
 	slices.SortFunc(history, func(a, b tenure) int { return cmp.Compare(b.number, a.number) })
-	made := map[string]int{} // when each build was
+	made := map[string]int{} // the revision number at which each build first appeared
 	for _, t := range history {
 		made[t.build] = t.number
 	}
@@ -93,15 +93,15 @@ func buildBefore(revisions []revision) *revision {
 	return nil
 }
 
-// buildOf names what a pod template runs: revisions that differ in HAWSER_SHED only are of one
-// build.
+// buildOf returns a key for the build that a pod template runs. Templates that differ only in
+// HAWSER_SHED have the same key.
 func buildOf(template map[string]any) string {
 	var t struct {
 		Spec map[string]any `json:"spec"`
 	}
 	data, err := json.Marshal(template)
 	if err == nil {
-		err = json.Unmarshal(data, &t) // a copy, to be changed
+		err = json.Unmarshal(data, &t) // a deep copy, which is modified below
 	}
 	containers, _ := t.Spec["containers"].([]any)
 	for _, c := range containers {
@@ -121,7 +121,7 @@ func buildOf(template map[string]any) string {
 	return string(data)
 }
 
-// deployment is what is read of one.
+// deployment holds the fields of a Deployment that this package reads.
 type deployment struct {
 	Spec struct {
 		Replicas int `json:"replicas"`
@@ -142,7 +142,7 @@ type deployment struct {
 	} `json:"spec"`
 }
 
-// shed halves the replicas if the nodes are crowded. Else it counts HAWSER_SHED up, which
+// shed halves the replicas if the nodes lack memory. Otherwise it increments HAWSER_SHED, which
 // makes the deployment replace its pods.
 func (k *Kubernetes) shed(ctx context.Context, crowded bool) error {
 	var d deployment
@@ -158,7 +158,7 @@ func (k *Kubernetes) shed(ctx context.Context, crowded bool) error {
 		names = append(names, c.Name)
 		for _, e := range c.Env {
 			if e.Name == EnvShed {
-				sheds[c.Name], _ = strconv.Atoi(e.Value) // 0 for nonsense
+				sheds[c.Name], _ = strconv.Atoi(e.Value) // 0 if invalid
 			}
 		}
 	}

@@ -72,20 +72,20 @@ type terminated struct {
 
 func (t *terminated) uptime() time.Duration { return t.FinishedAt.Sub(t.StartedAt) }
 
-// isOutOfMemory reports whether the container has met its limit.
+// isOutOfMemory reports whether the container exceeded its memory limit.
 func (t *terminated) isOutOfMemory() bool { return t.Reason == "OOMKilled" }
 
-// defaultContainer is the annotation that names the container that counts, for kubectl too.
+// defaultContainer is the annotation that names a pod's main container. kubectl uses it too.
 const defaultContainer = "kubectl.kubernetes.io/default-container"
 
-// agentContainer says which container of a pod is the agent's.
+// agentContainer selects the container of a pod that runs the agent.
 type agentContainer struct {
-	// named is what the user says, "" for nothing; deployment is the deployment's name.
+	// named is the container that the user specified, or "". deployment is the deployment's name.
 	named, deployment string
 }
 
-// choose returns the name of the agent's container, "" for none. The names are in the order
-// of the specification.
+// choose returns the name of the agent's container, or "" if there is none. names must be in the
+// order of the pod's spec.
 func (a agentContainer) choose(annotations map[string]string, names []string) string {
 	if a.named != "" {
 		if slices.Contains(names, a.named) {
@@ -102,7 +102,8 @@ func (a agentContainer) choose(annotations map[string]string, names []string) st
 	return names[0]
 }
 
-// of returns the status of the agent's container, nil for none. Statuses are sorted by name.
+// of returns the status of the agent's container, or nil. Kubernetes sorts statuses by name, so
+// their order does not identify the first container.
 func (a agentContainer) of(p *pod) *containerStatus {
 	var names []string
 	for _, c := range p.Spec.Containers {
@@ -112,7 +113,7 @@ func (a agentContainer) of(p *pod) *containerStatus {
 	index := func(name string) int {
 		return slices.IndexFunc(statuses, func(c containerStatus) bool { return c.Name == name })
 	}
-	if len(names) == 0 { // it is not told
+	if len(names) == 0 { // the pod's spec is missing
 		for _, c := range statuses {
 			names = append(names, c.Name)
 		}
@@ -127,25 +128,27 @@ func (a agentContainer) of(p *pod) *containerStatus {
 }
 
 const (
-	// upAfter is how long a container has run that has come up, whatever became of it then.
+	// upAfter is the uptime after which a container counts as started successfully, however it
+	// ends.
 	upAfter = 2 * time.Minute
-	// missingAfter is for how long the kubelet must have tried to get what is not found: a
-	// registry that is restarted may say that, too.
+	// missingAfter is the time for which the kubelet must have retried before an object counts as
+	// missing. A registry that is restarting may also answer "not found".
 	missingAfter = 30 * time.Second
-	// crowdedAfter is for how long no node must have had room for a pod: an autoscaler may make some.
+	// crowdedAfter is the time for which a pod must have been unschedulable before the nodes count
+	// as full. An autoscaler may add capacity sooner.
 	crowdedAfter = 5 * time.Minute
 )
 
-// containerRuns says which starts of a container have come up. They are numbered by the
-// restarts before them.
+// containerRuns records which runs of a container started successfully. A run's number is the
+// number of restarts before it.
 type containerRuns struct {
-	// first is the newest one when the container was first seen, up the newest one that has
-	// come up, -1 for none.
+	// first is the run that was current when the container was first seen. up is the newest run
+	// that started successfully, or -1.
 	first, up int
 }
 
-// firstRuns is for a container that was not seen before. If it has been there for long, what
-// its first starts came to nobody knows, and they do not count.
+// firstRuns returns the record for a container that is seen for the first time. If the pod is old,
+// the outcome of its earlier runs is unknown, so they do not count as failed starts.
 func firstRuns(c *containerStatus, created time.Time) containerRuns {
 	r := containerRuns{first: c.RestartCount, up: -1}
 	var began time.Time
@@ -169,31 +172,32 @@ func (r *containerRuns) note(c *containerStatus) {
 	}
 }
 
-// ended returns how the container has ended last, nil for not yet, and which run that was.
+// ended returns the container's last termination, or nil, and the number of the run that
+// terminated.
 func (c *containerStatus) ended() (t *terminated, run int) {
 	if c.State.Terminated != nil {
 		return c.State.Terminated, c.RestartCount
 	}
-	if c.State.Waiting != nil { // it counts as started again when it is
+	if c.State.Waiting != nil { // RestartCount increases only when the container starts again
 		return c.LastState.Terminated, c.RestartCount
 	}
 	return c.LastState.Terminated, c.RestartCount - 1
 }
 
-// podEvidence is what the status of a pod says.
+// podEvidence is the evidence derived from a pod's status.
 type podEvidence struct {
 	Evidence
 
-	// restarts: the kubelet starts the container again at once.
+	// restarts is true if the kubelet will restart the container at once.
 	restarts bool
-	// missing: what it is made of is not to be had.
+	// missing is true if an image, secret or config map that the pod needs does not exist.
 	missing bool
-	// crowded: a node has too little memory for all pods.
+	// crowded is true if a node lacks the memory for all pods.
 	crowded bool
 }
 
-// evidence reads the status of a container of a pod that was created then. The kubelet starts
-// it again by itself, and waits longer each time.
+// evidence derives evidence from a container's status. created is the pod's creation time. The
+// kubelet restarts the container on its own, with backoff.
 func (c *containerStatus) evidence(r containerRuns, created, now time.Time) podEvidence {
 	up := r.up >= c.RestartCount
 	e := podEvidence{Evidence: Evidence{Ready: c.Ready || up, Restarts: c.RestartCount, FailedStarts: max(0, c.RestartCount-r.up)}}
@@ -217,14 +221,14 @@ func (c *containerStatus) evidence(r containerRuns, created, now time.Time) podE
 		if t.isOutOfMemory() {
 			e.Exit.Tail = strings.TrimSpace(t.Message + "\nout of memory: OOMKilled")
 		}
-	case run >= r.first && t.isOutOfMemory(): // it was started again before that was seen
+	case run >= r.first && t.isOutOfMemory(): // the container restarted before its termination was observed
 		e.Unhealthy = []string{fmt.Sprintf("memory: OOMKilled after %v", t.uptime())}
 	}
 	return e
 }
 
-// isMissing reports whether an image, a secret or a map of settings is not there. While its
-// registry or the API server is away the kubelet tries again by itself.
+// isMissing reports whether an image, a secret or a config map does not exist. It returns false
+// while the registry or the API server is unavailable, because the kubelet then retries on its own.
 func (w *waiting) isMissing() bool {
 	switch w.Reason {
 	case "ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "CreateContainerConfigError", "CreateContainerError":
@@ -233,15 +237,16 @@ func (w *waiting) isMissing() bool {
 	return false
 }
 
-// missing is what the kubelet and the registries say of what is not there.
+// missing lists the phrases with which the kubelet and registries report a missing object.
 var missing = []string{"not found", "notfound", "manifest unknown", "does not exist", "couldn't find key", "is not present"}
 
-// isEvicted reports whether its node has ended a pod for want of memory.
+// isEvicted reports whether the node evicted the pod for lack of memory.
 func (p *pod) isEvicted() bool {
 	return p.Status.Reason == "Evicted" && strings.Contains(p.Status.Message, "memory")
 }
 
-// hasNoRoom returns why no node has had memory for a pod for long, "" if one has, or may soon.
+// unschedulableReason returns the scheduler's message if no node has had enough memory for the pod
+// for crowdedAfter, and otherwise "".
 func (p *pod) hasNoRoom(now time.Time) string {
 	for _, c := range p.Status.Conditions {
 		if c.Type == "PodScheduled" && c.Reason == "Unschedulable" && strings.Contains(c.Message, "Insufficient memory") && now.Sub(c.LastTransitionTime) >= crowdedAfter {

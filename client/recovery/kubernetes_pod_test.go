@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-// at is so long after the pods of these tests were made.
+// at returns the timestamp d after the creation of the test pods.
 func at(d time.Duration) string {
 	return time.Date(2026, 1, 1, 10, 0, 0, 0, time.UTC).Add(d).Format(time.RFC3339)
 }
@@ -21,7 +21,7 @@ func ended(reason string, from, to time.Duration) string {
 	return fmt.Sprintf(`{"terminated":{"exitCode":1,"reason":%q,"startedAt":%q,"finishedAt":%q}}`, reason, at(from), at(to))
 }
 
-// reader is the status of the agent's container.
+// reader returns the status of the agent's container.
 func reader(restarts int, isReady bool, state, last string) string {
 	return fmt.Sprintf(`{"name":"reader","restartCount":%d,"ready":%t,"state":%s,"lastState":%s}`, restarts, isReady, state, last)
 }
@@ -31,14 +31,13 @@ const (
 	loops     = `{"waiting":{"reason":"CrashLoopBackOff"}}`
 )
 
-// Claim: a build has failed if it has not come up twice in a row, whatever the pod has been
-// through before; and a container that was out of memory is known although the kubelet has
-// started it again.
+// Claim: a build has failed if it fails to start twice in a row, whatever the pod's earlier
+// history. An out-of-memory kill is detected even after the kubelet has restarted the container.
 func TestKubernetes_Runs(t *testing.T) {
 	const s, m = time.Second, time.Minute
 	up := reader(0, true, isRunning, "{}")
 	for name, c := range map[string]struct {
-		statuses []string // one after the other
+		statuses []string // in order
 		want     Failure
 	}{
 		"a second crash, after nine good minutes": {[]string{
@@ -67,8 +66,8 @@ func TestKubernetes_Runs(t *testing.T) {
 	}
 }
 
-// Claim: a pod that waits for the agent has come up, though its probe calls only the owner
-// ready; a build that then crashes twice before it asks for the agent has failed.
+// Claim: a pod that waits for the agent has started successfully, even if only the owner passes the
+// readiness probe. A build that then crashes twice before requesting the agent has failed.
 func TestKubernetes_PassiveIsNeverReady(t *testing.T) {
 	const s = time.Second
 	v, p := newPodView(agentContainer{deployment: "reader"}), &pulse{isReplica: true}
@@ -90,7 +89,7 @@ func TestKubernetes_PassiveIsNeverReady(t *testing.T) {
 	}
 }
 
-// see has a view take a list of pods, and returns what that says an hour later.
+// see loads a list of pods into the view, and returns the evidence an hour later.
 func (v *podView) see(t *testing.T, pods ...string) podEvidence {
 	t.Helper()
 	var list podList
@@ -105,8 +104,8 @@ func (v *podView) see(t *testing.T, pods ...string) podEvidence {
 	return e
 }
 
-// Claim: what is not found moves a deployment back by one build; if the one before is not
-// found, too, its registry has lost it, and the kubelet goes on trying.
+// Claim: a missing object rolls a deployment back by one build. If that build is missing too, the
+// registry is at fault, and the kubelet keeps retrying.
 func TestKubernetes_RegistryHasLostAll(t *testing.T) {
 	lacks := `{"name":"reader","state":{"waiting":{"reason":"ImagePullBackOff","message":"reader:43: not found"}}}`
 	v := newPodView(agentContainer{deployment: "reader"})
@@ -125,8 +124,8 @@ func TestKubernetes_RegistryHasLostAll(t *testing.T) {
 	}
 }
 
-// Claim: when the nodes have no memory for all pods of a deployment, it gets half of them; the
-// only one is not taken away.
+// Claim: a deployment's replicas are halved when the nodes lack the memory for all of its pods. A
+// single replica is not removed.
 func TestKubernetes_Crowded(t *testing.T) {
 	full := `"status":{"conditions":[{"type":"PodScheduled","reason":"Unschedulable","message":"0/3 nodes are available: 3 Insufficient memory.","lastTransitionTime":"` + at(0) + `"}],`
 	waits := strings.Replace(podOf("b", at(time.Minute), ""), `"status":{`, full, 1)
@@ -161,8 +160,7 @@ func TestKubernetes_Crowded(t *testing.T) {
 	}
 }
 
-// Claim: the kubelet starts again what has crashed, in its place; only a pod that it lets wait
-// is replaced.
+// Claim: the kubelet restarts a crashed container in place. Only a pod in backoff is replaced.
 func TestKubernetes_RestartsInPlace(t *testing.T) {
 	for status, want := range map[string]int{
 		reader(0, false, ended("Error", 0, time.Second), "{}"):  0,
@@ -179,7 +177,7 @@ func TestKubernetes_RestartsInPlace(t *testing.T) {
 	}
 }
 
-// Claim: a supervisor that has been started again does not go back to a build that was left.
+// Claim: a restarted supervisor does not return to a build that was rolled back.
 func TestKubernetes_BuildBefore(t *testing.T) {
 	of := func(number int, history, image string) revision {
 		r := revision{}

@@ -20,13 +20,13 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// apiServer is a fake one: it answers from its texts, and notes what changes things.
+// apiServer is a fake API server that returns canned responses and records mutations.
 type apiServer struct {
 	mu                            sync.Mutex
 	pods, replicasets, deployment string
 	did                           []string
-	// asked counts how often pods were listed; onChange is called with what was done, and
-	// onAsked with each list of pods; nil is nothing.
+	// asked counts the pod lists. onChange is called for each mutation and onAsked for each pod
+	// list, unless they are nil.
 	asked             int
 	onChange, onAsked func()
 }
@@ -75,7 +75,7 @@ func (a *apiServer) done() []string {
 	return slices.Clone(a.did)
 }
 
-// replica is a replicaset, which keeps a revision of the deployment.
+// replica returns a replicaset that stores one revision of the deployment.
 func replica(revision int, image string) string {
 	return fmt.Sprintf(`{"metadata":{"name":%q,"annotations":{%q:"%d"}},"spec":{"template":{"metadata":{"labels":{"app":"reader","pod-template-hash":"x"}},"spec":{"image":%q}}}}`,
 		"reader-"+image, revisionLabel, revision, image)
@@ -85,8 +85,7 @@ func podOf(name, created, status string) string {
 	return fmt.Sprintf(`{"metadata":{"name":%q,"creationTimestamp":%q},"status":{"containerStatuses":[%s]}}`, name, created, status)
 }
 
-// Claim: what the status of the newest pod says is evidence of the same kinds as that
-// of a process.
+// Claim: the status of the newest pod yields the same kinds of evidence as a process.
 func TestKubernetes_Observe(t *testing.T) {
 	const t0, t1 = "2026-01-01T10:00:00Z", "2026-01-01T10:01:00Z"
 	terminated := func(code int, reason string) string {
@@ -132,7 +131,7 @@ func TestKubernetes_Observe(t *testing.T) {
 	}
 }
 
-// Claim: each action is the request to the API server that does it.
+// Claim: each action sends the matching request to the API server.
 func TestKubernetes_Act(t *testing.T) {
 	const deployment = "/apis/apps/v1/namespaces/crew/deployments/reader"
 	for action, want := range map[Action]string{
@@ -164,8 +163,8 @@ func TestKubernetes_Act(t *testing.T) {
 	}
 }
 
-// Claim: a build that crashes is left once, although its pod is there for a while after
-// that; when the one before crashes, too, the deployment goes to an older one, not back.
+// Claim: a crashing build is rolled back once, although its pod lingers. If the previous build also
+// crashes, the deployment moves to an older build, not back to the newer one.
 func TestKubernetes_RedeploysTheLastGood(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const crashes = `{"restartCount":3,"state":{"waiting":{"reason":"CrashLoopBackOff"}},"lastState":{"terminated":{"exitCode":1}}}`
@@ -177,10 +176,10 @@ func TestKubernetes_RedeploysTheLastGood(t *testing.T) {
 		a.onChange = func() { changed = a.asked }
 		a.onAsked = func() {
 			if len(a.did) == 0 || a.asked < changed+2 {
-				return // it takes Kubernetes a while
+				return // Kubernetes applies the change with a delay
 			}
 			switch len(a.did) {
-			case 1: // the revision that it went to is the newest now, and says what it was
+			case 1: // the target revision is now the newest, and lists its earlier number
 				again := strings.Replace(replica(12, "42"), `"annotations":{`, `"annotations":{"`+revisionHistory+`":"10",`, 1)
 				a.replicasets = replica(9, "41") + "," + again + "," + replica(11, "43")
 				a.pods = podOf("pod-42", "2026-01-01T11:00:00Z", crashes)
@@ -214,8 +213,8 @@ func TestKubernetes_RedeploysTheLastGood(t *testing.T) {
 	})
 }
 
-// Claim: an agent that hangs in its pod is found, by what the store says of the instance
-// that is named after the pod.
+// Claim: an agent that hangs in its pod is detected from the store's data about the instance named
+// after the pod.
 func TestKubernetes_Stuck(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		store := simtest.StartCluster(t, 1, simtest.InMemory)

@@ -12,29 +12,29 @@ import (
 	"time"
 )
 
-// podView is what is known of the pods of a deployment, by a watch or by lists.
+// podView is a cache of a deployment's pods, fed by a watch or by lists.
 type podView struct {
 	container agentContainer
-	// changed signals that evidence may return something else; it has capacity 1.
+	// changed signals that the result of evidence may have changed. Its capacity is 1.
 	changed chan struct{}
 
 	mu sync.Mutex
-	// followed: a watch keeps the view up to date.
+	// followed is true while a watch keeps the view up to date.
 	followed bool
-	// err is why the pods are not known now.
+	// err is the reason that the pods are currently unknown, or nil.
 	err  error
 	pods map[string]*knownPod // by name
-	// lacked: the deployment has gone back to an older build because something was not found,
-	// and nothing has come up since. If that is missing, too, the registry is at fault.
+	// lacked is true if the deployment was rolled back because an object was missing, and no
+	// container has started since. If the older build is missing too, the registry is at fault.
 	lacked bool
-	// evicted is what a node has said that had too little memory for all pods, "" for none.
+	// evicted is the message of a node that evicted a pod for lack of memory, or "".
 	evicted string
 }
 
 type knownPod struct {
 	pod
 
-	seen bool // its container was
+	seen bool // the agent's container has been seen
 	runs containerRuns
 }
 
@@ -61,7 +61,7 @@ func (v *podView) setFollowed(is bool) {
 	v.followed = is
 }
 
-// replace takes a list of all pods, or why there is none.
+// replace replaces the view with a complete list of pods, or records the error of the list request.
 func (v *podView) replace(pods []pod, err error) {
 	defer v.signal()
 	v.mu.Lock()
@@ -77,10 +77,10 @@ func (v *podView) replace(pods []pod, err error) {
 	maps.DeleteFunc(v.pods, func(name string, _ *knownPod) bool { return !listed[name] })
 }
 
-// stands notes that the pods are watched.
+// markWatching records that a watch is established.
 func (v *podView) stands() { v.fail(nil) }
 
-// fail notes why they are not known any more.
+// fail records why the pods are no longer known.
 func (v *podView) fail(err error) {
 	defer v.signal()
 	v.mu.Lock()
@@ -88,7 +88,7 @@ func (v *podView) fail(err error) {
 	v.err = err
 }
 
-// change takes a pod that is new, or has changed, or is gone.
+// change records a pod that was added, modified or deleted.
 func (v *podView) change(p pod, gone bool) {
 	defer v.signal()
 	v.mu.Lock()
@@ -127,8 +127,8 @@ func (v *podView) noteLocked(p pod) {
 	}
 }
 
-// evidence returns what the newest pod says, nothing if there is none: then the deployment
-// makes one.
+// evidence returns the evidence from the newest pod. It is empty if there is no pod, because the
+// deployment then creates one.
 func (v *podView) evidence(now time.Time) (podEvidence, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -138,7 +138,7 @@ func (v *podView) evidence(now time.Time) (podEvidence, error) {
 	pods := slices.SortedFunc(maps.Values(v.pods), func(a, b *knownPod) int {
 		return cmp.Or(b.Metadata.CreationTimestamp.Compare(a.Metadata.CreationTimestamp), strings.Compare(a.Metadata.Name, b.Metadata.Name))
 	})
-	pods = slices.DeleteFunc(pods, func(p *knownPod) bool { return p.isEvicted() }) // another one is made for it
+	pods = slices.DeleteFunc(pods, func(p *knownPod) bool { return p.isEvicted() }) // the deployment replaces an evicted pod
 	if len(pods) == 0 {
 		return podEvidence{}, nil
 	}
@@ -157,20 +157,20 @@ func (v *podView) evidence(now time.Time) (podEvidence, error) {
 	return e, nil
 }
 
-// isOneOfMany reports whether the first pod has others of the same template beside it.
+// isOneOfMany reports whether another pod has the same template as the first pod.
 func isOneOfMany(pods []*knownPod) bool {
 	const template = "pod-template-hash"
 	return slices.ContainsFunc(pods[1:], func(p *knownPod) bool { return p.Metadata.Labels[template] == pods[0].Metadata.Labels[template] })
 }
 
-// noteRedeploy notes that the deployment leaves a build because of what was seen.
+// noteRedeploy records that the evidence seen caused a rollback of the deployment.
 func (v *podView) noteRedeploy(seen podEvidence) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.lacked = v.lacked || seen.missing
 }
 
-// noteShed notes that there will be less to do, or fewer pods.
+// noteShed records that the load or the number of pods is being reduced.
 func (v *podView) noteShed() {
 	v.mu.Lock()
 	defer v.mu.Unlock()

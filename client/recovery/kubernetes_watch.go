@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// watchTime is how long a watch goes on. One whose connection is dead, and says nothing
-	// of that, is noticed after that.
+	// watchTimeout is the duration of one watch. It also limits how long a silently dead connection
+	// stays unnoticed.
 	watchTime = time.Minute
-	// watchAgainAfter is when a watch is tried again that the API server does not allow.
+	// watchAgainAfter is the delay before retrying a watch that the API server forbade.
 	watchAgainAfter = 5 * time.Minute
 )
 
@@ -40,11 +40,11 @@ func listPods(ctx context.Context, api *apiClient, path string) (list podList, e
 // podWatch keeps a view of pods up to date.
 type podWatch struct {
 	api  *apiClient
-	path string // that lists them, with a query
+	path string // the path and query that list the pods
 	view *podView
 }
 
-// start begins that, until ctx ends or it is stopped.
+// start runs the watch in a goroutine until ctx ends or stop is called.
 func (w *podWatch) start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	w.view.setFollowed(true)
@@ -57,11 +57,10 @@ func (w *podWatch) start(ctx context.Context) (stop func()) {
 	}
 }
 
-// run lists the pods, and watches what becomes of them from the version of that list. It
-// lists them again if the API server does not know that version any more, and once a
-// second while it does not allow to watch them.
+// run lists the pods, and then watches them from the resource version of that list. It lists them
+// again if that version has expired, and once per second while the API server forbids the watch.
 func (w *podWatch) run(ctx context.Context) {
-	version := "" // of the newest change that is known, "" for none
+	version := "" // the resource version of the newest known change, or ""
 	var again time.Time
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -87,19 +86,19 @@ func (w *podWatch) run(ctx context.Context) {
 	}
 }
 
-// isForbidden reports whether the pods may be listed and not watched.
+// isForbidden reports whether err means that the API server does not permit the watch.
 func isForbidden(err error) bool {
 	return isStatus(err, http.StatusForbidden) || isStatus(err, http.StatusMethodNotAllowed)
 }
 
-// podEvent is one change.
+// podEvent is one event of a watch stream.
 type podEvent struct {
 	Type   string          `json:"type"`
 	Object json.RawMessage `json:"object"`
 }
 
-// watch takes changes after a version until the watch ends, and returns the version from
-// which to go on, "" for a new list. Its error is that of a watch that did not begin.
+// watch applies the changes after version until the watch ends. It returns the version from which
+// to resume, or "" if a new list is needed. It returns an error only if the watch did not start.
 func (w *podWatch) watch(ctx context.Context, version string) (string, error) {
 	path := fmt.Sprintf("%s&watch=1&allowWatchBookmarks=true&timeoutSeconds=%d&resourceVersion=%s", w.path, int(watchTime.Seconds()), version)
 	err := w.api.try(ctx, request{method: http.MethodGet, path: path, time: watchTime + apiTime}, func(r io.Reader) error {
@@ -116,8 +115,9 @@ func (w *podWatch) watch(ctx context.Context, version string) (string, error) {
 	return version, err
 }
 
-// take takes changes until the stream ends. If it breaks before it has told anything, what
-// it tells may be what breaks it, and there is to be a new list.
+// readEvents applies events until the stream ends, and returns the version from which to resume. If
+// the stream breaks before the first event, that event may be the cause, so readEvents returns ""
+// to request a new list.
 func (w *podWatch) take(r io.Reader, version string) string {
 	bounded := &allowance{from: r}
 	events := json.NewDecoder(bounded)
@@ -140,7 +140,7 @@ func (w *podWatch) take(r io.Reader, version string) string {
 	}
 }
 
-// allowance reads so many bytes at most before it is raised again.
+// eventLimitReader reads at most left bytes. The caller resets left for each event.
 type allowance struct {
 	from io.Reader
 	left int

@@ -18,15 +18,15 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-// podServer is an API server with one list of pods and watches of it, spoken to without a
-// network, so that its clock may be that of synctest.
+// podServer is a fake API server that serves one pod list and watches on it. It needs no network,
+// so it can use the clock of synctest.
 type podServer struct {
 	mu    sync.Mutex
 	asked []string // "list", "watch 7", "DELETE pod"
-	list  string   // its answer, "" for one without pods
-	// events are told to whoever watches; a watch ends when it gets "".
+	list  string   // the response to a list; "" for no pods
+	// events are sent to the watcher. An empty event ends the watch.
 	events chan string
-	// refuse returns the answer to a request instead, nil for none.
+	// refuse returns a response that overrides the normal one, or nil.
 	refuse func(asked string) *http.Response
 }
 
@@ -61,7 +61,7 @@ func answer(code int, retryAfter string, body io.Reader) *http.Response {
 	return &http.Response{StatusCode: code, Status: http.StatusText(code), Header: http.Header{"Retry-After": {retryAfter}}, Body: io.NopCloser(body)}
 }
 
-// took returns what was asked since the last call.
+// took returns the requests since the last call.
 func (s *podServer) took() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,9 +69,9 @@ func (s *podServer) took() string {
 	return strings.Join(s.asked, ", ")
 }
 
-// eventStream is the answer to a watch.
+// eventStream is the response body of a watch.
 type eventStream struct {
-	ctx    context.Context // that of its request
+	ctx    context.Context // the request's context
 	events chan string
 	rest   string
 }
@@ -116,8 +116,8 @@ func (k *Kubernetes) look(t *testing.T) Failure {
 	return kind
 }
 
-// Claim: the pods are listed once and watched then, from the newest version that is known;
-// they are listed again when the API server has forgotten that version.
+// Claim: the pods are listed once, and then watched from the newest known version. They are listed
+// again when that version has expired.
 func TestKubernetes_Watches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, k := newPodServer()
@@ -141,7 +141,7 @@ func TestKubernetes_Watches(t *testing.T) {
 		s.events <- event("MODIFIED", 9, runs)
 		s.events <- event("BOOKMARK", 12, "")
 		expect("it runs again", None, "")
-		s.events <- "" // the watch is over, in order
+		s.events <- "" // the watch ends normally
 		time.Sleep(lookEvery)
 		expect("it is watched again", None, "watch 12")
 		s.events <- `{"type":"MODI`
@@ -156,12 +156,12 @@ func TestKubernetes_Watches(t *testing.T) {
 		if e, err := k.Observe(t.Context()); err != nil || e.Instance != "" {
 			t.Errorf("its pod is gone: %+v, %v", e, err)
 		}
-		time.Sleep(watchTime + apiTime + lookEvery) // nothing comes, not even an end
+		time.Sleep(watchTime + apiTime + lookEvery) // the stream is silent and never ends
 		expect("the connection is dead", None, "watch 13")
 	})
 }
 
-// Claim: who may not watch the pods lists them once a second.
+// Claim: without permission to watch, the pods are listed once per second.
 func TestKubernetes_MayNotWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, k := newPodServer()
@@ -180,8 +180,8 @@ func TestKubernetes_MayNotWatch(t *testing.T) {
 	})
 }
 
-// Claim: no request is sent before the API server wants one, as it says in seconds or by a
-// date; an action waits for that, and meanwhile it is not known how the pods are.
+// Claim: no request is sent before Retry-After, given in seconds or as a date. An action waits
+// until then, and the pods' state is unknown in the meantime.
 func TestKubernetes_RetryAfter(t *testing.T) {
 	for name, header := range map[string]func() string{
 		"seconds": func() string { return "20" },

@@ -14,16 +14,17 @@ import (
 )
 
 const (
-	// weighEvery is how often it is asked how much memory a process has.
+	// memoryPollInterval is the interval for sampling a process's memory use.
 	weighEvery = time.Second
-	// almostAll is the share of its limit that leaves a process no room to work, and stalled
-	// the share of its time that it may wait for memory: it thrashes then.
+	// A process is short of memory if it uses more than the fraction maxMemoryUse of its limit, or
+	// if it thrashes: it waits for memory for more than the fraction maxMemoryStall of the time.
 	almostAll, stalled = 0.95, 0.2
-	// killedForMemory is added to the last words of a process that had no time for them.
+	// killedForMemory is appended to the output of a process that the OOM killer terminated, which
+	// cannot report the cause itself.
 	killedForMemory = "\nout of memory: the kernel has ended it"
 )
 
-// appetite is what the kernel says of the memory of a process, as of the last look.
+// memorySample holds the kernel's latest memory statistics for a process.
 type appetite struct {
 	group  procfs.Cgroup
 	memory procfs.Memory
@@ -34,11 +35,10 @@ func (a *appetite) look(files procfs.Files, id int) {
 	a.memory = a.group.Memory()
 }
 
-// hasKilled reports whether the kernel has ended processes of the group since then, for want
-// of memory.
+// hasKilled reports whether the OOM killer has terminated a process of the cgroup since the sample.
 func (a *appetite) hasKilled() bool { return a.group.Memory().Kills > a.memory.Kills }
 
-// shortage returns what says that there is too little memory, "" for nothing.
+// shortage describes the signs of memory pressure, or returns "".
 func (a *appetite) shortage() string {
 	m := a.memory
 	if float64(m.Taken) > almostAll*float64(m.Limit) {
@@ -50,7 +50,7 @@ func (a *appetite) shortage() string {
 	return ""
 }
 
-// weigh looks at the memory of the process until ctx ends.
+// pollMemory samples the memory use of the process until ctx ends.
 func (c *Child) weigh(ctx context.Context) {
 	for ctx.Err() == nil {
 		async.Sleep(ctx, weighEvery)

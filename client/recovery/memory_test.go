@@ -17,9 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
-// Claim: a process that the kernel kills for want of memory is told from one that was killed
-// by somebody, and one that has no room to work from one that hangs. Method: the files of the
-// kernel are ours.
+// Claim: an OOM kill is distinguished from other kills, and memory pressure from a hang. Method:
+// the test supplies the kernel's files.
 func TestStartProcess_Memory(t *testing.T) {
 	root := t.TempDir()
 	write := func(name, text string) {

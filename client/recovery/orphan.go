@@ -14,21 +14,20 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
-// envSupervisor is what a process has in its environment, and hands down to whatever it
-// starts: who supervises it. By that its supervisor, started again after a crash, finds it.
+// envSupervisor is the environment variable that identifies a process's supervisor. All descendants
+// inherit it, so a supervisor that restarts after a crash can find them.
 const envSupervisor = "HAWSER_SUPERVISOR"
 
-// guardian names a process that supervises others, and the cluster of its agents. A process
-// id is given again when its process has ended, and means something else in another
-// container: the time of the start tells the one, the namespace the other.
+// supervisorID identifies a supervisor process and the cluster of its agents. A PID alone is not
+// enough. The start time detects a reused PID, and the PID namespace distinguishes containers.
 type guardian struct {
 	cluster, namespace string
 	id                 int
-	started            string // in ticks since the machine's start
+	started            string // in clock ticks since boot
 }
 
-// thisGuardian returns that of this process, "" where the system does not tell, as on others
-// than Linux, or if the cluster is not known.
+// ownSupervisorID returns the ID of this process. It returns "" if the cluster is unknown or the
+// system lacks the information, as all systems except Linux do.
 func thisGuardian(cluster string) string {
 	namespace, err := os.Readlink("/proc/self/ns/pid")
 	self, found := procfs.FindProcess(os.Getpid())
@@ -47,28 +46,28 @@ func parseGuardian(text string) (g guardian, ok bool) {
 	return guardian{parts[0], parts[1], id, parts[3]}, err == nil
 }
 
-// hasDied reports whether the very process has ended.
+// hasDied reports whether the process has exited, even if its PID was reused.
 func (g guardian) hasDied() bool {
 	p, found := procfs.FindProcess(g.id)
 	return !found || !p.Runs() || p.Started != g.started
 }
 
-// orphan is a process that was left by a supervisor that has died.
+// orphan is a process whose supervisor has died.
 type orphan struct {
 	process  *os.Process
 	instance string
 }
 
-// orphansOf returns those of an agent, whose supervisors have served the same cluster as this
-// process does.
+// orphansOf returns the agent's orphans whose supervisors used the same cluster as this process.
 func orphansOf(agent, self string) (list []orphan) {
 	me, ok := parseGuardian(self)
 	if !ok {
 		return nil
 	}
-	own := procfs.Environ(os.Getpid())[envSupervisor] // this process may be one itself
+	own := procfs.Environ(os.Getpid())[envSupervisor] // this process may itself be an orphan
 	for p := range procfs.Processes() {
-		// Found before its environment is read, it cannot be another one of the same id.
+		// Get the handle before reading the environment, so that it cannot refer to a later process
+		// with the same PID.
 		process, err := os.FindProcess(p.ID)
 		if err != nil {
 			continue
@@ -84,20 +83,21 @@ func orphansOf(agent, self string) (list []orphan) {
 	return list
 }
 
-// succeed takes the place of a supervisor of the agent that has died.
+// takeOver sets this supervisor's ID and stops the processes that a dead supervisor of the agent
+// left behind.
 func (c *Child) succeed(ctx context.Context) {
 	asking, cancel := context.WithTimeout(ctx, recordTime)
 	defer cancel()
 	status, err := c.Client.Cluster().Status(asking)
 	if err != nil {
-		return // then no process gets its agent either
+		return // without the cluster, no process can claim the agent either
 	}
 	c.guardian = thisGuardian(status.ClusterID)
 	c.endOrphans(ctx)
 }
 
-// endOrphans ends what a supervisor of the agent has left that died: nobody looks after it, and
-// it may own the agent. It gets the grace of any other process.
+// endOrphans stops the processes of the agent's dead supervisors, because they are unsupervised and
+// may own the agent. They get the usual grace period.
 func (c *Child) endOrphans(ctx context.Context) {
 	const look = 20 * time.Millisecond
 	asked := map[int]bool{}

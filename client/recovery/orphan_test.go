@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// Claim: a supervisor is known by its process id and the time of its start, since the id may
-// be another process's by now.
+// Claim: a supervisor is identified by its PID and start time, because the PID may have been
+// reused.
 func TestGuardian_HasDied(t *testing.T) {
 	me, ok := parseGuardian(thisGuardian("c1"))
 	if !ok || me.cluster != "c1" || me.id != os.Getpid() || me.hasDied() {

@@ -18,16 +18,16 @@ import (
 )
 
 const (
-	// probeEvery is how often a process is asked how it does, probeTime how long it may
-	// take, and probeFailures how often in a row it must not have answered to be stuck.
+	// probeInterval is the time between health probes, and probeTimeout limits each probe. A
+	// process is stuck after probeFailures consecutive probes without a response.
 	probeEvery    = time.Second
 	probeTime     = 5 * time.Second
 	probeFailures = 3
-	// maxProbed bounds what is read of an answer.
+	// maxProbed limits the bytes read from a response.
 	maxProbed = 64 << 10
 )
 
-// probe asks a process how it does, until ctx ends.
+// probe polls the process's health endpoint until ctx ends.
 func (c *Child) probe(ctx context.Context) {
 	silent := 0
 	for ctx.Err() == nil {
@@ -56,8 +56,9 @@ func (c *Child) probe(ctx context.Context) {
 	}
 }
 
-// askHealth returns what is wrong by an answer of [health.Monitor.Handler],
-// [agent.HealthHandler] or anything else, of which 503 says that something is.
+// askHealth requests url and returns the problems that it reports. The endpoint may be
+// [health.Monitor.Handler], [agent.HealthHandler] or any handler that responds with 503 when
+// unhealthy.
 func askHealth(ctx context.Context, url string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
@@ -82,7 +83,7 @@ func askHealth(ctx context.Context, url string) ([]string, error) {
 	return nil, nil
 }
 
-// complaints are what an answer says is wrong.
+// parseProblems extracts the problems from the body of a 503 response.
 func complaints(body []byte) (list []string) {
 	var report health.Report
 	if json.Unmarshal(body, &report) == nil {

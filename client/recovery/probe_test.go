@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/client/health"
 )
 
-// Claim: what a process says is wrong with it becomes evidence, whichever handler says
-// it; one that is well or does not answer is told apart.
+// Claim: the problems that a process reports become evidence, with any of the handlers. A healthy
+// process and an unresponsive one give different results.
 func TestAskHealth(t *testing.T) {
 	monitor, err := health.Start(health.Config{Checks: []health.Check{{
 		Name: "memory", Interval: 5 * time.Millisecond, Run: func(context.Context) error { return errors.New("too much") },

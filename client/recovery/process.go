@@ -21,76 +21,79 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
-// What a process that runs an agent finds in its environment.
+// The environment variables that a supervised process receives.
 const (
-	// EnvAgent is the agent's name, EnvInstance what the process must give as
-	// client.Config.Instance: by that it is known what it owns and saves.
+	// EnvAgent holds the agent's name. EnvInstance holds the name that the process must use as
+	// client.Config.Instance, so that the supervisor can recognize its claims and saves.
 	EnvAgent    = "HAWSER_AGENT"
 	EnvInstance = "HAWSER_INSTANCE"
-	// EnvBuild is the name of its build.
+	// EnvBuild holds the name of the process's build.
 	EnvBuild = "HAWSER_BUILD"
-	// EnvShed is how often it was told to do less. Pools of package agent and registered
-	// instances heed that by themselves.
+	// EnvShed holds the number of requests to shed load. Pools of package agent and registered
+	// instances apply it automatically.
 	EnvShed = shed.Variable
 )
 
 // Build is one version of an agent's program.
 type Build struct {
 	Name string
-	// Command is the program and its arguments, Env what its environment has beside
-	// that of this process.
+	// Command is the program and its arguments. Env is added to the environment of this process.
 	Command []string
 	Env     []string
 }
 
-// Process is a program of this machine that runs an agent. What it has started, and left
-// in its process group, is killed when it has ended, however it did.
+// Process describes a local program that runs an agent. When the program exits, for any reason, all
+// processes that remain in its process group are killed.
 type Process struct {
-	// Agent is its name, Client where it is. Required.
+	// Agent is the agent's name, and Client is connected to its cluster. Both are required.
 	Agent  string
 	Client *client.Client
-	// Builds are the newest first; the others are what it is put back to. Required.
+	// Builds lists the builds, newest first. The older builds are the targets of a redeploy.
+	// Required.
 	Builds []Build
-	// Grace is how long it may take to end when it is told to; 0 is 5 s.
+	// Grace is the time that the process gets to exit after it is asked to. If zero, it is 5 s.
 	Grace time.Duration
-	// ReadyAfter is when one counts as ready that waits for the agent, owned by
-	// another instance; 0 is 5 s. One that ends later than that has not failed to start.
+	// ReadyAfter is the uptime after which a process counts as ready even if it still waits for an
+	// agent that another instance owns. A later exit does not count as a failed start. If zero, it
+	// is 5 s.
 	ReadyAfter time.Duration
-	// HealthURL is asked every second once the process is ready: see [health.Monitor] and
-	// [agent.HealthHandler]. An answer of 503 is a failing check, which counts as stuck, or
-	// as short of memory if it is called so; three times none in 5 s is one, too. Empty:
-	// nothing is asked.
+	// HealthURL, if set, is probed every second once the process is ready. See [health.Monitor] and
+	// [agent.HealthHandler]. A 503 response is a failing check, which counts as stuck, or as short
+	// of memory if the check's name starts with "memory". Three consecutive probes without a
+	// response within 5 s are also a failing check.
 	HealthURL string
-	// Output takes what it writes, one piece at a time; nil nothing.
+	// Output, if not nil, receives the process's output. Its Write method is never called
+	// concurrently.
 	Output io.Writer
 
-	// files are those of the kernel; "" is where they are.
+	// files is the root of the kernel's file systems. If empty, "/" is used.
 	files procfs.Files
 }
 
-// Child is a process that runs, or has ended. It is the [Subject] of a supervisor.
+// Child is a running or exited process. It is the [Subject] of a supervisor.
 type Child struct {
 	Process
 
 	changed chan struct{}
 	cancel  context.CancelFunc
 	tasks   sync.WaitGroup
-	// refused are the states that the program could not go on with since it saved last.
+	// refused holds the states that the program has rejected since its last save.
 	refused Refused
-	// guardian names this supervisor to the processes, "" if it cannot be named.
+	// supervisorID identifies this supervisor to its processes. It is "" if unavailable.
 	guardian string
 
 	mu    sync.Mutex
 	build int
 	shed  int
-	// failed counts the starts of this build in a row that have not come up, the present one
-	// included.
+	// failed counts the consecutive starts of this build that have not become ready, including the
+	// current one.
 	failed int
-	run    *run // the newest one
+	run    *run // the newest run
 }
 
-// StartProcess starts the newest build. Close ends it, also after ctx has. On Linux it first
-// ends what a supervisor of the agent has left behind that was killed on this machine.
+// StartProcess starts the newest build. The process outlives ctx, and Close stops it. On Linux,
+// StartProcess first stops any processes that a killed supervisor of the agent left on this
+// machine.
 func StartProcess(ctx context.Context, p Process) (*Child, error) {
 	if p.Agent == "" || p.Client == nil || len(p.Builds) == 0 || len(p.Builds[0].Command) == 0 {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "start process", Key: p.Agent, Msg: "it needs an agent, a client, and a build with a command"}
@@ -98,7 +101,7 @@ func StartProcess(ctx context.Context, p Process) (*Child, error) {
 	p.Grace = cmp.Or(p.Grace, 5*time.Second)
 	p.ReadyAfter = cmp.Or(p.ReadyAfter, 5*time.Second)
 	p.files = cmp.Or(p.files, "/")
-	if _, isFile := p.Output.(*os.File); p.Output != nil && !isFile { // files take care of themselves
+	if _, isFile := p.Output.(*os.File); p.Output != nil && !isFile { // a file is safe for concurrent writes
 		p.Output = &serial{to: p.Output}
 	}
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -109,7 +112,7 @@ func StartProcess(ctx context.Context, p Process) (*Child, error) {
 		c.tasks.Go(func() { c.probe(watching) })
 	}
 	c.succeed(ctx)
-	if err := c.start(); err != nil { //nolint:contextcheck // what is given back for a dead process outlives ctx
+	if err := c.start(); err != nil { //nolint:contextcheck // releasing a dead process's claims outlives ctx
 		return nil, errors.Join(err, c.Close()) //nolint:contextcheck // as above
 	}
 	return c, nil
@@ -125,13 +128,13 @@ func (c *Child) signal() {
 	}
 }
 
-// watch notes what the process does with its agent, until ctx ends.
+// watch records the process's claims and saves of its agent until ctx ends.
 func (c *Child) watch(ctx context.Context) {
 	var cursor hawser.Cursor
 	for ctx.Err() == nil {
 		for batch, err := range c.Client.Watch(ctx, client.Name(c.Agent), client.After(cursor), client.Kinds(hawser.EventVersionSaved, hawser.EventClaimGranted)) {
 			if err != nil {
-				cursor = hawser.Cursor{} // from now on: what was missed is no sign of failure
+				cursor = hawser.Cursor{} // resume from now; missed events do not indicate a failure
 				break
 			}
 			cursor = batch.Cursor
@@ -177,7 +180,7 @@ func (c *Child) Act(ctx context.Context, action Action, _ agent.Decision) error 
 		return nil
 	case RollBack:
 		waited, err := c.awaitOthers(ctx)
-		if err == nil && !waited { // else there may be another state by now
+		if err == nil && !waited { // after a wait, the state may have changed
 			err = c.refused.RollBack(ctx, c.Client.Agent(c.Agent), client.Force())
 		}
 		if err != nil {
@@ -191,11 +194,11 @@ func (c *Child) Act(ctx context.Context, action Action, _ agent.Decision) error 
 		c.mu.Unlock()
 	case Restart, HandOver:
 	}
-	return c.start() //nolint:contextcheck // what is given back for a dead process outlives ctx
+	return c.start() //nolint:contextcheck // releasing a dead process's claims outlives ctx
 }
 
-// awaitOthers waits until no other process owns the agent, and reports whether one has: it
-// works with the state that this program has refused, or has made another one.
+// awaitOthers waits until no other process owns the agent, and reports whether it had to wait.
+// Another owner either works with the state that this program rejected, or has saved a new state.
 func (c *Child) awaitOthers(ctx context.Context) (waited bool, err error) {
 	c.mu.Lock()
 	instance := c.run.instance
@@ -212,7 +215,7 @@ func (c *Child) awaitOthers(ctx context.Context) (waited bool, err error) {
 	return waited, nil
 }
 
-// redeploy turns to the build before, if there is one.
+// redeploy switches to the previous build, if there is one.
 func (c *Child) redeploy() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -221,7 +224,7 @@ func (c *Child) redeploy() {
 	}
 }
 
-// Close ends the process and what watches it.
+// Close stops the process and the goroutines that watch it.
 func (c *Child) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), c.Grace)
 	defer cancel()
@@ -231,7 +234,7 @@ func (c *Child) Close() error {
 	return nil
 }
 
-// PID returns the process id of the newest process.
+// PID returns the process ID of the most recently started process.
 func (c *Child) PID() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

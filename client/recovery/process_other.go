@@ -12,7 +12,7 @@ import (
 
 func ownGroup() *syscall.SysProcAttr { return nil }
 
-// terminate and kill end the process; there is no way to ask it.
+// terminate kills the process, because this platform has no signal for a graceful exit.
 func terminate(p *os.Process) { _ = p.Kill() }
 
 func tellToEnd(p *os.Process) { _ = p.Kill() }

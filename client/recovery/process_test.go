@@ -30,14 +30,14 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// envRole is what a process is that this test binary starts of itself.
+// envRole is the environment variable that selects the role of a child process of this test binary.
 const envRole = "RECOVERY_ROLE"
 
-// roles are what such a process may be.
+// roles maps each role to its main function.
 var roles = map[string]func() error{
 	"judge":   judging,
 	"drilled": drilled,
-	"waits": func() error { // for messages, for ever
+	"waits": func() error { // waits for messages forever
 		return playAgent(1, func(ctx context.Context, t *agent.Turn[work]) error {
 			_, err := t.Message(ctx)
 			return err
@@ -56,7 +56,7 @@ var roles = map[string]func() error{
 		})
 	},
 	"picky": picky,
-	"supervises": func() error { // a script that writes down who it is, and that it was told to end
+	"supervises": func() error { // runs a script that records its identity and the request to exit
 		c, err := dialStore()
 		if err != nil {
 			return err
@@ -84,8 +84,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// endWithParent ends a process that a test has started when the test was killed, and
-// could not do it.
+// endWithParent exits a child process if the test was killed before it could stop the child.
 func endWithParent(parent int) {
 	for os.Getppid() == parent {
 		time.Sleep(time.Second)
@@ -93,7 +92,7 @@ func endWithParent(parent int) {
 	os.Exit(1)
 }
 
-// dialStore is how a process finds the store, and tells it who it is.
+// dialStore connects a child process to the store under its instance name.
 func dialStore() (*client.Client, error) {
 	return client.Dial(client.Config{Endpoints: strings.Split(os.Getenv(envEndpoints), ","), Instance: os.Getenv(recovery.EnvInstance)})
 }
@@ -110,7 +109,7 @@ func playAgent(every int, step agent.Step[work]) error {
 	return agent.Run(ctx, c, cfg, step)
 }
 
-// picky goes on with one state only, and does not look for it itself.
+// picky accepts only one state, and does not search the history for it.
 func picky() error {
 	c, err := dialStore()
 	if err != nil {
@@ -134,7 +133,7 @@ func as(role string, c *hawsertest.Cluster, env ...string) recovery.Build {
 	return recovery.Build{Name: role, Command: []string{os.Args[0]}, Env: env}
 }
 
-// ward is a process under supervision.
+// supervised is a process under supervision.
 type ward struct {
 	*recovery.Child
 
@@ -174,15 +173,14 @@ func (w *ward) made() []agent.Decision {
 	return slices.Clone(w.decisions)
 }
 
-// outcomes returns the decisions of which it is known what came of them.
+// outcomes returns the decisions whose outcome is known.
 func (w *ward) outcomes() []agent.Decision {
 	return slices.DeleteFunc(w.made(), func(d agent.Decision) bool { return d.Outcome == "" })
 }
 
-// Claim: an agent that waits for messages, one that saves rarely and one that waits for
-// its agent are not stuck, however long that takes; one that hangs is, and to own the
-// agent is no sign that starting it again has helped. The others were watched for at least
-// as long as it took to see that twice.
+// Claim: an agent is never stuck if it waits for messages, saves rarely, or waits for ownership. An
+// agent that hangs is stuck, and owning the agent does not prove that its restart helped. The other
+// agents are watched for at least as long as it takes to detect the hang twice.
 func TestSupervise_DeclaredWaits(t *testing.T) {
 	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, 1)
@@ -215,8 +213,8 @@ func TestSupervise_DeclaredWaits(t *testing.T) {
 	}
 }
 
-// Claim: a process that waits for its agent and is killed, again and again, has crashed;
-// that is no reason to go back to an older build.
+// Claim: a standby that is killed repeatedly has crashed, which does not cause a rollback to an
+// older build.
 func TestSupervise_PassiveIsKilled(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c := cluster.Client()
@@ -255,7 +253,7 @@ func TestSupervise_PassiveIsKilled(t *testing.T) {
 	}
 }
 
-// Claim: a program that refuses its state gets older ones, each once, until it goes on.
+// Claim: a program that rejects its state is given older states, each once, until it resumes.
 func TestSupervise_RollsBackToTheLastGood(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c := cluster.Client()
@@ -279,8 +277,8 @@ func TestSupervise_RollsBackToTheLastGood(t *testing.T) {
 	}
 }
 
-// Claim: a program that refuses a state with which another process works waits for that
-// one, which notices nothing.
+// Claim: a program that rejects a state that another process uses waits for that process, which is
+// unaffected.
 func TestSupervise_RefusesWhatOthersUse(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c := cluster.Client()
@@ -319,7 +317,7 @@ func TestSupervise_RefusesWhatOthersUse(t *testing.T) {
 	}
 }
 
-// witness notices when it is written to by two at once.
+// overlapWriter detects concurrent writes.
 type witness struct {
 	busy, overlaps atomic.Bool
 	bytes          atomic.Int64
@@ -335,8 +333,8 @@ func (w *witness) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Claim: when it is known that a process has ended, what it had started has too, and cannot
-// work beside the next one. Method: that writes to a file for as long as it lives.
+// Claim: by the time a process's exit is reported, its children have exited too, and cannot run
+// alongside the next process. Method: the child writes to a file for as long as it lives.
 func TestStartProcess_LeavesNothingBehind(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	file := filepath.Join(t.TempDir(), "beats")
@@ -365,7 +363,7 @@ func TestStartProcess_LeavesNothingBehind(t *testing.T) {
 	}
 }
 
-// Claim: what a process writes to its two outputs is passed on one piece at a time.
+// Claim: writes from a process's stdout and stderr are serialized.
 func TestStartProcess_Output(t *testing.T) {
 	c := hawsertest.Start(t)
 	var out witness
@@ -387,15 +385,15 @@ func TestStartProcess_Output(t *testing.T) {
 	}
 }
 
-// Claim: a supervisor that begins ends what one left behind that was killed, and gives back
-// what that owned; the processes of supervisors that live are left alone.
+// Claim: a new supervisor stops the orphans of a killed supervisor and releases their claims. It
+// leaves the processes of live supervisors alone.
 func TestStartProcess_EndsOrphans(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux tells who has started a process")
 	}
 	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	dir := t.TempDir()
-	// supervisor starts one, and returns it with the instance of its process.
+	// supervisor starts a supervisor, and returns it with the instance name of its process.
 	supervisor := func(name string) (cmd *exec.Cmd, instance string) {
 		t.Helper()
 		file := filepath.Join(dir, name)

@@ -10,18 +10,18 @@ import (
 	"syscall"
 )
 
-// ownGroup keeps a signal that is typed at the terminal from the process: who
-// supervises it decides how it ends.
+// ownGroup puts the process in its own process group, so that signals from the terminal do not
+// reach it. The supervisor decides how it ends.
 func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// terminate asks the process and what it has started to end, kill ends them. A
-// process that stands still would not hear it.
+// terminate asks the process group to exit. It also sends SIGCONT, because a stopped process would
+// not handle SIGTERM.
 func terminate(p *os.Process) {
 	_ = syscall.Kill(-p.Pid, syscall.SIGTERM)
 	_ = syscall.Kill(-p.Pid, syscall.SIGCONT)
 }
 
-// tellToEnd does the same to the process alone.
+// terminateOne is like terminate, but signals only p.
 func tellToEnd(p *os.Process) {
 	_ = p.Signal(syscall.SIGTERM)
 	_ = p.Signal(syscall.SIGCONT)

@@ -18,53 +18,54 @@ import (
 )
 
 const (
-	// pulseEvery is how often the store is asked about a process, which itself reports
-	// every second; pulseTime bounds it.
+	// progressPollInterval is the interval for asking the store about a process, which itself
+	// reports every second. progressPollTimeout limits each poll.
 	pulseEvery = time.Second
 	pulseTime  = 2 * time.Second
-	// silence is how old a report may be: of an instance that is silent for longer the
-	// leader knows nothing either, and whether it lives its lease says.
+	// maxReportAge is the age beyond which a report is ignored. The leader also treats the health
+	// of such an instance as unknown, and its lease determines whether it is alive.
 	silence = 10 * time.Second
 )
 
-// pulse is what the store says of the process that runs an agent: whether it gets
-// anything done. An outage of the store holds up nobody who reads it.
+// progressMonitor polls the store to learn whether the process that runs an agent makes progress.
+// An outage of the store does not block the monitor's readers.
 type pulse struct {
 	agent *client.Agent
-	// isReplica: the agent has replicas, which have come up when they own it or wait for it. What
-	// says that they are ready may mean the owner alone (/ready?active=only).
+	// isReplica is true if the agent has replicas. A replica has started successfully once it owns
+	// the agent or waits for it. Its readiness probe may pass only on the owner
+	// (/ready?active=only).
 	isReplica bool
 
 	mu       sync.Mutex
-	life     life // of whom it is
-	seen     bool // the store has known it
-	reported bool // it has reported how it does
-	well     bool // it has done a step, or the leader calls it healthy
-	over     bool // nobody runs the agent, which has done its last step
+	life     life // the incarnation that the fields below describe
+	seen     bool // the store has listed the process
+	reported bool // the process has reported its health
+	well     bool // the process has completed a step, or the leader considers it healthy
+	over     bool // the agent has finished, and no process runs it
 	steps    uint64
-	// still is since when it has shown no progress while it was to show some, idle for
-	// how long that was when the store said so last.
+	// idleSince is when the process stopped making expected progress, and idle is the length of
+	// that period at the last poll.
 	still time.Time
 	idle  time.Duration
-	// hang is its report that it seems to hang, "" for none.
+	// hang is the process's own report of a suspected hang, or "".
 	hang string
-	// up is the newest life of a replica that has come up.
+	// up is the replica's newest incarnation that started successfully.
 	up life
 }
 
-// sign is what the store says of a process at one moment.
+// observation is the result of one poll of the store.
 type sign struct {
-	// told: the store has answered. holds: the process owns the agent or waits for it.
-	// deserted: nobody does. over: its last step is done, too.
+	// answered is true if the store responded, and holds if the process owns the agent or waits for
+	// it. deserted is true if no process does, and over if the agent has also finished.
 	told, holds, deserted, over bool
-	// reports: it reports how it does, and that is what follows. waits: it waits for the
-	// agent, or says that no step is to be expected.
+	// reports is true if the process has a recent health report, from which the remaining fields
+	// come. waits is true if it waits for the agent or reports that no step is expected.
 	reports, waits, healthy bool
 	steps                   uint64
 	problem                 string
 }
 
-// start asks now and then until ctx ends or it is stopped.
+// start polls in a goroutine until ctx ends or stop is called.
 func (p *pulse) start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var task sync.WaitGroup
@@ -80,7 +81,7 @@ func (p *pulse) start(ctx context.Context) (stop func()) {
 	}
 }
 
-// look asks the store.
+// poll queries the store once and records the result.
 func (p *pulse) look(ctx context.Context) {
 	p.mu.Lock()
 	of := p.life
@@ -94,7 +95,7 @@ func (p *pulse) look(ctx context.Context) {
 	p.note(of, s, time.Now())
 }
 
-// ask returns what the store says of an instance.
+// queryStore returns the store's view of an instance.
 func ask(ctx context.Context, a *client.Agent, instance string) sign {
 	list, err := a.Health(ctx)
 	if err != nil {
@@ -122,23 +123,23 @@ func ask(ctx context.Context, a *client.Agent, instance string) sign {
 	return sign{}
 }
 
-// takesPart reports whether an instance owns an agent or waits for it, or may: not all
-// that wait are told.
+// takesPart reports whether an instance owns an agent or may be waiting for it. The list of waiters
+// can be incomplete.
 func takesPart(h hawser.Holding, instance string) bool {
 	return h.Waiting > len(h.Waiters) ||
 		slices.ContainsFunc(h.Holders, func(holder hawser.Holder) bool { return isOf(holder.Instance, instance) }) ||
 		slices.ContainsFunc(h.Waiters, func(w hawser.Waiter) bool { return isOf(w.Instance, instance) })
 }
 
-// isOf reports whether a client belongs to the process of an instance: it has its name,
-// or one that it made of that of its host.
+// isOf reports whether the client called name belongs to the process of an instance. That is the
+// case if name is the instance, or is derived from it as from a host name.
 func isOf(name, instance string) bool {
 	return name == instance || strings.HasPrefix(name, instance+"-")
 }
 
-// note notes what the store says. What it does not know is no evidence: a whole streak
-// must be seen after that. One that has lost the agent, and does not ask for it, is known
-// to stand still, and so is one for whose agent nobody asks.
+// record applies an observation. Missing information is not evidence, so it restarts the idle
+// period. A process does count as idle if it has lost the agent and does not request it again, or
+// if no process requests its agent.
 func (p *pulse) note(of life, s sign, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -154,7 +155,7 @@ func (p *pulse) note(of life, s sign, now time.Time) {
 	switch {
 	case s.reports && strings.Contains(s.problem, watchdog.SeemsToHang):
 		p.hang = s.problem
-	case !isLost: // else another instance has taken over, and this one still hangs
+	case !isLost: // otherwise another instance has taken over, and this one still hangs
 		p.hang = ""
 	}
 	if s.reports {
@@ -163,7 +164,7 @@ func (p *pulse) note(of life, s sign, now time.Time) {
 	p.idle = now.Sub(p.still)
 }
 
-// complete adds what the store says to what is known of a process.
+// complete adds the store's observations to the evidence about a process.
 func (p *pulse) complete(e *Evidence) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -176,7 +177,7 @@ func (p *pulse) complete(e *Evidence) {
 	} else if p.isReplica && p.up.instance == e.Instance {
 		e.FailedStarts = min(e.FailedStarts, e.Restarts-p.up.restarts)
 	}
-	if e.Well && !p.seen { // it saves, and has never asked for the agent
+	if e.Well && !p.seen { // the process saves without ever claiming the agent
 		return
 	}
 	if e.Instance != "" && e.Exit == nil {
@@ -184,14 +185,14 @@ func (p *pulse) complete(e *Evidence) {
 	}
 }
 
-// hasReported reports whether the process has told the store how it does.
+// hasReported reports whether the process has sent a health report to the store.
 func (p *pulse) hasReported() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.reported
 }
 
-// isOver reports whether nobody runs the agent, which has done its last step.
+// isOver reports whether the agent has finished and no process runs it.
 func (p *pulse) isOver() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Claim: only what the store says speaks for an agent that stands still: one that waits,
-// for a message or for its agent, that does steps without saving, or of which the store
-// knows nothing does not. After silence a whole streak must be seen anew.
+// Claim: an agent is idle only if the store shows that it is. It is not idle if it waits for a
+// message or for ownership, runs steps without saving, or is unknown to the store. A gap in the
+// reports restarts the idle period.
 func TestPulse(t *testing.T) {
 	owns := func(steps uint64) sign { return sign{told: true, holds: true, reports: true, steps: steps} }
 	waits := func(steps uint64) sign { s := owns(steps); s.waits = true; return s }
@@ -19,7 +19,7 @@ func TestPulse(t *testing.T) {
 	healthy := owns(0)
 	healthy.healthy = true
 	for name, c := range map[string]struct {
-		signs []sign // one a second
+		signs []sign // one per second
 		idle  time.Duration
 		well  bool
 	}{
@@ -58,8 +58,8 @@ func TestPulse(t *testing.T) {
 	}
 }
 
-// Claim: without a limit an instance is stuck when it reports that it seems to hang, also after
-// it has lost the agent for that. A limit of the program or of the supervisor keeps its meaning.
+// Claim: without a limit, an instance is stuck if it reports a suspected hang, even after it has
+// lost the agent because of that. A limit set by the program or the supervisor keeps its meaning.
 func TestPulse_Hang(t *testing.T) {
 	reports := func(problem string) sign { return sign{told: true, holds: true, reports: true, problem: problem} }
 	hangs := reports("a step shows no progress for 21s and seems to hang")

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// recover does once what the kind of failure asks for. Its error is that of an agent
-// in quarantine.
+// recover makes one attempt to remedy a failure. It returns an error only if the agent is
+// quarantined.
 func (s *supervisor) recover(ctx context.Context, kind Failure, evidence []string) error {
 	began := time.Now()
 	attempt := s.streak.begin(kind, began, s.StableFor)
@@ -49,8 +49,8 @@ func (s *supervisor) recover(ctx context.Context, kind Failure, evidence []strin
 	return nil
 }
 
-// again returns what is wrong now, or why nothing is done about it: what was seen before a
-// pause may be over, and a sign of life vetoes the end of an agent that is stuck.
+// recheck returns the current failure, or the reason to take no action. A failure seen before a
+// pause may have ended, and any progress saves a stuck agent from being stopped.
 func (s *supervisor) again(ctx context.Context) (kind Failure, evidence []string, over string) {
 	s.pulse.look(ctx)
 	kind, evidence, _, err := s.observe(ctx)
@@ -60,8 +60,8 @@ func (s *supervisor) again(ctx context.Context) (kind Failure, evidence []string
 	return kind, evidence, "nothing is wrong any more"
 }
 
-// isForbidden reports whether somebody has put the agent into quarantine. If the store
-// does not say, the agent's own program finds out: it cannot begin without the store.
+// isForbidden reports whether the agent is quarantined. It returns false if the store does not
+// respond. The agent's program then finds out itself, because it cannot start without the store.
 func (s *supervisor) isForbidden(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, recordTime)
 	defer cancel()
@@ -69,8 +69,8 @@ func (s *supervisor) isForbidden(ctx context.Context) bool {
 	return err == nil && r.Quarantined
 }
 
-// act does something about a failure and waits for what comes of it. An action that cannot
-// begin because somebody else is away is no attempt.
+// act performs an action and waits for its outcome. An action that cannot start because of an
+// external outage does not count as an attempt.
 func (s *supervisor) act(ctx context.Context, action Action, d agent.Decision) {
 	d.Action = action.String()
 	before := s.life
@@ -91,7 +91,8 @@ func (s *supervisor) act(ctx context.Context, action Action, d agent.Decision) {
 	_, _ = s.tell(ctx, d, "")
 }
 
-// life is one run of a process: what is known of one says nothing about the next.
+// incarnation identifies one run of a process. Evidence about one incarnation does not apply to the
+// next.
 type life struct {
 	instance string
 	restarts int
@@ -99,7 +100,7 @@ type life struct {
 
 func lifeOf(e Evidence) life { return life{e.Instance, e.Restarts} }
 
-// verify waits until the agent is well, and says what came of it.
+// verify waits until the agent is healthy, and describes the outcome.
 func (s *supervisor) verify(ctx context.Context, before life) string {
 	until := time.Now().Add(s.VerifyWithin)
 	isReady := false
@@ -108,7 +109,7 @@ func (s *supervisor) verify(ctx context.Context, before life) string {
 		if err == nil && (e.Instance == "" || lifeOf(e) != before) {
 			kind, _ := Classify(e, s.Limits)
 			switch {
-			case kind != None: // with the evidence of what is decided next
+			case kind != None: // the next decision records the evidence
 				return "failed: " + kind.String()
 			case e.Well || e.Exit != nil:
 				return "recovered"
@@ -126,33 +127,33 @@ func (s *supervisor) verify(ctx context.Context, before life) string {
 	return fmt.Sprintf("failed: it is not ready after %v", s.VerifyWithin)
 }
 
-// quarantine ends the agent and has nobody run it.
+// quarantine stops the agent and records that it must not run.
 func (s *supervisor) quarantine(ctx context.Context, kind Failure, d agent.Decision) error {
 	d.Action = Stop.String()
 	stopErr := s.Subject.Act(ctx, Stop, d)
 	if d.Outcome = "nobody is to run it"; stopErr != nil {
 		d.Outcome += "; it could not be ended: " + stopErr.Error()
 	}
-	if kind == Forbidden { // it is in quarantine already, and there is nothing to add
+	if kind == Forbidden { // already quarantined, so there is nothing to record
 		if kept, err := agent.ReadRecord(ctx, s.Client, s.Agent); err == nil && kept.Quarantined {
 			return &agent.QuarantinedError{Agent: s.Agent, Record: kept}
 		}
 	}
 	reason := d.Failure + ": " + strings.Join(d.Evidence, "; ")
 	r, err := s.tell(ctx, d, reason)
-	for transient.Is(err) && ctx.Err() == nil { // what is not written nobody heeds, and nobody can end
+	for transient.Is(err) && ctx.Err() == nil { // an unrecorded quarantine is not enforced and cannot be lifted
 		async.Sleep(ctx, s.Pause)
 		r, err = s.record(ctx, d, reason)
 	}
-	for transient.Outage(stopErr) && ctx.Err() == nil { // who is to end it is away, and may start it again
+	for transient.Outage(stopErr) && ctx.Err() == nil { // the platform is unavailable, and might restart the agent later
 		async.Sleep(ctx, s.Pause)
 		stopErr = s.Subject.Act(ctx, Stop, d)
 	}
 	return &agent.QuarantinedError{Agent: s.Agent, Record: r}
 }
 
-// tell records a decision, with a reason one that has put the agent into quarantine, and
-// returns the record. That it cannot be recorded does not hold up a recovery.
+// report logs and stores a decision, and returns the record. A non-empty reason quarantines the
+// agent. A failure to store the decision does not block recovery.
 func (s *supervisor) tell(ctx context.Context, d agent.Decision, reason string) (agent.Record, error) {
 	s.Logger.Info("recovery", "agent", s.Agent, "failure", d.Failure, "evidence", d.Evidence, "action", d.Action, "attempt", d.Attempt, "outcome", d.Outcome)
 	if s.OnDecision != nil {

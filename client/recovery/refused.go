@@ -14,18 +14,18 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// Refused are the states that the program of an agent could not go on with. The zero
-// value holds none. It may be used by several goroutines.
+// Refused is the set of states that an agent's program has rejected. The zero value is an empty
+// set. It is safe for concurrent use.
 type Refused struct {
 	mu     sync.Mutex
 	states map[hawser.Hash]bool
 }
 
-// RollBack notes that the agent's newest state was refused, and makes the newest version
-// that can be read, and whose state was not, the newest. A version that was made of
-// another one has the same state. The options are those of the rollback, such as
-// [client.WithFence]. The error matches hawser.ErrCorrupt if there is no such version, and
-// hawser.ErrConflict if somebody else has saved meanwhile.
+// RollBack adds the agent's newest state to the set, and rolls the agent back to the newest
+// readable version whose state is not in the set. A version that an earlier rollback created has
+// the same state as its source. opts apply to the rollback, for example [client.WithFence]. The
+// error matches hawser.ErrCorrupt if there is no such version, and hawser.ErrConflict if another
+// writer saved concurrently.
 func (r *Refused) RollBack(ctx context.Context, a *client.Agent, opts ...client.WriteOption) error {
 	var newest uint64
 	var refused map[hawser.Hash]bool
@@ -54,7 +54,7 @@ func (r *Refused) RollBack(ctx context.Context, a *client.Agent, opts ...client.
 	}
 }
 
-// add notes a state, and returns all.
+// add adds a state, and returns a copy of the set.
 func (r *Refused) add(state hawser.Hash) map[hawser.Hash]bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -65,7 +65,7 @@ func (r *Refused) add(state hawser.Hash) map[hawser.Hash]bool {
 	return maps.Clone(r.states)
 }
 
-// forget is for a program that has gone on.
+// forget empties the set. It is called once the program has saved again.
 func (r *Refused) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

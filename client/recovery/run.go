@@ -17,31 +17,31 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// run is a process from its start to its end. It is guarded by the Child's lock, but for what
-// never changes: instance, process, began and ended.
+// run is one execution of the program. Child.mu guards all fields except instance, process, began
+// and ended, which never change.
 type run struct {
 	instance string
-	process  *os.Process // nil for one that could not be started
+	process  *os.Process // nil if the start failed
 	began    time.Time
-	ended    chan struct{} // closed when it has
+	ended    chan struct{} // closed when the process has exited
 
 	ready, saved bool
-	// unhealthy is what it says is wrong with it.
+	// unhealthy lists the problems that the process reports.
 	unhealthy []string
 	memory    appetite
-	// told: it was told to end, or killed, by its supervisor.
+	// stopRequested is true if the supervisor terminated or killed the process.
 	told bool
 	exit *Exit
 }
 
-// notStarted returns a run that is over.
+// notStarted returns a run that has already ended.
 func notStarted() *run {
 	r := &run{began: time.Now(), ended: make(chan struct{})}
 	close(r.ended)
 	return r
 }
 
-// newInstance returns a name that no other process has.
+// newInstance returns a unique instance name.
 func newInstance() string {
 	nonce := hawser.NewNonce()
 	host, err := os.Hostname()
@@ -51,13 +51,13 @@ func newInstance() string {
 	return host + "-" + hex.EncodeToString(nonce[:6])
 }
 
-// start starts a process of the present build.
+// start starts a process of the current build.
 func (c *Child) start() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	instance, last := newInstance(), &tail{}
 	cmd := c.commandLocked(instance, last)
-	c.failed++ // until it is ready
+	c.failed++ // reset when the process becomes ready
 	if err := cmd.Start(); err != nil {
 		c.run = notStarted()
 		c.run.instance, c.run.exit = instance, &Exit{Code: -1, Tail: err.Error()}
@@ -68,8 +68,8 @@ func (c *Child) start() error {
 	c.run = r
 	c.tasks.Go(func() {
 		defer close(r.ended)
-		_ = cmd.Wait()  // the state says it
-		kill(r.process) // what it has left behind must not work beside the next one
+		_ = cmd.Wait()  // ProcessState has the result
+		kill(r.process) // leftover children must not run alongside the next process
 		exit := exitOf(cmd.ProcessState)
 		exit.Tail, exit.Uptime = last.String(), time.Since(r.began)
 		c.noteEnd(r, exit)
@@ -88,7 +88,7 @@ func (c *Child) commandLocked(instance string, last *tail) *exec.Cmd {
 	if c.Output != nil {
 		cmd.Stderr = io.MultiWriter(c.Output, last)
 	}
-	// What it leaves behind may hold its output open.
+	// Leftover children may keep the output pipes open.
 	cmd.WaitDelay = time.Second
 	return cmd
 }
@@ -105,14 +105,15 @@ func (c *Child) noteEnd(r *run, exit Exit) {
 	}
 }
 
-// bury gives back what a process held that has ended.
+// releaseDead releases the claims of a process that has exited.
 func (c *Child) bury(ctx context.Context, instance string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTime)
 	defer cancel()
-	_, _ = c.Client.Agent(c.Agent).ReleaseDead(ctx, instance) // else it ends with its time to live
+	_, _ = c.Client.Agent(c.Agent).ReleaseDead(ctx, instance) // otherwise they expire after their TTL
 }
 
-// end ends the process if it runs, in order at first, and waits for its end.
+// end stops the process if it is running, and waits for it to exit. It kills the process if a
+// graceful stop takes too long.
 func (c *Child) end(ctx context.Context) {
 	c.mu.Lock()
 	r := c.run

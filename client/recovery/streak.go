@@ -5,17 +5,17 @@ package recovery
 
 import "time"
 
-// streak counts what was done about an agent in a row.
+// streak counts the consecutive recovery attempts for an agent.
 type streak struct {
-	// attempts lead to quarantine. Those that do not are outages, restarts for somebody who is
-	// away, and hindered, actions that could not begin because somebody is.
+	// Only attempts lead to a quarantine. outages counts restarts caused by an external outage, and
+	// hindered counts actions that could not start because of one.
 	attempts, outages, hindered int
-	// rested is when the last one was over.
+	// lastEnded is when the last attempt ended.
 	rested time.Time
 }
 
-// begin counts one more, and returns the how manieth of its kind it is. After stableFor it
-// is the first one again.
+// begin counts a new attempt, and returns its number among the attempts of its kind. The counts
+// restart after stableFor without an attempt.
 func (s *streak) begin(kind Failure, now time.Time, stableFor time.Duration) int {
 	if now.Sub(s.rested) >= stableFor {
 		s.attempts, s.outages = 0, 0
@@ -29,7 +29,7 @@ func (s *streak) begin(kind Failure, now time.Time, stableFor time.Duration) int
 	return s.attempts
 }
 
-// takeBack is for one that was not needed, or could not begin.
+// takeBack removes an attempt that was unnecessary or could not start.
 func (s *streak) takeBack() {
 	if s.outages > 0 {
 		s.outages--
@@ -38,8 +38,8 @@ func (s *streak) takeBack() {
 	s.attempts--
 }
 
-// pause returns what is to pass before an attempt: nothing before the first one, then twice as
-// long each time.
+// pause returns the delay before an attempt. The first attempt has none, and the delay then doubles
+// each time.
 func (s *streak) pause(attempt int, first, most time.Duration) time.Duration {
 	if attempt += s.hindered; attempt < 2 {
 		return 0

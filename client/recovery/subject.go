@@ -9,24 +9,24 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-// Subject is what runs an agent and can be told what to do. It is used by one
-// goroutine.
+// Subject runs an agent and performs a supervisor's actions. Only one goroutine calls its methods.
 type Subject interface {
-	// Observe returns what is known now.
+	// Observe returns the current evidence.
 	Observe(ctx context.Context) (Evidence, error)
-	// Changed signals that Observe may return something else; nil is never.
+	// Changed returns a channel that signals when the result of Observe may have changed. It may
+	// return nil.
 	Changed() <-chan struct{}
-	// Act begins an action; whether it helps is observed.
+	// Act starts an action. The supervisor calls Observe to learn whether it helped.
 	Act(ctx context.Context, action Action, d agent.Decision) error
 }
 
-// Finisher is a [Subject] that would start an agent again that is done, unless it is told.
+// Finisher is a [Subject] that would restart a finished agent unless Finish is called.
 type Finisher interface {
 	Finish(ctx context.Context) error
 }
 
-// Follower is a [Subject] that learns by itself what becomes of what it runs.
+// Follower is a [Subject] that watches its processes in the background.
 type Follower interface {
-	// Follow begins that. It goes on until ctx ends or it is stopped; stop waits for its end.
+	// Follow starts watching, until ctx ends or stop is called. stop waits for the watch to end.
 	Follow(ctx context.Context) (stop func())
 }

@@ -15,36 +15,40 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// Config says what to supervise, and how.
+// Config configures a supervisor.
 type Config struct {
-	// Agent is the name of the agent, Client where its records are kept. Required.
+	// Agent is the name of the agent, and Client is connected to the cluster that stores its
+	// records. Both are required.
 	Agent  string
 	Client *client.Client
-	// Subject runs it. Required.
+	// Subject runs the agent. Required.
 	Subject Subject
 	Limits  Limits
-	// Choose returns the action for a kind of failure; nil is [For].
+	// Choose returns the action for a kind of failure. If nil, [For] is used.
 	Choose func(Failure) Action
-	// Attempts in a row are followed by quarantine; 0 is 5. An agent that has been well
-	// for StableFor since the last one begins anew; 0 is 10 minutes.
+	// Attempts is the number of consecutive attempts before the agent is quarantined (5 if zero).
+	// The count restarts once the agent has been healthy for StableFor since the last attempt (10
+	// minutes if zero).
 	Attempts  int
 	StableFor time.Duration
-	// Pause is what passes before the second attempt, twice as long each time up to
-	// MaxPause; 0 is 1 s and 1 minute. The first one is made at once.
+	// Pause is the delay before the second attempt (1 s if zero). It doubles for each further
+	// attempt, up to MaxPause (1 minute if zero). The first attempt is immediate.
 	Pause, MaxPause time.Duration
-	// VerifyWithin is how soon it must be well after an action (see [Evidence]); 0 is 30 s.
+	// VerifyWithin is the time within which the agent must be well after an action (see
+	// [Evidence]). If zero, it is 30 s.
 	VerifyWithin time.Duration
-	// OnDecision is told of each decision, and again of its outcome; it must not block.
+	// OnDecision is called for each decision, and again with its outcome. It must not block.
 	OnDecision func(agent.Decision)
-	// Logger takes the same; nil is slog.Default().
+	// Logger logs the same decisions. If nil, slog.Default() is used.
 	Logger *slog.Logger
 }
 
 const (
-	// observeEvery is how often a subject is observed that signals nothing, blindPause what
-	// passes after an attempt that has failed, and complainEvery how often that is logged.
+	// observeInterval is the polling interval for a subject that sends no signal. observeRetryDelay
+	// is the pause after a failed observation, and warnInterval is the minimum time between
+	// warnings about it.
 	observeEvery, blindPause, complainEvery = 100 * time.Millisecond, time.Second, time.Minute
-	// recordTime bounds the writing of a record.
+	// recordTimeout limits the time for writing a record.
 	recordTime = 2 * time.Second
 )
 
@@ -71,9 +75,9 @@ func (c *Config) withDefaults() error {
 	return nil
 }
 
-// Supervise looks after an agent until it is done or ctx ends, and returns nil then;
-// or until it is in quarantine: then it returns an *agent.QuarantinedError. The
-// subject is not ended with ctx.
+// Supervise monitors and recovers an agent. It returns nil when the agent finishes or ctx ends, and
+// an *agent.QuarantinedError when the agent is quarantined. It does not stop the subject when ctx
+// ends.
 func Supervise(ctx context.Context, cfg Config) error {
 	if err := cfg.withDefaults(); err != nil {
 		return err
@@ -93,7 +97,7 @@ func Supervise(ctx context.Context, cfg Config) error {
 			}
 			async.Sleep(ctx, blindPause)
 			continue
-		case done && s.isStartedAgain(ctx): // and looked after as before
+		case done && s.isStartedAgain(ctx): // keep supervising
 		case done, kind == Stuck && s.pulse.isOver():
 			return s.finish(ctx)
 		case kind != None:
@@ -107,7 +111,7 @@ func Supervise(ctx context.Context, cfg Config) error {
 	return nil
 }
 
-// mayComplain reports whether a minute has passed since the last complaint.
+// mayWarn reports whether warnInterval has passed since the last warning.
 func (s *supervisor) mayComplain() bool {
 	if time.Since(s.complained) < complainEvery {
 		return false
@@ -116,9 +120,9 @@ func (s *supervisor) mayComplain() bool {
 	return true
 }
 
-// isStartedAgain reports whether an agent that has ended well was only told to end, and is
-// started again by its subject. An agent that reports how it does is run by agent.Run, which
-// marks the last version of one that is done.
+// isStartedAgain reports whether an agent that exited successfully was only asked to stop, so that
+// its subject will restart it. An agent that reports its health uses agent.Run, which marks the
+// last version of a finished agent.
 func (s *supervisor) isStartedAgain(ctx context.Context) bool {
 	if _, ok := s.Subject.(Finisher); !ok || !s.pulse.hasReported() {
 		return false
@@ -129,7 +133,7 @@ func (s *supervisor) isStartedAgain(ctx context.Context) bool {
 	return err != nil || !client.Finished(v)
 }
 
-// finish tells the subject that the agent is done, until it has heard.
+// finish notifies the subject that the agent has finished, and retries until that succeeds.
 func (s *supervisor) finish(ctx context.Context) error {
 	f, ok := s.Subject.(Finisher)
 	if !ok {
@@ -152,14 +156,14 @@ type supervisor struct {
 	Config
 
 	pulse *pulse
-	// life is that of which the newest evidence is.
+	// incarnation is the subject of the newest evidence.
 	life life
-	// complained is when it was logged last that somebody does not answer.
+	// warned is the time of the last warning about an unresponsive subject.
 	complained time.Time
 	streak     streak
 }
 
-// observe returns what is wrong, and from what that is seen.
+// observe returns the current failure and its evidence.
 func (s *supervisor) observe(ctx context.Context) (kind Failure, evidence []string, done bool, err error) {
 	e, err := s.see(ctx)
 	if err != nil {
@@ -170,7 +174,7 @@ func (s *supervisor) observe(ctx context.Context) (kind Failure, evidence []stri
 	return kind, evidence, kind == None && e.Exit != nil, nil
 }
 
-// see returns what the subject knows, and the store.
+// gatherEvidence combines the evidence of the subject and of the store.
 func (s *supervisor) see(ctx context.Context) (Evidence, error) {
 	e, err := s.Subject.Observe(ctx)
 	if err == nil {
@@ -179,7 +183,7 @@ func (s *supervisor) see(ctx context.Context) (Evidence, error) {
 	return e, err
 }
 
-// wait waits for a change, for so long at most.
+// wait blocks until the subject signals a change, for at most d.
 func (s *supervisor) wait(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -22,15 +22,15 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// patient is a subject that becomes well after some actions.
+// fakeSubject is a subject that becomes healthy after a number of actions.
 type patient struct {
 	mu      sync.Mutex
 	is      recovery.Evidence
 	acts    []recovery.Action
 	at      []time.Time
-	healsAt int // the action after which it is well, 0 for never
+	healsAt int // the action after which it is healthy, or 0 for never
 	vetoes  bool
-	onAct   func() // nil for nothing
+	onAct   func() // may be nil
 	ends    bool   // whether its supervisor ends by itself
 }
 
@@ -108,9 +108,9 @@ func supervise(t *testing.T, c *client.Client, name string, p *patient) (stop fu
 	}
 }
 
-// Claim: a failure is met by its action, the outcome is looked for and recorded with
-// the evidence; after some attempts in vain the agent is in quarantine, where a run
-// leaves it alone until it is released.
+// Claim: each failure triggers its action, and the outcome is verified and recorded with the
+// evidence. After several failed attempts the agent is quarantined, and Run refuses it until the
+// quarantine is lifted.
 func TestSupervise(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -127,7 +127,7 @@ func TestSupervise(t *testing.T) {
 			t.Errorf("decisions %+v", d)
 		}
 		records, err := agent.Records(t.Context(), c, "healed", 10)
-		for len(records) < 4 && err == nil && time.Now().Before(deadline) { // the last one may be on its way
+		for len(records) < 4 && err == nil && time.Now().Before(deadline) { // the last record may still be in flight
 			records, err = agent.Records(t.Context(), c, "healed", 10)
 		}
 		if err != nil || len(records) != 4 || records[0].Last.Outcome != "recovered" || records[0].Quarantined {
@@ -164,7 +164,7 @@ func TestSupervise(t *testing.T) {
 	})
 }
 
-// Claim: an agent that shows a sign of life is not killed; one that is done is left.
+// Claim: an agent that shows progress is not killed, and a finished agent is left alone.
 func TestSupervise_Vetoes(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -187,8 +187,8 @@ func TestSupervise_Vetoes(t *testing.T) {
 	})
 }
 
-// Claim: an agent that somebody has put into quarantine while it ran is not started again
-// when it crashes, and stays in there for the same reason.
+// Claim: an agent that was quarantined while running is not restarted after a crash, and the
+// quarantine keeps its reason.
 func TestSupervise_KeepsQuarantine(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -214,8 +214,7 @@ func TestSupervise_KeepsQuarantine(t *testing.T) {
 	})
 }
 
-// Claim: a decision about an agent leaves the quarantine alone that somebody has put it
-// into since it was made.
+// Claim: recording a decision keeps a quarantine that was set after the decision was made.
 func TestSupervise_QuarantinedMeanwhile(t *testing.T) {
 	c := hawsertest.Start(t)
 	p := &patient{is: crashed(1), healsAt: 1, onAct: func() {
@@ -236,8 +235,8 @@ func TestSupervise_QuarantinedMeanwhile(t *testing.T) {
 	}
 }
 
-// Claim: nobody is put into quarantine for an outage of others, and what has crashed after it
-// has all its attempts.
+// Claim: an external outage never causes a quarantine, and a crash after the outage gets the full
+// number of attempts.
 func TestSupervise_Outage(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -256,8 +255,8 @@ func TestSupervise_Outage(t *testing.T) {
 	})
 }
 
-// Claim: a process that stays when its agent is done, so that nobody starts it again, is not
-// stuck.
+// Claim: a process is not stuck if it stays alive after its agent has finished in order to avoid a
+// restart.
 func TestSupervise_StaysWhenDone(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -278,8 +277,8 @@ func TestSupervise_StaysWhenDone(t *testing.T) {
 	})
 }
 
-// Claim: an action that cannot begin because somebody else is away is no attempt: nobody is put
-// into quarantine for that.
+// Claim: an action that cannot start because of an external outage is not an attempt, and does not
+// lead to a quarantine.
 func TestSupervise_ActsWhenItCan(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		var acts atomic.Int32

@@ -10,15 +10,15 @@ import (
 	"sync"
 )
 
-// maxTail bounds what is kept of what a process writes.
+// maxTail limits the bytes of a process's output that are kept.
 const maxTail = 8 << 10
 
-// tail keeps the end of what is written to it, and the last line that says why a
-// program has ended, which a long dump may follow.
+// tail keeps the end of the data written to it. It also keeps the last line that states why a
+// program exited, because a long stack dump may follow that line.
 type tail struct {
 	mu   sync.Mutex
 	kept []byte
-	line []byte // that is being written, at most maxLine of it
+	line []byte // the current line, truncated to maxLine bytes
 	why  string
 }
 
@@ -44,12 +44,12 @@ func (t *tail) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// says reports whether a line is one of a Go program's last words before the dump.
+// isFatalLine reports whether line is the message that a Go program prints before its stack dump.
 func says(line []byte) bool {
 	return bytes.HasPrefix(line, []byte("panic: ")) || bytes.HasPrefix(line, []byte("fatal error: ")) || bytes.HasPrefix(line, []byte("SIG"))
 }
 
-// String returns what is kept, below the line that says why.
+// String returns the last fatal line, if any, followed by the kept output.
 func (t *tail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -59,7 +59,7 @@ func (t *tail) String() string {
 	return t.why + "\n" + string(t.kept)
 }
 
-// serial has one piece written at a time: a process's two outputs are copied at once.
+// lockedWriter serializes writes, because a process's stdout and stderr are copied concurrently.
 type serial struct {
 	mu sync.Mutex
 	to io.Writer

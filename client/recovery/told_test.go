@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: an agent that was told to end, by a liveness probe for example, ends with exit code 0
-// and is not done: its deployment keeps its replicas until the agent's last step.
+// Claim: an agent that is asked to stop, for example by a liveness probe, exits with code 0 but has
+// not finished. Its deployment keeps its replicas until the agent's last step.
 func TestKubernetes_ToldToEnd(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const created = "2026-01-01T10:00:00Z"

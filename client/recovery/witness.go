@@ -17,26 +17,28 @@ import (
 )
 
 const (
-	// habitSaves is how often a process must have been seen to save before its silence means anything.
+	// minSaves is the number of saves that must be observed before inactivity can indicate a hang.
 	habitSaves = 3
-	// computing is the share of a core above which a process works and does not only wait.
+	// minCPUShare is the fraction of a core above which a process counts as working and not just
+	// waiting.
 	computing = 0.03
-	// exitKilled is the exit code by which shells tell of SIGKILL.
+	// exitKilled is the exit code with which shells report SIGKILL.
 	exitKilled = 128 + 9
 )
 
-// Witness gathers evidence about a program in any language, which reports nothing, for a [Subject]
-// that starts the program itself. It watches the agent's saves, the standard error that is written
-// to it, and on Linux processor time and memory. One Witness serves all runs of a program, one
-// after the other. It is safe for concurrent use.
+// Witness gathers evidence about a program that sends no health reports, in any language, for a
+// [Subject] that starts the program itself. It watches the agent's saves, the standard error that
+// is written to the Witness and, on Linux, CPU time and memory. One Witness serves all consecutive
+// runs of a program. It is safe for concurrent use.
 //
-// A run seems to hang if it has saved three times, and then does not save, write or compute for
-// 20 s and four times as long as any silence before. Each hang is such a silence, so a program
-// that only needed more time finishes in a later run. A run that listens on a TCP port is a server,
-// which may be idle for ever. While an effect that the run has begun is open, the limit is 10
-// minutes or more.
+// A run appears to hang if it has saved three times and then does not save, write or use the CPU
+// for 20 s, and for four times as long as any earlier period of inactivity. Each hang counts as
+// such a period, so a program that only needed more time finishes in a later run. A run that
+// listens on a TCP port is a server and may be idle indefinitely. While an effect that the run
+// started is open, the limit is at least 10 minutes.
 type Witness struct {
-	// head returns the number of the agent's newest version, computed the processor time of a process.
+	// head returns the number of the agent's newest version, and computed returns the CPU time of a
+	// process.
 	head     func(ctx context.Context) (uint64, error)
 	computed func(pid int) time.Duration
 	listens  func(pid int) bool
@@ -44,7 +46,8 @@ type Witness struct {
 	journal  journal
 
 	mu sync.Mutex
-	// longest is the longest silence so far outside of effects, longestEffect during an effect.
+	// longest is the longest period of inactivity outside effects, and longestEffect the longest
+	// during an effect.
 	longest, longestEffect time.Duration
 	run                    witnessed
 }
@@ -54,7 +57,8 @@ type witnessed struct {
 	pid    int
 	tail   *tail
 	memory appetite
-	// version is the newest one at the last look, if isKnown; saves counts the looks that found another.
+	// version is the newest version at the last poll, and is valid if isKnown is set. saves counts
+	// the new versions that polls have found.
 	version uint64
 	isKnown bool
 	saves   int
@@ -62,9 +66,10 @@ type witnessed struct {
 	first uint64
 	// effect is the id of an effect that was found in flight, "" for none.
 	effect string
-	// active is when the run last saved or wrote, and quiet since when it has not computed either.
+	// active is when the run last saved or wrote output. quiet is the same, but also counts CPU
+	// use.
 	active, quiet time.Time
-	// used is its processor time at the time sampled.
+	// used is the run's CPU time as of sampled.
 	used    time.Duration
 	sampled time.Time
 	looked  time.Time
@@ -82,7 +87,7 @@ func NewWitness(a *client.Agent) *Witness {
 	return &Witness{head: head, computed: procfs.Computed, listens: procfs.Listens, files: "/", journal: a, run: witnessed{tail: &tail{}}}
 }
 
-// Begin is called before each run, and Started when its process exists.
+// Begin must be called before each run. Call Started once the run's process exists.
 func (w *Witness) Begin(ctx context.Context) {
 	w.mu.Lock()
 	w.run = witnessed{tail: &tail{}}
@@ -90,7 +95,7 @@ func (w *Witness) Begin(ctx context.Context) {
 	w.look(ctx)
 }
 
-// Started names the process of the run.
+// Started records the process ID of the run.
 func (w *Witness) Started(pid int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -98,7 +103,7 @@ func (w *Witness) Started(pid int) {
 	w.run.memory.look(w.files, pid)
 }
 
-// Write takes the standard error of the run.
+// Write receives the standard error of the run.
 func (w *Witness) Write(b []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -117,7 +122,8 @@ func (w *Witness) signLocked() {
 	r.active, r.quiet = now, now
 }
 
-// look asks whether the agent was saved. While the store does not answer, no silence counts.
+// poll checks whether the agent was saved. Time during which the store does not respond does not
+// count as inactivity.
 func (w *Witness) look(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, pulseTime)
 	defer cancel()
@@ -141,8 +147,8 @@ func (w *Witness) look(ctx context.Context) {
 	}
 }
 
-// Running returns the evidence about a run that has not ended. It asks the store and the kernel
-// at most once a second.
+// Running returns the evidence about a run that has not ended. It queries the store and the kernel
+// at most once per second.
 func (w *Witness) Running(ctx context.Context) Evidence {
 	w.mu.Lock()
 	isDue := time.Since(w.run.looked) >= pulseEvery
@@ -174,7 +180,8 @@ func (w *Witness) isOverdueLocked() bool {
 	return r.saves >= habitSaves && r.looked.Sub(r.quiet) > limit
 }
 
-// sampleLocked looks now and then whether a silent run computes or serves. That reads all processes.
+// sampleLocked checks whether a silent run uses the CPU or listens on a port. It does so
+// infrequently, because the check scans all processes.
 func (w *Witness) sampleLocked() {
 	const every = watchdog.Quiet / 4
 	r, now := &w.run, time.Now()
@@ -188,15 +195,15 @@ func (w *Witness) sampleLocked() {
 	r.used, r.sampled = used, now
 }
 
-// Stopping is called before a run is stopped because it is stuck.
+// Stopping must be called before a stuck run is stopped.
 func (w *Witness) Stopping() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.signLocked()
 }
 
-// Ended returns the evidence about a run that has ended by itself, with an exit code as shells
-// tell it. The caller adds what it knows of failed starts.
+// Ended returns the evidence about a run that exited on its own. code is the exit code as a shell
+// reports it. The caller fills in FailedStarts.
 func (w *Witness) Ended(ctx context.Context, code int, uptime time.Duration) Evidence {
 	w.look(ctx)
 	w.mu.Lock()

@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
-// Claim: a program seems to hang only if it has a habit of saving and then shows no sign of work,
-// and its next run gets more time.
+// Claim: a program appears to hang only if it has saved regularly and then shows no activity. Its
+// next run gets more time.
 func TestWitness_Hang(t *testing.T) {
 	const never = time.Hour
 	for name, c := range map[string]struct {
@@ -113,7 +113,7 @@ func (j *oneEffect) Effects(ctx context.Context, _ ...client.ListOption) iter.Se
 	}
 }
 
-// Claim: a program that was killed lacks memory only if the kernel has killed one for that.
+// Claim: a killed program counts as out of memory only if the OOM killer terminated a process.
 func TestWitness_KilledForMemory(t *testing.T) {
 	root := t.TempDir()
 	w := &Witness{head: func(context.Context) (uint64, error) { return 0, nil }, files: procfs.Files(root)}
