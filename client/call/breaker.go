@@ -29,34 +29,34 @@ type breaker struct {
 	trial bool
 	// openedRemotely is true if another instance opened the breaker and no local attempt has
 	// decided its state since.
-	theirs bool
+	openedRemotely bool
 	// generation counts the state changes. The result of an attempt from an earlier generation is
 	// ignored.
-	era    uint64
-	inARow uint                               // consecutive failures while closed
-	rate   circuitbreaker.CircuitBreaker[any] // failure rate while closed; may be nil
+	generation  uint64
+	consecutive uint                               // consecutive failures while closed
+	rate        circuitbreaker.CircuitBreaker[any] // failure rate while closed; may be nil
 	// pending holds the changes that have not been reported yet. notifying is true while a
 	// goroutine reports them.
-	news    []news
-	telling bool
+	pending   []notification
+	notifying bool
 }
 
 // notification is a state change. If the change was decided locally, publish is the state to share
 // with other instances.
-type news struct {
+type notification struct {
 	change  Change
 	publish *SharedState
 }
 
 func newBreaker(cfg *Config, target string) *breaker {
 	b := &breaker{cfg: cfg, target: target, state: Closed}
-	b.forgetLocked()
+	b.resetLocked()
 	return b
 }
 
 // resetLocked resets the failure counts.
-func (b *breaker) forgetLocked() {
-	b.inARow = 0
+func (b *breaker) resetLocked() {
+	b.consecutive = 0
 	if b.cfg.Rate > 0 {
 		b.rate = circuitbreaker.NewBuilder[any]().WithFailureRateThreshold(b.cfg.Rate, b.cfg.RateOf, b.cfg.RatePeriod).Build()
 	}
@@ -67,21 +67,21 @@ type verdict uint8
 
 const (
 	undecided verdict = iota
-	well
-	ill
+	healthy
+	unhealthy
 )
 
 // enter reports whether an attempt may start, and returns the current generation. Every admitted
 // attempt must end with a call to leave.
-func (b *breaker) enter() (era uint64, ok bool) {
+func (b *breaker) enter() (generation uint64, ok bool) {
 	b.lock()
 	defer b.unlock()
 	if b.state == Open && !time.Now().Before(b.until) {
-		b.becomeLocked(HalfOpen, true)
+		b.setStateLocked(HalfOpen, true)
 	}
 	ok = b.state == Closed || b.state == HalfOpen && !b.trial
 	b.trial = b.state == HalfOpen
-	return b.era, ok
+	return b.generation, ok
 }
 
 // refuses reports whether the breaker would certainly reject an attempt now.
@@ -92,22 +92,22 @@ func (b *breaker) refuses() bool {
 }
 
 // leave records the result of an attempt that started in the given generation.
-func (b *breaker) leave(era uint64, v verdict) {
+func (b *breaker) leave(generation uint64, v verdict) {
 	b.mu.Lock()
 	defer b.unlock()
 	switch {
-	case b.era != era:
+	case b.generation != generation:
 	case v == undecided:
 		b.trial = false
 	case b.state == Closed:
 		if b.tooManyLocked(v) {
 			b.openLocked(time.Now().Add(b.cfg.OpenFor), true)
 		}
-	case v == well:
-		b.theirs = false
-		b.becomeLocked(Closed, true)
+	case v == healthy:
+		b.openedRemotely = false
+		b.setStateLocked(Closed, true)
 	default:
-		b.theirs = false
+		b.openedRemotely = false
 		b.openLocked(time.Now().Add(b.cfg.OpenFor), true)
 	}
 }
@@ -115,43 +115,43 @@ func (b *breaker) leave(era uint64, v verdict) {
 // tooManyLocked counts the result of an attempt while the breaker is closed, and reports whether
 // the target has failed too often.
 func (b *breaker) tooManyLocked(v verdict) bool {
-	if b.inARow++; v == well {
-		b.inARow = 0
+	if b.consecutive++; v == healthy {
+		b.consecutive = 0
 	}
 	if b.rate == nil {
-		return b.inARow >= b.cfg.Failures
+		return b.consecutive >= b.cfg.Failures
 	}
-	if v == well {
+	if v == healthy {
 		b.rate.RecordSuccess()
 	} else {
 		b.rate.RecordFailure()
 	}
-	return b.inARow >= b.cfg.Failures || b.rate.IsOpen()
+	return b.consecutive >= b.cfg.Failures || b.rate.IsOpen()
 }
 
 // openLocked opens the breaker or extends its open period, and resets the counts.
-func (b *breaker) openLocked(until time.Time, mine bool) {
+func (b *breaker) openLocked(until time.Time, local bool) {
 	b.until = until
-	b.forgetLocked()
-	b.becomeLocked(Open, mine)
+	b.resetLocked()
+	b.setStateLocked(Open, local)
 }
 
 // setStateLocked changes the state. local is true if this instance decided the change, which is
 // then published.
-func (b *breaker) becomeLocked(to State, mine bool) {
+func (b *breaker) setStateLocked(to State, local bool) {
 	if b.state == to {
 		return
 	}
-	n := news{change: Change{Target: b.target, From: b.state, To: to, At: time.Now()}}
-	if mine && to != HalfOpen {
+	n := notification{change: Change{Target: b.target, From: b.state, To: to, At: time.Now()}}
+	if local && to != HalfOpen {
 		n.publish = &SharedState{Target: b.target, State: to}
 		if to == Open {
 			n.publish.Until = b.until
 		}
 	}
-	b.news = append(b.news, n)
+	b.pending = append(b.pending, n)
 	b.state, b.trial = to, false
-	b.era++
+	b.generation++
 }
 
 // lock locks mu, and applies the state that other instances have published.
@@ -164,28 +164,28 @@ func (b *breaker) lock() {
 	b.mu.Lock()
 	switch {
 	case s.State == Open && s.Until.After(time.Now()) && (b.state != Open || s.Until.After(b.until)):
-		b.theirs = true
+		b.openedRemotely = true
 		b.openLocked(s.Until, false)
-	case s.State == Closed && b.theirs:
-		b.theirs = false
-		b.becomeLocked(Closed, false)
+	case s.State == Closed && b.openedRemotely:
+		b.openedRemotely = false
+		b.setStateLocked(Closed, false)
 	}
 }
 
 // unlock unlocks mu, and reports any pending changes.
 func (b *breaker) unlock() {
-	mine := len(b.news) > 0 && !b.telling
-	b.telling = b.telling || mine
+	mustNotify := len(b.pending) > 0 && !b.notifying
+	b.notifying = b.notifying || mustNotify
 	b.mu.Unlock()
-	if mine {
-		b.tell()
+	if mustNotify {
+		b.notify()
 	}
 }
 
 // notify reports all pending changes in order. The callbacks may make calls, and any resulting
 // changes are reported afterwards.
-func (b *breaker) tell() {
-	for n, ok := b.nextNews(); ok; n, ok = b.nextNews() {
+func (b *breaker) notify() {
+	for n, ok := b.nextNotification(); ok; n, ok = b.nextNotification() {
 		if b.cfg.OnChange != nil {
 			b.cfg.OnChange(n.change)
 		}
@@ -195,14 +195,14 @@ func (b *breaker) tell() {
 	}
 }
 
-func (b *breaker) nextNews() (n news, ok bool) {
+func (b *breaker) nextNotification() (n notification, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.news) == 0 {
-		b.telling = false
-		return news{}, false
+	if len(b.pending) == 0 {
+		b.notifying = false
+		return notification{}, false
 	}
-	n, b.news = b.news[0], b.news[1:]
+	n, b.pending = b.pending[0], b.pending[1:]
 	return n, true
 }
 

@@ -231,7 +231,7 @@ func TestBreaker_CallersEnd(t *testing.T) {
 
 // Claim: a call that opens a target's breaker does not wait for another attempt, and reports the
 // reason.
-func TestBreaker_EndsRepetitions(t *testing.T) {
+func TestBreaker_StopsRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, func(c *call.Config) { c.Failures = 2 })
 		begin := time.Now()
@@ -344,7 +344,7 @@ func TestShared_Closed(t *testing.T) {
 
 // Claim: two instances that have both opened do not keep each other open. Once the target recovers,
 // each closes with its first call after the open period.
-func TestShared_NotForEver(t *testing.T) {
+func TestShared_Recovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := &board{}
 		var both []*call.Policy

@@ -13,35 +13,35 @@ const reserve = 10
 // calls. This is Finagle's retry budget, and resembles gRPC's retry throttling (gRFC A6). The
 // budget of failsafe-go limits only concurrent retries, so a thousand calls can become five
 // thousand while they all wait in backoff.
-type tokens struct {
-	share, most float64
+type retryBudget struct {
+	share, capacity float64
 
-	mu   sync.Mutex
-	have float64 // guarded by mu
+	mu      sync.Mutex
+	balance float64 // guarded by mu
 }
 
 // newRetryBudget returns a budget. A negative share allows no retries.
-func newTokens(share float64) *tokens {
+func newRetryBudget(share float64) *retryBudget {
 	if share < 0 {
-		return &tokens{}
+		return &retryBudget{}
 	}
-	return &tokens{share: share, have: reserve, most: reserve + 100*share}
+	return &retryBudget{share: share, balance: reserve, capacity: reserve + 100*share}
 }
 
 // deposit adds the share of one call.
-func (t *tokens) deposit() {
+func (t *retryBudget) deposit() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.have = min(t.have+t.share, t.most)
+	t.balance = min(t.balance+t.share, t.capacity)
 }
 
 // take removes one token, and reports whether one was available.
-func (t *tokens) take() bool {
+func (t *retryBudget) take() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.have < 1 {
+	if t.balance < 1 {
 		return false
 	}
-	t.have--
+	t.balance--
 	return true
 }

@@ -45,10 +45,10 @@ func (p *Policy) UnaryInterceptor(idempotent func(method string) bool) grpc.Unar
 			err := invoker(ctx, method, req, reply, conn, append(slices.Clip(opts), grpc.Peer(&at), grpc.Trailer(&trailer))...)
 			if err != nil {
 				after, _ := retryafter.Parse(http.Header(trailer), time.Now())
-				err = &classed{error: err, class: classOf(err, at.Addr != nil), after: after}
+				err = &classifiedError{error: err, class: classOf(err, at.Addr != nil), after: after}
 			}
 			return struct{}{}, err
-		}, func(o *options) { o.twice, o.alone = idempotent != nil && idempotent(method), true })
+		}, func(o *options) { o.idempotent, o.noHedge = idempotent != nil && idempotent(method), true })
 		if failed, ok := errors.AsType[*Error](err); ok {
 			return &statusError{failed}
 		}

@@ -51,13 +51,13 @@ type transport struct {
 }
 
 // responseError is a response whose status indicates an unhealthy target.
-type answerError struct{ status string }
+type responseError struct{ status string }
 
 // Error implements error.
-func (a *answerError) Error() string { return "it answered " + a.status }
+func (a *responseError) Error() string { return "it answered " + a.status }
 
 // Transient reports that the target may recover.
-func (*answerError) Transient() bool { return true }
+func (*responseError) Transient() bool { return true }
 
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -69,7 +69,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := Do(req.Context(), t.policy, req.URL.Host, func(ctx context.Context) (*http.Response, error) {
 		drop(last)
 		last = nil
-		r, err := repeat(req, sent)
+		r, err := requestForAttempt(req, sent)
 		if err != nil {
 			return nil, err
 		}
@@ -104,8 +104,8 @@ func (t *transport) CloseIdleConnections() {
 // optionsOf returns the retry options for a request.
 func optionsOf(req *http.Request) Option {
 	return func(o *options) {
-		o.twice, o.alone = mayHappenTwice(req), true
-		o.once = hasBody(req) && req.GetBody == nil
+		o.idempotent, o.noHedge = isIdempotent(req), true
+		o.noRetry = hasBody(req) && req.GetBody == nil
 	}
 }
 
@@ -113,7 +113,7 @@ func hasBody(req *http.Request) bool { return req.Body != nil && req.Body != htt
 
 // requestForAttempt returns the request to send. If it was sent before, the result has a fresh
 // body.
-func repeat(req *http.Request, sent bool) (*http.Request, error) {
+func requestForAttempt(req *http.Request, sent bool) (*http.Request, error) {
 	if !sent || !hasBody(req) {
 		return req, nil
 	}
@@ -134,7 +134,7 @@ func (t *transport) send(ctx context.Context, req *http.Request) (*http.Response
 	inTime := stop()
 	if err != nil {
 		cancel()
-		return nil, ofConnection(err)
+		return nil, classifyConnError(err)
 	}
 	resp.Body = bodyOf(resp, cancel)
 	if !inTime {
@@ -146,7 +146,7 @@ func (t *transport) send(ctx context.Context, req *http.Request) (*http.Response
 
 // classifyConnError marks a dial error as transient, because the request was not sent, and wraps
 // the error of a broken connection.
-func ofConnection(err error) error {
+func classifyConnError(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && (op.Op == "dial" || op.Op == "proxyconnect") {
 		return Transient(err)
 	}
@@ -211,10 +211,10 @@ func errorOf(resp *http.Response) error {
 		class = ClassTransient
 	}
 	after, _ := retryafter.Parse(resp.Header, time.Now())
-	return &classed{error: &answerError{resp.Status}, class: class, after: after}
+	return &classifiedError{error: &responseError{resp.Status}, class: class, after: after}
 }
 
-func mayHappenTwice(req *http.Request) bool {
+func isIdempotent(req *http.Request) bool {
 	switch req.Method {
 	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace, http.MethodPut, http.MethodDelete:
 		return true

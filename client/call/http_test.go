@@ -22,6 +22,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/call"
 )
 
@@ -186,5 +187,38 @@ func TestUnaryInterceptor(t *testing.T) {
 				t.Errorf("%v after %d calls, want %v after %d", err, calls.Load(), c.code, c.calls)
 			}
 		})
+	}
+}
+
+// Claim: a connection that breaks before or during the response is an outage, in which agent.Run
+// keeps its agent. This holds with and without the policy.
+func TestTransport_BrokenConnectionIsAnOutage(t *testing.T) {
+	for name, handler := range map[string]http.HandlerFunc{
+		"before the answer": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+		"in the answer": func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Length", "100")
+			_, _ = io.WriteString(w, "the beginning")
+		},
+	} {
+		server := httptest.NewServer(handler)
+		p, err := call.New(call.Config{Attempts: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := &http.Client{Transport: p.Transport(nil)}
+		resp, err := c.Get(server.URL)
+		if err == nil {
+			_, err = io.ReadAll(resp.Body)
+			if err := resp.Body.Close(); err != nil {
+				t.Error(err)
+			}
+			if !errors.Is(err, io.ErrUnexpectedEOF) {
+				t.Errorf("%s: %v does not say so", name, err)
+			}
+		}
+		if err == nil || !agent.IsTransient(err) {
+			t.Errorf("%s: %v would end the agent", name, err)
+		}
+		server.Close()
 	}
 }

@@ -147,7 +147,7 @@ func TestError_Canceled(t *testing.T) {
 }
 
 // Claim: any delay that the target requests is honored, up to MaxDelay.
-func TestTransientAfter_OddTimes(t *testing.T) {
+func TestTransientAfter_UnusualDelays(t *testing.T) {
 	for after, want := range map[time.Duration]time.Duration{
 		-time.Hour: time.Second, math.MinInt64: time.Second, 0: time.Second, 90 * time.Second: 90 * time.Second, math.MaxInt64: 2 * time.Minute,
 	} {

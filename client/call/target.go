@@ -57,10 +57,10 @@ type Target struct {
 type target struct {
 	name     string
 	cfg      *Config
-	budget   *tokens
+	budget   *retryBudget
 	hedge    failsafe.Policy[any] // nil without hedging
 	last     time.Time            // guarded by the policy's mu
-	underWay atomic.Int64         // calls in flight; incremented under the policy's mu
+	inFlight atomic.Int64         // calls in flight; incremented under the policy's mu
 	busy     atomic.Int64         // attempts that hold or wait for a slot; an attempt may outlive its call
 	breaker  *breaker
 	slots    bulkhead.Bulkhead[any]
@@ -74,7 +74,7 @@ func (p *Policy) newTarget(name string) *target {
 	if !ok {
 		cfg = p.cfg
 	}
-	t := &target{name: name, cfg: &cfg, budget: newTokens(cfg.RetryShare), breaker: newBreaker(&cfg, name)}
+	t := &target{name: name, cfg: &cfg, budget: newRetryBudget(cfg.RetryShare), breaker: newBreaker(&cfg, name)}
 	t.slots = bulkhead.New[any](cfg.Concurrent)
 	if cfg.PerSecond > 0 {
 		t.rate = ratelimiter.NewSmooth[any](cfg.PerSecond, time.Second)
@@ -92,25 +92,25 @@ func (p *Policy) enter(name string) *target {
 	defer p.mu.Unlock()
 	t := p.targets[name]
 	if t == nil {
-		if len(p.targets) >= p.cfg.MaxTargets && !p.forgetLocked() {
+		if len(p.targets) >= p.cfg.MaxTargets && !p.evictLocked() {
 			return nil
 		}
 		t = p.newTarget(name)
 		p.targets[name] = t
 	}
 	t.last = time.Now()
-	t.underWay.Add(1)
+	t.inFlight.Add(1)
 	t.calls.Add(1)
 	return t
 }
 
 // evictLocked evicts the least recently called target, and reports whether it found one. It skips
 // targets with calls in flight or an open breaker, because evicting them would reset their limits.
-func (p *Policy) forgetLocked() bool {
+func (p *Policy) evictLocked() bool {
 	now := time.Now()
 	var oldest *target
 	for _, t := range p.targets {
-		if t.underWay.Load() > 0 || t.busy.Load() > 0 || oldest != nil && !t.last.Before(oldest.last) {
+		if t.inFlight.Load() > 0 || t.busy.Load() > 0 || oldest != nil && !t.last.Before(oldest.last) {
 			continue
 		}
 		if _, until := t.breaker.now(); !until.After(now) {
@@ -156,6 +156,6 @@ func (t *target) snapshot() Target {
 	state, until := t.breaker.now()
 	return Target{
 		Name: t.name, State: state, Until: until, Calls: t.calls.Load(), Failed: t.failed.Load(), Refused: t.refused.Load(),
-		OverBudget: t.overBudget.Load(), Attempts: t.attempts.Load(), Repeats: t.repeats.Load(), UnderWay: t.underWay.Load(), Last: t.last,
+		OverBudget: t.overBudget.Load(), Attempts: t.attempts.Load(), Repeats: t.repeats.Load(), UnderWay: t.inFlight.Load(), Last: t.last,
 	}
 }

@@ -267,7 +267,7 @@ func TestTransport_UnknownOutcome(t *testing.T) {
 }
 
 // Claim: the standard transport returns a dial error for an address with no listener.
-func TestTransport_NobodyListens(t *testing.T) {
+func TestTransport_NoListener(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -26,7 +26,7 @@ import (
 // supervisor.
 const (
 	envEndpoints = "RECOVERY_ENDPOINTS"
-	envJudge     = "RECOVERY_JUDGE"
+	envChecker   = "RECOVERY_JUDGE"
 	envSteps     = "RECOVERY_STEPS"
 )
 
@@ -50,14 +50,14 @@ func drilled() error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	ctx, stop := untilTold()
+	ctx, stop := signalContext()
 	defer stop()
 	cfg := agent.Config[work]{Name: name, TTL: drillTTL, Grace: 500 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
 	var begun, loops bool
 	return agent.Run(ctx, c, cfg, func(ctx context.Context, t *agent.Turn[work]) error {
 		n := t.State.N
 		if !begun {
-			if _, _, err := post(ctx, os.Getenv(envJudge)+"/begin", url.Values{"agent": {name}}); err != nil {
+			if _, _, err := post(ctx, os.Getenv(envChecker)+"/begin", url.Values{"agent": {name}}); err != nil {
 				return err
 			}
 			begun = true
@@ -67,7 +67,7 @@ func drilled() error {
 		}
 		for order := ""; ; {
 			answer, err := t.Effect(ctx, fmt.Sprint("step-", n), hawser.OnUnknownRetry, func(ctx context.Context, key string) (result []byte, err error) {
-				result, order, err = askJudge(ctx, name, n, key, t.Claim().Fence())
+				result, order, err = askChecker(ctx, name, n, key, t.Claim().Fence())
 				return result, err
 			})
 			if err != nil {
@@ -90,14 +90,14 @@ func drilled() error {
 	})
 }
 
-func askJudge(ctx context.Context, name string, n int, key string, fence hawser.Fence) (result []byte, order string, err error) {
-	return post(ctx, os.Getenv(envJudge)+"/step", url.Values{
+func askChecker(ctx context.Context, name string, n int, key string, fence hawser.Fence) (result []byte, order string, err error) {
+	return post(ctx, os.Getenv(envChecker)+"/step", url.Values{
 		"agent": {name}, "n": {strconv.Itoa(n)}, "key": {key}, "token": {strconv.FormatUint(fence.Token, 10)},
 	})
 }
 
 // signalContext returns a context that ends when the process is asked to exit.
-func untilTold() (context.Context, context.CancelFunc) {
+func signalContext() (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 }
 

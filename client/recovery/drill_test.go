@@ -83,25 +83,25 @@ func signals(s syscall.Signal) func(context.Context, *drill, string) error {
 }
 
 func orders(order string) func(context.Context, *drill, string) error {
-	return func(ctx context.Context, d *drill, name string) error { return d.court.order(ctx, name, order) }
+	return func(ctx context.Context, d *drill, name string) error { return d.checker.order(ctx, name, order) }
 }
 
 // drill holds the supervised agents and the faults injected into them.
 type drill struct {
 	t       *testing.T
 	cluster *hawsertest.Cluster
-	court   *court
+	checker *checkerClient
 	steps   int
 
 	mu        sync.Mutex
 	children  map[string]*recovery.Child
 	decisions map[string][]agent.Decision
-	wounds    []wound
+	wounds    []injection
 	dealt     []int // how often each fault was drawn
 }
 
 // injection records one injected fault and its outcome.
-type wound struct {
+type injection struct {
 	fault, agent string
 	at           time.Time
 	// failure is the classification expected from the supervisor, or "" for any.
@@ -162,7 +162,7 @@ func (d *drill) hasSeenAll() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, f := range faults {
-		if f.do != nil && !slices.ContainsFunc(d.wounds, func(w wound) bool { return w.fault == f.name }) {
+		if f.do != nil && !slices.ContainsFunc(d.wounds, func(w injection) bool { return w.fault == f.name }) {
 			return false
 		}
 	}
@@ -170,10 +170,10 @@ func (d *drill) hasSeenAll() bool {
 }
 
 // inject injects a fault into an agent and waits for its next step.
-func (d *drill) strike(ctx context.Context, name string, lots *rand.Rand) error {
+func (d *drill) inject(ctx context.Context, name string, lots *rand.Rand) error {
 	i := d.deal(name, lots)
 	fault := faults[i]
-	w := wound{fault: fault.name, agent: name, at: time.Now()}
+	w := injection{fault: fault.name, agent: name, at: time.Now()}
 	known, next := d.before(name)
 	err := fault.do(ctx, d, name)
 	if errors.Is(err, syscall.ESRCH) { // the agent finished, and its process has exited
@@ -185,22 +185,22 @@ func (d *drill) strike(ctx context.Context, name string, lots *rand.Rand) error 
 	if err != nil {
 		return fmt.Errorf("%s, done to %s: %w", fault.name, name, err)
 	}
-	return d.heal(ctx, w, known, next, !fault.unseen)
+	return d.awaitRecovery(ctx, w, known, next, !fault.unseen)
 }
 
 // before returns the number of decisions about an agent, and the step that will prove that it has
 // resumed. The step in flight may still complete, so it proves nothing.
 func (d *drill) before(name string) (known, next int) {
-	n, _ := d.court.count(name)
+	n, _ := d.checker.count(name)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.decisions[name]), n + 2
 }
 
 // awaitRecovery waits until an agent resumes after a fault, and records the outcome.
-func (d *drill) heal(ctx context.Context, w wound, known, next int, decides bool) error {
+func (d *drill) awaitRecovery(ctx context.Context, w injection, known, next int, decides bool) error {
 	for limit := time.Now().Add(60 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-		n, last := d.court.count(w.agent)
+		n, last := d.checker.count(w.agent)
 		if decides && d.decided(&w, known) {
 			decides, next = false, n+1
 		}
@@ -208,7 +208,7 @@ func (d *drill) heal(ctx context.Context, w wound, known, next int, decides bool
 		case ctx.Err() != nil, n >= d.steps:
 			return nil // the drill is over, or the agent finished first
 		case n >= next && !decides:
-			w.resumed, w.recovered = d.court.successor(w.agent, w.at), last.Sub(w.at)
+			w.resumed, w.recovered = d.checker.successor(w.agent, w.at), last.Sub(w.at)
 			d.mu.Lock()
 			d.wounds = append(d.wounds, w)
 			d.mu.Unlock()
@@ -225,7 +225,7 @@ func (d *drill) heal(ctx context.Context, w wound, known, next int, decides bool
 }
 
 // decided reports whether the agent's supervisor has noticed the fault.
-func (d *drill) decided(w *wound, known int) bool {
+func (d *drill) decided(w *injection, known int) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, made := range d.decisions[w.agent][known:] {
@@ -251,8 +251,8 @@ func (d *drill) killNode(ctx context.Context, names []string) {
 	var healing sync.WaitGroup
 	for _, name := range names {
 		healing.Go(func() {
-			w := wound{fault: deadNode, agent: name, at: began, detected: detected}
-			if err := d.heal(ctx, w, 0, next[name], false); err != nil {
+			w := injection{fault: deadNode, agent: name, at: began, detected: detected}
+			if err := d.awaitRecovery(ctx, w, 0, next[name], false); err != nil {
 				d.t.Error(err)
 			}
 		})
@@ -279,10 +279,10 @@ func TestDrill(t *testing.T) {
 		children: map[string]*recovery.Child{}, decisions: map[string][]agent.Decision{}, dealt: make([]int, len(faults)),
 	}
 	good := as("drilled", d.cluster, envSteps+"="+strconv.Itoa(d.steps))
-	d.court = startJudge(t, good.Env)
+	d.checker = startChecker(t, good.Env)
 	// Limit the address space of each process, which reserves most of it at startup.
 	good.Name, good.Command = "good", []string{"sh", "-c", `ulimit -v 3000000; exec "$0"`, os.Args[0]}
-	good.Env = append(good.Env, envJudge+"="+d.court.url)
+	good.Env = append(good.Env, envChecker+"="+d.checker.url)
 	bad := good
 	bad.Name = "bad"
 	ctx, cancel := context.WithTimeout(t.Context(), 2**drillDuration+2*time.Minute)
@@ -296,9 +296,9 @@ func TestDrill(t *testing.T) {
 		builds := []recovery.Build{good}
 		if i%5 == 0 {
 			builds = []recovery.Build{bad, good}
-			w := wound{fault: badBuild, agent: name, at: time.Now(), failure: recovery.FailedDeployment.String()}
+			w := injection{fault: badBuild, agent: name, at: time.Now(), failure: recovery.FailedDeployment.String()}
 			striking.Go(func() {
-				if err := d.heal(ctx, w, 0, 1, true); err != nil {
+				if err := d.awaitRecovery(ctx, w, 0, 1, true); err != nil {
 					t.Error(err)
 				}
 			})
@@ -306,7 +306,7 @@ func TestDrill(t *testing.T) {
 		running.Go(func() { ends[i] = d.run(ctx, name, builds) })
 	}
 	for _, name := range names {
-		for n := 0; n == 0 && ctx.Err() == nil; n, _ = d.court.count(name) {
+		for n := 0; n == 0 && ctx.Err() == nil; n, _ = d.checker.count(name) {
 			sleepUnless(ctx, 10*time.Millisecond)
 		}
 	}
@@ -321,10 +321,10 @@ func TestDrill(t *testing.T) {
 				if sleepUnless(ctx, pause+time.Duration(lots.Int64N(int64(3*pause)))) || time.Now().After(over) && d.hasSeenAll() {
 					return
 				}
-				if n, _ := d.court.count(name); n >= d.steps-10 {
+				if n, _ := d.checker.count(name); n >= d.steps-10 {
 					return
 				}
-				if err := d.strike(ctx, name, lots); err != nil {
+				if err := d.inject(ctx, name, lots); err != nil {
 					t.Error(err)
 					return
 				}
@@ -342,7 +342,7 @@ func TestDrill(t *testing.T) {
 			t.Errorf("%s: %v", name, ends[i])
 		}
 	}
-	v, err := d.court.verdict(t.Context(), names)
+	v, err := d.checker.verdict(t.Context(), names)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,11 +5,14 @@ package recovery
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
@@ -170,29 +173,122 @@ func containsAny(text string, words []string) bool {
 
 // trailerPrefixes match the lines that runtimes and their tools print after a program's own last
 // output.
-var farewells = []string{"Node.js v", "(Use `node --trace-", "Bun v", "note: run with `RUST_BACKTRACE", "exit status ", "make: *** "}
+var trailerPrefixes = []string{"Node.js v", "(Use `node --trace-", "Bun v", "note: run with `RUST_BACKTRACE", "exit status ", "make: *** "}
 
 // lastLine returns the most informative line of tail: the first line of a panic or fatal error, or
 // else the last line that is not empty, a runtime's trailer, or part of a JavaScript or Java stack
 // trace.
 func lastLine(tail string) (line string) {
-	const most = 200
+	const maxLen = 200
 	inTrace := false
 	for raw := range strings.Lines(tail) {
 		l := strings.TrimSpace(raw)
 		isIndented := raw[0] == ' ' || raw[0] == '\t'
 		inTrace = isIndented && (inTrace || strings.HasPrefix(l, "at ")) || inTrace && (l == "}" || l == "")
-		isFarewell := slices.ContainsFunc(farewells, func(begin string) bool { return strings.HasPrefix(l, begin) })
-		if l == "" || line != "" && (inTrace || isFarewell) {
+		isTrailer := slices.ContainsFunc(trailerPrefixes, func(begin string) bool { return strings.HasPrefix(l, begin) })
+		if l == "" || line != "" && (inTrace || isTrailer) {
 			continue
 		}
 		line = l
-		if says([]byte(l)) {
+		if isFatalLine([]byte(l)) {
 			break
 		}
 	}
-	if len(line) > most {
-		line = strings.ToValidUTF8(line[:most], "")
+	if len(line) > maxLen {
+		line = strings.ToValidUTF8(line[:maxLen], "")
 	}
 	return line
+}
+
+// Action is a remedy for a failure.
+type Action uint8
+
+// The actions.
+const (
+	// Restart starts the agent again.
+	Restart Action = iota + 1
+	// RollBack rolls the agent back to the newest readable version that its program has not
+	// rejected, and restarts it.
+	RollBack
+	// Redeploy starts the previous build.
+	Redeploy
+	// Shed restarts the agent with less load or with more memory.
+	Shed
+	// HandOver makes the process save and exit, so that a waiting instance gets the agent, and
+	// restarts the process as a standby.
+	HandOver
+	// Stop stops the agent and quarantines it.
+	Stop
+)
+
+var actions = [...]string{"", "restart", "roll back", "redeploy", "shed", "hand over", "quarantine"}
+
+// String returns the name of the action.
+func (a Action) String() string {
+	if int(a) < len(actions) && a > 0 {
+		return actions[a]
+	}
+	return fmt.Sprintf("action %d", uint8(a))
+}
+
+// For returns the default action for a kind of failure.
+func For(f Failure) Action {
+	switch f {
+	case CorruptState:
+		return RollBack
+	case FailedDeployment:
+		return Redeploy
+	case ExhaustedResources:
+		return Shed
+	case Stuck:
+		return HandOver
+	case Forbidden:
+		return Stop
+	case None, Crash, Outage:
+	}
+	return Restart
+}
+
+// Exit codes with which a process reports why it exited. They come from sysexits.h of 4.3BSD. See
+// [ExitCode].
+const (
+	ExitCorruptState = 65 // EX_DATAERR
+	ExitOutage       = 75 // EX_TEMPFAIL
+	ExitQuarantined  = 77 // EX_NOPERM
+	ExitSchema       = 78 // EX_CONFIG
+)
+
+// Exit describes how a process exited.
+type Exit struct {
+	// Code is the exit code, or -1 if Signal terminated the process.
+	Code   int
+	Signal string
+	// Tail is the end of the process's standard error.
+	Tail string
+	// Uptime is the time for which the process ran.
+	Uptime time.Duration
+}
+
+// ExitCode maps the result of [agent.Run] to the exit code that a process should return to its
+// supervisor.
+func ExitCode(err error) int {
+	if err == nil {
+		return 0
+	}
+	if agent.IsTransient(err) {
+		return ExitOutage
+	}
+	if _, ok := errors.AsType[*agent.StepError](err); ok {
+		return 1
+	}
+	if _, ok := errors.AsType[*agent.SchemaError](err); ok {
+		return ExitSchema
+	}
+	if _, ok := errors.AsType[*agent.QuarantinedError](err); ok {
+		return ExitQuarantined
+	}
+	if errors.Is(err, hawser.ErrCorrupt) {
+		return ExitCorruptState
+	}
+	return 1
 }

@@ -60,7 +60,7 @@ var (
 )
 
 // podPollInterval is the interval for listing pods that cannot be watched.
-const lookEvery = time.Second
+const podPollInterval = time.Second
 
 func (k *Kubernetes) view() *podView {
 	if k.pods == nil {
@@ -83,7 +83,7 @@ func (k *Kubernetes) Changed() <-chan struct{} { return k.view().changed }
 func (k *Kubernetes) Observe(ctx context.Context) (Evidence, error) {
 	v := k.view()
 	if !v.isFollowed() && !time.Now().Before(k.next) {
-		k.next = time.Now().Add(lookEvery)
+		k.next = time.Now().Add(podPollInterval)
 		list, err := listPods(ctx, k.api(), k.podsPath())
 		v.replace(list.Items, err)
 	}

@@ -23,8 +23,8 @@ import (
 
 const (
 	// apiTimeout limits one request, and maxAPI limits the bytes read from a response.
-	apiTime = 10 * time.Second
-	maxAPI  = 8 << 20
+	apiTimeout = 10 * time.Second
+	maxAPI     = 8 << 20
 	// maxHoldOff is the longest time that an action waits for a server's Retry-After.
 	maxHoldOff = time.Minute
 )
@@ -110,18 +110,18 @@ type request struct {
 	// body, if not nil, is sent as JSON.
 	body any
 	// timeout limits the request. If zero, apiTimeout is used.
-	time time.Duration
+	timeout time.Duration
 }
 
 // send sends a request, retries it as Retry-After directs, and passes the response body to read. If
 // read is nil, the body is discarded.
 func (a *apiClient) send(ctx context.Context, r request, read func(io.Reader) error) error {
-	return patiently(ctx, func() error { return a.try(ctx, r, read) })
+	return withRetryAfter(ctx, func() error { return a.try(ctx, r, read) })
 }
 
 // withRetryAfter calls try, and retries it after each delay that the server requests, for at most
 // maxHoldOff in total.
-func patiently(ctx context.Context, try func() error) error {
+func withRetryAfter(ctx context.Context, try func() error) error {
 	for giveUp := time.Now().Add(maxHoldOff); ; {
 		err := try()
 		var after time.Duration
@@ -153,7 +153,7 @@ func (a *apiClient) try(ctx context.Context, r request, read func(io.Reader) err
 }
 
 func (a *apiClient) sendOnce(ctx context.Context, r request, read func(io.Reader) error) error {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.time, apiTime))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.timeout, apiTimeout))
 	defer cancel()
 	var body io.Reader = http.NoBody
 	if r.body != nil {

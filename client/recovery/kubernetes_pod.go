@@ -247,7 +247,7 @@ func (p *pod) isEvicted() bool {
 
 // unschedulableReason returns the scheduler's message if no node has had enough memory for the pod
 // for crowdedAfter, and otherwise "".
-func (p *pod) hasNoRoom(now time.Time) string {
+func (p *pod) unschedulableReason(now time.Time) string {
 	for _, c := range p.Status.Conditions {
 		if c.Type == "PodScheduled" && c.Reason == "Unschedulable" && strings.Contains(c.Message, "Insufficient memory") && now.Sub(c.LastTransitionTime) >= crowdedAfter {
 			return c.Message

@@ -70,14 +70,14 @@ func TestKubernetes_Runs(t *testing.T) {
 // readiness probe. A build that then crashes twice before requesting the agent has failed.
 func TestKubernetes_PassiveIsNeverReady(t *testing.T) {
 	const s = time.Second
-	v, p := newPodView(agentContainer{deployment: "reader"}), &pulse{isReplica: true}
+	v, p := newPodView(agentContainer{deployment: "reader"}), &progressMonitor{isReplica: true}
 	see := func(status string) Evidence {
 		e := v.see(t, podOf("pod", at(0), status)).Evidence
 		p.complete(&e)
 		return e
 	}
 	see(reader(0, false, isRunning, "{}"))
-	p.note(p.life, sign{told: true, holds: true, reports: true, waits: true}, time.Now())
+	p.record(p.incarnation, observation{answered: true, holds: true, reports: true, waits: true}, time.Now())
 	if e := see(reader(0, false, isRunning, "{}")); !e.Ready {
 		t.Errorf("it waits, and is %+v", e)
 	}

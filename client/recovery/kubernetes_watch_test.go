@@ -142,21 +142,21 @@ func TestKubernetes_Watches(t *testing.T) {
 		s.events <- event("BOOKMARK", 12, "")
 		expect("it runs again", None, "")
 		s.events <- "" // the watch ends normally
-		time.Sleep(lookEvery)
+		time.Sleep(podPollInterval)
 		expect("it is watched again", None, "watch 12")
 		s.events <- `{"type":"MODI`
 		s.events <- ""
-		time.Sleep(lookEvery)
+		time.Sleep(podPollInterval)
 		expect("the stream has broken", None, "list, watch 7")
 		s.events <- `{"type":"ERROR","object":{"kind":"Status","code":410}}`
-		time.Sleep(lookEvery)
+		time.Sleep(podPollInterval)
 		expect("the version is forgotten", None, "list, watch 7")
 		s.events <- event("DELETED", 13, runs)
 		synctest.Wait()
 		if e, err := k.Observe(t.Context()); err != nil || e.Instance != "" {
 			t.Errorf("its pod is gone: %+v, %v", e, err)
 		}
-		time.Sleep(watchTime + apiTime + lookEvery) // the stream is silent and never ends
+		time.Sleep(watchTimeout + apiTimeout + podPollInterval) // the stream is silent and never ends
 		expect("the connection is dead", None, "watch 13")
 	})
 }

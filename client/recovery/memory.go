@@ -15,45 +15,45 @@ import (
 
 const (
 	// memoryPollInterval is the interval for sampling a process's memory use.
-	weighEvery = time.Second
+	memoryPollInterval = time.Second
 	// A process is short of memory if it uses more than the fraction maxMemoryUse of its limit, or
 	// if it thrashes: it waits for memory for more than the fraction maxMemoryStall of the time.
-	almostAll, stalled = 0.95, 0.2
+	maxMemoryUse, maxMemoryStall = 0.95, 0.2
 	// killedForMemory is appended to the output of a process that the OOM killer terminated, which
 	// cannot report the cause itself.
 	killedForMemory = "\nout of memory: the kernel has ended it"
 )
 
 // memorySample holds the kernel's latest memory statistics for a process.
-type appetite struct {
+type memorySample struct {
 	group  procfs.Cgroup
 	memory procfs.Memory
 }
 
-func (a *appetite) look(files procfs.Files, id int) {
+func (a *memorySample) update(files procfs.Files, id int) {
 	a.group = files.GroupOf(strconv.Itoa(id))
 	a.memory = a.group.Memory()
 }
 
 // hasKilled reports whether the OOM killer has terminated a process of the cgroup since the sample.
-func (a *appetite) hasKilled() bool { return a.group.Memory().Kills > a.memory.Kills }
+func (a *memorySample) hasKilled() bool { return a.group.Memory().Kills > a.memory.Kills }
 
 // shortage describes the signs of memory pressure, or returns "".
-func (a *appetite) shortage() string {
+func (a *memorySample) shortage() string {
 	m := a.memory
-	if float64(m.Taken) > almostAll*float64(m.Limit) {
+	if float64(m.Taken) > maxMemoryUse*float64(m.Limit) {
 		return fmt.Sprintf("%d of %d MiB are taken", m.Taken>>20, m.Limit>>20)
 	}
-	if m.Stalled > stalled {
+	if m.Stalled > maxMemoryStall {
 		return fmt.Sprintf("nothing could work for %.0f %% of the time", 100*m.Stalled)
 	}
 	return ""
 }
 
 // pollMemory samples the memory use of the process until ctx ends.
-func (c *Child) weigh(ctx context.Context) {
+func (c *Child) pollMemory(ctx context.Context) {
 	for ctx.Err() == nil {
-		async.Sleep(ctx, weighEvery)
+		async.Sleep(ctx, memoryPollInterval)
 		c.mu.Lock()
 		r := c.run
 		runs := r.exit == nil
@@ -61,8 +61,8 @@ func (c *Child) weigh(ctx context.Context) {
 		if !runs || r.process == nil {
 			continue
 		}
-		var now appetite
-		now.look(c.files, r.process.Pid)
+		var now memorySample
+		now.update(c.files, r.process.Pid)
 		c.mu.Lock()
 		if r.exit == nil {
 			r.memory = now

@@ -20,7 +20,7 @@ const envSupervisor = "HAWSER_SUPERVISOR"
 
 // supervisorID identifies a supervisor process and the cluster of its agents. A PID alone is not
 // enough. The start time detects a reused PID, and the PID namespace distinguishes containers.
-type guardian struct {
+type supervisorID struct {
 	cluster, namespace string
 	id                 int
 	started            string // in clock ticks since boot
@@ -28,7 +28,7 @@ type guardian struct {
 
 // ownSupervisorID returns the ID of this process. It returns "" if the cluster is unknown or the
 // system lacks the information, as all systems except Linux do.
-func thisGuardian(cluster string) string {
+func ownSupervisorID(cluster string) string {
 	namespace, err := os.Readlink("/proc/self/ns/pid")
 	self, found := procfs.FindProcess(os.Getpid())
 	if err != nil || !found || cluster == "" {
@@ -37,17 +37,17 @@ func thisGuardian(cluster string) string {
 	return strings.Join([]string{cluster, strings.Trim(namespace, "pid:[]"), strconv.Itoa(self.ID), self.Started}, "/")
 }
 
-func parseGuardian(text string) (g guardian, ok bool) {
+func parseSupervisorID(text string) (g supervisorID, ok bool) {
 	parts := strings.Split(text, "/")
 	if len(parts) != 4 {
 		return g, false
 	}
 	id, err := strconv.Atoi(parts[2])
-	return guardian{parts[0], parts[1], id, parts[3]}, err == nil
+	return supervisorID{parts[0], parts[1], id, parts[3]}, err == nil
 }
 
 // hasDied reports whether the process has exited, even if its PID was reused.
-func (g guardian) hasDied() bool {
+func (g supervisorID) hasDied() bool {
 	p, found := procfs.FindProcess(g.id)
 	return !found || !p.Runs() || p.Started != g.started
 }
@@ -60,7 +60,7 @@ type orphan struct {
 
 // orphansOf returns the agent's orphans whose supervisors used the same cluster as this process.
 func orphansOf(agent, self string) (list []orphan) {
-	me, ok := parseGuardian(self)
+	me, ok := parseSupervisorID(self)
 	if !ok {
 		return nil
 	}
@@ -73,7 +73,7 @@ func orphansOf(agent, self string) (list []orphan) {
 			continue
 		}
 		env := procfs.Environ(p.ID)
-		g, ok := parseGuardian(env[envSupervisor])
+		g, ok := parseSupervisorID(env[envSupervisor])
 		if ok && env[EnvAgent] == agent && env[envSupervisor] != own && g.cluster == me.cluster && g.namespace == me.namespace && g.hasDied() {
 			list = append(list, orphan{process, env[EnvInstance]})
 			continue
@@ -85,25 +85,25 @@ func orphansOf(agent, self string) (list []orphan) {
 
 // takeOver sets this supervisor's ID and stops the processes that a dead supervisor of the agent
 // left behind.
-func (c *Child) succeed(ctx context.Context) {
-	asking, cancel := context.WithTimeout(ctx, recordTime)
+func (c *Child) takeOver(ctx context.Context) {
+	asking, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	status, err := c.Client.Cluster().Status(asking)
 	if err != nil {
 		return // without the cluster, no process can claim the agent either
 	}
-	c.guardian = thisGuardian(status.ClusterID)
+	c.supervisorID = ownSupervisorID(status.ClusterID)
 	c.endOrphans(ctx)
 }
 
 // endOrphans stops the processes of the agent's dead supervisors, because they are unsupervised and
 // may own the agent. They get the usual grace period.
 func (c *Child) endOrphans(ctx context.Context) {
-	const look = 20 * time.Millisecond
+	const interval = 20 * time.Millisecond
 	asked := map[int]bool{}
 	instances := map[string]bool{}
-	for began := time.Now(); ctx.Err() == nil && time.Since(began) < 2*c.Grace; async.Sleep(ctx, look) {
-		orphans := orphansOf(c.Agent, c.guardian)
+	for began := time.Now(); ctx.Err() == nil && time.Since(began) < 2*c.Grace; async.Sleep(ctx, interval) {
+		orphans := orphansOf(c.Agent, c.supervisorID)
 		if len(orphans) == 0 {
 			break
 		}
@@ -113,12 +113,12 @@ func (c *Child) endOrphans(ctx context.Context) {
 				_ = o.process.Kill()
 			} else if !asked[o.process.Pid] {
 				asked[o.process.Pid] = true
-				tellToEnd(o.process)
+				terminateOne(o.process)
 			}
 			_ = o.process.Release()
 		}
 	}
 	for instance := range instances {
-		c.bury(ctx, instance)
+		c.releaseDead(ctx, instance)
 	}
 }

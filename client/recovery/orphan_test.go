@@ -12,8 +12,8 @@ import (
 
 // Claim: a supervisor is identified by its PID and start time, because the PID may have been
 // reused.
-func TestGuardian_HasDied(t *testing.T) {
-	me, ok := parseGuardian(thisGuardian("c1"))
+func TestSupervisorID_HasDied(t *testing.T) {
+	me, ok := parseSupervisorID(ownSupervisorID("c1"))
 	if !ok || me.cluster != "c1" || me.id != os.Getpid() || me.hasDied() {
 		t.Fatalf("this process is %+v, %t", me, ok)
 	}
@@ -25,7 +25,7 @@ func TestGuardian_HasDied(t *testing.T) {
 		t.Errorf("another process of the same id: %t, none: %t; want both dead", reused.hasDied(), gone.hasDied())
 	}
 	for _, text := range []string{"", "c/1/2", "c/1/x/3", "c/1/2/3/4"} {
-		if g, ok := parseGuardian(text); ok {
+		if g, ok := parseSupervisorID(text); ok {
 			t.Errorf("%q is %+v", text, g)
 		}
 	}

@@ -20,8 +20,8 @@ import (
 const (
 	// probeInterval is the time between health probes, and probeTimeout limits each probe. A
 	// process is stuck after probeFailures consecutive probes without a response.
-	probeEvery    = time.Second
-	probeTime     = 5 * time.Second
+	probeInterval = time.Second
+	probeTimeout  = 5 * time.Second
 	probeFailures = 3
 	// maxProbed limits the bytes read from a response.
 	maxProbed = 64 << 10
@@ -31,7 +31,7 @@ const (
 func (c *Child) probe(ctx context.Context) {
 	silent := 0
 	for ctx.Err() == nil {
-		async.Sleep(ctx, probeEvery)
+		async.Sleep(ctx, probeInterval)
 		c.mu.Lock()
 		r := c.run
 		asks := r.exit == nil && r.ready
@@ -60,7 +60,7 @@ func (c *Child) probe(ctx context.Context) {
 // [health.Monitor.Handler], [agent.HealthHandler] or any handler that responds with 503 when
 // unhealthy.
 func askHealth(ctx context.Context, url string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
@@ -76,7 +76,7 @@ func askHealth(ctx context.Context, url string) ([]string, error) {
 	case err != nil:
 		return nil, err
 	case resp.StatusCode == http.StatusServiceUnavailable:
-		return complaints(body), nil
+		return parseProblems(body), nil
 	case resp.StatusCode >= http.StatusBadRequest:
 		return nil, fmt.Errorf("status %s", resp.Status)
 	}
@@ -84,7 +84,7 @@ func askHealth(ctx context.Context, url string) ([]string, error) {
 }
 
 // parseProblems extracts the problems from the body of a 503 response.
-func complaints(body []byte) (list []string) {
+func parseProblems(body []byte) (list []string) {
 	var report health.Report
 	if json.Unmarshal(body, &report) == nil {
 		list = report.Unhealthy()

@@ -49,7 +49,7 @@ func TestAskHealth(t *testing.T) {
 		}
 		server.Close()
 	}
-	if kind, _ := Classify(Evidence{Ready: true, Unhealthy: complaints([]byte(`[{"agent":"memory","problem":"x"}]`))}, Limits{}); kind != ExhaustedResources {
+	if kind, _ := Classify(Evidence{Ready: true, Unhealthy: parseProblems([]byte(`[{"agent":"memory","problem":"x"}]`))}, Limits{}); kind != ExhaustedResources {
 		t.Errorf("memory is %v", kind)
 	}
 	if _, err := askHealth(t.Context(), "http://127.0.0.1:1/health"); err == nil {

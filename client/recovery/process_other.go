@@ -15,7 +15,7 @@ func ownGroup() *syscall.SysProcAttr { return nil }
 // terminate kills the process, because this platform has no signal for a graceful exit.
 func terminate(p *os.Process) { _ = p.Kill() }
 
-func tellToEnd(p *os.Process) { _ = p.Kill() }
+func terminateOne(p *os.Process) { _ = p.Kill() }
 
 func kill(p *os.Process) { _ = p.Kill() }
 

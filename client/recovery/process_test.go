@@ -35,7 +35,7 @@ const envRole = "RECOVERY_ROLE"
 
 // roles maps each role to its main function.
 var roles = map[string]func() error{
-	"judge":   judging,
+	"judge":   runChecker,
 	"drilled": drilled,
 	"waits": func() error { // waits for messages forever
 		return playAgent(1, func(ctx context.Context, t *agent.Turn[work]) error {
@@ -103,7 +103,7 @@ func playAgent(every int, step agent.Step[work]) error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	ctx, stop := untilTold()
+	ctx, stop := signalContext()
 	defer stop()
 	cfg := agent.Config[work]{Name: os.Getenv(recovery.EnvAgent), Every: every, TTL: drillTTL, Grace: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
 	return agent.Run(ctx, c, cfg, step)
@@ -134,7 +134,7 @@ func as(role string, c *hawsertest.Cluster, env ...string) recovery.Build {
 }
 
 // supervised is a process under supervision.
-type ward struct {
+type supervised struct {
 	*recovery.Child
 
 	mu        sync.Mutex
@@ -143,13 +143,13 @@ type ward struct {
 }
 
 // superviseProcess supervises a process until the test ends.
-func superviseProcess(t *testing.T, p recovery.Process, cfg recovery.Config) *ward {
+func superviseProcess(t *testing.T, p recovery.Process, cfg recovery.Config) *supervised {
 	t.Helper()
 	child, err := recovery.StartProcess(t.Context(), p)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &ward{Child: child, ended: make(chan error, 1)}
+	w := &supervised{Child: child, ended: make(chan error, 1)}
 	cfg.Agent, cfg.Client, cfg.Subject, cfg.Logger = p.Agent, p.Client, child, slog.New(slog.DiscardHandler)
 	cfg.OnDecision = func(d agent.Decision) {
 		w.mu.Lock()
@@ -167,14 +167,14 @@ func superviseProcess(t *testing.T, p recovery.Process, cfg recovery.Config) *wa
 	return w
 }
 
-func (w *ward) made() []agent.Decision {
+func (w *supervised) made() []agent.Decision {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.decisions)
 }
 
 // outcomes returns the decisions whose outcome is known.
-func (w *ward) outcomes() []agent.Decision {
+func (w *supervised) outcomes() []agent.Decision {
 	return slices.DeleteFunc(w.made(), func(d agent.Decision) bool { return d.Outcome == "" })
 }
 
@@ -188,7 +188,7 @@ func TestSupervise_DeclaredWaits(t *testing.T) {
 	if _, err := c.Agent("passive").Claim(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	wards := map[string]*ward{}
+	wards := map[string]*supervised{}
 	for name, role := range map[string]string{"waits": "waits", "rare": "rare", "passive": "rare", "hangs": "hangs"} {
 		p := recovery.Process{Agent: name, Client: c, Builds: []recovery.Build{as(role, cluster)}, Grace: time.Second}
 		wards[name] = superviseProcess(t, p, recovery.Config{
@@ -318,12 +318,12 @@ func TestSupervise_RefusesWhatOthersUse(t *testing.T) {
 }
 
 // overlapWriter detects concurrent writes.
-type witness struct {
+type overlapWriter struct {
 	busy, overlaps atomic.Bool
 	bytes          atomic.Int64
 }
 
-func (w *witness) Write(b []byte) (int, error) {
+func (w *overlapWriter) Write(b []byte) (int, error) {
 	if w.busy.Swap(true) {
 		w.overlaps.Store(true)
 	}
@@ -366,7 +366,7 @@ func TestStartProcess_LeavesNothingBehind(t *testing.T) {
 // Claim: writes from a process's stdout and stderr are serialized.
 func TestStartProcess_Output(t *testing.T) {
 	c := hawsertest.Start(t)
-	var out witness
+	var out overlapWriter
 	script := `i=0; while [ $i -lt 200 ]; do echo out; echo err >&2; i=$((i+1)); done`
 	child, err := recovery.StartProcess(t.Context(), recovery.Process{
 		Agent: "a", Client: c, Output: &out, Builds: []recovery.Build{{Name: "1", Command: []string{"sh", "-c", script}}},

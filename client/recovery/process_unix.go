@@ -22,7 +22,7 @@ func terminate(p *os.Process) {
 }
 
 // terminateOne is like terminate, but signals only p.
-func tellToEnd(p *os.Process) {
+func terminateOne(p *os.Process) {
 	_ = p.Signal(syscall.SIGTERM)
 	_ = p.Signal(syscall.SIGCONT)
 }

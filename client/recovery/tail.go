@@ -31,7 +31,7 @@ func (t *tail) Write(b []byte) (int, error) {
 	for part := range bytes.Lines(b) {
 		t.line = append(t.line, part[:min(len(part), maxLine-len(t.line))]...)
 		if part[len(part)-1] == '\n' {
-			if says(t.line) {
+			if isFatalLine(t.line) {
 				t.why = string(bytes.TrimSpace(t.line))
 			}
 			t.line = t.line[:0]
@@ -45,7 +45,7 @@ func (t *tail) Write(b []byte) (int, error) {
 }
 
 // isFatalLine reports whether line is the message that a Go program prints before its stack dump.
-func says(line []byte) bool {
+func isFatalLine(line []byte) bool {
 	return bytes.HasPrefix(line, []byte("panic: ")) || bytes.HasPrefix(line, []byte("fatal error: ")) || bytes.HasPrefix(line, []byte("SIG"))
 }
 
@@ -60,13 +60,13 @@ func (t *tail) String() string {
 }
 
 // lockedWriter serializes writes, because a process's stdout and stderr are copied concurrently.
-type serial struct {
+type lockedWriter struct {
 	mu sync.Mutex
 	to io.Writer
 }
 
 // Write implements io.Writer.
-func (s *serial) Write(b []byte) (int, error) {
+func (s *lockedWriter) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.to.Write(b)

@@ -7,21 +7,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"sync"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 const (
 	// minSaves is the number of saves that must be observed before inactivity can indicate a hang.
-	habitSaves = 3
+	minSaves = 3
 	// minCPUShare is the fraction of a core above which a process counts as working and not just
 	// waiting.
-	computing = 0.03
+	minCPUShare = 0.03
 	// exitKilled is the exit code with which shells report SIGKILL.
 	exitKilled = 128 + 9
 )
@@ -56,7 +58,7 @@ type Witness struct {
 type witnessed struct {
 	pid    int
 	tail   *tail
-	memory appetite
+	memory memorySample
 	// version is the newest version at the last poll, and is valid if isKnown is set. saves counts
 	// the new versions that polls have found.
 	version uint64
@@ -72,7 +74,7 @@ type witnessed struct {
 	// used is the run's CPU time as of sampled.
 	used    time.Duration
 	sampled time.Time
-	looked  time.Time
+	polled  time.Time
 }
 
 // NewWitness returns a witness for the program of an agent.
@@ -92,7 +94,7 @@ func (w *Witness) Begin(ctx context.Context) {
 	w.mu.Lock()
 	w.run = witnessed{tail: &tail{}}
 	w.mu.Unlock()
-	w.look(ctx)
+	w.poll(ctx)
 }
 
 // Started records the process ID of the run.
@@ -100,18 +102,18 @@ func (w *Witness) Started(pid int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.run.pid = pid
-	w.run.memory.look(w.files, pid)
+	w.run.memory.update(w.files, pid)
 }
 
 // Write receives the standard error of the run.
 func (w *Witness) Write(b []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.signLocked()
+	w.recordActivityLocked()
 	return w.run.tail.Write(b)
 }
 
-func (w *Witness) signLocked() {
+func (w *Witness) recordActivityLocked() {
 	r, now := &w.run, time.Now()
 	switch {
 	case r.effect != "":
@@ -124,20 +126,20 @@ func (w *Witness) signLocked() {
 
 // poll checks whether the agent was saved. Time during which the store does not respond does not
 // count as inactivity.
-func (w *Witness) look(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, pulseTime)
+func (w *Witness) poll(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, progressPollTimeout)
 	defer cancel()
 	version, err := w.head(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r := &w.run
-	r.looked = time.Now()
+	r.polled = time.Now()
 	switch {
 	case err != nil || !r.isKnown:
-		r.active, r.quiet = r.looked, r.looked
+		r.active, r.quiet = r.polled, r.polled
 	case version != r.version:
-		r.saves += int(min(version-r.version, habitSaves))
-		w.signLocked()
+		r.saves += int(min(version-r.version, minSaves))
+		w.recordActivityLocked()
 	}
 	if !r.isKnown {
 		r.first = version
@@ -151,22 +153,22 @@ func (w *Witness) look(ctx context.Context) {
 // at most once per second.
 func (w *Witness) Running(ctx context.Context) Evidence {
 	w.mu.Lock()
-	isDue := time.Since(w.run.looked) >= pulseEvery
+	isDue := time.Since(w.run.polled) >= progressPollInterval
 	w.mu.Unlock()
 	if isDue {
-		w.look(ctx)
+		w.poll(ctx)
 		w.checkEffects(ctx)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r := &w.run
 	if isDue && r.pid != 0 {
-		r.memory.look(w.files, r.pid)
+		r.memory.update(w.files, r.pid)
 		w.sampleLocked()
 	}
-	e := Evidence{Ready: r.saves > 0, Well: r.saves > 0, Idle: r.looked.Sub(r.active), ShortOfMemory: r.memory.shortage(), Tail: r.tail.String()}
+	e := Evidence{Ready: r.saves > 0, Well: r.saves > 0, Idle: r.polled.Sub(r.active), ShortOfMemory: r.memory.shortage(), Tail: r.tail.String()}
 	if w.isOverdueLocked() {
-		e.Hang = fmt.Sprintf("it has not saved, written or computed for %v and %s", r.looked.Sub(r.quiet).Round(time.Second), watchdog.SeemsToHang)
+		e.Hang = fmt.Sprintf("it has not saved, written or computed for %v and %s", r.polled.Sub(r.quiet).Round(time.Second), watchdog.SeemsToHang)
 	}
 	return e
 }
@@ -177,7 +179,7 @@ func (w *Witness) isOverdueLocked() bool {
 	if r.effect != "" {
 		limit = max(limit, watchdog.Long, watchdog.Limit(w.longestEffect))
 	}
-	return r.saves >= habitSaves && r.looked.Sub(r.quiet) > limit
+	return r.saves >= minSaves && r.polled.Sub(r.quiet) > limit
 }
 
 // sampleLocked checks whether a silent run uses the CPU or listens on a port. It does so
@@ -185,11 +187,11 @@ func (w *Witness) isOverdueLocked() bool {
 func (w *Witness) sampleLocked() {
 	const every = watchdog.Quiet / 4
 	r, now := &w.run, time.Now()
-	if r.saves < habitSaves || now.Sub(r.active) < every || now.Sub(r.sampled) < every {
+	if r.saves < minSaves || now.Sub(r.active) < every || now.Sub(r.sampled) < every {
 		return
 	}
 	used := w.computed(r.pid)
-	if r.sampled.After(r.active) && float64(used-r.used) > computing*float64(now.Sub(r.sampled)) || w.listens(r.pid) {
+	if r.sampled.After(r.active) && float64(used-r.used) > minCPUShare*float64(now.Sub(r.sampled)) || w.listens(r.pid) {
 		r.quiet = now
 	}
 	r.used, r.sampled = used, now
@@ -199,13 +201,13 @@ func (w *Witness) sampleLocked() {
 func (w *Witness) Stopping() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.signLocked()
+	w.recordActivityLocked()
 }
 
 // Ended returns the evidence about a run that exited on its own. code is the exit code as a shell
 // reports it. The caller fills in FailedStarts.
 func (w *Witness) Ended(ctx context.Context, code int, uptime time.Duration) Evidence {
-	w.look(ctx)
+	w.poll(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	exit := &Exit{Code: code, Tail: w.run.tail.String(), Uptime: uptime}
@@ -213,4 +215,74 @@ func (w *Witness) Ended(ctx context.Context, code int, uptime time.Duration) Evi
 		exit.Tail += killedForMemory
 	}
 	return Evidence{Exit: exit, Ready: w.run.saves > 0}
+}
+
+// journal is the part of [client.Agent] that reads effects.
+type journal interface {
+	Effects(ctx context.Context, opts ...client.ListOption) iter.Seq2[hawser.Effect, error]
+	ShowEffect(ctx context.Context, id string) (hawser.Effect, error)
+}
+
+// checkEffects finds out whether an effect explains the silence of the run. A journal can be long,
+// so it is listed only when the run would otherwise count as hung.
+func (w *Witness) checkEffects(ctx context.Context) {
+	w.mu.Lock()
+	id, first, isOverdue := w.run.effect, w.run.first, w.isOverdueLocked()
+	w.mu.Unlock()
+	switch {
+	case id != "":
+		w.pollEffect(ctx, id)
+	case isOverdue:
+		w.findEffect(ctx, first)
+	}
+}
+
+// pollEffect counts the end of the effect in flight as progress.
+func (w *Witness) pollEffect(ctx context.Context, id string) {
+	ctx, cancel := context.WithTimeout(ctx, progressPollTimeout)
+	defer cancel()
+	e, err := w.journal.ShowEffect(ctx, id)
+	if err == nil && e.State != hawser.EffectOpen || errors.Is(err, hawser.ErrNotFound) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.run.effect, w.run.quiet = "", time.Now()
+	}
+}
+
+// findEffect searches for an open effect that began after the version first, and counts the start
+// and the end of every such effect as progress. A failed call also leaves its effect open, so an
+// effect that is older than the long limit does not count as in flight.
+func (w *Witness) findEffect(ctx context.Context, first uint64) {
+	ctx, cancel := context.WithTimeout(ctx, watchdog.Quiet/2)
+	defer cancel()
+	var open hawser.Effect
+	var progress time.Time
+	for e, err := range w.journal.Effects(ctx) {
+		if transient.Is(err) { // no silence counts while the store is unavailable
+			progress = time.Now()
+		}
+		if err != nil || e.Head <= first || e.Inherited {
+			continue
+		}
+		progress = later(progress, later(e.BegunAt, e.FinishedAt))
+		if e.State == hawser.EffectOpen && e.BegunAt.After(open.BegunAt) {
+			open = e
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	r := &w.run
+	if time.Since(open.BegunAt) < max(watchdog.Long, watchdog.Limit(w.longestEffect)) {
+		r.effect = open.ID
+	}
+	if progress.After(r.quiet) { // progress is a time of the cluster's clock, which may be ahead
+		r.quiet = r.polled.Add(min(progress.Sub(r.polled), 0))
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }

@@ -47,7 +47,7 @@ func answerTo(name string, n int) string { return fmt.Sprintf("answer %d to %s",
 
 // checker is the external resource that the agents use. It runs in its own process, records every
 // step, prints each new step to standard output, and reports all violations at the end.
-type judge struct {
+type checker struct {
 	steps int // steps per agent
 
 	mu     sync.Mutex
@@ -61,7 +61,7 @@ type judge struct {
 
 // notice is one line of the checker's output. It holds the checker's address, an agent's step
 // count, or the time at which a new process began its first step.
-type news struct {
+type notice struct {
 	URL   string
 	Agent string
 	Steps int
@@ -78,12 +78,12 @@ type verdict struct {
 }
 
 // runChecker is the main function of the checker's process. It returns when standard input closes.
-func judging() error {
+func runChecker() error {
 	steps, err := strconv.Atoi(os.Getenv(envSteps))
 	if err != nil {
 		return err
 	}
-	j := &judge{
+	j := &checker{
 		steps: steps, told: json.NewEncoder(os.Stdout),
 		done: map[string]map[int]string{}, keys: map[string]bool{}, tokens: map[string]uint64{}, orders: map[string]string{},
 	}
@@ -101,7 +101,7 @@ func judging() error {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		_ = server.Close()
 	}()
-	if err := j.told.Encode(news{URL: "http://" + listener.Addr().String()}); err != nil {
+	if err := j.told.Encode(notice{URL: "http://" + listener.Addr().String()}); err != nil {
 		return err
 	}
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
@@ -112,15 +112,15 @@ func judging() error {
 
 // begin records that an agent's new process is about to run its first step, which the previous
 // process may have left unfinished.
-func (j *judge) begin(_ http.ResponseWriter, r *http.Request) {
+func (j *checker) begin(_ http.ResponseWriter, r *http.Request) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if err := j.told.Encode(news{Agent: r.FormValue("agent"), Began: true, At: time.Now()}); err != nil {
+	if err := j.told.Encode(notice{Agent: r.FormValue("agent"), Began: true, At: time.Now()}); err != nil {
 		j.object("the first step of a process could not be told: %v", err)
 	}
 }
 
-func (j *judge) step(w http.ResponseWriter, r *http.Request) {
+func (j *checker) step(w http.ResponseWriter, r *http.Request) {
 	name, key := r.FormValue("agent"), r.FormValue("key")
 	n, _ := strconv.Atoi(r.FormValue("n"))
 	token, _ := strconv.ParseUint(r.FormValue("token"), 10, 64)
@@ -149,7 +149,7 @@ func (j *judge) step(w http.ResponseWriter, r *http.Request) {
 	}
 	steps[n], j.keys[key] = key, true
 	if !again {
-		if err := j.told.Encode(news{Agent: name, Steps: len(steps), At: time.Now()}); err != nil {
+		if err := j.told.Encode(notice{Agent: name, Steps: len(steps), At: time.Now()}); err != nil {
 			j.object("step %d of %s could not be told: %v", n, name, err)
 		}
 	}
@@ -160,18 +160,18 @@ func (j *judge) step(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, answerTo(name, n))
 }
 
-func (j *judge) object(format string, args ...any) {
+func (j *checker) object(format string, args ...any) {
 	j.result.Broken = append(j.result.Broken, fmt.Sprintf(format, args...))
 }
 
-func (j *judge) order(_ http.ResponseWriter, r *http.Request) {
+func (j *checker) order(_ http.ResponseWriter, r *http.Request) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.orders[r.FormValue("agent")] = r.FormValue("order")
 }
 
 // verdict also checks the agents' final states in the store.
-func (j *judge) verdict(w http.ResponseWriter, r *http.Request) {
+func (j *checker) verdict(w http.ResponseWriter, r *http.Request) {
 	c, err := dialStore()
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -199,16 +199,16 @@ func (j *judge) verdict(w http.ResponseWriter, r *http.Request) {
 }
 
 // checkerClient is the drill's handle on the checker.
-type court struct {
+type checkerClient struct {
 	url string
 
 	mu    sync.Mutex
-	steps map[string]news      // the newest notice of each agent
+	steps map[string]notice    // the newest notice of each agent
 	began map[string]time.Time // when each agent's newest process began its first step
 }
 
 // startChecker starts the checker's process, which ends with the test.
-func startJudge(t *testing.T, env []string) *court {
+func startChecker(t *testing.T, env []string) *checkerClient {
 	t.Helper()
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(cmd.Environ(), append(env, envRole+"=judge")...)
@@ -224,9 +224,9 @@ func startJudge(t *testing.T, env []string) *court {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	c := &court{steps: map[string]news{}, began: map[string]time.Time{}}
+	c := &checkerClient{steps: map[string]notice{}, began: map[string]time.Time{}}
 	lines := json.NewDecoder(out)
-	var first news
+	var first notice
 	err = lines.Decode(&first)
 	c.url = first.URL
 	var reading sync.WaitGroup
@@ -245,9 +245,9 @@ func startJudge(t *testing.T, env []string) *court {
 }
 
 // listen reads the checker's output until it ends.
-func (c *court) listen(lines *json.Decoder) {
+func (c *checkerClient) listen(lines *json.Decoder) {
 	for {
-		var n news
+		var n notice
 		if lines.Decode(&n) != nil {
 			return
 		}
@@ -262,7 +262,7 @@ func (c *court) listen(lines *json.Decoder) {
 }
 
 // count returns the number of an agent's steps and the time of the last one.
-func (c *court) count(name string) (n int, last time.Time) {
+func (c *checkerClient) count(name string) (n int, last time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.steps[name].Steps, c.steps[name].At
@@ -270,19 +270,19 @@ func (c *court) count(name string) (n int, last time.Time) {
 
 // successor returns the time from then until a new process of the agent began its first step, or 0
 // if none has.
-func (c *court) successor(name string, then time.Time) time.Duration {
+func (c *checkerClient) successor(name string, then time.Time) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return max(c.began[name].Sub(then), 0)
 }
 
 // order sets the instruction for an agent's next step.
-func (c *court) order(ctx context.Context, name, order string) error {
+func (c *checkerClient) order(ctx context.Context, name, order string) error {
 	_, _, err := post(ctx, c.url+"/order", url.Values{"agent": {name}, "order": {order}})
 	return err
 }
 
-func (c *court) verdict(ctx context.Context, names []string) (v verdict, err error) {
+func (c *checkerClient) verdict(ctx context.Context, names []string) (v verdict, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url+"/verdict?"+url.Values{"agent": names}.Encode(), http.NoBody)
 	if err != nil {
 		return v, err

@@ -23,7 +23,7 @@ import (
 )
 
 // fakeSubject is a subject that becomes healthy after a number of actions.
-type patient struct {
+type fakeSubject struct {
 	mu      sync.Mutex
 	is      recovery.Evidence
 	acts    []recovery.Action
@@ -34,9 +34,9 @@ type patient struct {
 	ends    bool   // whether its supervisor ends by itself
 }
 
-func (p *patient) Changed() <-chan struct{} { return nil }
+func (p *fakeSubject) Changed() <-chan struct{} { return nil }
 
-func (p *patient) Observe(context.Context) (recovery.Evidence, error) {
+func (p *fakeSubject) Observe(context.Context) (recovery.Evidence, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	e := p.is
@@ -46,7 +46,7 @@ func (p *patient) Observe(context.Context) (recovery.Evidence, error) {
 	return e, nil
 }
 
-func (p *patient) Act(_ context.Context, a recovery.Action, _ agent.Decision) error {
+func (p *fakeSubject) Act(_ context.Context, a recovery.Action, _ agent.Decision) error {
 	if p.onAct != nil {
 		p.onAct()
 	}
@@ -59,7 +59,7 @@ func (p *patient) Act(_ context.Context, a recovery.Action, _ agent.Decision) er
 	return nil
 }
 
-func (p *patient) actions() []recovery.Action {
+func (p *fakeSubject) actions() []recovery.Action {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.acts)
@@ -69,7 +69,7 @@ func crashed(code int) recovery.Evidence {
 	return recovery.Evidence{Exit: &recovery.Exit{Code: code}, Ready: true}
 }
 
-func supervise(t *testing.T, c *client.Client, name string, p *patient) (stop func() error, decisions func() []agent.Decision) {
+func supervise(t *testing.T, c *client.Client, name string, p *fakeSubject) (stop func() error, decisions func() []agent.Decision) {
 	t.Helper()
 	var mu sync.Mutex
 	var list []agent.Decision
@@ -114,7 +114,7 @@ func supervise(t *testing.T, c *client.Client, name string, p *patient) (stop fu
 func TestSupervise(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
-		healed := &patient{is: crashed(2), healsAt: 2}
+		healed := &fakeSubject{is: crashed(2), healsAt: 2}
 		stop, decisions := supervise(t, c, "healed", healed)
 		deadline := time.Now().Add(30 * time.Second)
 		for len(decisions()) < 4 && time.Now().Before(deadline) {
@@ -137,7 +137,7 @@ func TestSupervise(t *testing.T) {
 			t.Error(err)
 		}
 
-		hopeless := &patient{is: crashed(1), ends: true}
+		hopeless := &fakeSubject{is: crashed(1), ends: true}
 		stop, _ = supervise(t, c, "hopeless", hopeless)
 		err = stop()
 		var quarantined *agent.QuarantinedError
@@ -168,7 +168,7 @@ func TestSupervise(t *testing.T) {
 func TestSupervise_Vetoes(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
-		alive := &patient{is: recovery.Evidence{Ready: true, Idle: time.Minute}, vetoes: true}
+		alive := &fakeSubject{is: recovery.Evidence{Ready: true, Idle: time.Minute}, vetoes: true}
 		stop, decisions := supervise(t, c, "alive", alive)
 		for end := time.Now().Add(30 * time.Second); len(decisions()) == 0 && time.Now().Before(end); {
 			time.Sleep(time.Millisecond)
@@ -179,7 +179,7 @@ func TestSupervise_Vetoes(t *testing.T) {
 		if d := decisions(); len(alive.actions()) != 0 || len(d) != 1 || d[0].Action != "none" {
 			t.Errorf("actions %v, decisions %+v", alive.actions(), d)
 		}
-		done := &patient{is: crashed(0)}
+		done := &fakeSubject{is: crashed(0)}
 		stop, _ = supervise(t, c, "done", done)
 		if err := stop(); err != nil || len(done.actions()) != 0 {
 			t.Errorf("actions %v, %v", done.actions(), err)
@@ -192,7 +192,7 @@ func TestSupervise_Vetoes(t *testing.T) {
 func TestSupervise_KeepsQuarantine(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
-		p := &patient{is: recovery.Evidence{Ready: true, Well: true}, ends: true}
+		p := &fakeSubject{is: recovery.Evidence{Ready: true, Well: true}, ends: true}
 		stop, _ := supervise(t, c, "a", p)
 		if err := agent.Quarantine(t.Context(), c, "a", "me", "spends too much"); err != nil {
 			t.Fatal(err)
@@ -217,7 +217,7 @@ func TestSupervise_KeepsQuarantine(t *testing.T) {
 // Claim: recording a decision keeps a quarantine that was set after the decision was made.
 func TestSupervise_QuarantinedMeanwhile(t *testing.T) {
 	c := hawsertest.Start(t)
-	p := &patient{is: crashed(1), healsAt: 1, onAct: func() {
+	p := &fakeSubject{is: crashed(1), healsAt: 1, onAct: func() {
 		if err := agent.Quarantine(t.Context(), c, "a", "me", "spends too much"); err != nil {
 			t.Error(err)
 		}
@@ -240,7 +240,7 @@ func TestSupervise_QuarantinedMeanwhile(t *testing.T) {
 func TestSupervise_Outage(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
-		p := &patient{is: crashed(recovery.ExitOutage), healsAt: 6}
+		p := &fakeSubject{is: crashed(recovery.ExitOutage), healsAt: 6}
 		stop, decisions := supervise(t, c, "a", p)
 		deadline := time.Now().Add(30 * time.Second)
 		for len(p.actions()) < 6 && time.Now().Before(deadline) {
@@ -269,7 +269,7 @@ func TestSupervise_StaysWhenDone(t *testing.T) {
 		if err := agent.Run(t.Context(), c, cfg, func(context.Context, *agent.Turn[int]) error { return agent.Done }); err != nil {
 			t.Fatal(err)
 		}
-		p := &patient{is: recovery.Evidence{Instance: "pod-1", Ready: true}}
+		p := &fakeSubject{is: recovery.Evidence{Instance: "pod-1", Ready: true}}
 		err = recovery.Supervise(t.Context(), recovery.Config{Agent: "a", Client: cluster.Client(), Subject: p, Limits: recovery.Limits{IdleAfter: time.Second}, Logger: cfg.Logger})
 		if err != nil || len(p.actions()) != 0 {
 			t.Errorf("actions %v, %v", p.actions(), err)

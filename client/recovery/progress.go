@@ -20,44 +20,44 @@ import (
 const (
 	// progressPollInterval is the interval for asking the store about a process, which itself
 	// reports every second. progressPollTimeout limits each poll.
-	pulseEvery = time.Second
-	pulseTime  = 2 * time.Second
+	progressPollInterval = time.Second
+	progressPollTimeout  = 2 * time.Second
 	// maxReportAge is the age beyond which a report is ignored. The leader also treats the health
 	// of such an instance as unknown, and its lease determines whether it is alive.
-	silence = 10 * time.Second
+	maxReportAge = 10 * time.Second
 )
 
 // progressMonitor polls the store to learn whether the process that runs an agent makes progress.
 // An outage of the store does not block the monitor's readers.
-type pulse struct {
+type progressMonitor struct {
 	agent *client.Agent
 	// isReplica is true if the agent has replicas. A replica has started successfully once it owns
 	// the agent or waits for it. Its readiness probe may pass only on the owner
 	// (/ready?active=only).
 	isReplica bool
 
-	mu       sync.Mutex
-	life     life // the incarnation that the fields below describe
-	seen     bool // the store has listed the process
-	reported bool // the process has reported its health
-	well     bool // the process has completed a step, or the leader considers it healthy
-	over     bool // the agent has finished, and no process runs it
-	steps    uint64
+	mu          sync.Mutex
+	incarnation incarnation // the incarnation that the fields below describe
+	seen        bool        // the store has listed the process
+	reported    bool        // the process has reported its health
+	well        bool        // the process has completed a step, or the leader considers it healthy
+	over        bool        // the agent has finished, and no process runs it
+	steps       uint64
 	// idleSince is when the process stopped making expected progress, and idle is the length of
 	// that period at the last poll.
-	still time.Time
-	idle  time.Duration
+	idleSince time.Time
+	idle      time.Duration
 	// hang is the process's own report of a suspected hang, or "".
 	hang string
 	// up is the replica's newest incarnation that started successfully.
-	up life
+	up incarnation
 }
 
 // observation is the result of one poll of the store.
-type sign struct {
+type observation struct {
 	// answered is true if the store responded, and holds if the process owns the agent or waits for
 	// it. deserted is true if no process does, and over if the agent has also finished.
-	told, holds, deserted, over bool
+	answered, holds, deserted, over bool
 	// reports is true if the process has a recent health report, from which the remaining fields
 	// come. waits is true if it waits for the agent or reports that no step is expected.
 	reports, waits, healthy bool
@@ -66,13 +66,13 @@ type sign struct {
 }
 
 // start polls in a goroutine until ctx ends or stop is called.
-func (p *pulse) start(ctx context.Context) (stop func()) {
+func (p *progressMonitor) start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var task sync.WaitGroup
 	task.Go(func() {
 		for ctx.Err() == nil {
-			p.look(ctx)
-			async.Sleep(ctx, pulseEvery)
+			p.poll(ctx)
+			async.Sleep(ctx, progressPollInterval)
 		}
 	})
 	return func() {
@@ -82,29 +82,29 @@ func (p *pulse) start(ctx context.Context) (stop func()) {
 }
 
 // poll queries the store once and records the result.
-func (p *pulse) look(ctx context.Context) {
+func (p *progressMonitor) poll(ctx context.Context) {
 	p.mu.Lock()
-	of := p.life
+	of := p.incarnation
 	p.mu.Unlock()
 	if of.instance == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, pulseTime)
+	ctx, cancel := context.WithTimeout(ctx, progressPollTimeout)
 	defer cancel()
-	s := ask(ctx, p.agent, of.instance)
-	p.note(of, s, time.Now())
+	s := queryStore(ctx, p.agent, of.instance)
+	p.record(of, s, time.Now())
 }
 
 // queryStore returns the store's view of an instance.
-func ask(ctx context.Context, a *client.Agent, instance string) sign {
+func queryStore(ctx context.Context, a *client.Agent, instance string) observation {
 	list, err := a.Health(ctx)
 	if err != nil {
-		return sign{}
+		return observation{}
 	}
 	for i := range list {
 		if h := &list[i]; isOf(h.Instance, instance) {
-			return sign{
-				told: true, holds: true, reports: h.Age < silence, waits: h.Token == 0 || h.Report.Waiting,
+			return observation{
+				answered: true, holds: true, reports: h.Age < maxReportAge, waits: h.Token == 0 || h.Report.Waiting,
 				healthy: h.State == hawser.HealthHealthy, steps: h.Report.Steps, problem: h.Report.Problem,
 			}
 		}
@@ -113,14 +113,14 @@ func ask(ctx context.Context, a *client.Agent, instance string) sign {
 		if err != nil {
 			break
 		}
-		s := sign{told: true, holds: takesPart(holding, instance), deserted: len(holding.Holders)+holding.Waiting == 0}
+		s := observation{answered: true, holds: takesPart(holding, instance), deserted: len(holding.Holders)+holding.Waiting == 0}
 		if s.deserted {
 			v, err := a.ShowVersion(ctx, 0)
 			s.over = err == nil && client.Finished(v)
 		}
 		return s
 	}
-	return sign{}
+	return observation{}
 }
 
 // takesPart reports whether an instance owns an agent or may be waiting for it. The list of waiters
@@ -140,17 +140,17 @@ func isOf(name, instance string) bool {
 // record applies an observation. Missing information is not evidence, so it restarts the idle
 // period. A process does count as idle if it has lost the agent and does not request it again, or
 // if no process requests its agent.
-func (p *pulse) note(of life, s sign, now time.Time) {
+func (p *progressMonitor) record(of incarnation, s observation, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if of != p.life {
+	if of != p.incarnation {
 		return
 	}
 	p.over = s.over
 	p.seen, p.well = p.seen || s.holds, p.well || s.healthy || s.steps > 0
-	isLost := s.told && !s.holds && (s.deserted || p.seen)
+	isLost := s.answered && !s.holds && (s.deserted || p.seen)
 	if !isLost && (!s.reports || s.waits || s.steps != p.steps) {
-		p.still = now
+		p.idleSince = now
 	}
 	switch {
 	case s.reports && strings.Contains(s.problem, watchdog.SeemsToHang):
@@ -161,19 +161,19 @@ func (p *pulse) note(of life, s sign, now time.Time) {
 	if s.reports {
 		p.steps, p.reported = s.steps, true
 	}
-	p.idle = now.Sub(p.still)
+	p.idle = now.Sub(p.idleSince)
 }
 
 // complete adds the store's observations to the evidence about a process.
-func (p *pulse) complete(e *Evidence) {
+func (p *progressMonitor) complete(e *Evidence) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if of := lifeOf(*e); of != p.life {
-		p.life, p.seen, p.reported, p.well, p.over, p.steps, p.still, p.idle = of, false, false, false, false, 0, time.Now(), 0
+	if of := incarnationOf(*e); of != p.incarnation {
+		p.incarnation, p.seen, p.reported, p.well, p.over, p.steps, p.idleSince, p.idle = of, false, false, false, false, 0, time.Now(), 0
 		p.hang = ""
 	}
 	if p.isReplica && p.seen {
-		p.up, e.Ready, e.FailedStarts = p.life, true, 0
+		p.up, e.Ready, e.FailedStarts = p.incarnation, true, 0
 	} else if p.isReplica && p.up.instance == e.Instance {
 		e.FailedStarts = min(e.FailedStarts, e.Restarts-p.up.restarts)
 	}
@@ -186,14 +186,14 @@ func (p *pulse) complete(e *Evidence) {
 }
 
 // hasReported reports whether the process has sent a health report to the store.
-func (p *pulse) hasReported() bool {
+func (p *progressMonitor) hasReported() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.reported
 }
 
 // isOver reports whether the agent has finished and no process runs it.
-func (p *pulse) isOver() bool {
+func (p *progressMonitor) isOver() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.over

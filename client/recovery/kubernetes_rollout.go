@@ -66,19 +66,19 @@ func (k *Kubernetes) undo(ctx context.Context) error {
 // buildBefore returns the newest revision whose build differs from the current one, or nil. It
 // skips a build that was rolled back to an older one, because that build failed.
 func buildBefore(revisions []revision) *revision {
-	type tenure struct {
+	type entry struct {
 		number   int
 		build    string
 		revision *revision
 	}
-	var history []tenure
+	var history []entry
 	for i := range revisions {
 		build := buildOf(revisions[i].Spec.Template)
 		for _, number := range revisions[i].numbers() {
-			history = append(history, tenure{number, build, &revisions[i]})
+			history = append(history, entry{number, build, &revisions[i]})
 		}
 	}
-	slices.SortFunc(history, func(a, b tenure) int { return cmp.Compare(b.number, a.number) })
+	slices.SortFunc(history, func(a, b entry) int { return cmp.Compare(b.number, a.number) })
 	made := map[string]int{} // the revision number at which each build first appeared
 	for _, t := range history {
 		made[t.build] = t.number

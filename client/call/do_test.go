@@ -36,7 +36,7 @@ func policy(t *testing.T, change ...func(*call.Config)) *call.Policy {
 // Claim: permanent errors are not retried, transient errors are, and unknown errors are retried
 // only for idempotent calls. The pauses double, with a jitter of 0.5 to 1.5. The error wraps the
 // cause and reports the number of attempts.
-func TestDo_TriesAgain(t *testing.T) {
+func TestDo_Retries(t *testing.T) {
 	for name, c := range map[string]struct {
 		err    error
 		opts   []call.Option
