@@ -24,7 +24,7 @@ func everywhereFlag() cli.Flag {
 	return &cli.BoolFlag{Name: flagEverywhere, Usage: "for all agents of all namespaces; the role admin always covers them"}
 }
 
-// accessRuleOf returns the rule that a command line names.
+// accessRuleOf returns the access rule that the command line describes.
 func accessRuleOf(c *cli.Context, role, prefix string) (client.AccessRule, error) {
 	rule := client.AccessRule{Identity: c.Args().First(), Role: role, Namespace: c.String(flagNamespace), Prefix: prefix}
 	if c.Bool(flagEverywhere) || role == "admin" {
@@ -83,7 +83,7 @@ Examples:
 	}
 }
 
-// rulesFor returns the rules that are about an agent.
+// rulesFor returns the rules that cover the given agent.
 func rulesFor(rules []client.AccessRule, namespace, agent string) ([]client.AccessRule, error) {
 	id, err := hawser.NewAgentID(namespace, agent)
 	if err != nil {
@@ -171,7 +171,8 @@ Examples:
 	}
 }
 
-// lacksWhole says what it takes to see the whole cluster, "" if the caller sees it or nobody knows.
+// lacksWhole returns advice on how to get read access to the whole cluster. It returns "" if the
+// caller has that access, or if the check fails.
 func lacksWhole(ctx context.Context, conn *client.Client) string {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
@@ -185,7 +186,8 @@ func lacksWhole(ctx context.Context, conn *client.Client) string {
 	return "it takes the role read for the whole cluster: " + auth.Rule{Identity: may.Identity, Role: auth.Read}.Grant()
 }
 
-// grantFor returns how an administrator gives somebody what an explanation says is missing.
+// grantFor returns a suggested command with which an administrator can grant the role that x
+// reports as missing, or "" if there is no such command.
 func grantFor(x client.AccessExplanation, namespace, agent string) string {
 	role, err := auth.ParseRole(x.Needed)
 	if err != nil || role == auth.Admin || x.Identity == "" {

@@ -81,7 +81,7 @@ func (p *program) enable(c *cli.Context, conn *client.Client, call caller) error
 	return p.enabled(nil)
 }
 
-// isProved reports whether the command shows a token or a certificate.
+// isProved reports whether the command has a token or a client certificate.
 func isProved(c *cli.Context) bool {
 	shown, err := proofOf(c)
 	return err == nil && shown != (proof{}) || c.String(flagCert) != ""
@@ -94,7 +94,8 @@ func (p *program) enabled(err error) error {
 	return err
 }
 
-// keepToken gives a new token to whoever asked for it, and returns what they show of it.
+// keepToken writes a new token to --save-token or stdout, and returns the token as read back from
+// that file or as typed by the user.
 func (p *program) keepToken(c *cli.Context, secret string) (used string, err error) {
 	if path := c.String(flagSaveToken); path != "" {
 		if err := writeSecret(path, secret+"\n"); err != nil {
@@ -118,7 +119,7 @@ func (p *program) keepToken(c *cli.Context, secret string) (used string, err err
 	return line, nil
 }
 
-// useToken switches access control on with a token.
+// useToken enables access control with a call that is authenticated by token.
 func useToken(c *cli.Context, token string) error {
 	conn, err := dial(c, endpoints(c), func(cfg *client.Config) { cfg.Token = token })
 	if err != nil {

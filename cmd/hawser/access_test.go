@@ -21,8 +21,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: docs/access.md has the role of every call and every route. A route without a call that has
-// a role fails here.
+// Claim: docs/access.md lists the role of every call and every route. The test fails for a route
+// whose call has no role.
 func TestReference_AccessTable(t *testing.T) {
 	t.Parallel()
 	var text strings.Builder
@@ -46,8 +46,8 @@ func TestReference_AccessTable(t *testing.T) {
 	compareReference(t, "../../docs/access.md", text.String())
 }
 
-// Claim: access control is switched on only by whoever shows the new token, and then refuses others. A token
-// from a node's directory is good after the node's next start.
+// Claim: access control is enabled only after the caller presents the new token, and then rejects
+// other callers. A token recovered from a node's directory works after the node restarts.
 func TestAccess_EnableAsksForTheToken(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
@@ -73,7 +73,7 @@ func TestAccess_EnableAsksForTheToken(t *testing.T) {
 		{codeError, "no: ci lacks the role write there; an administrator can grant it: hawser access grant ci write crew2", []string{"access", "explain", "--as", "ci", "save", "crew2"}},
 		{codeOK, "default/crew", []string{"access", "list"}},
 		{codeOK, "ci", []string{"token", "list"}},
-		{codeError, "hwt_", []string{"access", "enable"}}, // and nothing comes back
+		{codeError, "hwt_", []string{"access", "enable"}}, // no token is typed back
 		{codeOK, "", []string{"state", "versions", "none", "--timeout", "5s"}},
 	} {
 		if r := with(nothing, step.args...); r.code != step.code && step.args[0] != "state" || !strings.Contains(r.stdout, step.want) {
@@ -113,7 +113,7 @@ func TestAccess_EnableAsksForTheToken(t *testing.T) {
 	})
 }
 
-// useTokenAt makes a call that only an administrator may.
+// useTokenAt makes a call that requires the admin role.
 func useTokenAt(t *testing.T, endpoint, token string) error {
 	t.Helper()
 	conn, err := client.Dial(client.Config{Endpoints: []string{endpoint}, Token: token})

@@ -18,7 +18,7 @@ const (
 	week = 7 * day
 )
 
-// ageOf reads a flag with parseAge. A flag that is not set is 0.
+// ageOf parses a flag with [ParseAge]. It returns 0 if the flag is not set.
 func ageOf(c *cli.Context, flag string) (time.Duration, error) {
 	if !c.IsSet(flag) {
 		return 0, nil
@@ -26,9 +26,9 @@ func ageOf(c *cli.Context, flag string) (time.Duration, error) {
 	return parseAge(flag, c.String(flag))
 }
 
-// parseAge reads the value of a flag that says how long something is kept:
-// weeks, then days of 24 hours, then what Go reads as a duration, each of which
-// may be missing, such as 30d, 2w or 1d12h.
+// parseAge parses the value of a flag that holds a retention period, such as 30d, 2w or 1d12h. The
+// value consists of weeks, days of 24 hours and a Go duration, in that order. Each part is
+// optional.
 func parseAge(flag, text string) (time.Duration, error) {
 	if strings.HasPrefix(text, "-") {
 		return 0, usageErrorf("--%s %s: is negative", flag, text)
@@ -47,7 +47,7 @@ func parseAge(flag, text string) (time.Duration, error) {
 		if err != nil || n > uint64((math.MaxInt64-age)/unit.length) {
 			return 0, wrong
 		}
-		age, rest = age+time.Duration(n)*unit.length, after //nolint:gosec // compared above
+		age, rest = age+time.Duration(n)*unit.length, after //nolint:gosec // checked for overflow above
 	}
 	if rest == "" && text != "" {
 		return age, nil
@@ -59,8 +59,8 @@ func parseAge(flag, text string) (time.Duration, error) {
 	return age + d, nil
 }
 
-// ageText is a duration as parseAge reads it: in weeks where it is a number of
-// them, else with its days first.
+// ageText formats d in the syntax of [ParseAge]. It uses weeks if d is a whole number of weeks, and
+// otherwise starts with days.
 func ageText(d time.Duration) string {
 	if d >= week && d%week == 0 {
 		return fmt.Sprintf("%dw", d/week)

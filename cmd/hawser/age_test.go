@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: --keep-within takes weeks, days and Go's units together, and a policy
-// is printed as it may be typed.
+// Claim: --keep-within accepts weeks, days and Go's units together, and a policy is printed in the
+// same syntax.
 func TestRetention_Age(t *testing.T) {
 	for _, c := range []struct {
 		text  string
@@ -52,8 +52,8 @@ func TestRetention_Age(t *testing.T) {
 	}
 }
 
-// Claim: what is not a duration is a usage error that names the flag and shows
-// what is meant, before anything is asked of a cluster.
+// Claim: an invalid duration is a usage error that names the flag and gives examples, before any
+// call to a cluster.
 func TestRetention_BadAge(t *testing.T) {
 	const form = "is not a duration of at most 292 years, such as 2w, 30d, 1d12h or 90m\n"
 	for text, want := range map[string]string{

@@ -17,7 +17,7 @@ import (
 
 const flagPurge = "purge"
 
-// purgeLevel is the feature level from which a cluster takes agents that were purged out of its archives.
+// purgeLevel is the first feature level at which a cluster removes purged agents from its archives.
 const purgeLevel = 2
 
 func (p *program) agentDelete() *cli.Command {
@@ -91,7 +91,8 @@ func (p *program) deleteAgent(ctx context.Context, c *cli.Context, agent *client
 	}{agent.ID().Namespace, agent.ID().Name, true}, "deleted %s\n", escape(agent.ID().String()))
 }
 
-// deleteMany deletes the agents below --prefix. A purge includes the deleted agents that could come back.
+// deleteMany deletes the agents below --prefix. With --purge it includes deleted agents that can
+// still be undeleted.
 func (p *program) deleteMany(c *cli.Context, conn *client.Client, call caller) error {
 	m := many{verb: "delete", done: "deleted", warning: `"hawser agent undelete" brings them back for 7 days, but not their waiting messages.`}
 	var options []client.DeleteOption
@@ -127,9 +128,10 @@ func (p *program) deleteMany(c *cli.Context, conn *client.Client, call caller) e
 	return err
 }
 
-// deleteMember deletes an agent that still has no owner and the head that was shown, 0 for none.
+// deleteMember deletes an agent if it still has no owner and its head is still the one that was
+// shown to the user (0 for none). force skips both checks.
 func deleteMember(ctx context.Context, agent *client.Agent, head uint64, force bool, options []client.DeleteOption) error {
-	if !force { // the question may have waited for minutes
+	if !force { // the confirmation prompt may have been open for minutes
 		now, err := agent.Show(ctx)
 		switch {
 		case errors.Is(err, hawser.ErrNotFound):
@@ -146,7 +148,7 @@ func deleteMember(ctx context.Context, agent *client.Agent, head uint64, force b
 	switch err := agent.Delete(ctx, options...); {
 	case errors.Is(err, hawser.ErrConflict):
 		return errSavedMeanwhile
-	case errors.Is(err, hawser.ErrNotFound): // somebody else was quicker
+	case errors.Is(err, hawser.ErrNotFound): // already deleted by another client
 		return nil
 	default:
 		return err
@@ -159,16 +161,16 @@ func ownedBy(owner string) error {
 	return leftOutError(fmt.Sprintf("%q owns it; --%s includes it", owner, flagForce))
 }
 
-// tellOfArchives says what a purge means for archives.
+// tellOfArchives prints how a purge affects existing archives.
 func (p *program) tellOfArchives(ctx context.Context, conn *client.Client) {
 	status, err := conn.Cluster().Status(ctx)
-	if err != nil { // the agent is deleted all the same
+	if err != nil { // the deletion has succeeded regardless
 		status = client.Status{}
 	}
 	say(p.stderr, "hawser: %s\n", archivedText(status))
 }
 
-// archivedText says how long archives still hold an agent that was purged.
+// archivedText describes how long archives still contain a purged agent.
 func archivedText(status client.Status) string {
 	switch {
 	case status.BackupEvery == 0:
@@ -182,8 +184,8 @@ func archivedText(status client.Status) string {
 		ageText(status.BackupEvery))
 }
 
-// deleteOptions returns the condition of the delete. Without a flag there is
-// none: a handle that has seen nothing deletes the head that it finds.
+// deleteOptions returns the precondition of the delete. Without a flag it returns none, and the
+// client deletes whichever head it finds.
 func deleteOptions(c *cli.Context) ([]client.DeleteOption, error) {
 	switch {
 	case c.IsSet(flagRequestID) && c.IsSet(flagExpect):

@@ -48,8 +48,8 @@ Examples:
 	}
 }
 
-// printRecords prints a row for each decision: one is recorded when it is made, and
-// again when it is known what came of it.
+// printRecords prints one row per decision. A decision is recorded twice: when it is made, and
+// again when its outcome is known.
 func (p *program) printRecords(records []agent.Record) error {
 	t := newTable("AT", "FAILURE", "ACTION", "ATTEMPT", "OUTCOME", "BY", "EVIDENCE")
 	for i, r := range records {
@@ -93,13 +93,13 @@ func (p *program) agentRelease() *cli.Command {
 	}
 }
 
-// decideByHand does something about an agent and says what it is then.
+// decideByHand returns an action that applies do to an agent, with --reason, and then prints done.
 func (p *program) decideByHand(do func(ctx context.Context, c *client.Client, name, by, reason string) error, done string) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		if c.String(flagReason) == "" {
 			return usageErrorf("--%s: say why, for those who look at it later", flagReason)
 		}
-		if !utf8.ValidString(c.String(flagReason)) { // the record is JSON, which would garble it
+		if !utf8.ValidString(c.String(flagReason)) { // the record is JSON, which would corrupt invalid UTF-8
 			return usageErrorf("--%s: the text is not UTF-8; write it as UTF-8", flagReason)
 		}
 		return withClient(c, func(ctx context.Context, conn *client.Client) error {

@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-// Claim: an agent is put into quarantine and released by hand, both with a reason,
-// and both are among its events.
+// Claim: an agent can be quarantined and released manually, each with a reason, and its events list
+// both.
 func TestProcesses_Quarantine(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)

@@ -18,22 +18,24 @@ import (
 
 const flagOnce = "once"
 
-// finished is the action that records that the command of an agent has ended well.
+// finished is the action of the decision which records that an agent's command succeeded.
 const finished = "finished"
 
-// finish ends an agent for all who run it with --restart on-failure: those that wait for it
-// when its command ends well do not run theirs. The mark is a decision about the agent.
+// finish tracks whether an agent's work is complete, across all processes that run it with
+// --restart on-failure. When one command succeeds, the waiting processes do not run theirs. The
+// success is stored as a recovery decision of the agent.
 type finish struct {
 	conn *client.Client
 	name string
-	// begun is the newest decision when this process began to wait; later ones count.
+	// begun is the number of the newest decision when this process began to wait. Only later
+	// decisions count.
 	begun uint64
 }
 
-// beginFinish returns nil when the command is to run whatever others have done.
+// beginFinish returns nil if the command must run regardless of other processes.
 func beginFinish(c *cli.Context, conn *client.Client) (*finish, error) {
 	if restart(c) != restartOnFailure {
-		return nil, nil //nolint:nilnil // there is nothing to heed
+		return nil, nil //nolint:nilnil // nil disables the check
 	}
 	f := &finish{conn: conn, name: c.Args().First()}
 	if c.Bool(flagOnce) {
@@ -47,7 +49,7 @@ func beginFinish(c *cli.Context, conn *client.Client) (*finish, error) {
 	return f, nil
 }
 
-// newest describes the newest decision, the zero version for none.
+// newest returns the version that holds the newest decision, or the zero version if there is none.
 func (f *finish) newest(ctx context.Context) (hawser.Version, error) {
 	v, err := f.conn.Agent(agent.RecordName(f.name)).ShowVersion(ctx, 0)
 	if errors.Is(err, hawser.ErrNotFound) {
@@ -56,7 +58,7 @@ func (f *finish) newest(ctx context.Context) (hawser.Version, error) {
 	return v, err
 }
 
-// isDone reports whether the command has ended well elsewhere.
+// isDone reports whether the command has succeeded in another process.
 func (f *finish) isDone(ctx context.Context) (bool, error) {
 	if f == nil {
 		return false, nil
@@ -65,11 +67,11 @@ func (f *finish) isDone(ctx context.Context) (bool, error) {
 	return v.Number > f.begun && v.Labels["action"] == finished, err
 }
 
-// finishTime bounds the recording of an end: the cluster may be away just then.
+// finishTime limits how long record retries while the cluster is unavailable.
 const finishTime = 5 * time.Minute
 
-// record records that the command has ended well. That is true also when the agent was lost
-// meanwhile, and the sooner it is known the fewer run the command again.
+// record stores that the command succeeded. It does so even if the claim was lost in the meantime:
+// the sooner the success is known, the fewer processes run the command again.
 func (f *finish) record(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, finishTime)
 	defer cancel()

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Claim: with --restart on-failure a command that ends well has done the work of all that
-// wait for its agent; one that is started later runs it again, but with --once.
+// Claim: with --restart on-failure, a successful command completes the work for all processes that
+// wait for its agent. A process that starts later runs the command again, unless it has --once.
 func TestAgentRun_EndsForAll(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)

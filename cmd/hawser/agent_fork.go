@@ -43,8 +43,8 @@ Examples:
 	}
 }
 
-// forkSource reads SOURCE[@VERSION]. A name may hold an @ itself, so what
-// follows the last one counts only if it is a number.
+// forkSource parses the argument SOURCE[@VERSION] and --request-id. The version follows the last @,
+// so a name that contains an @ needs a version.
 func forkSource(c *cli.Context) (string, []client.ForkOption, error) {
 	source := c.Args().First()
 	var options []client.ForkOption

@@ -71,7 +71,7 @@ func (p *program) printHealth(list []hawser.InstanceHealth) error {
 	return t.write(p.stdout)
 }
 
-// whyText says why an instance is not healthy, and what it waits for.
+// whyText describes why an instance is not healthy, and what it is waiting for.
 func whyText(h hawser.InstanceHealth) string {
 	why := slices.Clone(h.Reasons)
 	if h.Report.WaitsFor != "" {
@@ -129,7 +129,8 @@ Examples:
 	}
 }
 
-// listAnomalies returns what the store has found, then what instances have.
+// listAnomalies returns the anomalies that the store detected, followed by the anomalies that
+// instances reported.
 func listAnomalies(ctx context.Context, conn *client.Client, prefix string) ([]anomalyView, error) {
 	list := []anomalyView{}
 	for f, err := range conn.Findings(ctx, prefix) {

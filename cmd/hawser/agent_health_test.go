@@ -16,9 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// Claim: how instances do, what came of their reports, and what is odd about agents is
-// told by any node, as a table and as JSON; who asks for what is not there gets an empty
-// list.
+// Claim: any node reports the health of instances, their results and the anomalies of agents, as a
+// table and as JSON. A query without matches returns an empty list.
 func TestProcesses_Health(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 3)

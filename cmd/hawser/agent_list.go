@@ -48,7 +48,7 @@ func (p *program) agentList() *cli.Command {
 
 func findAgents(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Agent, error] {
 	prefix := c.Args().First()
-	if _, err := hawser.NewPrefix(prefix); err == nil { // the agents that "retention set" takes it for
+	if _, err := hawser.NewPrefix(prefix); err == nil { // select the same agents as "retention set" does for this prefix
 		prefix = strings.TrimSuffix(prefix, "/")
 	}
 	agents := conn.Agents
@@ -63,7 +63,8 @@ func findAgents(ctx context.Context, c *cli.Context, conn *client.Client, limit 
 
 const flagSort = "sort"
 
-// agentOrders compare agents by what there can be more of. The sequence is by name.
+// agentOrders maps the values of --sort to comparisons, which sort in descending order. It has no
+// entry for "name", the order in which agents arrive.
 var agentOrders = map[string]func(a, b hawser.Agent) int{
 	"size":     func(a, b hawser.Agent) int { return cmp.Compare(b.StoredSize, a.StoredSize) },
 	"versions": func(a, b hawser.Agent) int { return cmp.Compare(b.Versions, a.Versions) },
@@ -77,8 +78,9 @@ func savedAt(a hawser.Agent) time.Time {
 	return a.Version.CreatedAt
 }
 
-// first yields the first items by compare, and one more than limit, as [beyond] has it; all
-// for 0. It holds few more than it yields. Equal ones stay in their order.
+// first yields the first limit+1 items in the order of compare, or all items if limit is 0. The
+// extra item lets the caller detect truncation. Memory use is proportional to limit. The sort is
+// stable.
 func first[T any](limit int, items iter.Seq2[T, error], compare func(a, b T) int) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var held []T

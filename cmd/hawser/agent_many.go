@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	// changedAtOnce is how many agents a command with --prefix changes at the same time.
+	// changedAtOnce is the number of agents that a command with --prefix changes concurrently.
 	changedAtOnce = 32
-	// membersShown is how many agents a question shows, and how many of those left out a text names.
+	// membersShown is the maximum number of agents that a confirmation prompt or a list of skipped
+	// agents names.
 	membersShown = 10
 )
 
-// prefixFlags are the flags of a command that takes an agent or --prefix.
+// prefixFlags returns the flags of a command that takes either an agent or --prefix.
 func prefixFlags(force string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: flagPrefix, Usage: "in place of AGENT: all agents whose names start with the segments of `PREFIX`"},
@@ -33,7 +34,8 @@ func prefixFlags(force string) []cli.Flag {
 	}
 }
 
-// checkPrefixFlags checks the flags of prefixFlags. The flags in forOne need an agent.
+// checkPrefixFlags validates the flags of prefixFlags. The flags in forOne are valid only with a
+// single agent.
 func checkPrefixFlags(c *cli.Context, forOne ...string) error {
 	other, needs := []string{flagDryRun, flagYes, flagForce}, "--"+flagPrefix
 	switch {
@@ -55,22 +57,23 @@ func checkPrefixFlags(c *cli.Context, forOne ...string) error {
 	return nil
 }
 
-// many is a change of all agents below a prefix.
+// many is a change to all agents below a prefix.
 type many struct {
-	// verb and done name the change, such as "delete" and "deleted". The question ends with warning.
+	// verb and done name the change, such as "delete" and "deleted". The confirmation prompt ends
+	// with warning.
 	verb, done, warning string
 	members             []member
 	change              func(context.Context, member) error
 }
 
-// member is an agent below the prefix, also as JSON.
+// member is one agent of a batch, and also its JSON form.
 type member struct {
 	Agent      string `json:"agent"`
 	Versions   uint64 `json:"versions"`
 	StoredSize int64  `json:"stored_size"`
 	DeletedAt  string `json:"deleted_at,omitempty"`
 	Changed    bool   `json:"changed"`
-	// LeftOut says why the agent is not changed.
+	// LeftOut is the reason why the agent is skipped.
 	LeftOut string `json:"left_out,omitempty"`
 	head    uint64
 	// isDenied is true if the caller lacks the role to change the agent.
@@ -81,19 +84,20 @@ func deletedMember(d hawser.DeletedAgent) member {
 	return member{Agent: d.ID.Name, Versions: d.Versions, StoredSize: d.StoredSize, DeletedAt: clock(d.DeletedAt)}
 }
 
-// leftOutError says why one agent is not changed.
+// leftOutError is the reason why one agent of a batch is skipped.
 type leftOutError string
 
 func (e leftOutError) Error() string { return string(e) }
 
-// concernsOne reports whether the other agents can still be changed after err.
+// concernsOne reports whether err affects only one agent, so that the batch can continue.
 func concernsOne(err error) bool {
 	_, isLeftOut := errors.AsType[leftOutError](err)
 	return isLeftOut || slices.Contains(
 		[]hawser.Code{hawser.CodeTxnLocked, hawser.CodeRefused, hawser.CodeNotFound, hawser.CodePermissionDenied}, hawser.CodeOf(err))
 }
 
-// changeMany asks, makes the change and prints the outcome. It returns how many agents it has changed.
+// changeMany asks for confirmation, applies the change and prints the outcome. It returns the
+// number of changed agents.
 func (p *program) changeMany(c *cli.Context, call caller, m many) (changed int, err error) {
 	if !c.Bool(flagDryRun) {
 		if err := p.askMany(c, m); err != nil {
@@ -101,7 +105,7 @@ func (p *program) changeMany(c *cli.Context, call caller, m many) (changed int, 
 		}
 		changed, err = p.runMany(call, m)
 	}
-	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok { // it advises a request id, which --prefix does not take
+	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok { // its text suggests --request-id, which --prefix does not accept
 		err = &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: m.verb, Key: unknown.RequestID.Agent.String(), Err: unknown.Err}
 	}
 	if err != nil {
@@ -122,12 +126,12 @@ func (p *program) changeMany(c *cli.Context, call caller, m many) (changed int, 
 
 func below(c *cli.Context) string { return c.String(flagNamespace) + "/" + c.String(flagPrefix) }
 
-// where returns the members that are left out, or those that are not.
+// where returns the skipped items if leftOut is true, and the other items otherwise.
 func (m many) where(leftOut bool) []member {
 	return slices.DeleteFunc(slices.Clone(m.members), func(one member) bool { return (one.LeftOut != "") != leftOut })
 }
 
-// summary says what the change would touch.
+// summary describes the agents that the change affects.
 func (m many) summary(c *cli.Context) string {
 	var sum member
 	var deleted []string
@@ -148,7 +152,7 @@ func (m many) summary(c *cli.Context) string {
 	return text
 }
 
-// askMany shows the first agents, and has a person agree.
+// askMany lists the first agents of the batch and asks for confirmation.
 func (p *program) askMany(c *cli.Context, m many) error {
 	chosen := m.where(false)
 	if c.Bool(flagYes) || len(chosen) == 0 {
@@ -163,7 +167,8 @@ func (p *program) askMany(c *cli.Context, m many) error {
 	return p.agree(fmt.Sprintf("This will %s %s.\n%s", m.verb, m.summary(c), m.warning))
 }
 
-// runMany changes the members, and notes the outcomes in them. It stops at an error that concerns all.
+// runMany applies the change to each item, and stores the outcome in the item. It stops at an error
+// that is not specific to one agent.
 func (p *program) runMany(call caller, m many) (changed int, err error) {
 	bar := p.progress(m.done)
 	defer bar.clear()

@@ -23,7 +23,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// operator types command lines for a cluster.
+// operator runs command lines against a cluster.
 type operator struct {
 	t *testing.T
 	*hawsertest.Cluster
@@ -36,7 +36,7 @@ func (o operator) run(stdin io.Reader, args ...string) result {
 	return result{code, stdout.String(), stderr.String()}
 }
 
-// types fails the test unless a line ends with the code and prints all texts.
+// types fails the test unless the command exits with code and prints all texts.
 func (o operator) types(code int, stdin, line string, texts ...string) result {
 	o.t.Helper()
 	got := o.run(strings.NewReader(stdin), strings.Fields(line)...)
@@ -60,7 +60,7 @@ func (o operator) wantAgents(names string) {
 	}
 }
 
-// slowYes answers a question after something has happened.
+// slowYes calls itself before it answers a confirmation prompt with yes.
 type slowYes func()
 
 func (meanwhile slowYes) Read(b []byte) (int, error) {
@@ -68,8 +68,9 @@ func (meanwhile slowYes) Read(b []byte) (int, error) {
 	return copy(b, "yes\n"), io.EOF
 }
 
-// Claim: delete and undelete with --prefix change nothing without a yes, touch only what they have shown, say
-// what they left out, and can be repeated. The list of namespaces follows the bytes.
+// Claim: delete and undelete with --prefix change nothing without confirmation, change only the
+// agents that they showed, report skipped agents, and can be repeated. The namespace list reflects
+// the stored bytes.
 func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -127,7 +128,7 @@ func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 	o.types(codeOK, "", "agent undelete --prefix crewman --yes", "undeleted 1 agent")
 }
 
-// Claim: an interrupted change of many agents says to repeat the command, and names no request id.
+// Claim: an interrupted batch advises repeating the command, and names no request ID.
 func TestChangeMany_Interrupted(t *testing.T) {
 	var stderr strings.Builder
 	p := &program{stdout: io.Discard, stderr: &stderr}
@@ -144,7 +145,7 @@ func TestChangeMany_Interrupted(t *testing.T) {
 	}
 }
 
-// Claim: the list of namespaces says once why sizes are missing, and only then.
+// Claim: the namespace list explains missing sizes once, and only if some are missing.
 func TestNamespaceList_ExplainsMissingSizes(t *testing.T) {
 	counted, uncounted := client.NamespaceSize{CountedAt: time.Now()}, client.NamespaceSize{}
 	for notes, sizes := range [][]client.NamespaceSize{{counted}, {uncounted, uncounted, counted}} {
@@ -159,7 +160,8 @@ func TestNamespaceList_ExplainsMissingSizes(t *testing.T) {
 	}
 }
 
-// Claim: a restore gives a prefix another name, can be repeated, and asks before it changes agents that exist.
+// Claim: a restore can rename a prefix, can be repeated, and asks before it changes existing
+// agents.
 func TestRestore_PrefixUnderAnotherName(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -184,8 +186,8 @@ func TestRestore_PrefixUnderAnotherName(t *testing.T) {
 	o.types(codeOK, "", "state restore old/a", "of crew/a")
 }
 
-// Claim: a drop keeps the message in a file first, makes no version, is in the audit trail, and leaves the other
-// messages. It needs --force while the agent has an owner.
+// Claim: a drop first saves the message to a file, creates no version, appears in the audit log,
+// and keeps the other messages. It needs --force while the agent has an owner.
 func TestMessage_Drop(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()

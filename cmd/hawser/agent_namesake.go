@@ -12,19 +12,19 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// namesakeTime bounds the look for a namesake, which delays the start of the command.
+// namesakeTime limits the lookup in warnLegacyAgentName, which delays the start of the command.
 const namesakeTime = 5 * time.Second
 
-// tellOfNamesake warns if the value of HAWSER_AGENT, which begins with the namespace, is the name
-// of an agent. Libraries of bc06c10a save there, and later ones save to the claimed agent. Nothing
-// is moved, because nobody knows which library the command has.
+// tellOfNamesake warns if an agent exists whose name is the whole value of HAWSER_AGENT, including
+// the namespace. Libraries of 0.1.0 save to that agent, and later libraries save to the claimed
+// agent. The state is not moved, because the library version of the command is unknown.
 func (p *program) tellOfNamesake(ctx context.Context, c *cli.Context, conn *client.Client, claim *client.Claim) {
 	own := claim.Agent().ID()
 	ctx, cancel := context.WithTimeout(ctx, namesakeTime)
 	defer cancel()
 	v, err := conn.Agent(own.String()).ShowVersion(ctx, 0)
 	if err != nil || v.Number == 0 || v.Agent == own {
-		return // there is none, it was deleted, or the command cannot read it either
+		return // the agent does not exist, is deleted, or is unreadable for the command too
 	}
 	flags := []string{"--overwrite", "--force"}
 	if v.ContentType != "" {

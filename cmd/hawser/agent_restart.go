@@ -22,7 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// When a command is run again.
+// Values of --restart.
 const (
 	restartNever     = "never"
 	restartOnFailure = "on-failure"
@@ -30,15 +30,15 @@ const (
 )
 
 const (
-	// restartPause is between two runs of a command that has ended well, and between two
-	// attempts to own an agent again.
+	// restartPause is the delay before a successful command runs again, and between two attempts to
+	// claim an agent.
 	restartPause = time.Second
-	// readyAfter is how long a command must have run to count as one that came up.
+	// readyAfter is the run time after which a command's start counts as successful.
 	readyAfter = 5 * time.Second
 )
 
-// runAgain runs a command under the claim of its agent, and again when it ends as asked
-// for, until the claim is lost. What is done about failures recovery.Supervise decides.
+// runAgain runs a command under its agent's claim, and restarts it according to --restart until the
+// claim is lost. recovery.Supervise decides how to handle failures.
 func (p *program) runAgain(c *cli.Context, conn *client.Client, claim *client.Claim, run func(context.Context, *recovery.Witness, int) error) error {
 	ctx, cancel := context.WithCancel(c.Context)
 	var watching sync.WaitGroup
@@ -63,7 +63,7 @@ func (p *program) runAgain(c *cli.Context, conn *client.Client, claim *client.Cl
 			return err
 		}
 		if ctx.Err() != nil || restart(c) == restartOnFailure {
-			<-s.ended // soon: run heeds the end of both
+			<-s.ended // returns soon: the command stops when the claim or the context ends
 			if s.err == nil && c.Err() == nil && restart(c) == restartOnFailure {
 				if err := (&finish{conn: conn, name: c.Args().First()}).record(c.Context); err != nil {
 					say(p.stderr, "hawser: others may run the command again, because its end is not recorded: %s\n", escapeLines(err.Error()))
@@ -73,20 +73,20 @@ func (p *program) runAgain(c *cli.Context, conn *client.Client, claim *client.Cl
 		}
 		say(p.stderr, "hawser: the command has ended, and is run again after %v\n", restartPause)
 		if async.Sleep(ctx, restartPause) {
-			_ = s.Act(ctx, recovery.Restart, agent.Decision{}) // what hinders it is observed next
+			_ = s.Act(ctx, recovery.Restart, agent.Decision{}) // the next Observe call sees any failure
 		}
 	}
 }
 
-// tellDecision says what is done about a command that has failed.
+// tellDecision prints the recovery decision for a failed command.
 func (p *program) tellDecision(d agent.Decision) {
 	if d.Outcome != "" && d.Action != recovery.Stop.String() {
-		return // what came of it is in "hawser agent events"
+		return // "hawser agent events" shows the outcome
 	}
 	say(p.stderr, "hawser: %s: %s; %s, attempt %d\n", d.Failure, escape(strings.Join(d.Evidence, "; ")), d.Action, d.Attempt)
 }
 
-// remedy is recovery.For of a command, which has no other build and keeps its claim.
+// remedy is recovery.For, adapted to a command that has no alternative build and keeps its claim.
 func remedy(f recovery.Failure) recovery.Action {
 	if f == recovery.FailedDeployment || f == recovery.Stuck {
 		return recovery.Restart
@@ -94,29 +94,30 @@ func remedy(f recovery.Failure) recovery.Action {
 	return recovery.For(f)
 }
 
-// rerun is a command that is run again and again: a recovery.Subject. It belongs to one
-// goroutine.
+// rerun is a command that can be restarted. It implements recovery.Subject, and is not safe for
+// concurrent use.
 type rerun struct {
 	client *client.Client
 	claim  *client.Claim
-	// run runs the command until it ends, or its context does. That is made of running.
+	// run runs the command until it exits or its context is canceled. That context is derived from
+	// running.
 	run     func(ctx context.Context, w *recovery.Witness, shed int) error
 	running context.Context //nolint:containedctx // the command outlives the call that starts it
 
 	refused recovery.Refused
 	witness *recovery.Witness
-	shed    int // how often the command has lacked memory
+	shed    int // number of restarts for lack of memory
 
 	began  time.Time
-	starts int // in a row that have ended before they were ready, and the present one
+	starts int // consecutive starts that failed before they were ready, including the current one
 	stop   context.CancelFunc
-	end    *recovery.Evidence // nil until the end of the present run was observed
-	ended  chan struct{}      // closed when the command has; what follows is set by then
+	end    *recovery.Evidence // nil until the exit of the current run has been observed
+	ended  chan struct{}      // closed when the command exits, after err and uptime are set
 	err    error
 	uptime time.Duration
 }
 
-// start starts the command, which is not running.
+// start starts the command, which must not be running.
 func (r *rerun) start(ctx context.Context) { //nolint:contextcheck // the command outlives ctx
 	if r.starts++; r.end == nil || r.end.Ready || r.err == nil {
 		r.starts = 1
@@ -142,12 +143,12 @@ func (r *rerun) Observe(ctx context.Context) (recovery.Evidence, error) {
 	default:
 		e := r.witness.Running(ctx)
 		e.Ready = e.Ready || time.Since(r.began) >= readyAfter
-		e.Well = e.Ready // nothing more is known of it
+		e.Well = e.Ready // there is no other evidence of its health
 		return e, nil
 	}
 	select {
-	case <-r.claim.Done(): // it was ended for that, which is no failure
-		<-ctx.Done() // soon
+	case <-r.claim.Done(): // the command was stopped because the claim was lost, which is not a failure
+		<-ctx.Done() // canceled right after the claim ends
 		return recovery.Evidence{}, nil
 	case <-ctx.Done():
 		return recovery.Evidence{}, nil
@@ -166,7 +167,7 @@ func (r *rerun) Observe(ctx context.Context) (recovery.Evidence, error) {
 
 // Act implements recovery.Subject.
 func (r *rerun) Act(ctx context.Context, action recovery.Action, _ agent.Decision) error {
-	if r.end == nil { // it is stuck
+	if r.end == nil { // the command is stuck and still running
 		r.witness.Stopping()
 		r.stop()
 		<-r.ended
@@ -178,7 +179,7 @@ func (r *rerun) Act(ctx context.Context, action recovery.Action, _ agent.Decisio
 		return err
 	}
 	if err := agent.Allowed(ctx, r.client, r.claim.Agent().ID().Name); err != nil {
-		r.err = err // a person may have had enough of it meanwhile
+		r.err = err // the agent may have been quarantined in the meantime
 		return err
 	}
 	if action == recovery.RollBack {
@@ -193,13 +194,13 @@ func (r *rerun) Act(ctx context.Context, action recovery.Action, _ agent.Decisio
 	return nil
 }
 
-// lastWordsTime is how long the standard error of a command that has ended may take to arrive.
-// A process that has left the command's group may keep the pipe open for ever.
-// After that, the start of its reader may take passOnTime.
+// stderrDrainTimeout limits how long stderr is read after the command exits, because a process that
+// left the command's group may keep the pipe open indefinitely. handOffTimeout is the additional
+// time that handOffPipe may take.
 const lastWordsTime, passOnTime = time.Second, 3 * time.Second
 
-// passOn leaves a pipe to a reader that outlives this process, and ends with the last writer.
-// Without a reader, SIGPIPE would kill a daemon that the command has started.
+// passOn passes a pipe to a reader that outlives this process and exits when the last writer closes
+// the pipe. Without a reader, SIGPIPE would kill a daemon that the command started.
 func (p *program) passOn(from *os.File) {
 	cat := exec.Command("cat")
 	cat.Stdin, cat.Stdout = from, p.stderr
@@ -208,7 +209,8 @@ func (p *program) passOn(from *os.File) {
 	}
 }
 
-// witnessed is supervise with a witness, which hears the command's standard error.
+// witnessed is like [Run], but also copies the command's stderr to w and reports its process ID to
+// w.
 func (p *program) witnessed(ctx context.Context, child *exec.Cmd, h held, limit limits, w *recovery.Witness) error {
 	from, to, err := errorPipe(p.stderr)
 	if err != nil {
@@ -225,7 +227,7 @@ func (p *program) witnessed(ctx context.Context, child *exec.Cmd, h held, limit 
 	}()
 	defer func() {
 		_ = to.Close()
-		_ = from.SetReadDeadline(time.Now().Add(lastWordsTime)) // else the copy goes on
+		_ = from.SetReadDeadline(time.Now().Add(lastWordsTime)) // on failure, the copy continues
 		select {
 		case <-copied:
 		case <-time.After(lastWordsTime + passOnTime):

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// Claim: --restart tells the failures of any program apart, and acts on them. Each script fails
-// twice and then ends well.
+// Claim: --restart classifies the failures of any program, and acts on them. Each script fails
+// twice and then succeeds.
 func TestRestart_TellsFailuresApart(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -42,8 +42,8 @@ func TestRestart_TellsFailuresApart(t *testing.T) {
 	}
 }
 
-// Claim: "agent run" tells of a state that an older library has saved under the value of
-// HAWSER_AGENT, runs the command all the same, and suggests commands that work.
+// Claim: "agent run" warns about a state that an older library saved under the value of
+// HAWSER_AGENT, still runs the command, and suggests commands that work.
 func TestRun_TellsOfNamesake(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)

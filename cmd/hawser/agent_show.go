@@ -36,7 +36,8 @@ func (p *program) agentShow() *cli.Command {
 	}
 }
 
-// printAgent prints a line for each plain key of the agent's view, and some lines about its head.
+// printAgent prints one line for each scalar key of the agent's JSON form, followed by details of
+// its head.
 func (p *program) printAgent(a hawser.Agent) error {
 	pairs := append([]string{"agent", a.ID.String()}, plainKeys(jsonview.OfAgent(a), "namespace", "agent")...)
 	v := a.Version
@@ -47,8 +48,8 @@ func (p *program) printAgent(a hawser.Agent) error {
 		"head saved at", timestamp(v.CreatedAt), "head instance", v.Instance, "head labels", labelList(v.Labels))...)
 }
 
-// plainKeys returns the keys of a view with their values, as pairs for [fields]. It leaves out objects, lists,
-// values that are false, and the keys in except.
+// plainKeys returns the JSON keys and values of a struct, as pairs for [cmdutil.WriteFields]. It
+// omits the keys in except. Objects, lists and false get an empty value, so they are not printed.
 func plainKeys(of any, except ...string) (pairs []string) {
 	for field, value := range reflect.ValueOf(of).Fields() {
 		key, _, _ := strings.Cut(field.Tag.Get("json"), ",")

@@ -48,7 +48,7 @@ Examples:
 					return err
 				}
 				before, err := lastBeforeDeletes(ctx, agent)
-				if err != nil { // the agent is back all the same, and a long history may never be listed in time
+				if err != nil { // the undelete has succeeded, and listing a long history may always time out
 					say(p.stderr, "hawser: not all versions were searched for earlier deletes: %s\n", escape(err.Error()))
 				}
 				lines := []string{fmt.Sprintf("%s is there, the newest version is %d\n", escape(v.Agent.String()), v.Number)}
@@ -64,7 +64,7 @@ Examples:
 	}
 }
 
-// undeleteMany brings back the deleted agents below --prefix.
+// undeleteMany undeletes the deleted agents below --prefix.
 func (p *program) undeleteMany(c *cli.Context, conn *client.Client, call caller) error {
 	m := many{verb: "undelete", done: "undeleted", warning: "They come back without their waiting messages."}
 	for d, err := range conn.DeletedAgents(c.Context, c.String(flagPrefix)) {
@@ -85,11 +85,12 @@ func (p *program) undeleteMany(c *cli.Context, conn *client.Client, call caller)
 	return err
 }
 
-// deletesShown is as many deletes as one undelete can undo.
+// deletesShown is the maximum number of deletes that one undelete can undo.
 const deletesShown = 8
 
-// lastBeforeDeletes returns the numbers of the last versions after which the agent was deleted and made
-// anew, the newest first, also with an error. The first version of a new agent has no parent.
+// lastBeforeDeletes returns the numbers of the versions after which the agent was deleted and
+// recreated, newest first. It returns partial results with an error. It relies on the first version
+// of a recreated agent having no parent.
 func lastBeforeDeletes(ctx context.Context, agent *client.Agent) ([]uint64, error) {
 	numbers, wasFirst := []uint64{}, false
 	for v, err := range agent.Versions(ctx, client.Limit(0)) {
@@ -107,7 +108,7 @@ func lastBeforeDeletes(ctx context.Context, agent *client.Agent) ([]uint64, erro
 	return numbers, nil
 }
 
-// continueFrom tells how to continue from the last version before a delete.
+// continueFrom explains how to continue from the last version before a delete.
 func continueFrom(c *cli.Context, name string, number uint64) string {
 	var flags []string
 	if c.IsSet(flagNamespace) {

@@ -51,7 +51,7 @@ func (onlyUndeletes) Undelete(_ context.Context, r *hawserv1.UndeleteRequest) (*
 	return &hawserv1.UndeleteResponse{Version: &hawserv1.Version{Agent: r.GetAgent(), Number: 7}}, nil
 }
 
-// Claim: an undelete that was done ends with exit code 0, also if the versions cannot be listed after it.
+// Claim: a successful undelete exits with code 0, even if the versions cannot be listed afterwards.
 func TestUndelete_SucceedsWithoutTheList(t *testing.T) {
 	t.Parallel()
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")

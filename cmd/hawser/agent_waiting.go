@@ -49,7 +49,8 @@ Examples:
 	}
 }
 
-// tellLooked says on stderr, every two seconds, how far a list has come that reads all agents.
+// tellLooked returns an option that prints the progress of a scan over all agents to stderr every
+// two seconds.
 func (p *program) tellLooked() client.ListOption {
 	told := time.Now()
 	return client.Looked(func(to string) bool {

@@ -15,15 +15,15 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// onlineLong is online for a command whose answer may be long: see withAnswers.
+// onlineLong is like [Online] for a command with a long response. See [WithStreamingClient].
 func onlineLong(do action) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		return withAnswers(c, func(ctx context.Context, conn *client.Client) error { return do(ctx, c, conn) })
 	}
 }
 
-// withAnswers is withClient for a command whose answer may be long: --timeout is for each
-// message of it, not for all of them together, nor for whoever reads them slowly.
+// withAnswers is like [WithClient] for a command with a long response. --timeout applies to each
+// message instead of the whole response, and excludes the time that a slow consumer takes.
 func withAnswers(c *cli.Context, f func(context.Context, *client.Client) error) error {
 	cfg, err := clientConfig(c, endpoints(c))
 	if err != nil {
@@ -48,7 +48,7 @@ func withAnswers(c *cli.Context, f func(context.Context, *client.Client) error) 
 	return explain(err, endpoints(c))
 }
 
-// answers notices every message that a node sends.
+// answers is a gRPC interceptor that runs a stall timer while a call waits for a message.
 type answers struct {
 	watch *stallWatch
 	any   atomic.Bool
@@ -78,7 +78,7 @@ func (a *answers) stream(
 	return answered{s, a}, err
 }
 
-// answered is a stream whose messages are noticed.
+// answered is a stream that reports each received message to a responseMonitor.
 type answered struct {
 	grpc.ClientStream
 	answers *answers

@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// reader is who reads a command's output: each piece takes it a while.
+// reader is a slow consumer of a command's output.
 type reader struct {
 	bytes.Buffer
 	read func()
@@ -25,8 +25,8 @@ func (r *reader) Write(p []byte) (int, error) {
 	return r.Buffer.Write(p)
 }
 
-// Claim: a long answer may take longer than --timeout in all. A node that stops in the middle
-// of it is told from one that does not run.
+// Claim: a long response may take longer than --timeout in total. The error distinguishes a node
+// that stalls during the response from a node that is down.
 func TestAnswers_TimeoutOfEach(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -46,7 +46,7 @@ func TestAnswers_TimeoutOfEach(t *testing.T) {
 	pieces := 0
 	got := list("3s", func() {
 		if pieces++; pieces <= 4 {
-			time.Sleep(time.Second) // more than --timeout in all
+			time.Sleep(time.Second) // longer than --timeout in total
 		}
 	})
 	if all := decode[[]agentView](t, got.stdout); got.code != codeOK || len(all) != 250 || pieces < 4 {

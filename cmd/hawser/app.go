@@ -10,8 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// app returns the command tree. cli/v2 parses and prints help; what it gets
-// wrong about the order of flags, arrange has put right before.
+// app returns the command tree. cli/v2 parses flags and prints help. It ignores flags after
+// arguments, so normalizeArgs must reorder the command line first.
 func (p *program) app() *cli.App {
 	app := &cli.App{
 		Name:  "hawser",
@@ -25,7 +25,8 @@ func (p *program) app() *cli.App {
 		Reader:                    p.stdin,
 		Writer:                    p.stdout,
 		ErrWriter:                 p.stderr,
-		// report prints errors and chooses the code; cli must neither print nor exit.
+		// Env.ReportError prints errors and chooses the exit code, so cli must neither print nor
+		// exit.
 		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError:   func(_ *cli.Context, err error, _ bool) error { return err },
 		Commands: []*cli.Command{
@@ -58,7 +59,7 @@ func (p *program) app() *cli.App {
 			p.finish(top.Name, leaf)
 		}
 	}
-	app.Setup() // which cli runs once: after nameAll it would put the program's name before the names again
+	app.Setup() // runs only once; after setHelpNames it would add the program name to each name again
 	nameAll(app.Name, app.Commands)
 	return app
 }
@@ -71,7 +72,7 @@ func nameAll(above string, commands []*cli.Command) {
 	}
 }
 
-// group returns a command that only holds others.
+// group returns a command that consists only of subcommands.
 func group(name, usage string, commands ...*cli.Command) *cli.Command {
 	return &cli.Command{
 		Name: name, Usage: usage, Subcommands: commands, HideHelpCommand: true,
@@ -79,8 +80,8 @@ func group(name, usage string, commands ...*cli.Command) *cli.Command {
 	}
 }
 
-// offline marks a command that asks no node: it takes the flags that say which one, as
-// every command does, and its help leaves them out. Used are the global flags that it uses.
+// offline marks a command that contacts no node. The command still accepts all global flags, but
+// its help shows only --output and the flags in used.
 func offline(command *cli.Command, used ...string) *cli.Command {
 	for _, f := range globalFlags() {
 		if !slices.Contains(append(used, flagOutput), f.Names()[0]) {
@@ -91,7 +92,7 @@ func offline(command *cli.Command, used ...string) *cli.Command {
 	return command
 }
 
-// leaves returns the commands that do something.
+// leaves returns the commands that have no subcommands.
 func leaves(commands []*cli.Command) []*cli.Command {
 	var found []*cli.Command
 	for _, c := range commands {
@@ -104,18 +105,18 @@ func leaves(commands []*cli.Command) []*cli.Command {
 	return found
 }
 
-// finish gives a leaf what every leaf has: the global flags, the names of
-// environment variables in its help, a check of the number of arguments.
+// finish adds the global flags to a leaf command, adds the names of environment variables to its
+// help, and makes it check the number of arguments.
 func (p *program) finish(top string, leaf *cli.Command) {
 	if !slices.ContainsFunc(leaf.Flags, func(f cli.Flag) bool { return f.Names()[0] == flagOutput }) {
 		leaf.Flags = append(leaf.Flags, globalFlags()...)
 	}
 	for _, f := range leaf.Flags {
-		if top != "context" || f.Names()[0] == flagOutput { // a context stores only its command line
+		if top != "context" || f.Names()[0] == flagOutput { // a context stores only flags from the command line
 			document(leaf, f)
 		}
 	}
-	leaf.HideHelpCommand = true // or an agent called "help" would print help
+	leaf.HideHelpCommand = true // otherwise an agent named "help" would print the help
 	leaf.OnUsageError = func(_ *cli.Context, err error, _ bool) error { return ofCommand(leaf.HelpName, badValue(leaf, err)) }
 	action := leaf.Action
 	leaf.Action = func(c *cli.Context) error {
@@ -126,7 +127,7 @@ func (p *program) finish(top string, leaf *cli.Command) {
 	}
 }
 
-// badValue says in our words that a flag's value could not be read.
+// badValue rewrites cli's error for a malformed flag value as a usage error.
 func badValue(leaf *cli.Command, err error) error {
 	text := strings.TrimSuffix(strings.ReplaceAll(err.Error(), "for flag -", "for flag --"), ": parse error")
 	for _, f := range leaf.Flags {
@@ -137,8 +138,8 @@ func badValue(leaf *cli.Command, err error) error {
 	return usageError(text)
 }
 
-// checkArguments compares the arguments with ArgsUsage, in which brackets
-// mark those that may be left out.
+// checkArguments checks the number of arguments against ArgsUsage, in which brackets mark optional
+// arguments.
 func checkArguments(leaf *cli.Command, arguments []string) error {
 	names := strings.Fields(leaf.ArgsUsage)
 	needed := 0

@@ -16,15 +16,13 @@ import (
 	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
-// arrange puts a command line into the one order that cli/v2 understands:
-// the command's path, its flags, "--", its arguments. Without it cli ignores
-// flags after arguments without a word. Flags of the environment are added
-// where the line has none of that name.
+// arrange reorders a command line into the only order that cli/v2 understands: the command path,
+// flags, "--", arguments. cli silently ignores flags that follow arguments. Flags set by
+// environment variables are added unless the command line has them.
 //
-// Flags stop at "--". A flag with a separate value takes the next word
-// whatever it looks like. Global flags may stand before the command too.
-// Errors are usage errors. Flags of ours that stand behind the command that "hawser lock"
-// and "agent run" are to run are taken, and named on stderr.
+// Flags end at "--". A flag with a separate value consumes the next word, whatever its form. Global
+// flags may also precede the command. Errors are usage errors. Flags of hawser that follow the
+// child command of "hawser lock" or "agent run" are applied to hawser, with a warning on stderr.
 func arrange(app *cli.App, args []string, getenv func(string) string) ([]string, error) {
 	words := args[1:]
 	switch {
@@ -59,8 +57,8 @@ func arrange(app *cli.App, args []string, getenv func(string) string) ([]string,
 	return slices.Concat(args[:1], a.path, flags, []string{"--"}, a.arguments), nil
 }
 
-// ownAgent returns the name of the agent under which "hawser agent run" has started this
-// program if word is "$HAWSER_AGENT", which has the namespace before it; else word.
+// ownAgent removes the namespace from word if word is the value of $HAWSER_AGENT that "hawser agent
+// run" has set. It returns any other word unchanged.
 func ownAgent(word string, getenv func(string) string) string {
 	agent, version, found := strings.Cut(word, "@")
 	name, isOwn := strings.CutPrefix(agent, cmp.Or(getenv("HAWSER_NAMESPACE"), hawser.DefaultNamespace)+"/")
@@ -73,18 +71,18 @@ func ownAgent(word string, getenv func(string) string) string {
 	return name
 }
 
-// arranger sorts the words of one command line.
+// arranger splits a command line into the command path, flags and arguments.
 type arranger struct {
-	commands []*cli.Command // that the next word may name
-	known    []cli.Flag     // that may stand here
-	leaf     *cli.Command   // nil until it was named
+	commands []*cli.Command // subcommands that the next word may select
+	known    []cli.Flag     // flags that are valid at this position
+	leaf     *cli.Command   // nil until a leaf command is selected
 
 	path, flags, arguments []string
-	set                    map[string]bool // first names of the flags in flags
+	set                    map[string]bool // primary names of the flags seen
 	help                   bool
 
-	commandAt int      // where the words name the command to run, 0 before it
-	behind    []string // our flags after that
+	commandAt int      // index of the child command among the words, 0 until it is seen
+	behind    []string // flags of hawser that follow the child command
 }
 
 func (a *arranger) take(line []string) error {
@@ -100,7 +98,7 @@ func (a *arranger) take(line []string) error {
 			a.arguments = append(a.arguments, words...)
 			return nil
 		case a.commandAt > 0 && (word == "-h" || word == "--help"):
-			a.arguments = append(a.arguments, word) // the command's own help
+			a.arguments = append(a.arguments, word) // asks for the help of the child command
 		case len(word) > 1 && word[0] == '-':
 			rest, err := a.takeFlag(word, words)
 			if err != nil && a.commandAt > 0 {
@@ -127,12 +125,13 @@ func (a *arranger) take(line []string) error {
 	return nil
 }
 
-// commandArgument returns which argument of the leaf is a command to run, negative for none.
+// commandArgument returns the index of the leaf's argument that is a child command, or -1 if it has
+// none.
 func (a *arranger) commandArgument() int {
 	return slices.Index(strings.Fields(a.leaf.ArgsUsage), "COMMAND")
 }
 
-// separated says how to write a line so that the command to run gets its flags.
+// separated suggests a command line that passes the flags to the child command.
 func (a *arranger) separated(line []string) string {
 	command := slices.Clone(line[a.commandAt:])
 	if i := slices.Index(command, "--"); i >= 0 {
@@ -141,10 +140,11 @@ func (a *arranger) separated(line []string) string {
 	return "to give them to the command, write: " + string(hawser.Suggest("hawser", nil, slices.Concat(line[:a.commandAt], []string{"--"}, command)...))
 }
 
-// quoted returns words as a shell reads them.
+// quoted joins words into a string that a shell parses back into the same words.
 func quoted(words []string) string { return string(hawser.Suggest("", nil, words...)) }
 
-// suggest returns a command about one name in the namespace of the command that runs.
+// suggest returns a suggested command with name as its argument. It repeats --namespace if the
+// current command has that flag.
 func suggest(c *cli.Context, command, name string, flags ...string) hawser.Suggestion {
 	if c.IsSet(flagNamespace) {
 		flags = append(flags, "--"+flagNamespace, c.String(flagNamespace))
@@ -166,7 +166,7 @@ func (a *arranger) takeCommand(word string) error {
 	return nil
 }
 
-// takeFlag takes one flag and, from the words after it, its value.
+// takeFlag consumes one flag and, if needed, its value from rest. It returns the remaining words.
 func (a *arranger) takeFlag(word string, rest []string) ([]string, error) {
 	name, _, hasValue := strings.Cut(strings.TrimLeft(word, "-"), "=")
 	if name == "help" || name == "h" {
@@ -193,10 +193,11 @@ func (a *arranger) takeFlag(word string, rest []string) ([]string, error) {
 	return rest[1:], nil
 }
 
-// inContext returns getenv with what the context says that the command is to be run in, and
-// notes its token, or what is wrong with it, for [proofOf]. Commands that ask no node run in none.
+// inContext returns a getenv function that includes the settings of the selected context. It stores
+// the context's token or error in app.Metadata for [cmdutil.ReadCredentials]. Commands that contact
+// no node use no context.
 func (a *arranger) inContext(app *cli.App, getenv func(string) string) func(string) string {
-	if a.path[0] == "context" { // which keeps only what its command line says
+	if a.path[0] == "context" { // "hawser context" stores only flags from the command line
 		return func(name string) string {
 			if name == "HAWSER_OUTPUT" {
 				return getenv(name)
@@ -222,7 +223,7 @@ func (a *arranger) inContext(app *cli.App, getenv func(string) string) func(stri
 	return inContext
 }
 
-// value returns that of a flag of the command line, "" for one that is not there.
+// value returns the value of a flag on the command line, or "" if the flag is absent.
 func (a *arranger) value(flag string) string {
 	for i, word := range a.flags {
 		name, value, hasValue := strings.Cut(strings.TrimLeft(word, "-"), "=")
@@ -237,9 +238,8 @@ func (a *arranger) value(flag string) string {
 	return ""
 }
 
-// environment returns the flags of the leaf that the environment sets and the
-// command line does not. The server reads those that are its own, to tell all
-// mistakes at once.
+// environment returns the leaf's flags that are set in the environment but not on the command line.
+// The server reads its own variables later, so that it can report all errors at once.
 func (a *arranger) environment(getenv func(string) string) []string {
 	var flags []string
 	for _, f := range a.leaf.Flags {
@@ -256,7 +256,7 @@ func (a *arranger) environment(getenv func(string) string) []string {
 	return flags
 }
 
-// fromEnvironment returns what the value of a variable means for a flag.
+// fromEnvironment converts the value of an environment variable to a value for f.
 func fromEnvironment(f cli.Flag, value string) string {
 	if isBoolean(f) {
 		return config.Truth(value)
@@ -279,7 +279,7 @@ func names(commands []*cli.Command) string {
 	return strings.Join(all, ", ")
 }
 
-// similar returns "; did you mean --x?" when a known flag is close to name.
+// similar returns "; did you mean --x?" if a known flag is similar to name, and "" otherwise.
 func similar(name string, known []cli.Flag) string {
 	if s := cli.SuggestFlag(known, name, true); len(s) > len("-x") {
 		return fmt.Sprintf("; did you mean %s?", s)

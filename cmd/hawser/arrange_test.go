@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// spy returns the app with every leaf's action replaced by one that notes the
-// leaf, its arguments and the flags that were set.
+// spy returns the app with each leaf's action replaced by one that records the leaf, its arguments
+// and the flags that were set.
 func spy(seen *string) *cli.App {
 	app := (&program{getenv: noEnvironment}).app()
 	for _, leaf := range leaves(app.Commands) {
@@ -37,7 +37,7 @@ func spy(seen *string) *cli.App {
 	return app
 }
 
-// runSpy arranges and runs one command line and returns what the leaf saw.
+// runSpy normalizes and runs one command line, and returns the leaf's record.
 func runSpy(words []string, env func(string) string) (string, error) {
 	var seen string
 	app := spy(&seen)
@@ -56,7 +56,7 @@ func appRun(app *cli.App, arranged []string, seen *string) error {
 	return err
 }
 
-// value returns a value that a flag takes, written as on a command line.
+// value returns a valid command-line value for a flag.
 func value(f cli.Flag) string {
 	switch f.(type) {
 	case *cli.DurationFlag:
@@ -75,10 +75,9 @@ func value(f cli.Flag) string {
 	return "text"
 }
 
-// Claim: for every leaf and every flag of it, the flag has the same effect
-// before and after the arguments, between two of them, with = or as two words,
-// by each of its names; global flags also before the command. Method: what the
-// leaf saw is compared.
+// Claim: every flag of every leaf has the same effect before, after and between the arguments, with
+// = or as two words, and under each of its names. Global flags also work before the command.
+// Method: compare the leaf's records.
 func TestArrange_EveryFlagOfEveryLeafAnywhere(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -107,7 +106,7 @@ func TestArrange_EveryFlagOfEveryLeafAnywhere(t *testing.T) {
 	}
 }
 
-// placements returns the command lines that must mean the same.
+// placements returns command lines that must be equivalent.
 func placements(path, arguments []string, f cli.Flag) [][]string {
 	var lines [][]string
 	add := func(parts ...[]string) { lines = append(lines, slices.Concat(parts...)) }
@@ -138,8 +137,8 @@ func isGlobal(f cli.Flag) bool {
 	return slices.ContainsFunc(globalFlags(), func(g cli.Flag) bool { return g.Names()[0] == f.Names()[0] })
 }
 
-// Claim: for every leaf an unknown flag, a surplus and a missing argument, and
-// a flag without its value are usage errors that name the word.
+// Claim: for every leaf, an unknown flag, an extra argument, a missing argument and a flag without
+// its value are usage errors that name the word.
 func TestArrange_UsageErrorsOfEveryLeaf(t *testing.T) {
 	t.Parallel()
 	for _, leaf := range leaves((&program{}).app().Commands) {
@@ -154,7 +153,7 @@ func TestArrange_UsageErrorsOfEveryLeaf(t *testing.T) {
 			}
 		}
 		check("--no-such-flag", slices.Concat(path, arguments, []string{"--no-such-flag"})...)
-		if !strings.HasSuffix(leaf.ArgsUsage, "...]") { // else there is no surplus
+		if !strings.HasSuffix(leaf.ArgsUsage, "...]") { // otherwise any number of arguments is valid
 			check("\"surplus\"", slices.Concat(path, arguments, []string{"surplus"})...)
 		}
 		check("--endpoints", slices.Concat(path, arguments, []string{"--endpoints"})...)
@@ -175,7 +174,7 @@ func TestArrange_Table(t *testing.T) {
 	}
 	for _, test := range []struct {
 		line string
-		want string // what the leaf saw, or the text of the error
+		want string // the leaf's record, or the text of the error
 	}{
 		{"state show help", "hawser state show [\"help\"] namespace=crew timeout=5s"},
 		{"state show h", "hawser state show [\"h\"] namespace=crew timeout=5s"},
@@ -209,8 +208,8 @@ func TestArrange_Table(t *testing.T) {
 	}
 }
 
-// Claim: flags of ours behind the command to run keep their meaning, are named on stderr,
-// and the line that is shown gives them to the command. Its own -h stays with it.
+// Claim: flags of hawser after the child command still apply to hawser and are reported on stderr,
+// with a suggested line that passes them to the child. The child keeps its own -h.
 func TestArrange_FlagsBehindCommand(t *testing.T) {
 	const shown = "write: hawser "
 	for _, test := range []struct{ line, says, arguments string }{
@@ -248,8 +247,8 @@ func TestArrange_FlagsBehindCommand(t *testing.T) {
 	}
 }
 
-// Claim: no words make the parser panic, and what it accepts cli accepts as the
-// same leaf: path first, then flags, then "--".
+// Claim: no input makes the parser panic. If it accepts a line, cli selects the same leaf from the
+// result: path first, then flags, then "--".
 func FuzzArrange(f *testing.F) {
 	for _, seed := range []string{
 		"state save a --label k=v -f x", "help state save", "-o json version", "state -- save", "cluster remove --force n1", "--=", "- -", "-- --", "state save -f",

@@ -16,7 +16,7 @@ func atFlag(usage string) cli.Flag {
 	return &cli.StringFlag{Name: flagAt, Usage: usage + " `TIME`, such as 14:05 or 2026-12-20T14:05:00Z"}
 }
 
-// atOf returns the moment that --at names, the zero time without it.
+// atOf returns the time in --at, or the zero time if the flag is not set.
 func atOf(c *cli.Context) (time.Time, error) {
 	if !c.IsSet(flagAt) {
 		return time.Time{}, nil
@@ -24,8 +24,8 @@ func atOf(c *cli.Context) (time.Time, error) {
 	return parseMoment(c.String(flagAt), time.Now())
 }
 
-// parseMoment reads a time in the past. Without a zone it is that of now; without a day it is
-// the last time that a clock showed it.
+// parseMoment parses a time in the past. A time without a zone uses the zone of now. A time without
+// a date means its most recent occurrence.
 func parseMoment(text string, now time.Time) (time.Time, error) {
 	at, err := time.Parse(time.RFC3339, text)
 	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02 15:04:05", "2006-01-02 15:04"} {
@@ -57,7 +57,8 @@ func parseMoment(text string, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
-// parseTime reads an age such as 90m or 7d, or a time as [parseMoment] does; "" is the zero time.
+// parseTime parses an age such as 90m or 7d, or a time in the syntax of --at. It returns the zero
+// time for "".
 func parseTime(flag, text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
@@ -72,8 +73,9 @@ func parseTime(flag, text string, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
-// parseEnd reads the end of a period that begins at since, as [parseTime] does. A time without a day is
-// the first after since; if that is still to come, the period has no end yet: the zero time.
+// parseEnd is like [ParseTime] for the end of a period that begins at since. A time without a date
+// means its first occurrence after since. If that occurrence is in the future, the period is still
+// open, and the result is the zero time.
 func parseEnd(flag, text string, since, now time.Time) (time.Time, error) {
 	at, err := parseTime(flag, text, now)
 	if err != nil || text == "" || !at.Before(since) || !isClock(text) {
@@ -85,5 +87,5 @@ func parseEnd(flag, text string, since, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
-// isClock reports whether text is a time without a day, such as 14:05.
+// isClock reports whether text is a time without a date, such as 14:05.
 func isClock(text string) bool { return strings.Contains(text, ":") && !strings.Contains(text, "-") }

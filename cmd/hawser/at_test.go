@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Claim: a time is read as people write it, and is never one to come.
+// Claim: common time formats are accepted, and the result is never in the future.
 func TestParseMoment(t *testing.T) {
 	zone := time.FixedZone("", 3600)
 	now := time.Date(2026, 3, 1, 12, 30, 0, 0, zone)
@@ -35,7 +35,7 @@ func TestParseMoment(t *testing.T) {
 	}
 }
 
-// Claim: a person on call types an age, or the time that a clock on the wall showed.
+// Claim: both an age and a local clock time are accepted.
 func TestParseTime(t *testing.T) {
 	now := time.Date(2026, 3, 1, 3, 10, 0, 0, time.UTC)
 	for text, want := range map[string]string{
@@ -54,7 +54,8 @@ func TestParseTime(t *testing.T) {
 	}
 }
 
-// Claim: "--since 03:00 --until 03:30" means half an hour, also before it is over and over midnight.
+// Claim: "--since 03:00 --until 03:30" means half an hour, even before the period is over and
+// across midnight.
 func TestParseEnd(t *testing.T) {
 	now := time.Date(2026, 3, 1, 3, 10, 0, 0, time.UTC)
 	for _, test := range []struct{ since, until, want string }{
@@ -62,7 +63,7 @@ func TestParseEnd(t *testing.T) {
 		{"03:00", "03:30", "0001-01-01T00:00:00Z"},
 		{"23:50", "00:10", "2026-03-01T00:10:00Z"},
 		{"04:00", "05:00", "2026-02-28T05:00:00Z"},
-		{"1h", "2h", "2026-03-01T01:10:00Z"}, // for the caller to refuse
+		{"1h", "2h", "2026-03-01T01:10:00Z"}, // the caller rejects this
 		{"1h", "", "0001-01-01T00:00:00Z"},
 	} {
 		since, err := parseTime("since", test.since, now)
@@ -76,8 +77,8 @@ func TestParseEnd(t *testing.T) {
 	}
 }
 
-// Claim: a crew, a namespace or an agent gets what it had at a time, from an archive or from the
-// cluster. Who had nothing then keeps what he has.
+// Claim: a prefix, a namespace or an agent is restored to a point in time, from an archive or from
+// the cluster. An agent that had no version at that time is unchanged.
 func TestAt_BringsBack(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
@@ -96,7 +97,7 @@ func TestAt_BringsBack(t *testing.T) {
 			t.Errorf("%s has %q, want %q; %v", agent, cp.State, want, err)
 		}
 	}
-	file := archiveFile(t, crew...) // a version a minute
+	file := archiveFile(t, crew...) // one version per minute
 	first := time.Unix(1_700_000_000, 0)
 	at := func(d time.Duration) string { return clock(first.Add(d)) }
 	run(codeNotFound, "snapshot", "restore", file, "--agent", "crew/planner", "--at", at(-time.Second))

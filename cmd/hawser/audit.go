@@ -68,13 +68,13 @@ func (p *program) runAudit(c *cli.Context) error {
 	return withoutTimeout(c, func(conn *client.Client) error { return p.printAudit(c.Context, c, conn, q) })
 }
 
-// printAudit prints entries as they come, a line each.
+// printAudit prints one line per entry as the entries arrive.
 func (p *program) printAudit(ctx context.Context, c *cli.Context, conn *client.Client, q client.AuditQuery) error {
 	t, hasRows := newTable("TIME", "IDENTITY", "FROM", "INSTANCE", "ACTION", "ON", "DETAIL", "RESULT"), false
 	for e, err := range conn.Cluster().Audit(ctx, q) {
 		switch {
 		case q.Follow && ctx.Err() != nil:
-			return nil // it was interrupted, which is how it ends
+			return nil // an interrupt is the normal way to end --follow
 		case err != nil:
 		case wantsJSON(c):
 			err = p.writeLine(jsonview.OfAuditEntry(e, hawser.Code.String))
@@ -105,7 +105,7 @@ func auditRow(e client.AuditEntry) []string {
 	return []string{clock(e.Time), e.Identity, cmp.Or(e.Address, "(cluster)"), e.Instance, e.Action, auditSubject(e), e.Detail, result}
 }
 
-// auditSubject names an agent with its versions, or a namespace.
+// auditSubject formats the subject of an entry: an agent with its versions, or a namespace.
 func auditSubject(e client.AuditEntry) string {
 	name := e.Agent.Name
 	if e.Agent.Namespace != hawser.DefaultNamespace || name == "" {
@@ -156,7 +156,7 @@ Examples:
 	}
 }
 
-// changeAudit puts what the flags say into s.
+// changeAudit updates s from the flags that are set.
 func changeAudit(c *cli.Context, s *client.AuditSettings) (err error) {
 	if c.IsSet("keep") {
 		s.MaxAge, err = parseAge("keep", c.String("keep"))

@@ -13,16 +13,16 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// Claim: one command says who removed a version, from where and as which instance, whichever node
-// took the call, and after the leader was killed. Text of users cannot do anything to a terminal,
-// and states are not in it.
+// Claim: one command shows who removed a version, from which address and as which instance,
+// whichever node took the call, and after the leader was killed. User text is escaped for the
+// terminal, and the log contains no states.
 func TestProcesses_Audit(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 3)
 	for range 4 {
 		f.want(t, 0, "a state that is nobody's business", "state", "save", "crew/a")
 	}
-	f.want(t, 0, "", "state", "remove", "crew/a", "2", "1") // which waits until all nodes know of it
+	f.want(t, 0, "", "state", "remove", "crew/a", "2", "1") // waits until all nodes have applied it
 	f.want(t, 0, "", "state", "pin", "crew/a", "3")
 	killed := f.leader(t)
 	if err := errors.Join(f.Process(killed).Kill(), f.Start(killed)); err != nil {
@@ -43,7 +43,8 @@ func TestProcesses_Audit(t *testing.T) {
 		}
 		found = append(found, e)
 	}
-	// The removal stands there twice if its answer was lost; of a delete the cluster knows the repetition.
+	// The removal appears twice if its response was lost. The cluster deduplicates a retried
+	// delete.
 	last := len(found) - 1
 	if last < 1 || found[0].Action != "remove versions" || found[0].Address != "127.0.0.1" || found[0].Instance == "" ||
 		found[last].Action != "delete agent" || found[last].Address != "127.0.0.1" || found[last].Instance != "cleaner\u202e" || found[last-1].Action == "delete agent" {
@@ -60,7 +61,7 @@ func TestProcesses_Audit(t *testing.T) {
 		t.Error("there is text that should not be")
 	}
 	deadline := time.Now().Add(30 * time.Second)
-	for { // a node tells of its start after a moment
+	for { // a node records its start after a short delay
 		history := f.want(t, 0, "", "cluster", "history", "--since", "1h").stdout
 		if strings.Contains(history, "LEADER_ELECTED") && strings.Contains(history, "NODE_STARTED") {
 			break
@@ -90,7 +91,7 @@ func TestProcesses_Audit(t *testing.T) {
 		t.Errorf("settings: %s", got)
 	}
 	deadline = time.Now().Add(30 * time.Second)
-	for !strings.Contains(f.want(t, 0, "", "audit", "--agent", "crew/b").stdout, "Restore") { // a node hears of the setting after a moment
+	for !strings.Contains(f.want(t, 0, "", "audit", "--agent", "crew/b").stdout, "Restore") { // a node applies the setting after a short delay
 		if time.Now().After(deadline) {
 			t.Fatal("reads are not noted")
 		}

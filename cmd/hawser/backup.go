@@ -16,14 +16,14 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// Flags that say where a cluster keeps archives of itself.
+// Flags for scheduled backups.
 const (
 	flagBackupTo    = "backup-to"
 	flagBackupEvery = "backup-every"
 	flagBackupKeep  = "backup-keep"
 )
 
-// Defaults of those flags.
+// Defaults of the flags for scheduled backups.
 const (
 	defaultBackupEvery = "6h"
 	defaultBackupKeep  = "30d"
@@ -34,12 +34,12 @@ func (p *program) backup() *cli.Command {
 		offline(p.backupList()), p.backupNow(), offline(p.backupDrill(), flagCluster))
 }
 
-// placeFlag is for commands that work with the place of the archives.
+// placeFlag returns the --backup-to flag of the backup commands.
 func placeFlag() cli.Flag {
 	return &cli.StringFlag{Name: flagBackupTo, Usage: "`PLACE` of the archives, as in the nodes' --backup-to"}
 }
 
-// openPlace returns the place with an address, nil for none.
+// openPlace returns the directory or bucket at address, or nil if address is empty.
 func openPlace(address string) (backupstore.Place, error) {
 	switch {
 	case address == "":
@@ -54,7 +54,7 @@ func openPlace(address string) (backupstore.Place, error) {
 	return backupstore.Directory(config.InHome(address)), nil
 }
 
-// placeOf returns the place that a command line names.
+// placeOf returns the backup store in --backup-to, which is required.
 func placeOf(c *cli.Context) (backupstore.Place, error) {
 	place, err := openPlace(c.String(flagBackupTo))
 	if err == nil && place == nil {
@@ -63,7 +63,7 @@ func placeOf(c *cli.Context) (backupstore.Place, error) {
 	return place, err
 }
 
-// backupConfig returns what the flags of a server say about archives, and all that is wrong with it.
+// backupConfig returns the server's backup settings, and all errors in their flags.
 func backupConfig(c *cli.Context) (b cluster.Backup, faults []error) {
 	place, err := openPlace(c.String(flagBackupTo))
 	if err != nil {

@@ -16,14 +16,14 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// candidate is the newest archive of a cluster. Its header is zero if it cannot be opened.
+// candidate is the newest archive of a cluster. Its header is zero if the archive cannot be opened.
 type candidate struct {
 	backupstore.File
 	header snapshot.Header
 }
 
-// chooseArchive returns the newest archive of the cluster with an id, or of the only cluster in a place
-// if the id is "". Clusters whose place another one has taken do not count then.
+// chooseArchive returns the newest archive of the cluster with the given ID. If id is "", the store
+// must contain exactly one cluster, not counting clusters that have a successor.
 func (p *program) chooseArchive(ctx context.Context, place backupstore.Place, id string, secrets encryption.Secrets) (backupstore.File, error) {
 	files, _, err := backupstore.List(ctx, place, "")
 	if err != nil {
@@ -61,15 +61,15 @@ func (p *program) chooseArchive(ctx context.Context, place backupstore.Place, id
 	return backupstore.File{}, usageErrorf("%s has archives of several clusters, such as %s and %s: choose one with --%s ID", place, clusters[0], clusters[1], flagCluster)
 }
 
-// candidateOf returns the newest of the archives of one cluster. If some have dates in the future, either
-// their clock was wrong or this machine's is, so the revision decides.
+// candidateOf returns the newest of one cluster's archives. If some are dated in the future, either
+// the writer's clock or the local clock is wrong, so it compares revisions instead.
 func candidateOf(ctx context.Context, place backupstore.Place, files []backupstore.File, secrets encryption.Secrets) candidate {
 	open := func(f backupstore.File) candidate {
 		a, done, err := backupstore.Open(ctx, place, f.Name, secrets)
 		if err != nil {
-			return candidate{File: f} // the drill says what is wrong with it
+			return candidate{File: f} // the drill reports the error later
 		}
-		defer func() { _ = done() }() // reads only
+		defer func() { _ = done() }() // read-only
 		return candidate{f, a.Header()}
 	}
 	first := open(files[0])

@@ -74,23 +74,23 @@ Examples:
 	}
 }
 
-// drillView is a restore that was tried, as JSON.
+// drillView is the JSON form of the result of a restore drill.
 type drillView struct {
 	Archive string `json:"archive"`
-	// Begun is when the archive was begun.
+	// Begun is when the backup started.
 	Begun    time.Time `json:"begun"`
 	OK       bool      `json:"ok"`
 	Seconds  float64   `json:"seconds"`
 	Agents   uint64    `json:"agents"`
 	Deleted  uint64    `json:"deleted"`
 	Versions uint64    `json:"versions"`
-	// Error says why it is not OK.
+	// Error is the reason why OK is false.
 	Error string `json:"error"`
 
 	summary snapshot.Summary
 }
 
-// metrics returns the result as a node exporter reads it.
+// metrics formats the result for the textfile collector of the Prometheus node exporter.
 func (v drillView) metrics(at time.Time) string {
 	var text strings.Builder
 	gauge := func(name, help string, value float64) {
@@ -108,8 +108,8 @@ func (v drillView) metrics(at time.Time) string {
 	return text.String()
 }
 
-// writeTextfile replaces a file at once, so that nobody reads half of it. Everybody may read
-// it: a node exporter is another user.
+// writeTextfile replaces a file atomically, so that no reader sees partial content. The file is
+// world-readable, because the node exporter runs as another user.
 func writeTextfile(path, text string) error {
 	if err := replaceFile(path, []byte(text), 0o644); err != nil {
 		return fmt.Errorf("--%s: %w", flagTextfile, err)
@@ -117,7 +117,7 @@ func writeTextfile(path, text string) error {
 	return nil
 }
 
-// drillNewest tries the newest archive of a place, good or not.
+// drillNewest test-restores the newest archive in the store, even if that archive is damaged.
 func (p *program) drillNewest(c *cli.Context, place backupstore.Place, secrets encryption.Secrets) (view drillView, err error) {
 	newest, err := p.chooseArchive(c.Context, place, c.String(flagCluster), secrets)
 	if err != nil {
@@ -134,7 +134,8 @@ func (p *program) drillNewest(c *cli.Context, place backupstore.Place, secrets e
 	return view, p.rehearseRestore(c, a, secrets)
 }
 
-// rehearseRestore restores an archive into a cluster of its own, and compares.
+// rehearseRestore restores an archive into a temporary cluster, and compares the result with the
+// archive.
 func (p *program) rehearseRestore(c *cli.Context, a *snapshot.Archive, secrets encryption.Secrets) (err error) {
 	report, err := p.verifyArchive(c.Context, a)
 	if err == nil {
@@ -175,7 +176,7 @@ func (p *program) rehearseRestore(c *cli.Context, a *snapshot.Archive, secrets e
 	return p.compareCopy(c.Context, a, conn, saveJob{path: filepath.Join(dir, "copy.hawser"), secrets: secrets, stall: patience, bar: p.progress("comparing")})
 }
 
-// compareCopy saves what a cluster has, and compares it with an archive.
+// compareCopy saves a new archive from the cluster, and compares it with a.
 func (p *program) compareCopy(ctx context.Context, a *snapshot.Archive, conn *client.Client, job saveJob) error {
 	if _, err := job.run(ctx, conn); err != nil {
 		return err
@@ -205,7 +206,8 @@ func (p *program) compareCopy(ctx context.Context, a *snapshot.Archive, conn *cl
 	return errors.Join(compareWork(a.Summary(), restored.Summary()), compareAccess(was, is, time.Now()))
 }
 
-// compareAccess compares rules, and the tokens that have not expired. The drill's node enforces nothing.
+// compareAccess compares rules and unexpired tokens. It ignores Enforced, because the drill's node
+// never enables access control.
 func compareAccess(was, is snapshot.Access, now time.Time) error {
 	expired := func(t snapshot.Token) bool { return t.Expires != 0 && t.Expires <= now.Add(time.Minute).UnixNano() }
 	was.Tokens, is.Tokens = slices.DeleteFunc(was.Tokens, expired), slices.DeleteFunc(is.Tokens, expired)
@@ -216,8 +218,8 @@ func compareAccess(was, is snapshot.Access, now time.Time) error {
 	return nil
 }
 
-// compareWork compares what agents go on with. Transactions do not count: the copy removes those
-// that are over as soon as it runs.
+// compareWork compares the numbers of messages, effects and cuts. It ignores transactions, because
+// the restored cluster removes finished transactions as soon as it starts.
 func compareWork(was, is snapshot.Summary) error {
 	was.Transactions, is.Transactions = 0, 0
 	if was.Messages != is.Messages || was.Effects != is.Effects || was.Cuts != is.Cuts {

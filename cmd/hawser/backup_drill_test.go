@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Claim: a drill restores the newest archive, encrypted, into a cluster of its own, leaves
-// nothing behind, and says by exit code and metrics whether that worked. The alerts ask for these.
+// Claim: a drill restores the newest encrypted archive into a temporary cluster, leaves no files
+// behind, and reports the outcome by exit code and metrics. The alert rules use these metrics.
 func TestBackup_Drill(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -69,8 +69,8 @@ func TestBackup_Drill(t *testing.T) {
 	}
 }
 
-// Claim: a drill finds messages, effects and cuts that are missing. It does not fail for transactions
-// that were over when the archive was made: the copy has removed them by then.
+// Claim: a drill detects missing messages, effects and cuts. It ignores transactions that were
+// finished when the archive was written, because the restored cluster removes them.
 func TestCompareWork(t *testing.T) {
 	t.Parallel()
 	was := snapshot.Summary{Versions: 4, Messages: 3, Effects: 2, Cuts: 1, Transactions: 5}

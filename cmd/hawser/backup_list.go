@@ -49,7 +49,7 @@ Examples:
 	}
 }
 
-// roughly leaves out the seconds of an age of minutes and more.
+// roughly truncates age to minutes, or to seconds if it is less than a minute.
 func roughly(age time.Duration) time.Duration {
 	if age < time.Minute {
 		return age.Truncate(time.Second)
@@ -57,10 +57,10 @@ func roughly(age time.Duration) time.Duration {
 	return age.Truncate(time.Minute)
 }
 
-// backupView is an archive in its place, as JSON.
+// backupView is the JSON form of an archive in a backup store.
 type backupView struct {
 	Name string `json:"name"`
-	// Cluster has the first digits of the cluster's id.
+	// Cluster is a prefix of the cluster ID.
 	Cluster  string    `json:"cluster"`
 	Begun    time.Time `json:"begun"`
 	Size     int64     `json:"size"`

@@ -16,7 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/backupstore"
 )
 
-// clockLevel is the feature level from which every node tells the cluster's time in its status.
+// clockLevel is the first feature level at which every node reports the current cluster time in its
+// status.
 const clockLevel = 3
 
 func (p *program) backupNow() *cli.Command {
@@ -50,7 +51,7 @@ Examples:
 	}
 }
 
-// runTo makes an archive in a place.
+// runTo writes an archive to a backup store.
 func (j saveJob) runTo(ctx context.Context, from *client.Client, place backupstore.Place) (savedView, error) {
 	status, err := from.Cluster().Status(ctx)
 	if err != nil {
@@ -61,7 +62,7 @@ func (j saveJob) runTo(ctx context.Context, from *client.Client, place backupsto
 		return savedView{}, fmt.Errorf("the node belongs to no cluster yet, its id is %q", status.ClusterID)
 	}
 	at := status.MachineTime
-	if status.FeatureLevel < clockLevel { // older followers tell the time of the last entry
+	if status.FeatureLevel < clockLevel { // older followers report the time of the last log entry
 		at = time.Now()
 	}
 	name := backupstore.Name(backupstore.ClusterOf([16]byte(id)), at)

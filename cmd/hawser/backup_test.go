@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/internal/backupstore"
 )
 
-// Claim: an archive that a person makes stands among those of the nodes, and is one.
+// Claim: a manual backup is listed with the scheduled backups, and is a valid archive.
 func TestBackup_NowAndList(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
@@ -42,7 +42,7 @@ func TestBackup_NowAndList(t *testing.T) {
 	}
 }
 
-// Claim: an archive with a policy that lets agents expire is verified.
+// Claim: an archive with an expiry policy passes verification.
 func TestBackup_PolicyOfALaterLevel(t *testing.T) {
 	t.Parallel()
 	env := map[string]string{"HAWSER_ENDPOINTS": startAtMaxLevel(t).Endpoint(0)}
@@ -56,8 +56,8 @@ func TestBackup_PolicyOfALaterLevel(t *testing.T) {
 	}
 }
 
-// Claim: a purge says when the cluster's archives stop holding the agent, and
-// the audit trail tells such a delete from one that can be undone.
+// Claim: a purge reports when the agent leaves the cluster's archives, and the audit log
+// distinguishes a purge from a delete that can be undone.
 func TestBackup_Purged(t *testing.T) {
 	t.Parallel()
 	place := backupstore.Directory(t.TempDir())
@@ -85,7 +85,7 @@ func TestBackup_Purged(t *testing.T) {
 			t.Errorf("%s: %+v", name, trail)
 		}
 	}
-	for name, known := range map[string]bool{"kept": true, "nobody": false} { // deleted before, and never there
+	for name, known := range map[string]bool{"kept": true, "nobody": false} { // one agent is already deleted, and the other never existed
 		got := command(t, env, "agent", "delete", name, "--purge")
 		if got.code != codeOK || strings.Contains(got.stderr, "does not know default/"+name) == known {
 			t.Errorf("%s: %+v", name, got)
@@ -102,7 +102,7 @@ func TestBackup_Purged(t *testing.T) {
 	}
 }
 
-// Claim: what makes no sense is refused with what to do, and a directory that is missing is not made.
+// Claim: invalid command lines are rejected with advice, and a missing directory is not created.
 func TestBackup_Refused(t *testing.T) {
 	t.Parallel()
 	missing := filepath.Join(t.TempDir(), "missing")

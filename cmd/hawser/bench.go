@@ -18,19 +18,20 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// Bounds of a benchmark.
+// Limits of a benchmark.
 const (
 	maxBenchClients  = 4096
 	maxBenchAgents   = 100_000
 	maxBenchDuration = time.Hour
-	// maxBenchMemory bounds the states of all clients together.
+	// maxBenchMemory limits the total size of the states of all clients.
 	maxBenchMemory = 4 << 30
-	// benchWarmUp is not measured. It covers connections, caches, and the first version of every agent.
+	// benchWarmUp is an unmeasured period that covers connection setup, cache fills and the first
+	// version of every agent.
 	benchWarmUp = time.Second
-	// clientsPerConnection is how many goroutines share one client, and so
-	// one connection to each node.
+	// clientsPerConnection is the number of goroutines that share one client, and thus one
+	// connection to each node.
 	clientsPerConnection = 64
-	// benchAtOnce is how many claims or locks are taken or released at a time.
+	// benchAtOnce is the number of claims or locks that are acquired or released concurrently.
 	benchAtOnce = 128
 )
 
@@ -43,13 +44,13 @@ func benchFlags() []cli.Flag {
 	}
 }
 
-// benchPlan is what the flags of a benchmark ask for.
+// benchPlan holds the parameters of a benchmark.
 type benchPlan struct {
 	clients, agents, size int
 	duration              time.Duration
 }
 
-// benchPlanOf reads the flags, which [benchPlan.check] then checks.
+// benchPlanOf reads the flags without validating them. See [Plan.check].
 func benchPlanOf(c *cli.Context) benchPlan {
 	return benchPlan{clients: c.Int("clients"), agents: cmp.Or(c.Int("agents"), c.Int("clients")), size: c.Int("size"), duration: c.Duration("duration")}
 }
@@ -70,13 +71,13 @@ func (plan benchPlan) check() error {
 	return nil
 }
 
-// connectionsFor returns how many connections so many clients share.
+// connectionsFor returns the number of connections for the given number of clients.
 func connectionsFor(clients int) int {
 	return (clients + clientsPerConnection - 1) / clientsPerConnection
 }
 
-// withBench makes n connections, waits until the cluster is ready, and runs a benchmark. adjust
-// changes the configuration of the connections, and may be nil.
+// withBench opens n connections, waits until the cluster is ready, and calls run. adjust, if not
+// nil, changes the configuration of the connections.
 func withBench(c *cli.Context, n int, adjust func(*client.Config), run func([]*client.Client) error) error {
 	cfg, err := clientConfig(c, endpoints(c))
 	if err != nil {
@@ -108,18 +109,18 @@ func benchNames(n int) (prefix string, names []string) {
 	return prefix, names
 }
 
-// measure has the plan's clients repeat a call during the warm-up and the plan's duration.
+// measure runs call in a loop on each client, for the warm-up and then for the plan's duration.
 func (plan benchPlan) measure(ctx context.Context, call loadgen.Call) benchResult {
 	return plan.measureDuring(ctx, call, func() { async.Sleep(ctx, plan.duration) })
 }
 
-// measureDuring has the plan's clients repeat a call during the warm-up, and then until during returns.
+// measureDuring runs call in a loop on each client, for the warm-up and then until during returns.
 func (plan benchPlan) measureDuring(ctx context.Context, call loadgen.Call, during func()) benchResult {
 	var calls loadgen.Tally
 	return summarise(plan, &calls, calls.Run(ctx, plan.clients, call, benchWarmUp, during))
 }
 
-// benchResult is the result as JSON. Keys are stable: add, never rename.
+// benchResult is the JSON form of a benchmark's result. Keys are stable: add, never rename.
 type benchResult struct {
 	Clients   int     `json:"clients"`
 	Agents    int     `json:"agents"`
@@ -130,7 +131,7 @@ type benchResult struct {
 	loadgen.Times
 	P95    float64 `json:"p95_ms"`
 	Errors uint64  `json:"errors"`
-	// failure is nil unless no operation succeeded.
+	// failure is set only if no operation succeeded.
 	failure error
 }
 

@@ -37,7 +37,7 @@ Example:
 	}
 }
 
-// agentsResult is the result as JSON. Keys are stable: add, never rename.
+// agentsResult is the JSON result of "bench agents". Keys are stable: add, never rename.
 type agentsResult struct {
 	Agents      int     `json:"agents"`
 	Clients     int     `json:"clients"`
@@ -50,7 +50,7 @@ type agentsResult struct {
 	// report is older than 3 s.
 	States map[string]int `json:"states"`
 	Stale  int            `json:"stale"`
-	// Nodes is what the reports cost.
+	// Nodes holds the CPU usage of each node while the agents reported.
 	Nodes []nodeCores `json:"nodes"`
 }
 
@@ -88,7 +88,8 @@ func (p *program) runBenchAgents(c *cli.Context) error {
 	})
 }
 
-// report has every reporter report a step each second for the time d. It returns the reports per second.
+// report makes every reporter report one step per second for the duration d. It returns the total
+// number of reports per second.
 func report(ctx context.Context, reporters []client.Reporter, d time.Duration) float64 {
 	begin, steps := time.Now(), 0
 	for time.Since(begin) < d && ctx.Err() == nil {

@@ -35,7 +35,7 @@ Example:
 	}
 }
 
-// failoverResult is the result as JSON. Keys are stable: add, never rename.
+// failoverResult is the JSON result of "bench failover". Keys are stable: add, never rename.
 type failoverResult struct {
 	Clients   int     `json:"clients"`
 	Size      int     `json:"size"`
@@ -43,8 +43,8 @@ type failoverResult struct {
 	Writes    uint64  `json:"writes"`
 	Errors    uint64  `json:"errors"`
 	loadgen.Times
-	// LongestGap is the longest time without an acknowledged write; it began
-	// LongestGapAt after the start.
+	// LongestGap is the longest time without an acknowledged write. LongestGapAt is its start,
+	// relative to the start of the measurement.
 	LongestGap   float64 `json:"longest_gap_ms"`
 	LongestGapAt float64 `json:"longest_gap_at_s"`
 }
@@ -67,23 +67,23 @@ func (p *program) runBenchFailover(c *cli.Context) error {
 	})
 }
 
-// acknowledgements finds the longest time between two acknowledged saves. Its methods may be
-// called from any goroutine.
+// acknowledgements finds the longest time between two acknowledged saves. It is safe for concurrent
+// use.
 type acknowledgements struct {
 	mu   sync.Mutex
-	last time.Time // the newest; at first the beginning
+	last time.Time // newest acknowledgement, or the start time
 	gap  time.Duration
 	from time.Time // when gap began
 }
 
-// restart forgets everything and counts from begin on, which may lie ahead.
+// restart clears the tracker and measures from begin, which may be in the future.
 func (a *acknowledgements) restart(begin time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.last, a.gap, a.from = begin, 0, begin
 }
 
-// add notes an acknowledgement. Goroutines may report their acknowledgements out of order.
+// add records an acknowledgement. Calls may arrive out of order.
 func (a *acknowledgements) add(at time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -96,8 +96,8 @@ func (a *acknowledgements) add(at time.Time) {
 	a.last = at
 }
 
-// longest returns the longest gap and when it began. The time since the last
-// acknowledgement is one too: a cluster that never comes back shows.
+// longest returns the longest gap and its start. The time since the last acknowledgement counts as
+// a gap, so a cluster that never recovers is visible in the result.
 func (a *acknowledgements) longest(now time.Time) (gap time.Duration, from time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

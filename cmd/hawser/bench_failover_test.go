@@ -10,9 +10,9 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// Claim: the longest gap is the longest between neighbours in time, whatever
-// the order in which acknowledgements are told, and the time before the first
-// and after the last count too; what came before the start does not.
+// Claim: the longest gap is measured between consecutive times, in whichever order acknowledgements
+// arrive. The time before the first and after the last acknowledgement counts, but not the time
+// before the start.
 func TestAcknowledgements_LongestGap(t *testing.T) {
 	start := time.Now()
 	at := func(ms int) time.Time { return start.Add(time.Duration(ms) * time.Millisecond) }
@@ -43,7 +43,7 @@ func TestAcknowledgements_LongestGap(t *testing.T) {
 	}
 }
 
-// Claim: a restart forgets the gaps before it.
+// Claim: restart discards earlier gaps.
 func TestAcknowledgements_Restart(t *testing.T) {
 	now := time.Now()
 	var a acknowledgements
@@ -55,7 +55,7 @@ func TestAcknowledgements_Restart(t *testing.T) {
 	}
 }
 
-// Claim: the result has the documented keys' meaning, in their units.
+// Claim: the keys of the result have their documented meaning and units.
 func TestSummariseFailover(t *testing.T) {
 	got := summariseFailover(benchResult{Clients: 4, Size: 64, DurationS: 5, Ops: 10, Times: loadgen.Times{P50: 1, P99: 3, Max: 4}, Errors: 2},
 		250*time.Millisecond, 1500*time.Millisecond)

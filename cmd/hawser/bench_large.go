@@ -31,7 +31,7 @@ Example:
 	}
 }
 
-// largeResult is the result as JSON. Keys are stable: add, never rename.
+// largeResult is the JSON result of "bench large". Keys are stable: add, never rename.
 type largeResult struct {
 	LargeSize  int     `json:"large_size"`
 	LargeSaves int     `json:"large_saves"`
@@ -63,7 +63,7 @@ func (p *program) runBenchLarge(c *cli.Context) error {
 	})
 }
 
-// measureLarge measures small saves alone, and then beside saves of large states.
+// measureLarge measures small saves alone, and then concurrently with saves of large states.
 func measureLarge(ctx context.Context, plan benchPlan, conns []*client.Client, size int) (r largeResult, err error) {
 	conn, state := conns[0], make([]byte, size)
 	_, _ = rand.Read(state) // documented never to fail

@@ -41,7 +41,7 @@ type leasesResult struct {
 	DurationS float64 `json:"duration_s"`
 	TakenPerS float64 `json:"taken_per_s"`
 	Lost      int     `json:"lost"`
-	// Nodes is what the renewals cost.
+	// Nodes holds the CPU usage of each node while the leases were renewed.
 	Nodes []nodeCores `json:"nodes"`
 }
 
@@ -73,7 +73,7 @@ func (p *program) runBenchLeases(c *cli.Context) error {
 	})
 }
 
-// acquireAll acquires n claims or locks, and also returns how many it got in a second.
+// acquireAll acquires n claims or locks. It also returns the number acquired per second.
 func acquireAll[H held](ctx context.Context, n int, acquire func(i int) (H, error)) (all []H, perSecond float64, err error) {
 	all, begin := make([]H, n), time.Now()
 	err = loadgen.Each(ctx, n, benchAtOnce, func(i int) (err error) {
@@ -83,7 +83,8 @@ func acquireAll[H held](ctx context.Context, n int, acquire func(i int) (H, erro
 	return all, loadgen.PerSecond(n, time.Since(begin)), err
 }
 
-// releaseAll releases claims or locks, even after ctx has ended. It returns how many were lost before.
+// releaseAll releases claims or locks, even if ctx is canceled. It returns the number that had
+// already been lost.
 func releaseAll[H held](ctx context.Context, all []H) (lost int, err error) {
 	for _, h := range all {
 		if h.Err() != nil {

@@ -17,20 +17,19 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
-// nodeCores is how much processor time a node's process used during a measurement.
+// nodeCores is the CPU usage of a node's process during a measurement.
 type nodeCores struct {
 	Node   string `json:"node"`
-	Leader bool   `json:"leader"` // at the end of it
-	// Cores is 1 for one that was busy all the time; nil when the node's metrics cannot be
-	// had from here.
+	Leader bool   `json:"leader"` // at the end of the measurement
+	// Cores is the average number of busy cores, or nil if the node's metrics are unreachable.
 	Cores *float64 `json:"cores"`
 }
 
-// metricsTime bounds a request for the metrics of one node.
+// metricsTime limits a request for the metrics of one node.
 const metricsTime = 2 * time.Second
 
-// coresDuring returns how many cores each node used while during ran. If ctx ends, during should
-// return early, and coresDuring still reports.
+// coresDuring returns the CPU usage of each node while during ran. If ctx is canceled, during
+// should return early, and the result is still valid.
 func coresDuring(ctx context.Context, conn *client.Client, during func()) ([]nodeCores, error) {
 	s, err := conn.Cluster().Status(ctx)
 	if err != nil {
@@ -56,8 +55,8 @@ func coresDuring(ctx context.Context, conn *client.Client, during func()) ([]nod
 	return nodes, nil
 }
 
-// processorSeconds returns the processor time of each member's process, by the member's id. It
-// leaves out the members whose metrics it cannot read.
+// processorSeconds returns the CPU time of each member's process, by member ID. It omits members
+// whose metrics it cannot read.
 func processorSeconds(ctx context.Context, members []client.Member) map[string]float64 {
 	used := map[string]float64{}
 	for _, m := range members {
@@ -68,7 +67,7 @@ func processorSeconds(ctx context.Context, members []client.Member) map[string]f
 	return used
 }
 
-// coresText is "n1 (leader) 0.14, n2 0.05, n3 not known".
+// coresText formats nodes like "n1 (leader) 0.14, n2 0.05, n3 not known".
 func coresText(nodes []nodeCores) string {
 	texts := make([]string, len(nodes))
 	for i, n := range nodes {

@@ -51,7 +51,7 @@ Example:
 	}
 }
 
-// withPlan is [withBench] for a benchmark that has only the flags of [benchFlags].
+// withPlan is like withBench for a benchmark that has only the flags of benchFlags.
 func withPlan(c *cli.Context, run func(benchPlan, []*client.Client) error) error {
 	plan := benchPlanOf(c)
 	if err := plan.check(); err != nil {
@@ -80,7 +80,8 @@ func newWorkers(plan benchPlan, conns []*client.Client) workers {
 	return w
 }
 
-// save is a [loadgen.Call]. It saves a random state, which travels whole because no delta can shorten it.
+// save is a [loadgen.Call]. It saves a random state, which is sent in full because no delta can
+// shorten it.
 func (w workers) save(ctx context.Context, i, n int) error {
 	state := w[i].state
 	for at := 0; at < len(state); at += 8 {

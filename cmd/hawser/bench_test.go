@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// Claim: the result has the documented keys' meaning: operations of the
-// measured time per second, errors summed.
+// Claim: the keys of the result have their documented meaning: operations per second of measured
+// time, and the total of errors.
 func TestSummarise(t *testing.T) {
 	var calls loadgen.Tally
 	for range 10 {
@@ -28,7 +28,7 @@ func TestSummarise(t *testing.T) {
 	}
 }
 
-// Claim: "bench large" works with a large state of any size that it accepts, also below 4 KiB.
+// Claim: "bench large" works with every size that it accepts, even below 4 KiB.
 func TestBench_LargeOfOneByte(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -38,8 +38,8 @@ func TestBench_LargeOfOneByte(t *testing.T) {
 	}
 }
 
-// Claim: the benchmarks of agents and of leases say how much processor time each node
-// used, and which one led.
+// Claim: the agent and lease benchmarks report the CPU usage of each node, and which node was the
+// leader.
 func TestBench_TellsCores(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 3)

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// maxTraceAgents bounds the agents of one run, maxTraceHistories the
-	// synthetic histories that they share.
+	// maxTraceAgents limits the agents of one run, and maxTraceHistories limits the synthetic
+	// histories that they share.
 	maxTraceAgents    = 1024
 	maxTraceHistories = 16
 	traceSteps        = 60
@@ -79,8 +79,8 @@ func (p *program) runBenchTrace(c *cli.Context) error {
 	})
 }
 
-// traceHistories loads or makes the histories, whole: making them must not
-// take time from what is measured.
+// traceHistories loads or generates all histories in advance, so that this work does not affect the
+// measurement.
 func traceHistories(dir string, n, steps int, seed uint64) ([][][]byte, error) {
 	if dir == "" {
 		histories := make([][][]byte, n)
@@ -112,7 +112,7 @@ func traceHistories(dir string, n, steps int, seed uint64) ([][][]byte, error) {
 	return histories, nil
 }
 
-// historyFolders returns the folders in dir, or dir itself when it has none.
+// historyFolders returns the subdirectories of dir, or dir itself if it has none.
 func historyFolders(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -130,7 +130,7 @@ func historyFolders(dir string) ([]string, error) {
 	return folders, nil
 }
 
-// traceBench is one run.
+// traceBench holds the state of one run of "bench trace".
 type traceBench struct {
 	histories [][][]byte
 	conn      *client.Client
@@ -149,7 +149,7 @@ func (t *traceBench) connect(ctx context.Context, address string) (net.Conn, err
 	return &countedConn{Conn: conn, sent: &t.sent}, nil
 }
 
-// countedConn counts what is written to a connection.
+// countedConn counts the bytes written to a connection.
 type countedConn struct {
 	net.Conn
 	sent *atomic.Int64

@@ -13,11 +13,11 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// compactBudget is what compacting one node may take.
+// compactBudget limits the compaction of one node.
 const compactBudget = 5 * time.Minute
 
-// disks compacts the store of every node, one after the other, and returns the
-// largest numbers of any: each node has everything.
+// disks compacts the store of each node in turn, and returns the maximum of each figure. It does
+// not sum them, because every node stores all data.
 func (t *traceBench) disks(c *cli.Context) (client.Disk, error) {
 	status, err := t.conn.Cluster().Status(c.Context)
 	if err != nil {
@@ -50,7 +50,7 @@ func compactNode(c *cli.Context, address string) (client.Disk, error) {
 	return conn.Cluster().Compact(c.Context)
 }
 
-// traceResult is the result as JSON. Keys are stable: add, never rename.
+// traceResult is the JSON result of "bench trace". Keys are stable: add, never rename.
 type traceResult struct {
 	Agents    int     `json:"agents"`
 	Histories int     `json:"histories"`
@@ -58,9 +58,9 @@ type traceResult struct {
 	DurationS float64 `json:"duration_s"`
 	SavesS    float64 `json:"saves_s"`
 	loadgen.Times
-	// ContentBytes is what the agents saved; SentBytes what the client wrote to
-	// its connections for it; EngineBytes and LogBytes what one node has more
-	// on disk, after compaction, and has appended to its log.
+	// ContentBytes is the total size of the saved states, and SentBytes the bytes that the client
+	// sent for them. EngineBytes is the growth of one node's store after compaction, and LogBytes
+	// the bytes appended to its log.
 	ContentBytes     int64   `json:"content_bytes"`
 	SentBytes        int64   `json:"sent_bytes"`
 	EngineBytes      int64   `json:"engine_bytes"`

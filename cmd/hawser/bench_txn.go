@@ -36,7 +36,7 @@ func (p *program) runBenchTxn(c *cli.Context) error {
 		plan.agents = max(plan.clients, participants)
 	}
 	check := plan
-	check.agents = max(plan.agents, plan.clients) // clients need no agent each
+	check.agents = max(plan.agents, plan.clients) // clients may outnumber agents
 	if err := check.check(); err != nil {
 		return err
 	}
@@ -66,7 +66,8 @@ func (p *program) runBenchTxn(c *cli.Context) error {
 	})
 }
 
-// voteYes has an agent vote yes with a new random state in every transaction, until ctx ends.
+// voteYes makes an agent vote yes with a new random state in every transaction, until ctx is
+// canceled.
 func voteYes(ctx context.Context, claim *client.Claim, seed, size int) error {
 	state, rng := make([]byte, size), rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)})
 	err := claim.Participate(ctx, client.Participant{Prepare: func(context.Context, client.TxnRequest) ([]byte, error) {
@@ -79,7 +80,7 @@ func voteYes(ctx context.Context, claim *client.Claim, seed, size int) error {
 	return errors.Join(errors.New("an agent does not take part any more"), err)
 }
 
-// pickTasks returns tasks for n different agents, which it chooses at random.
+// pickTasks returns tasks for n distinct agents, chosen at random.
 func pickTasks(names []string, n int) []client.TxnTask {
 	tasks := make([]client.TxnTask, 0, n)
 	chosen := make(map[int]bool, n)

@@ -46,15 +46,16 @@ type watchResult struct {
 	loadgen.Times
 }
 
-// watchersPerConn is how many watch on one connection.
+// watchersPerConn is the number of watchers that share one connection.
 const watchersPerConn = 500
 
-// watchBench is what savers and watchers share.
+// watchBench holds the state that savers and watchers share.
 type watchBench struct {
 	agents []*client.Agent
-	sent   []atomic.Int64 // when the newest save of an agent was sent; 0 after its event
+	sent   []atomic.Int64 // per agent: when its newest save was sent, or 0 once the event has arrived
 	saving []sync.Mutex
-	// events has the times from saves to their events, and the failures of saves and watches.
+	// events records the latency from each save to its event, and the failures of saves and
+	// watches.
 	events    loadgen.Tally
 	saves     atomic.Uint64
 	delivered atomic.Uint64
@@ -119,7 +120,7 @@ func (p *program) printWatch(c *cli.Context, b *watchBench, took time.Duration) 
 	return err
 }
 
-// watch follows one agent.
+// watch watches agent i and records the latency of its events.
 func (b *watchBench) watch(ctx context.Context, conn *client.Client, i int) {
 	begun := false
 	for batch, err := range conn.Watch(ctx, client.Name(b.agents[i].ID().Name), client.Kinds(hawser.EventVersionSaved)) {
@@ -142,7 +143,7 @@ func (b *watchBench) watch(ctx context.Context, conn *client.Client, i int) {
 	}
 }
 
-// saveAll saves at a rate until a time.
+// saveAll saves random agents at the given rate per second until the deadline.
 func (b *watchBench) saveAll(ctx context.Context, rate int, until time.Time) {
 	var saving errgroup.Group
 	saving.SetLimit(256)

@@ -23,10 +23,9 @@ import (
 
 var calmDuration = flag.Duration("calm.duration", 4*time.Second, "how long TestCalm looks on: idle, loaded, and starved (at most a minute)")
 
-// Claim: nothing but the loss of a leader makes an election: not time, not
-// load, not a disk that stands still for a second, not a lack of processor.
-// Method: the term after each is the one before, the leader is the same.
-// `make calm` looks on for ten minutes each.
+// Claim: only the loss of a leader causes an election. Time, load, a disk that stalls for a second
+// and CPU starvation do not. Method: the term and the leader are unchanged after each. `make calm`
+// observes each for ten minutes.
 func TestCalm(t *testing.T) {
 	testutil.Long(t)
 	starved := min(*calmDuration, time.Minute)
@@ -97,7 +96,7 @@ func wait(t *testing.T, d time.Duration) {
 	}
 }
 
-// hawserFor runs a measure for so long and fails the test if it had errors.
+// hawserFor runs a benchmark for the duration d, and fails the test if it had errors.
 func (f *fleet) hawserFor(t *testing.T, d time.Duration, args ...string) {
 	t.Helper()
 	args = append(args, "--duration", d.String(), "-o", "json")
@@ -112,14 +111,13 @@ func (f *fleet) hawserFor(t *testing.T, d time.Duration, args ...string) {
 	}
 }
 
-// startHogs keeps so many processes busy until stop is called, or the test
-// ends.
+// startHogs keeps n processes busy until stop is called or the test ends.
 func startHogs(t *testing.T, n int) (stop func()) {
 	t.Helper()
 	var hogs []*exec.Cmd
 	stop = func() {
 		for _, hog := range hogs {
-			_ = hog.Process.Kill() // at most gone
+			_ = hog.Process.Kill() // it may have exited already
 			_ = hog.Wait()         // killed
 		}
 		hogs = nil
@@ -136,7 +134,7 @@ func startHogs(t *testing.T, n int) (stop func()) {
 	return stop
 }
 
-// throttle lets a node run for a fifth of the time, 50 ms of 250.
+// throttle lets a node run for only 50 ms of every 250 ms.
 func (f *fleet) throttle(t *testing.T, node int, d time.Duration) {
 	t.Helper()
 	p := f.Process(node)
@@ -150,16 +148,16 @@ func (f *fleet) throttle(t *testing.T, node int, d time.Duration) {
 	}
 }
 
-// stall freezes a node's file system for a second under load. A leader whose disk stands
-// still for two seconds hands over: when a busy machine took as long, that says nothing, and
-// it is done again.
+// stall freezes a node's file system for a second under load. A leader transfers leadership if its
+// disk stalls for two seconds, so the trial is invalid and must be repeated if a busy machine
+// stretched the freeze that far.
 func (f *fleet) stall(t *testing.T, disks []string, node int) (fair bool) {
 	t.Helper()
 	if disks == nil {
 		t.Skip("SKIPPED: freezing a file system needs root, loop devices, mkfs.ext4 and fsfreeze")
 	}
 	done := make(chan error, 1)
-	var frozen time.Duration // at most
+	var frozen time.Duration // upper bound
 	go func() {
 		time.Sleep(time.Second)
 		began := time.Now()
@@ -178,8 +176,8 @@ func (f *fleet) stall(t *testing.T, disks []string, node int) (fair bool) {
 	return frozen < 1500*time.Millisecond
 }
 
-// startOnDisks starts a cluster whose nodes have a file system each, if this
-// machine lets us make some; else on one, and disks is nil.
+// startOnDisks starts a cluster with one file system per node. If this machine cannot create file
+// systems, the nodes share one, and disks is nil.
 func startOnDisks(t *testing.T, nodes int) (f *fleet, disks []string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -201,7 +199,7 @@ func mountDisks(t *testing.T, dir string, n int) (disks []string) {
 	}
 	for i := range n {
 		image, at := filepath.Join(dir, "image"+strconv.Itoa(i)), filepath.Join(dir, "disk"+strconv.Itoa(i))
-		// Sparse: large enough that the node never says it is full.
+		// A sparse file, large enough that the node never reports a full disk.
 		err := errors.Join(tool("truncate", "-s", "8G", image), tool("mkfs.ext4", "-q", image), os.Mkdir(at, 0o700), tool("mount", "-o", "loop", image, at))
 		if err != nil {
 			t.Log("no file systems of our own: ", err)

@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// fullOfClients is what a node answers that has as many as it may.
+// fullOfClients is part of the error from a node that has reached its connection limit.
 const fullOfClients = "has as many clients as it may"
 
-// withReason begins an error of calls that no node has executed with the reason, if it is
-// known: the text of the last attempt, which tells it, stands at the end. Else it returns nil.
+// withReason prefixes the error of a call that no node executed with its cause, which otherwise
+// appears only at the end of the text. It returns nil if the cause is unknown.
 func withReason(err error, endpoints []string) error {
 	if strings.Contains(err.Error(), fullOfClients) {
 		return hint(fmt.Errorf("the node is full of clients: %w", err),
@@ -27,8 +27,8 @@ func withReason(err error, endpoints []string) error {
 	return nil
 }
 
-// proxyTo returns the proxy by which one of the endpoints is reached, "" for none. It leaves
-// out a password.
+// proxyTo returns the URL of the proxy for one of the endpoints, with its password redacted, or ""
+// if there is no proxy.
 func proxyTo(endpoints []string) string {
 	for _, address := range endpoints {
 		proxy, err := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: address}})

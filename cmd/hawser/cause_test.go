@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// Claim: the first line names a proxy that does not lead to the nodes, without its password.
+// Claim: if a proxy cannot reach the nodes, the first line of the error names the proxy without its
+// password.
 func TestReason_ProxyIsNamed(t *testing.T) {
 	t.Parallel()
 	got := execute(t, builtBinary(t), "", []string{"HTTPS_PROXY=http://me:hunter2@127.0.0.1:1"}, "state", "versions", "a", "--timeout", "1s", "--endpoints", "hawser.invalid:7420")

@@ -43,7 +43,7 @@ func validFlag(value string) cli.Flag {
 	return &cli.StringFlag{Name: flagValidFor, Value: value, Usage: "`TIME` until the certificate expires, such as 30d or 2w"}
 }
 
-// authorityFlags say which authority signs.
+// authorityFlags returns the flags that select the certificate authority.
 func authorityFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: flagCA, Value: caFile, Usage: "`FILE` with the certificate of the authority that signs"},
@@ -170,7 +170,7 @@ Example:
 	}
 }
 
-// validFor reads --valid-for, in which y stands for 365 days.
+// validFor parses --valid-for, which also accepts the unit y for 365 days.
 func validFor(c *cli.Context) (time.Duration, error) {
 	text := c.String(flagValidFor)
 	var years int
@@ -184,7 +184,7 @@ func validFor(c *cli.Context) (time.Duration, error) {
 	return valid, err
 }
 
-// openAuthority returns the authority that signs, and how long its new certificate is valid.
+// openAuthority returns the certificate authority and the validity period for a new certificate.
 func openAuthority(c *cli.Context) (*tlsutil.Authority, time.Duration, error) {
 	valid, err := validFor(c)
 	if err != nil {
@@ -197,7 +197,7 @@ func openAuthority(c *cli.Context) (*tlsutil.Authority, time.Duration, error) {
 	return signer, valid, err
 }
 
-// certificateFiles returns the files for the certificate and the key of a name.
+// certificateFiles returns the file names of the certificate and the key for name.
 func certificateFiles(name string) (certFile, keyFile string) {
 	name = strings.Map(func(r rune) rune {
 		if strings.ContainsRune(`/\:*?"<>|`, r) {
@@ -211,14 +211,15 @@ func certificateFiles(name string) (certFile, keyFile string) {
 	return name + ".pem", name + "-key.pem"
 }
 
-// madeView is a new certificate as JSON. Keys are stable: add, never rename.
+// madeView is the JSON form of a new certificate. Keys are stable: add, never rename.
 type madeView struct {
 	Certificate string `json:"certificate"`
 	Key         string `json:"key"`
 	Ends        string `json:"ends"`
 }
 
-// writeCertificate writes two new files, and says what to do next. If it fails, it leaves none.
+// writeCertificate writes the certificate and its key to new files, and prints next as the next
+// step. It leaves no file behind if it fails.
 func (p *program) writeCertificate(c *cli.Context, name string, made tlsutil.Made, next string) error {
 	certFile, keyFile := certificateFiles(name)
 	dir := config.InHome(c.String(flagDir))

@@ -17,11 +17,11 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// certificateView is a certificate as JSON. Keys are stable: add, never rename.
+// certificateView is the JSON form of a certificate. Keys are stable: add, never rename.
 type certificateView struct {
 	// Kind is authority, node or client.
 	Kind string `json:"kind"`
-	// Name is the identity that it proves, or the name of the node or authority.
+	// Name is the identity of a client, or the name of a node or authority.
 	Name   string   `json:"name"`
 	Hosts  []string `json:"hosts"`
 	Begins string   `json:"begins"`

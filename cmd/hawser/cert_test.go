@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
-// Claim: three commands make certificates with which TLS works in both directions: the node's
-// is good for its hosts, the client's for no host at all. Keys are for their owner alone, and
-// nothing is ever overwritten.
+// Claim: three commands create certificates for mutual TLS. The node's certificate is valid for its
+// hosts, and the client's for no host. Keys are readable only by their owner, and no file is
+// overwritten.
 func TestCert_MakesACluster(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -86,8 +86,7 @@ func TestCert_MakesACluster(t *testing.T) {
 	}
 }
 
-// Claim: what could not work later is refused at once, with what to do instead, and leaves no
-// file.
+// Claim: unusable input is rejected at once with advice, and leaves no file.
 func TestCert_Refusals(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

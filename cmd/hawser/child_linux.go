@@ -15,14 +15,14 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
-// start starts a command that is killed when this process dies, however that
-// happens. It tells when the command has ended.
+// start starts a command that the kernel kills when this process dies for any reason. The channel
+// receives the result of Wait.
 func start(child *exec.Cmd) (<-chan error, error) {
 	child.SysProcAttr = grouped()
 	child.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	started, ended := make(chan error), make(chan error, 1)
 	go func() {
-		// The kernel counts the thread that starts the command as its parent.
+		// Pdeathsig fires when the thread that started the command exits, so keep that thread.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := child.Start()
@@ -35,18 +35,17 @@ func start(child *exec.Cmd) (<-chan error, error) {
 			stop = adopt(child.Process.Pid)
 		}
 		err = child.Wait()
-		stop() // before another command is started, which is no orphan
+		stop() // before the next command starts, which must not be reaped as an orphan
 		ended <- err
 	}()
 	return ended, <-started
 }
 
-// adoptAtMost is how often process 1 looks for orphans.
+// adoptAtMost is the minimum time between two scans for orphans.
 const adoptAtMost = 100 * time.Millisecond
 
-// adopt waits for the processes that a command leaves behind while it runs. In a container
-// they become children of process 1, and would stay in the list of processes until that is
-// full. The returned function ends it.
+// adopt reaps the processes that a running command leaves behind, until stop is called. In a
+// container they become children of process 1, and their zombies would fill the process table.
 func adopt(command int) (stop func()) {
 	signals, stopped := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(signals, syscall.SIGCHLD)
@@ -54,7 +53,7 @@ func adopt(command int) (stop func()) {
 	running.Go(func() {
 		for {
 			for p := range procfs.Processes() {
-				if p.Parent == os.Getpid() && !p.Runs() && p.ID != command { // for which start waits
+				if p.Parent == os.Getpid() && !p.Runs() && p.ID != command { // start waits for the command itself
 					_, _ = syscall.Wait4(p.ID, nil, syscall.WNOHANG, nil)
 				}
 			}

@@ -7,8 +7,9 @@ package main
 
 import "os/exec"
 
-// start starts a command. It tells when the command has ended. One whose parent
-// is killed goes on here: what it saves is refused by its fence.
+// start starts a command. The channel receives the result of Wait. On these systems the command
+// survives if this process is killed, but the cluster rejects its saves because their fence is
+// stale.
 func start(child *exec.Cmd) (<-chan error, error) {
 	child.SysProcAttr = grouped()
 	ended := make(chan error, 1)

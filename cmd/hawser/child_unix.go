@@ -13,10 +13,10 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
-// grouped has a command start in a process group of its own, by which all that it has
-// started can be told to end. Not below a terminal: only the group that the shell has put
-// there may read from it and hears Ctrl-C and Ctrl-Z, and a pager after this process is
-// in it too.
+// grouped returns attributes that start a command in its own process group, so that one signal
+// reaches all its descendants. It creates no group if there is a controlling terminal: only the
+// foreground group can read from the terminal and receives Ctrl-C and Ctrl-Z, and that group may
+// also contain a pager.
 func grouped() *syscall.SysProcAttr {
 	terminal, err := os.Open("/dev/tty")
 	if err == nil {
@@ -29,7 +29,8 @@ func terminate(child *exec.Cmd) { send(child, syscall.SIGTERM) }
 
 func kill(child *exec.Cmd) { send(child, syscall.SIGKILL) }
 
-// send sends a signal to a command and its group. They may just have ended.
+// send sends a signal to a command and its group. It ignores errors, because the processes may have
+// just exited.
 func send(child *exec.Cmd, s syscall.Signal) {
 	if child.SysProcAttr.Setpgid {
 		_ = syscall.Kill(-child.Process.Pid, s)
@@ -38,9 +39,8 @@ func send(child *exec.Cmd, s syscall.Signal) {
 	_ = child.Process.Signal(s)
 }
 
-// remains reports whether anything runs in a command's group. What has ended does not
-// count, though it keeps the group in being until somebody waits for it: in many a
-// container nobody ever does.
+// remains reports whether a process in the command's group is still running. Zombies do not count.
+// They keep the group alive until they are reaped, which never happens in many containers.
 func remains(child *exec.Cmd) bool {
 	group := child.Process.Pid
 	if !child.SysProcAttr.Setpgid || syscall.Kill(-group, 0) != nil {
@@ -53,10 +53,10 @@ func remains(child *exec.Cmd) bool {
 			return true
 		}
 	}
-	return !found // not Linux
+	return !found // no process table: not Linux
 }
 
-// exitCodeOf is a command's exit code as shells tell it.
+// exitCodeOf returns the exit code as a shell reports it: 128+n for signal n.
 func exitCodeOf(exit *exec.ExitError) int {
 	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		return 128 + int(status.Signal())

@@ -8,12 +8,12 @@ import (
 	"syscall"
 )
 
-// grouped changes nothing: there are no groups that could be ended.
+// grouped returns nil, because Windows has no process groups that can be signaled.
 func grouped() *syscall.SysProcAttr { return nil }
 
-func terminate(child *exec.Cmd) { kill(child) } // there is no softer way
+func terminate(child *exec.Cmd) { kill(child) } // Windows has no graceful equivalent
 
-func kill(child *exec.Cmd) { _ = child.Process.Kill() } // it may just have ended
+func kill(child *exec.Cmd) { _ = child.Process.Kill() } // the process may have just exited
 
 func remains(*exec.Cmd) bool { return false }
 

@@ -68,7 +68,7 @@ Example:
 	}
 }
 
-// changed says that a change of the cluster was made: its action in JSON, or the text.
+// changed confirms a membership change: it prints action as JSON, or text otherwise.
 func (p *program) changed(c *cli.Context, action, text string) error {
 	return p.result(c, struct {
 		Action string `json:"action"`

@@ -89,7 +89,7 @@ func (p *program) printMoments(c *cli.Context, moments iter.Seq2[client.Moment, 
 	})
 }
 
-// writeMoments writes a line of JSON for each moment.
+// writeMoments writes one line of JSON per event.
 func (p *program) writeMoments(moments iter.Seq2[client.Moment, error]) error {
 	for m, err := range moments {
 		if err == nil {
@@ -102,7 +102,7 @@ func (p *program) writeMoments(moments iter.Seq2[client.Moment, error]) error {
 	return nil
 }
 
-// writeMarkdown writes a section of a post-mortem.
+// writeMarkdown writes the events as a Markdown section for a post-mortem.
 func (p *program) writeMarkdown(moments iter.Seq2[client.Moment, error], q client.HistoryQuery) error {
 	head := fmt.Sprintf("## What happened from %s to %s\n\n| time (UTC) | what happened |\n|---|---|\n", clock(q.Since), cmp.Or(clock(q.Before), "now"))
 	for m, err := range moments {
@@ -120,7 +120,7 @@ func (p *program) writeMarkdown(moments iter.Seq2[client.Moment, error], q clien
 	return p.printf("%s| | nothing |\n", head)
 }
 
-// markdown returns text that Markdown shows as it is: names and reasons come from strangers.
+// markdown escapes text so that Markdown renders it literally. Names and reasons are untrusted.
 func markdown(text string) string {
 	var safe strings.Builder
 	for _, r := range escape(text) {

@@ -5,7 +5,7 @@ package main
 
 import "testing"
 
-// Claim: names and reasons, which are strangers' text, cannot make a table, a link or HTML of a post-mortem.
+// Claim: untrusted names and reasons cannot inject a table, a link or HTML into a post-mortem.
 func TestMarkdown_ShowsTextAsItIs(t *testing.T) {
 	const text = "a | [b](https://c) <img src=x> `d` *e* f_g\n# h"
 	if got, want := markdown(text), "a \\| \\[b\\](https://c) \\<img src=x\\> \\`d\\` \\*e\\* f\\_g\\\\n\\# h"; got != want {

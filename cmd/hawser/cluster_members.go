@@ -30,9 +30,9 @@ func (p *program) clusterMembers() *cli.Command {
 	}
 }
 
-// printMembers prints nodes as a table. A node's lag is how many entries of
-// the log it is behind the one that is furthest; nodes tell it now and then,
-// so a small lag is the age of what they told.
+// printMembers prints the nodes as a table. A node's lag is the number of log entries by which it
+// is behind the most advanced node. Nodes report their index periodically, so a small lag only
+// reflects the age of the report.
 func (p *program) printMembers(members []client.Member, furthest uint64) error {
 	for _, m := range members {
 		furthest = max(furthest, m.AppliedIndex)

@@ -20,7 +20,7 @@ import (
 const (
 	secretFile     = "secret"
 	adminTokenFile = "admin-token"
-	// nodesName is in the certificate that all nodes share.
+	// nodesName is the name in the certificate that all nodes share.
 	nodesName = "node"
 )
 
@@ -93,7 +93,7 @@ func isThere(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// unlessThere has write make a file that is not there.
+// unlessThere calls write unless a file exists at path.
 func unlessThere(path string, write func() error) error {
 	if isThere(path) {
 		return nil
@@ -101,7 +101,8 @@ func unlessThere(path string, write func() error) error {
 	return write()
 }
 
-// writePair writes a certificate after its key, so that a certificate that is there has one.
+// writePair writes the key before the certificate, so that an existing certificate always has a
+// key.
 func writePair(certFile, keyFile string, made tlsutil.Made, err error) error {
 	if err != nil {
 		return err

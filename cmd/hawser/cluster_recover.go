@@ -56,23 +56,25 @@ Examples:
 	}
 }
 
-// recoverView is what a recovery finds and does, as JSON.
+// recoverView is the JSON result of "cluster recover".
 type recoverView struct {
 	Cluster     string          `json:"cluster"`
 	Directories []directoryView `json:"directories"`
-	// Best is the directory that is taken.
+	// Best is the directory that the recovery uses.
 	Best string `json:"best"`
-	// NothingLost says that every acknowledged write is in it, if the directories are no old copies.
+	// NothingLost is true if Best contains every acknowledged write, provided that no directory is
+	// an old copy.
 	NothingLost bool `json:"nothing_lost"`
-	// Majority says that the nodes can go on with these directories, without a recovery.
+	// Majority is true if the directories form a majority, so that the nodes can restart without a
+	// recovery.
 	Majority bool     `json:"majority"`
 	Voters   []string `json:"voters"`
 	Absent   []string `json:"absent"`
-	// MissingEntries counts log entries that are known to be missing at least.
+	// MissingEntries is a lower bound on the number of missing log entries.
 	MissingEntries uint64 `json:"missing_entries"`
-	// Apart are directories with acknowledged writes that the best one lacks.
+	// Apart lists the directories with acknowledged writes that Best lacks.
 	Apart []string `json:"apart"`
-	// New is the new node, null if none was made.
+	// New is the new node, or null if none was created.
 	New *foundedView `json:"new"`
 }
 
@@ -84,7 +86,7 @@ type directoryView struct {
 	Committed uint64 `json:"committed"`
 	Revision  uint64 `json:"revision"`
 	Agents    uint64 `json:"agents"`
-	// ChangedAt is the cluster's time at the last entry.
+	// ChangedAt is the cluster time of the last entry.
 	ChangedAt string `json:"changed_at"`
 	Problem   string `json:"problem"`
 }
@@ -142,13 +144,14 @@ func (p *program) runRecover(c *cli.Context) (err error) {
 	return p.printNext(c, view)
 }
 
-// checkNamedOnce refuses a directory that is named twice: this process would wait for its own lock.
+// checkNamedOnce rejects a directory that is listed twice, because this process would wait for its
+// own lock.
 func checkNamedOnce(dirs []string) error {
 	var seen []os.FileInfo
 	for _, dir := range dirs {
 		info, err := os.Stat(dir)
 		if err != nil {
-			continue // whoever opens it says what is wrong
+			continue // opening the directory reports the error
 		}
 		if slices.ContainsFunc(seen, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
 			return usageErrorf("%s is named twice", dir)
@@ -211,7 +214,7 @@ func (p *program) printRecovery(view recoverView, loss recovery.Loss) error {
 	return p.printf("\n%s%s", escapeLines(text.String()), escapeLines(lossText(view, loss)))
 }
 
-// lossText says in words what may be lost.
+// lossText describes which data may be lost.
 func lossText(view recoverView, loss recovery.Loss) string {
 	lines := []string{"kept: everything that " + view.Best + " has"}
 	if view.MissingEntries > 0 {
@@ -235,7 +238,7 @@ func lossText(view recoverView, loss recovery.Loss) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// printNext says what to do next.
+// printNext prints the next steps.
 func (p *program) printNext(c *cli.Context, view recoverView) error {
 	if view.New == nil {
 		return p.printf("\nNothing was changed. To go on from %s, add --%s and a new directory:\n  %s\n",

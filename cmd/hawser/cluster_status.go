@@ -65,8 +65,8 @@ func (p *program) showStatus(ctx context.Context, c *cli.Context, s client.Statu
 	return p.printStatus(s, lack != "")
 }
 
-// hiddenIn says what the caller would need to see all of a status, "" if that is all. Only a status without
-// agents may lack something.
+// hiddenIn returns advice on the role that the caller needs to see the complete status, or "" if
+// nothing is hidden. Only a status without agents can be incomplete.
 func hiddenIn(ctx context.Context, c *cli.Context, s client.Status) (string, error) {
 	if s.Agents > 0 || s.Leader == "" {
 		return "", nil
@@ -81,7 +81,7 @@ func hiddenIn(ctx context.Context, c *cli.Context, s client.Status) (string, err
 	return missingRights(ctx, conn)
 }
 
-// missingRights is like lacksWhole, but returns an error if the rights could not be checked.
+// missingRights is like [ClusterReadAdvice], but returns an error if the check fails.
 func missingRights(ctx context.Context, conn *client.Client) (string, error) {
 	may, err := conn.Access().Explain(ctx, "", "impact", "")
 	switch {
@@ -93,7 +93,8 @@ func missingRights(ctx context.Context, conn *client.Client) (string, error) {
 	return cmp.Or(lacksWhole(ctx, conn), "it takes the role read for the whole cluster"), nil
 }
 
-// waitReady returns what a node says once it is ready. It asks none that --endpoints does not name.
+// waitReady waits until a node is ready, and returns its status. It contacts only the nodes in
+// --endpoints.
 func waitReady(c *cli.Context) (client.Status, error) {
 	conn, err := dial(c, endpoints(c), func(cfg *client.Config) { cfg.OnlyEndpoints = true })
 	if err != nil {
@@ -113,12 +114,11 @@ func waitReady(c *cli.Context) (client.Status, error) {
 	}
 }
 
-// leaderTimeout bounds the question to the leader, without which the answer of
-// the node that was asked is good too.
+// leaderTimeout limits optional calls to the leader, whose results only add detail to the output.
 const leaderTimeout = 2 * time.Second
 
-// leaderNotes returns the notes of the leader where another node has answered:
-// only the leader judges members.
+// leaderNotes fetches the leader's notes if s came from another node, because only the leader
+// evaluates members. It omits notes that s already has.
 func leaderNotes(ctx context.Context, c *cli.Context, s client.Status) []string {
 	if s.LeaderAddress == "" || s.Leader == s.Self.ID {
 		return nil
@@ -139,8 +139,8 @@ func leaderNotes(ctx context.Context, c *cli.Context, s client.Status) []string 
 	})
 }
 
-// wordsOf returns a note without its numbers, which change between two
-// questions. Those of a node's id stay.
+// wordsOf removes the numbers from a note, because they change between two calls. Digits inside a
+// node ID are kept.
 func wordsOf(note string) string {
 	return strings.Join(slices.DeleteFunc(strings.Fields(note), func(word string) bool {
 		return word[0] >= '0' && word[0] <= '9'

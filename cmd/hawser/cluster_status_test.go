@@ -5,8 +5,8 @@ package main
 
 import "testing"
 
-// The same note of two nodes is one, though its numbers have changed between; a
-// note about another node is another one.
+// Claim: two notes that differ only in their numbers are equal, but notes about different nodes are
+// not.
 func TestWordsOf_KnowsANoteAgain(t *testing.T) {
 	const told = "n1-12345678: its disk is slow: the log takes up to 307ms for an entry"
 	if wordsOf(told) != wordsOf("n1-12345678: its disk is slow: the log takes up to 1.2s for an entry") {

@@ -32,7 +32,7 @@ func decode[T any](t *testing.T, text string) T {
 	return value
 }
 
-// randomState returns bytes that do not compress and are no UTF-8.
+// randomState returns incompressible bytes that are not valid UTF-8.
 func randomState(seed uint64, size int) string {
 	source := rand.NewChaCha8([32]byte{byte(seed)})
 	b := make([]byte, size)
@@ -40,10 +40,9 @@ func randomState(seed uint64, size int) string {
 	return string(b)
 }
 
-// Claim: a state that was saved through one node is restored byte for byte
-// through another after the leader was killed with SIGKILL; the killed node
-// comes back and answers by itself; after all were stopped gracefully and
-// started again everything is still there.
+// Claim: a state saved through one node is restored byte for byte through another after the leader
+// is killed with SIGKILL. The killed node restarts and serves the state itself. All data survives a
+// graceful restart of all nodes.
 func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 3)
@@ -52,7 +51,7 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 		t.Helper()
 		args := append([]string{"state", "save", "crew/a", "-o", "json", "--timeout", "30s"}, endpoints...)
 		if states[i] == "" {
-			args = append(args, "-f", os.DevNull) // a pipe without a byte is refused
+			args = append(args, "-f", os.DevNull) // empty input from a pipe is rejected
 		}
 		got := f.want(t, codeOK, states[i], args...)
 		v := decode[versionView](t, got.stdout)
@@ -70,7 +69,7 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 		}
 	}
 	for i := range 3 {
-		save(i, "--endpoints", f.Nodes()[i].Client) // any node takes any request
+		save(i, "--endpoints", f.Nodes()[i].Client) // any node accepts any request
 	}
 	killed := f.leader(t)
 	if err := f.Process(killed).Kill(); err != nil {
@@ -109,8 +108,8 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 	}
 }
 
-// Claim: the exit codes and conditions of the state commands are the
-// documented ones. Method: one node, one command line after the other.
+// Claim: the state commands have the documented exit codes and preconditions. Method: sequential
+// command lines against one node.
 func TestProcesses_ConditionsAndExitCodes(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -149,8 +148,8 @@ func TestProcesses_ConditionsAndExitCodes(t *testing.T) {
 	}
 }
 
-// Claim: a save that is repeated with its request id is executed once and has
-// its first outcome; the id with other content is refused.
+// Claim: a save that is repeated with its request ID is executed once and returns its first
+// outcome. The same ID with other content is rejected.
 func TestProcesses_RequestIDRepeats(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -173,15 +172,14 @@ func TestProcesses_RequestIDRepeats(t *testing.T) {
 	f.want(t, codeError, "other", "state", "save", "a", "--request-id", id)
 }
 
-// recoverArchive reads a directory of a node that has stopped, and has a test of its own.
+// recoverArchive reads the directory of a stopped node, and has its own test.
 const recoverArchive = "hawser recover archive"
 
-// Claim: every example of the help of the commands that need a cluster works
-// as printed. Method: in the order of the help, in one directory, against
-// three nodes. Server, dev, demo, drill, watch, questions and waiting have tests of their own, and so have
-// the ends of effects and messages that are consumed, access control, certificates, contexts, backups, recoveries and the doctor; to resolve and to forget a
-// transaction takes a participant that is gone, of which the machine's scripts
-// tell (fsm/testdata/scripts/txns_owners).
+// Claim: every help example of the commands that need a cluster works as printed. Method: run them
+// in the order of the help, in one directory, against three nodes. Other tests cover server, dev,
+// demo, drill, watch, questions, waiting, the outcomes of effects, consumed messages, access
+// control, certificates, contexts, backups, recoveries and the doctor. Resolving and forgetting a
+// transaction needs a participant that is gone, which fsm/testdata/scripts/txns_owners covers.
 func TestProcesses_EveryExampleRuns(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -201,7 +199,7 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 			"hawser message drop":
 			continue
 		case "hawser state remove":
-			for range 5 { // so that there are the versions that the examples name
+			for range 5 { // creates the versions that the examples name
 				f.want(t, codeOK, `{"step":1}`, "state", "save", "researcher-7")
 			}
 		case "hawser txn show":
@@ -209,8 +207,8 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 		case "hawser message send", "hawser cut create":
 			f.makeExampleAgents(t, dir)
 		case "hawser agent unclaim":
-			owner(t, f.dial(t, "test"), "researcher-7", "worker-a") // until the handover is over
-		case "hawser effect run": // as the examples above have left it, only an owner writes to it
+			owner(t, f.dial(t, "test"), "researcher-7", "worker-a") // waits for the handover
+		case "hawser effect run": // after the earlier examples, only an owner can write to the agent
 			f.want(t, codeOK, "", "agent", "unclaim", "researcher-7", "--reason", "examples")
 		case "hawser agent handover":
 			f.instance(t, "worker-a", "researcher-7", "sleep 60")
@@ -228,7 +226,7 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 		}
 		for _, example := range examplesOf(leaf) {
 			if strings.HasPrefix(example, "snapshot ") || strings.Contains(example, "--consume") || strings.Contains(example, "--follow") || strings.Contains(example, "--at ") {
-				continue // they want archives and a second cluster, or those very messages, or never end, or that very time
+				continue // these need archives, a second cluster, specific messages or a specific time, or they never exit
 			}
 			f.runExample(t, dir, example)
 		}
@@ -236,8 +234,8 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 	wantFile(t, filepath.Join(dir, "state.json"), `{"step":1}`, 0o600)
 }
 
-// beginOrder begins the transaction that the examples name, of agents that nobody
-// owns, so that it stays undecided.
+// beginOrder begins the transaction that the examples name. Its agents have no owners, so it stays
+// undecided.
 func (f *fleet) beginOrder(t *testing.T) {
 	t.Helper()
 	c := f.dial(t, "shop")
@@ -254,8 +252,8 @@ func (f *fleet) beginOrder(t *testing.T) {
 	}
 }
 
-// makeExampleAgents makes the agents and the file that the examples of messages
-// and cuts name, whatever became of them in earlier ones.
+// makeExampleAgents creates the agents and the file that the examples of messages and cuts name,
+// regardless of earlier examples.
 func (f *fleet) makeExampleAgents(t *testing.T, dir string) {
 	t.Helper()
 	c := f.dial(t, "test")
@@ -269,9 +267,8 @@ func (f *fleet) makeExampleAgents(t *testing.T, dir string) {
 	}
 }
 
-// Claim: every example of the help of the snapshot commands works as printed.
-// Method: with the agents and archives that they name; what restores, restores
-// into a new cluster.
+// Claim: every help example of the snapshot commands works as printed. Method: create the agents
+// and archives that they name. Restores go into a new cluster.
 func TestProcesses_EverySnapshotExampleRuns(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -312,7 +309,7 @@ func TestProcesses_EverySnapshotExampleRuns(t *testing.T) {
 	}
 }
 
-// runExample runs one line of the help in dir.
+// runExample runs one help example in dir.
 func (f *fleet) runExample(t *testing.T, dir, example string) {
 	t.Helper()
 	env := []string{"HAWSER_ENDPOINTS=" + strings.Join(f.Endpoints(), ","), "HAWSER_TIMEOUT=30s"}
@@ -320,28 +317,28 @@ func (f *fleet) runExample(t *testing.T, dir, example string) {
 	example = strings.ReplaceAll(example, client.DefaultEndpoint, f.Nodes()[0].Client)
 	got := executeIn(t, dir, f.bin, `{"step":1}`, env, shellWords(example)...)
 	for deadline := time.Now().Add(commandLimit); got.code == codeError && time.Now().Before(deadline) && strings.Contains(got.stderr, "refused"); {
-		got = executeIn(t, dir, f.bin, "", env, shellWords(example)...) // a new leader does not know yet who lives
+		got = executeIn(t, dir, f.bin, "", env, shellWords(example)...) // a new leader does not know yet which nodes are alive
 	}
 	if got.code != codeOK {
 		t.Errorf("hawser %s: exit code %d\n%s", example, got.code, got.stderr)
 	}
 }
 
-// Claim: whichever node is asked, status tells what the leader has to say about
-// the members, once, and lists the members in one order.
+// Claim: the status from any node includes each of the leader's notes about members once, and lists
+// the members in the same order.
 func TestProcesses_StatusTellsTheLeadersNotes(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 2)
 	f.leader(t)
-	// What a leader says of two voters in a cluster that wants three: at first that
-	// it does not judge yet, then that one is missing.
+	// With two voters in a cluster that wants three, the leader first notes that it is new, and
+	// then that a voter is missing.
 	judged := func(note string) bool {
 		return strings.Contains(note, "the leader is new") || strings.Contains(note, "no standby is ready")
 	}
 	deadline := time.Now().Add(commandLimit)
 	for i, n := range f.Nodes() {
 		status := statusView{}
-		for !slices.ContainsFunc(status.Notes, judged) && time.Now().Before(deadline) { // the leader looks at the members once a second
+		for !slices.ContainsFunc(status.Notes, judged) && time.Now().Before(deadline) { // the leader checks the members once per second
 			status = decode[statusView](t, f.want(t, codeOK, "", "cluster", "status", "-o", "json", "--endpoints", n.Client).stdout)
 		}
 		told := slices.DeleteFunc(slices.Clone(status.Notes), func(note string) bool { return !judged(note) })

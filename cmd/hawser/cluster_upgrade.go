@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 )
 
-// holdManual is the value of --hold-upgrade that no time ends.
+// holdManual is the value of --hold-upgrade that holds the upgrade indefinitely.
 const holdManual = "manual"
 
 func (p *program) clusterFinishUpgrade() *cli.Command {
@@ -42,7 +42,7 @@ Example:
 	}
 }
 
-// holdOf reads --hold-upgrade.
+// holdOf parses --hold-upgrade.
 func holdOf(c *cli.Context) (time.Duration, error) {
 	text := c.String(flagHoldUpgrade)
 	switch text {

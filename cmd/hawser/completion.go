@@ -12,10 +12,9 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// completeCommand is the hidden first argument with which the scripts ask for
-// what could follow the words after it; the last word is the one being typed.
-// The scripts pass words as arguments and never evaluate what was typed, and
-// only names of commands and flags are offered, never names of agents.
+// completeCommand is the hidden first argument with which the shell scripts request completions.
+// The remaining arguments are the words typed so far, and the last one is incomplete. The scripts
+// never evaluate the words. Only commands and flags are completed, never agent names.
 const completeCommand = "__complete"
 
 const bashCompletion = `# bash completion for hawser; load with: source <(hawser completion bash)
@@ -60,7 +59,7 @@ func (p *program) completion() *cli.Command {
 	}
 }
 
-// complete prints the commands or flags that the last of the words can become.
+// complete prints the commands or flags that complete the last word.
 func complete(app *cli.App, words []string, w io.Writer) error {
 	if len(words) == 0 {
 		words = []string{""}

@@ -32,8 +32,7 @@ func TestComplete_Table(t *testing.T) {
 	}
 }
 
-// Claim: the scripts are what their shells parse, and none of them evaluates
-// the typed words.
+// Claim: each script parses in its shell, and no script evaluates the typed words.
 func TestCompletion_Scripts(t *testing.T) {
 	t.Parallel()
 	for _, shell := range []string{"bash", "zsh", "fish"} {

@@ -19,38 +19,39 @@ import (
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
-// action is the work of a command that asks nodes.
+// action is the body of a command that contacts the cluster.
 type action func(ctx context.Context, c *cli.Context, conn *client.Client) error
 
-// online runs an action with a client, within --timeout.
+// online returns a cli action that calls do with a client and a context limited by --timeout.
 func online(do action) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		return withClient(c, func(ctx context.Context, conn *client.Client) error { return do(ctx, c, conn) })
 	}
 }
 
-// withClient calls f with a client for the endpoints of the command line and
-// a context that ends after --timeout.
+// withClient calls f with a client for --endpoints and a context limited by --timeout.
 func withClient(c *cli.Context, f func(context.Context, *client.Client) error) error {
 	return withCalls(c, "", func(conn *client.Client, call caller) error {
 		return call(func(ctx context.Context) error { return f(ctx, conn) })
 	})
 }
 
-// withoutTimeout is withClient for a command that bounds its own time, or runs until it is interrupted.
+// withoutTimeout is like [WithClient] for a command that sets its own deadlines, or runs until it
+// is interrupted.
 func withoutTimeout(c *cli.Context, f func(*client.Client) error) error {
 	return withCalls(c, "", func(conn *client.Client, _ caller) error { return explain(f(conn), endpoints(c)) })
 }
 
-// withTransfer is withClient for a command that saves or restores a state.
+// withTransfer is like [WithClient] for a command that saves or restores a state. See
+// [TransferContext].
 func withTransfer(c *cli.Context, f func(context.Context, *client.Client) error) error {
 	return withCalls(c, "", func(conn *client.Client, _ caller) error {
 		return transfer(c, func(ctx context.Context) error { return f(ctx, conn) })
 	})
 }
 
-// transferContext returns the context of a save or a restore. A --timeout that somebody has set is a
-// deadline. Otherwise the client alone decides, which waits for as long as the state moves.
+// transferContext returns the context for a save or restore. An explicit --timeout becomes its
+// deadline. Otherwise it has none, and the client waits for as long as the transfer makes progress.
 func transferContext(c *cli.Context) (context.Context, context.CancelFunc) {
 	if c.IsSet(flagTimeout) {
 		return context.WithTimeout(c.Context, c.Duration(flagTimeout))
@@ -58,7 +59,7 @@ func transferContext(c *cli.Context) (context.Context, context.CancelFunc) {
 	return context.WithCancel(c.Context)
 }
 
-// transfer is the caller of a save or a restore.
+// transfer runs a save or restore with a [TransferContext], and adds advice to its error.
 func transfer(c *cli.Context, call func(context.Context) error) error {
 	ctx, cancel := transferContext(c)
 	defer cancel()
@@ -66,7 +67,7 @@ func transfer(c *cli.Context, call func(context.Context) error) error {
 	return explain(call(ctx), endpoints(c))
 }
 
-// timed is the usual caller.
+// timed runs call with a context limited by --timeout, and adds advice to its error.
 func timed(c *cli.Context, call func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout))
 	defer cancel()
@@ -74,7 +75,8 @@ func timed(c *cli.Context, call func(context.Context) error) error {
 	return explain(call(ctx), endpoints(c))
 }
 
-// tellOfWait tells a person at a terminal why nothing happens, unless stop is called soon.
+// tellOfWait prints a notice after slowCallDelay if stderr is a terminal. Calling stop cancels the
+// notice.
 func tellOfWait(c *cli.Context, howLong string) (stop func() bool) {
 	return time.AfterFunc(waitUnasked, func() {
 		if isTerminal(c.App.ErrWriter) {
@@ -83,11 +85,12 @@ func tellOfWait(c *cli.Context, howLong string) (stop func() bool) {
 	}).Stop
 }
 
-// caller calls a function with a context that ends after --timeout.
+// caller calls a function with a context limited by --timeout.
 type caller func(func(context.Context) error) error
 
-// withCalls is withClient for a command that does something else between its calls, such
-// as waiting for its input: --timeout is for each of them. An empty instance gets a new name.
+// withCalls is like [WithClient] for a command that does other work between its calls, such as
+// reading input. --timeout applies to each call. If instance is empty, the client generates an
+// instance name.
 func withCalls(c *cli.Context, instance string, f func(*client.Client, caller) error) error {
 	conn, err := dial(c, endpoints(c), func(cfg *client.Config) { cfg.Instance = instance })
 	if err != nil {
@@ -97,10 +100,11 @@ func withCalls(c *cli.Context, instance string, f func(*client.Client, caller) e
 	return f(conn, func(call func(context.Context) error) error { return timed(c, call) })
 }
 
-// waitUnasked is after how long a person at a terminal is told why nothing happens.
+// waitUnasked is the delay before warnIfSlow prints its notice.
 const waitUnasked = 2 * time.Second
 
-// dial returns a client for addresses, as the global flags say and as changes adjust that.
+// dial returns a client for addresses. It builds the configuration from the global flags and then
+// applies changes.
 func dial(c *cli.Context, addresses []string, changes ...func(*client.Config)) (*client.Client, error) {
 	cfg, err := clientConfig(c, addresses)
 	if err != nil {
@@ -112,7 +116,7 @@ func dial(c *cli.Context, addresses []string, changes ...func(*client.Config)) (
 	return client.Dial(cfg)
 }
 
-// clientConfig is what the global flags say about a client.
+// clientConfig returns the client configuration from the global flags.
 func clientConfig(c *cli.Context, addresses []string) (client.Config, error) {
 	if c.Duration(flagTimeout) <= 0 {
 		return client.Config{}, usageErrorf("--%s %s: must be positive", flagTimeout, c.Duration(flagTimeout))
@@ -140,12 +144,12 @@ func clientConfig(c *cli.Context, addresses []string) (client.Config, error) {
 	}, err
 }
 
-// checkPort refuses an address whose port cannot be one: a client would try it until
-// --timeout. The client itself judges the rest.
+// checkPort rejects an address with an invalid port, which the client would retry until --timeout.
+// The client validates the rest of the address.
 func checkPort(ctx context.Context, address string) error {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
-		return nil //nolint:nilerr // the client says what is wrong with it
+		return nil //nolint:nilerr // the client reports the malformed address
 	}
 	if number, err := net.DefaultResolver.LookupPort(ctx, "tcp", port); err != nil || number == 0 {
 		return usageErrorf("--%s: %q needs a port from 1 to 65535", flagEndpoints, address)
@@ -155,19 +159,19 @@ func checkPort(ctx context.Context, address string) error {
 
 func endpoints(c *cli.Context) []string { return config.Addresses(c.String(flagEndpoints)) }
 
-// notInACluster is how a node says that it waits to found or join a cluster.
+// notInACluster is part of the error from a node that is waiting to bootstrap or join a cluster.
 const notInACluster = "does not belong to a cluster yet"
 
-// needsLevel is how a node says that a call has to wait for the end of an upgrade.
+// needsLevel is part of the error for a call that is unavailable until an upgrade has finished.
 const needsLevel = "this needs feature level"
 
-// unknownCall is how gRPC says that a node does not have a call.
+// unknownCall is part of gRPC's error for a method that the node does not implement.
 const unknownCall = "unknown method"
 
-// noLeader is how a node says that too few others are there for a majority.
+// noLeader is part of the error from a node that cannot reach a majority.
 const noLeader = "has no leader at the moment"
 
-// explain adds to an error what a person at a terminal does about it.
+// explain adds advice for the user to the error of a call. It returns nil for nil.
 func explain(err error, endpoints []string) error {
 	switch {
 	case err == nil:
@@ -175,13 +179,13 @@ func explain(err error, endpoints []string) error {
 	case errors.Is(err, hawser.ErrOutcomeUnknown):
 		return err
 	case hawser.CodeOf(err) == hawser.CodeOverloaded:
-		return err // a node has answered, and says which limit was reached
+		return err // a node has responded, and the error names the limit
 	case errors.Is(err, hawser.ErrUnauthenticated):
 		return hint(err, "--%s or HAWSER_TOKEN_FILE names the file of your token; an administrator makes one: hawser token create NAME", flagTokenFile)
 	case errors.Is(err, hawser.ErrWrongCluster):
 		return hint(err, "--endpoints or HAWSER_ENDPOINTS names nodes of another cluster; take them out, or say with --cluster or HAWSER_CLUSTER which one is meant")
 	case errors.Is(err, hawser.ErrUnavailable) && (strings.Contains(err.Error(), notInACluster) || strings.Contains(err.Error(), awaitsArchive)):
-		return err // a node runs there and says what it waits for
+		return err // a node has responded, and the error explains what it is waiting for
 	case errors.Is(err, hawser.ErrUnavailable) && strings.Contains(err.Error(), needsLevel):
 		return hint(err, "\"hawser cluster members\" shows the version of each node")
 	case errors.Is(err, hawser.ErrUnavailable), errors.Is(err, hawser.ErrDeadline), errors.Is(err, context.DeadlineExceeded):

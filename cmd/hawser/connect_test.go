@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// Claim: what can never work is refused at once: a port that is none, and a list of
-// certificates that is something else, of which no more is read than a list can have.
+// Claim: an invalid port and a file that is not a certificate list are rejected at once. The file
+// is read only up to the size limit of such a list.
 func TestClientConfig_RefusesAtOnce(t *testing.T) {
 	large := filepath.Join(t.TempDir(), "large")
 	if err := os.WriteFile(large, nil, 0o600); err != nil {
@@ -42,7 +42,8 @@ func TestClientConfig_RefusesAtOnce(t *testing.T) {
 	}
 }
 
-// Claim: a list of addresses is the same whatever a file has around it.
+// Claim: a list of addresses parses the same regardless of the characters that a file adds around
+// it.
 func TestSplitAddresses(t *testing.T) {
 	want := []string{"a:1", "b:2"}
 	for _, list := range []string{"a:1,b:2", " a:1 , b:2,", "\ufeffa:1,b:2\r\n", "a:1,b:2,a:1"} {
@@ -52,7 +53,7 @@ func TestSplitAddresses(t *testing.T) {
 	}
 }
 
-// Claim: a save that a limit has refused until --timeout gets no advice to look for missing nodes.
+// Claim: a save that a limit rejected until --timeout gets no advice about missing nodes.
 func TestExplain_LeavesOverloadAlone(t *testing.T) {
 	err := &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Err: context.DeadlineExceeded}
 	if advice := adviceFor(explain(err, nil)); strings.Contains(advice, "nodes run") {

@@ -18,10 +18,10 @@ import (
 
 const flagURL = "url"
 
-// contextFlags are the global flags that say what a context says.
+// contextFlags are the global flags that a context can store.
 var contextFlags = []string{flagEndpoints, flagCluster, flagNamespace, flagTLSCA, flagCert, flagKey, flagTokenFile}
 
-// keyOf returns under which key a context has the value of a flag.
+// keyOf returns the key under which a context stores a flag.
 func keyOf(flag string) string { return strings.ReplaceAll(flag, "-", "_") }
 
 func (p *program) context() *cli.Command {
@@ -61,7 +61,7 @@ Example:
 	}
 }
 
-// contextOf returns what the flags say, with paths that hold in every folder.
+// contextOf returns the settings for a new context. It makes file paths absolute.
 func contextOf(c *cli.Context) (map[string]string, error) {
 	said := map[string]string{}
 	for _, flag := range append(slices.Clone(contextFlags), flagURL) {
@@ -81,7 +81,7 @@ func contextOf(c *cli.Context) (map[string]string, error) {
 	if said[keyOf(flagEndpoints)] == "" && said[flagURL] == "" {
 		return nil, usageErrorf("--%s is missing: where is the cluster?", flagEndpoints)
 	}
-	conn, err := client.Dial(client.Config{ // which connects to nothing yet
+	conn, err := client.Dial(client.Config{ // validates the settings without connecting
 		Endpoints: config.Addresses(said[keyOf(flagEndpoints)]), Cluster: said[flagCluster], Namespace: said[flagNamespace],
 		Files: client.Files{CA: said[keyOf(flagTLSCA)], Certificate: said[keyOf(flagCert)], Key: said[keyOf(flagKey)], Token: said[keyOf(flagTokenFile)]},
 	})
@@ -138,7 +138,7 @@ func unknownContext(f contexts.File, name string) error {
 	return usageErrorf("there is no context %q; there are: %s", name, strings.Join(f.Names(), ", "))
 }
 
-// contextView is a context as JSON. Keys are stable: add, never rename.
+// contextView is the JSON form of a context. Keys are stable: add, never rename.
 type contextView struct {
 	Name          string `json:"name"`
 	InUse         bool   `json:"in_use"`
@@ -184,7 +184,7 @@ func (p *program) contextList() *cli.Command {
 	}
 }
 
-// changeContexts changes the file of contexts.
+// changeContexts reads the contexts file, applies change, and writes the file back.
 func (p *program) changeContexts(change func(*contexts.File) error) error {
 	path := contexts.Path(p.getenv)
 	f, err := contexts.Read(path)

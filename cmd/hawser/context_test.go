@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
-// Claim: a context is kept with the paths of its files and never with a token, is used by
-// its name or when it is in use, and what the command line says wins. Method: listeners that count
-// who connects, and close the connection.
+// Claim: a context stores the paths of its files but never a token. It applies when it is named or
+// is the default, and the command line overrides it. Method: listeners that count connections and
+// close them.
 func TestContext_Commands(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

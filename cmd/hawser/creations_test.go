@@ -25,16 +25,16 @@ var creationsAgents = flag.Int("creations.agents", 2000, "agents that TestCreati
 const (
 	creationsFolder  = "made"
 	creationsClients = 4
-	// creationsAtOnce is how many saves each client has under way.
+	// creationsAtOnce is the number of saves that each client has in flight.
 	creationsAtOnce = 24
-	// creationsTogether is how many agents a SaveAll makes.
+	// creationsTogether is the number of agents that one SaveAll creates.
 	creationsTogether = 8
 )
 
-// Claim: of agents that many clients create while leaders are killed, stopped and changed,
-// each whose save was acknowledged is listed, and once; also by lists that are read
-// meanwhile. One whose save has failed is not there. Method: every error is kept; what is
-// unknown is repeated with its id until it is known. -creations.agents=100000 makes more.
+// Claim: while many clients create agents and leaders are killed, stopped and changed, each agent
+// with an acknowledged save is listed exactly once, even in concurrent lists. An agent whose save
+// failed is not listed. Method: keep every error, and retry each unknown outcome with its request
+// ID. -creations.agents=100000 creates more agents.
 func TestCreations(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -84,7 +84,7 @@ func TestCreations(t *testing.T) {
 	t.Logf("%d rounds of faults, %d lists; %d agents acknowledged, %d failed; errors: %v", rounds, c.lists, len(c.saved), len(c.failed), c.errors)
 }
 
-// changeLeaders kills the leader, hands the leadership over, and stops a leader.
+// changeLeaders kills the leader, transfers the leadership, and stops a leader.
 func (f *fleet) changeLeaders(t *testing.T) {
 	t.Helper()
 	killed := f.leader(t)
@@ -102,13 +102,13 @@ func (f *fleet) changeLeaders(t *testing.T) {
 	f.waitReady(t)
 }
 
-// creations are agents that are made, each by one save, and what became of them.
+// creations tracks agents that are each created by one save, and the outcomes.
 type creations struct {
 	conns []*client.Client
-	made  atomic.Int64 // how many were begun
+	made  atomic.Int64 // number of creations begun
 
 	mu     sync.Mutex
-	saved  []string // in the order of their answers
+	saved  []string // in the order of acknowledgement
 	failed map[string]error
 	errors map[string]int
 	lists  int
@@ -120,8 +120,8 @@ func (c *creations) note(op string, err error) {
 	c.errors[op+": "+hawser.CodeOf(err).String()]++
 }
 
-// create makes one agent, or some together, and waits until it is known what became of
-// that. Every second client is impatient, so that it often is not at first.
+// create creates one agent, or several together, and retries until the outcome is known. Every
+// second client has a short timeout, so its first outcome is often unknown.
 func (c *creations) create(ctx context.Context, i int) {
 	first, count := c.made.Add(1), 1
 	if first%16 == 0 {
@@ -156,7 +156,8 @@ func (c *creations) create(ctx context.Context, i int) {
 	}
 }
 
-// save saves agents under ids, or under new ones, and returns those of an unknown outcome.
+// save saves agents with the given request IDs, or with new ones. It returns the IDs whose outcome
+// is unknown.
 func (c *creations) save(
 	ctx context.Context, conn *client.Client, limit time.Duration, names []string, ids []hawser.RequestID,
 ) ([]hawser.RequestID, error) {
@@ -184,7 +185,7 @@ func (c *creations) save(
 	return ids, err
 }
 
-// list lists all agents, and checks that those are there once that were acknowledged before.
+// list lists all agents, and checks that each previously acknowledged agent appears once.
 func (c *creations) list(ctx context.Context, t *testing.T) error {
 	t.Helper()
 	c.mu.Lock()
@@ -230,8 +231,8 @@ func (c *creations) checkListed(t *testing.T, before, names []string) {
 	}
 }
 
-// compare judges what the command line lists once nothing is saved any more, and that it is
-// all that was acknowledged.
+// compare checks that the command's list, taken after all saves, contains exactly the acknowledged
+// agents.
 func (c *creations) compare(t *testing.T, output string) {
 	t.Helper()
 	var names []string

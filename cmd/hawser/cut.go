@@ -75,7 +75,7 @@ var cutColumns = columns[hawser.Cut]{
 	},
 }
 
-// cutOf says what a cut was made of.
+// cutOf describes how the agents of a cut were selected.
 func cutOf(cut hawser.Cut) string {
 	switch {
 	case !cut.ByPrefix:

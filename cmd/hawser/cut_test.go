@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// The life of a cut through the commands of the program, with their exit codes.
+// Claim: the cut commands cover the life cycle of a cut, with the documented exit codes.
 func TestProcesses_Cuts(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)

@@ -20,7 +20,7 @@ import (
 const (
 	demoNodes = 3
 	demoSteps = 60
-	// demoBudget is what one call of the demo may take; a failover fits many times.
+	// demoBudget limits each call of the demo. It is many times longer than a failover.
 	demoBudget = time.Minute
 )
 
@@ -56,7 +56,7 @@ Examples:
 	}
 }
 
-// runDemo starts the cluster in dir and tells the story.
+// runDemo starts a cluster in dir and runs the demo on it.
 func runDemo(ctx context.Context, out io.Writer, dir string, states [][]byte) error {
 	nodes, err := localcluster.PlanFree(dir, demoNodes)
 	if err != nil {
@@ -79,7 +79,7 @@ func runDemo(ctx context.Context, out io.Writer, dir string, states [][]byte) er
 	return errors.Join(d.run(ctx), conn.Close(), stopLocal(ctx, local))
 }
 
-// demonstration is the story of one agent whose leader is killed.
+// demonstration holds the state of one run, in which the leader is killed while an agent saves.
 type demonstration struct {
 	local  *localcluster.Cluster
 	out    io.Writer
@@ -87,7 +87,7 @@ type demonstration struct {
 	agent  *client.Agent
 	states [][]byte
 
-	saved  []hawser.Version // one for each state that was saved
+	saved  []hawser.Version // one for each saved state
 	killed int              // index of the killed node
 }
 
@@ -114,8 +114,7 @@ func (d *demonstration) run(ctx context.Context) error {
 	return d.takeOver(ctx)
 }
 
-// save saves the states up to the one before until and returns the longest
-// time from one acknowledgement, or from the call, to the next.
+// save saves the states before index until. It returns the longest wait for an acknowledgement.
 func (d *demonstration) save(ctx context.Context, until int) (time.Duration, error) {
 	var longest time.Duration
 	last := time.Now()
@@ -151,7 +150,7 @@ func (d *demonstration) killLeader(ctx context.Context) error {
 	return fmt.Errorf("node %s says that the leader is %q at %q, which is none of ours", s.Self.ID, s.Leader, s.LeaderAddress)
 }
 
-// check restores every version and compares it with what was saved.
+// check restores every version and compares it with the saved state.
 func (d *demonstration) check(ctx context.Context, conn *client.Client, how string) error {
 	agent := conn.Agent(d.agent.ID().Name)
 	var wrong []error
@@ -173,7 +172,7 @@ func (d *demonstration) check(ctx context.Context, conn *client.Client, how stri
 	return nil
 }
 
-// restart brings the killed node back and reads everything through it alone.
+// restart restarts the killed node and reads all versions through that node only.
 func (d *demonstration) restart(ctx context.Context) error {
 	node := d.local.Nodes()[d.killed]
 	started := time.Now()
@@ -197,8 +196,8 @@ func (d *demonstration) restart(ctx context.Context) error {
 	return d.check(ctx, conn, "through the restarted "+node.Name)
 }
 
-// caughtUp reports whether the one node that conn reaches holds the version
-// itself: it reads stale, so that no other node answers for it.
+// caughtUp returns an error unless the single node behind conn has v. It uses a stale read, so that
+// the node does not forward the call.
 func caughtUp(ctx context.Context, conn *client.Client, v hawser.Version) error {
 	found, err := conn.Agent(v.Agent.Name).ShowVersion(ctx, v.Number, client.MinRevision(v.Revision))
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// demoHistory returns the states that the demo saves: those in dir by number, or a
-// synthetic history when dir is empty; at most steps of them, 0 being every
-// file, or demoSteps.
+// demoHistory returns the states in dir in numeric order, or a synthetic history if dir is empty.
+// It returns at most steps states. If steps is 0, it returns all files, or demoSteps synthetic
+// states.
 func demoHistory(dir string, steps int, seed uint64) ([][]byte, error) {
 	if steps < 0 || steps == 1 {
 		return nil, usageErrorf("--steps %d: the leader is killed between two, so at least 2", steps)
@@ -42,7 +42,8 @@ func demoHistory(dir string, steps int, seed uint64) ([][]byte, error) {
 	return states, nil
 }
 
-// compare says in what way a restored state is not the saved one.
+// compare returns an error that describes how a restored state, or the hash in v, differs from the
+// saved state.
 func compare(saved, restored []byte, v hawser.Version) error {
 	want, got := hawser.Hash(sha256.Sum256(saved)), hawser.Hash(sha256.Sum256(restored))
 	switch {

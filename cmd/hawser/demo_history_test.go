@@ -12,8 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a difference of one byte, or a hash that was acknowledged for other
-// content, is found.
+// Claim: a difference of one byte is detected, as is an acknowledged hash of other content.
 func TestCompare_FindsEveryDifference(t *testing.T) {
 	state := []byte("state")
 	v := hawser.Version{SHA256: sha256.Sum256(state)}
@@ -25,7 +24,8 @@ func TestCompare_FindsEveryDifference(t *testing.T) {
 	}
 }
 
-// Claim: a directory's states are taken by name, at most as many as asked for.
+// Claim: the states of a directory are read in the order of their names, up to the requested
+// number.
 func TestHistory_Directory(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"0002.json", "0001.json", "0003.json", "notes.txt"} {

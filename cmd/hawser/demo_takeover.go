@@ -16,11 +16,10 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// demoTTL is short, so that nobody has to wait long.
+// demoTTL is short to keep the demo quick.
 const demoTTL = time.Second
 
-// takeOver has a process own the agent, kills it, and lets another instance go
-// on.
+// takeOver starts a process that owns the agent, kills it, and lets another instance take over.
 func (d *demonstration) takeOver(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, demoBudget)
 	defer cancel()
@@ -29,7 +28,7 @@ func (d *demonstration) takeOver(ctx context.Context) error {
 		return err
 	}
 	defer func() {
-		_ = active.Process.Kill() // killed before, if all went well
+		_ = active.Process.Kill() // normally already killed
 		_ = active.Wait()
 	}()
 	passive, err := client.Dial(client.Config{Endpoints: d.local.Endpoints(), Instance: "passive"})
@@ -81,8 +80,7 @@ func join(cancel func(), claimed <-chan error) error {
 	return <-claimed
 }
 
-// startOwner starts a process that claims the agent and goes on until it is
-// killed.
+// startOwner starts a process that claims the agent and runs until it is killed.
 func (d *demonstration) startOwner() (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -94,7 +92,7 @@ func (d *demonstration) startOwner() (*exec.Cmd, error) {
 	return owner, owner.Start()
 }
 
-// await returns who holds the agent once that is as it should be.
+// await waits until the agent's holding satisfies the predicate, and returns the holding.
 func (d *demonstration) await(ctx context.Context, is func(hawser.Holding) bool) (hawser.Holding, error) {
 	for h, err := range d.agent.Observe(ctx) {
 		if err != nil || is(h) {

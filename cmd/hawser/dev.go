@@ -69,7 +69,7 @@ func (p *program) runDev(c *cli.Context, dir string) error {
 	if err := startLocal(c.Context, local); err != nil {
 		stopErr := stopLocal(c.Context, local)
 		if c.Err() != nil {
-			return stopErr // interrupted, which is how dev ends
+			return stopErr // an interrupt is the normal way to end dev
 		}
 		return errors.Join(err, stopErr)
 	}
@@ -79,8 +79,7 @@ func (p *program) runDev(c *cli.Context, dir string) error {
 	return stopLocal(c.Context, local)
 }
 
-// stillUsed reports whether somebody has started a node again by hand that goes
-// on after dev, and says so.
+// stillUsed reports whether a manually restarted node still uses dir, and prints a notice if so.
 func (p *program) stillUsed(c *cli.Context, dir string) bool {
 	nodes, err := localcluster.Plan(dir, c.Int("nodes"), c.Int("base-port"))
 	if err != nil {
@@ -95,8 +94,8 @@ func (p *program) stillUsed(c *cli.Context, dir string) bool {
 	return false
 }
 
-// localDir returns the directory for a local cluster and what removes it when
-// it is a temporary one.
+// localDir returns the directory for a local cluster, and a function that removes the directory if
+// it is temporary.
 func localDir(given string) (string, func() error, error) {
 	if given == "" {
 		dir, err := os.MkdirTemp("", "hawser-")
@@ -115,7 +114,7 @@ func localDir(given string) (string, func() error, error) {
 	return dir, func() error { return nil }, nil
 }
 
-// introduce prints what runs and what to type next.
+// introduce prints the running nodes and some commands to try.
 func (p *program) introduce(local *localcluster.Cluster, kept bool) {
 	t := newTable("NODE", "CLIENTS", "HTTP", "PID", "LOG")
 	var urls []string // for programs in Python and TypeScript
@@ -141,14 +140,14 @@ Ready. Type in another terminal:
 	say(p.stdout, "Ctrl-C stops the cluster.\n")
 }
 
-// selfCommand returns how the user can call this program again.
+// selfCommand returns a command with which the user can run this program again.
 func selfCommand(name string, executable func() (string, error)) string {
 	self, err := executable()
 	switch {
 	case err != nil:
 		return config.ShellQuote(name)
 	case strings.Contains(self, string(filepath.Separator)+"go-build"):
-		return "go run ./cmd/hawser" // "go run" keeps the program in a directory that goes
+		return "go run ./cmd/hawser" // "go run" builds the program in a temporary directory
 	}
 	if found, err := exec.LookPath("hawser"); err == nil && found == self {
 		return "hawser"
@@ -156,14 +155,13 @@ func selfCommand(name string, executable func() (string, error)) string {
 	return config.ShellQuote(self)
 }
 
-// watch waits for ctx and says when a node ends. It returns early when no
-// node runs any more.
+// watch reports each node that exits. It returns when ctx is canceled or all nodes have exited.
 func (p *program) watch(ctx context.Context, local *localcluster.Cluster) {
 	nodes := local.Nodes()
-	ended := make(chan int, len(nodes)) // one send by each waiter below
+	ended := make(chan int, len(nodes)) // one send by each goroutine below
 	for i := range nodes {
 		process := local.Process(i)
-		go func() { // ends with the process, which dev ends before it returns
+		go func() { // exits with the process, which dev stops before it returns
 			<-process.Done()
 			ended <- i
 		}()
@@ -187,8 +185,8 @@ func ending(process *localcluster.Process) string {
 	return "exit code 0"
 }
 
-// startAgain returns the command line of a node for a person to type: without
-// the flag that ties it to dev.
+// startAgain returns the command line for restarting a node manually. It omits the flag that ties
+// the node to dev.
 func startAgain(args []string) string {
 	words := []string{selfCommand(os.Args[0], os.Executable)}
 	for _, a := range args {

@@ -21,10 +21,11 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// bases counts what freeBase has returned. Another process begins elsewhere.
+// bases counts the calls of freeBase. Each process starts at a different offset.
 var bases atomic.Int64
 
-// freeBase returns a base port above which a plan's ports are all free, to each test another.
+// freeBase returns a base port for which all ports of a plan are free. Each test gets a different
+// one.
 func freeBase(t *testing.T, nodes int) int {
 	t.Helper()
 	const first, count = 30000, 25 // above the ports of freeport
@@ -42,7 +43,7 @@ func freeBase(t *testing.T, nodes int) int {
 	return 0
 }
 
-// devProcess starts "hawser dev" and waits until it says that it is ready.
+// devProcess starts "hawser dev" and waits until it reports that it is ready.
 func devProcess(t *testing.T, tmp string, args ...string) *localcluster.Process {
 	t.Helper()
 	log := filepath.Join(t.TempDir(), "log")
@@ -52,7 +53,7 @@ func devProcess(t *testing.T, tmp string, args ...string) *localcluster.Process 
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = p.Kill() }) // its nodes end with their stdin
+	t.Cleanup(func() { _ = p.Kill() }) // its nodes exit when their stdin closes
 	waitLog(t, p, "Ctrl-C stops the cluster.")
 	return p
 }
@@ -76,8 +77,8 @@ func nodePIDs(t *testing.T, output string) []int {
 	return pids
 }
 
-// waitGone waits until no process of the ids runs. They are not children of
-// the test, so that nobody but init has to reap them.
+// waitGone waits until none of the processes is running. They are not children of the test, so only
+// init can reap them.
 func waitGone(t *testing.T, pids []int) {
 	t.Helper()
 	deadline := time.Now().Add(commandLimit)
@@ -100,9 +101,9 @@ func processRuns(pid int) bool {
 	return err != nil || !strings.Contains(string(status), ") Z ")
 }
 
-// Claim: what dev prints works when it is pasted into a shell; a node that is
-// killed is reported, and the rest goes on; an interrupt stops all, with code
-// 0, and removes the temporary directory.
+// Claim: the commands that dev prints work when pasted into a shell. A killed node is reported, and
+// the others keep running. An interrupt stops all nodes, exits with code 0, and removes the
+// temporary directory.
 func TestDev_PastedCommandsAndInterrupt(t *testing.T) {
 	t.Parallel()
 	shell, err := exec.LookPath("sh")
@@ -154,8 +155,8 @@ func TestDev_PastedCommandsAndInterrupt(t *testing.T) {
 	}
 }
 
-// Claim: with --data-dir a cluster goes on where it was, also after dev and so
-// its nodes were ended by SIGKILL.
+// Claim: with --data-dir a cluster keeps its data, even after dev and its nodes were killed with
+// SIGKILL.
 func TestDev_KeepsItsDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -182,8 +183,8 @@ func TestDev_KeepsItsDirectory(t *testing.T) {
 	}
 }
 
-// Claim: a node that was killed and started again by the command that dev shows
-// keeps its files when dev ends first.
+// Claim: a node that was killed and restarted with the printed command keeps its files if dev exits
+// first.
 func TestDev_LeavesANodeThatRunsItsFiles(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
@@ -222,7 +223,7 @@ func TestDev_LeavesANodeThatRunsItsFiles(t *testing.T) {
 	}
 }
 
-// Claim: the demonstration loses nothing, and removes its directory.
+// Claim: the demo loses no data, and removes its directory.
 func TestDemo_Runs(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

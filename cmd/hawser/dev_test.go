@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
-// Claim: what dev prints to type next can be pasted, however it was started.
+// Claim: the command that dev suggests can be pasted, however dev was started.
 func TestSelfCommand(t *testing.T) {
 	for _, test := range []struct {
 		self string
@@ -34,7 +34,7 @@ func TestSelfCommand(t *testing.T) {
 	}
 }
 
-// Claim: a shell reads a quoted word back as it was.
+// Claim: a shell parses a quoted word back to the original.
 func TestShellQuote(t *testing.T) {
 	shell, err := exec.LookPath("sh")
 	if err != nil {
@@ -51,7 +51,7 @@ func TestShellQuote(t *testing.T) {
 	}
 }
 
-// Claim: dev starts nothing when a port is taken, and names it.
+// Claim: if a port is taken, dev starts nothing and names the port.
 func TestDev_PortTaken(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -68,8 +68,7 @@ func TestDev_PortTaken(t *testing.T) {
 	}
 }
 
-// Claim: dev refuses a directory with a cluster of another size, and says what
-// to give.
+// Claim: dev rejects a directory with a cluster of a different size, and suggests the right flag.
 func TestDev_OtherNumberOfNodes(t *testing.T) {
 	dir := t.TempDir()
 	for _, n := range []string{"n1", "n2", "n3"} {
@@ -86,8 +85,7 @@ func TestDev_OtherNumberOfNodes(t *testing.T) {
 	}
 }
 
-// Claim: the nodes of a local cluster do not see the variables that their
-// parent was given for itself.
+// Claim: the nodes of a local cluster do not inherit Hawser's variables from their parent.
 func TestNodeEnvironment(t *testing.T) {
 	got := nodeEnvironment([]string{"PATH=/bin", "HAWSER_JOIN=x", "HAWSER_ENDPOINTS=y", "HOME=/"})
 	if strings.Join(got, " ") != "PATH=/bin HOME=/" {

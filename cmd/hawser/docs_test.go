@@ -14,11 +14,11 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// documentedCommand finds a call of the program in a shell block.
+// documentedCommand matches an invocation of the program in a shell block.
 var documentedCommand = regexp.MustCompile(`(?:^|[|(]\s*|\s)(?:go run \./cmd/hawser|bin/hawser|\./hawser|hawser) ([a-z].*)`)
 
-// Claim: every command line in the shell blocks of the documents is one that
-// the program takes: its commands and flags exist, and no argument is missing.
+// Claim: every command line in the shell blocks of the documents is valid: its commands and flags
+// exist, and no argument is missing.
 func TestDocuments_CommandLinesParse(t *testing.T) {
 	var files []string
 	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md", "api/hawser/v1/*.md"} {
@@ -56,7 +56,7 @@ func TestDocuments_CommandLinesParse(t *testing.T) {
 	}
 }
 
-// checkDocumented checks the arguments of an arranged command line.
+// checkDocumented checks the arguments of a normalized command line.
 func checkDocumented(commands []*cli.Command, arranged []string) error {
 	at := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.Name == arranged[0] })
 	if command := commands[at]; len(command.Subcommands) == 0 {
@@ -65,8 +65,8 @@ func checkDocumented(commands []*cli.Command, arranged []string) error {
 	return checkDocumented(commands[at].Subcommands, arranged[1:])
 }
 
-// shellLines returns the lines of the shell blocks of a document, continued
-// lines joined and comments cut.
+// shellLines returns the lines of a document's shell blocks, with continuations joined and comments
+// removed.
 func shellLines(document string) []string {
 	var lines []string
 	inside := false
@@ -83,7 +83,7 @@ func shellLines(document string) []string {
 	return lines
 }
 
-// shellWord is a word in which quotes keep spaces together.
+// shellWord matches one word, which may contain quoted spaces.
 var shellWord = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|[^\s"'])+`)
 
 // documentedWords splits a documented command into words, up to a redirection,

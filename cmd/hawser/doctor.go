@@ -70,7 +70,7 @@ Examples:
 	}
 }
 
-// checkClient returns what keeps this program from asking any node, such as a missing file.
+// checkClient returns an error if no client can be created, for example because a file is missing.
 func checkClient(c *cli.Context) error {
 	conn, err := dial(c, endpoints(c))
 	if err != nil {
@@ -79,44 +79,45 @@ func checkClient(c *cli.Context) error {
 	return conn.Close()
 }
 
-// examinationView is an examination as JSON. Keys are stable: add, never rename.
+// examinationView is the JSON form of the doctor's report. Keys are stable: add, never rename.
 type examinationView struct {
 	ClusterID string      `json:"cluster_id"`
 	Leader    string      `json:"leader"`
 	Nodes     []nodeView  `json:"nodes"`
 	Findings  []diagnosis `json:"findings"`
-	// BackupEvery is how often the nodes write an archive, such as "6h"; empty if none tells of a schedule.
+	// BackupEvery is the backup interval of the nodes, such as "6h". It is empty if no node reports
+	// a schedule.
 	BackupEvery string `json:"backup_every"`
-	// NotExamined says what could not be looked at, and why.
+	// NotExamined lists the checks that did not finish, with reasons.
 	NotExamined []string `json:"not_examined"`
 }
 
 // nodeView is a member of the cluster, or an endpoint.
 type nodeView struct {
-	// ID is empty if nobody knows which node should be at the address.
+	// ID is empty if the node at the address is unknown.
 	ID string `json:"id"`
 	// Address is empty for a member whose client address is unknown.
 	Address string `json:"address"`
 	Answers bool   `json:"answers"`
-	// Error says why it does not answer.
+	// Error is the reason why the node does not respond.
 	Error string `json:"error"`
 }
 
-// diagnosis is something that is wrong, or could be better.
+// diagnosis is a problem or a hint in the report.
 type diagnosis struct {
 	Name string `json:"name"`
 	// Severity is critical, warning or hint.
 	Severity string `json:"severity"`
-	// About is the id of a node, the name of an agent or an identity, empty for the cluster.
+	// About is a node ID, an agent name or an identity. It is empty for the whole cluster.
 	About   string   `json:"about"`
 	Problem string   `json:"problem"`
 	Follows string   `json:"follows"`
 	Do      []string `json:"do"`
-	// Runbook is the page that says more.
+	// Runbook is the URL of the page with details.
 	Runbook string `json:"runbook"`
 }
 
-// The severities, the worst first.
+// Severities, from most to least severe.
 const (
 	isCritical = "critical"
 	isWarning  = "warning"

@@ -25,27 +25,29 @@ import (
 )
 
 const (
-	// A run has stalled when it has recorded nothing for runSilence.
+	// A run is stalled if it has recorded nothing for runSilence.
 	runSilence = 30 * time.Second
-	// An agent has stalled after agentSilence. If it reports nothing, its last habitSaves saves must
-	// have come habitFactor times as fast.
+	// An agent is stalled after agentSilence without progress. If it sends no health reports, the
+	// silence must also be silenceFactor times the average interval between its last recentSaves
+	// saves.
 	agentSilence            = time.Minute
 	habitSaves, habitFactor = 3, 10
-	// manySaves a second are too many. They are counted for savesWindow, and of countedAgents at most.
+	// An agent with maxSaveRate or more saves per second is reported. Saves are counted for
+	// savesWindow, for at most maxCountedAgents agents.
 	manySaves     = 20
 	savesWindow   = time.Second
 	countedAgents = 100_000
 	// healthSamples is the number of healthy owners in a namespace for which the leader must have a report.
 	healthSamples = 3
-	// largestRun is the size of the largest run that is read for its steps.
+	// largestRun is the size of the largest run whose steps are read.
 	largestRun = 1 << 20
 )
 
-// agentChecks each look into one namespace, so many at once. Checks that need not read all agents
-// finish in a cluster of any size.
+// agentChecks lists the checks of agents. Each runs once per namespace, with the given concurrency.
+// Checks that need not read all agents finish in a cluster of any size.
 var agentChecks = []struct {
 	what string
-	// worst is the worst severity that the check can find.
+	// worst is the highest severity that the check can find.
 	worst  string
 	atOnce int
 	look   func(*survey, context.Context, *client.Client) error
@@ -60,7 +62,7 @@ var agentChecks = []struct {
 	{"how often agents save", isHint, 2 * doctorAtOnce, (*survey).lookAtSaves},
 }
 
-// lookAtAgents runs all checks in all namespaces until the time is up.
+// lookAtAgents runs all checks in all namespaces, until the timeout expires.
 func (s *survey) lookAtAgents(ctx context.Context, namespaces []string) {
 	ctx, cancel := context.WithTimeout(ctx, s.patience)
 	defer cancel()
@@ -97,7 +99,7 @@ func (s *survey) lookInto(ctx context.Context, namespace string, look func(*surv
 	return look(s, ctx, conn)
 }
 
-// about returns a diagnosis about an agent, with commands that name it.
+// about returns a finding about an agent, with the agent's name filled into the suggested commands.
 func (s *survey) about(name string, id hawser.AgentID, problem string) diagnosis {
 	var flags []string
 	if id.Namespace != cmp.Or(s.cfg.Namespace, hawser.DefaultNamespace) {
@@ -106,11 +108,12 @@ func (s *survey) about(name string, id hawser.AgentID, problem string) diagnosis
 	return diagnose(name, id.String(), problem).fill("AGENT", id.Name, flags...)
 }
 
-// lookAtRecords finds agents in quarantine by their records, which only agents have that have failed.
+// lookAtRecords finds quarantined agents by their recovery records, which exist only for agents
+// that have failed.
 func (s *survey) lookAtRecords(ctx context.Context, conn *client.Client) error {
 	for a, err := range conn.Agents(ctx, agent.RecordPrefix) {
 		if errors.Is(err, hawser.ErrPermissionDenied) {
-			return nil // rights-missing says so
+			return nil // reported as rights-missing
 		}
 		if err != nil {
 			return err
@@ -123,7 +126,7 @@ func (s *survey) lookAtRecords(ctx context.Context, conn *client.Client) error {
 		s.tellWith(s.about("agent-quarantined", id, "it is in quarantine"), func() string {
 			r, err := agent.ReadRecord(ctx, conn, name)
 			if err != nil {
-				return "" // the first command says why
+				return "" // the first suggested command shows the reason
 			}
 			return ": " + r.Reason
 		})
@@ -131,7 +134,7 @@ func (s *survey) lookAtRecords(ctx context.Context, conn *client.Client) error {
 	return nil
 }
 
-// lookAtHealth judges the owners that report how they do.
+// lookAtHealth checks the owners that send health reports.
 func (s *survey) lookAtHealth(ctx context.Context, conn *client.Client) error {
 	for h, err := range conn.Health(ctx, "") {
 		switch waits := h.Report.WaitsFor; {
@@ -157,20 +160,21 @@ func (s *survey) lookAtHealth(ctx context.Context, conn *client.Client) error {
 	return nil
 }
 
-// lookAtWorkers judges the owners of runs.
+// lookAtWorkers checks the owners of durable runs.
 func (s *survey) lookAtWorkers(ctx context.Context, conn *client.Client) error {
-	if err := s.lookAtClaims(ctx, conn, true); !errors.Is(err, hawser.ErrPermissionDenied) { // else rights-missing says so
+	if err := s.lookAtClaims(ctx, conn, true); !errors.Is(err, hawser.ErrPermissionDenied) { // a denial is reported as rights-missing
 		return err
 	}
 	return nil
 }
 
-// lookAtOwners judges the other owners, such as commands of "agent run".
+// lookAtOwners checks the owners of all other agents, such as commands under "agent run".
 func (s *survey) lookAtOwners(ctx context.Context, conn *client.Client) error {
 	return s.lookAtClaims(ctx, conn, false)
 }
 
-// lookAtClaims judges owners that report nothing, by their saves.
+// lookAtClaims checks owners that send no health reports by the times of their saves. It covers
+// durable runs if ofRuns is true, and all other agents otherwise.
 func (s *survey) lookAtClaims(ctx context.Context, conn *client.Client, ofRuns bool) error {
 	prefix, samples := "", healthSamples
 	if ofRuns {
@@ -214,8 +218,8 @@ func (s *survey) lookAtClaims(ctx context.Context, conn *client.Client, ofRuns b
 	return nil
 }
 
-// checkRecordedHealth covers the time after an election, in which lookAtHealth sees no result for an
-// owner that reports its health. It reports whether the leader has a report of the owner.
+// checkRecordedHealth covers the time after an election, in which checkHealth sees no result for an
+// owner that reports its health. It reports whether the leader has a report from the owner.
 func (s *survey) checkRecordedHealth(ctx context.Context, conn *client.Client, id hawser.AgentID, owner hawser.Holder) (bool, error) {
 	instances, err := conn.Agent(id.Name).Health(ctx)
 	if err != nil {
@@ -228,7 +232,7 @@ func (s *survey) checkRecordedHealth(ctx context.Context, conn *client.Client, i
 	return at >= 0, nil
 }
 
-// judgeOwner judges an owner by the newest versions of its agent.
+// judgeOwner uses an agent's newest versions to decide whether its owner has stalled.
 func (s *survey) judgeOwner(ctx context.Context, conn *client.Client, owner hawser.Holder, newest []hawser.Version) {
 	last, first := newest[0], newest[len(newest)-1]
 	silence := min(s.now.Sub(last.CreatedAt), s.now.Sub(owner.Since))
@@ -247,12 +251,14 @@ func (s *survey) judgeOwner(ctx context.Context, conn *client.Client, owner haws
 	}
 }
 
-// isOpenRun reports whether a version is that of a durable run which has not ended and waits for no person.
+// isOpenRun reports whether v belongs to a durable run that has not ended and is not waiting for a
+// person.
 func isOpenRun(v *hawser.Version) bool {
 	return v != nil && strings.HasPrefix(v.Agent.Name, alert.Runs) && alert.Labels(v.Labels).IsOpen()
 }
 
-// openSteps returns words about the steps of a run that have no outcome, "" if it cannot tell.
+// openSteps describes the steps of a run that have no outcome. It returns "" if the run cannot be
+// read.
 func openSteps(ctx context.Context, conn *client.Client, v hawser.Version) (text string) {
 	if v.Size > largestRun {
 		return ""
@@ -275,9 +281,10 @@ func openSteps(ctx context.Context, conn *client.Client, v hawser.Version) (text
 	return text
 }
 
-// lookAtRuns finds runs that are due, and that nobody owns. It names one run of each workflow that no worker knows.
+// lookAtRuns finds runs that are due and have no owner. For each workflow that no worker knows, it
+// reports only one run.
 func (s *survey) lookAtRuns(ctx context.Context, conn *client.Client) error {
-	known, named := map[string]bool{}, map[string]bool{} // by the locks of workflows
+	known, named := map[string]bool{}, map[string]bool{} // keyed by the lock name of the workflow
 	for h, err := range conn.Holdings(ctx, hawser.ResourceLock, alert.Workers) {
 		if err != nil && !errors.Is(err, hawser.ErrPermissionDenied) {
 			return err
@@ -286,7 +293,7 @@ func (s *survey) lookAtRuns(ctx context.Context, conn *client.Client) error {
 	}
 	for a, err := range conn.Agents(ctx, alert.Runs) {
 		if errors.Is(err, hawser.ErrPermissionDenied) {
-			return nil // rights-missing says so
+			return nil // reported as rights-missing
 		}
 		if err != nil {
 			return err
@@ -318,7 +325,7 @@ func (s *survey) lookAtWaiting(ctx context.Context, conn *client.Client) error {
 			return err
 		}
 		switch w.Kind { //nolint:exhaustive // the other kinds share a finding
-		case hawser.WaitingQuarantine: // lookAtRecords reports it
+		case hawser.WaitingQuarantine: // checkQuarantines reports it
 		case hawser.WaitingEffect:
 			problem := fmt.Sprintf("effect %q began %s ago, and its outcome is unknown: %s", w.ID, spanText(max(s.now.Sub(w.Since), 0)), w.Text)
 			s.tell(s.about(alert.UnknownEffect.String(), w.Agent, strings.TrimSuffix(problem, ": ")))
@@ -342,7 +349,8 @@ func (s *survey) lookAtAnomalies(ctx context.Context, conn *client.Client) error
 	return nil
 }
 
-// lookAtSaves counts the saves of a moment, which costs the same with any number of agents.
+// lookAtSaves counts saves during a short window, at a cost that is independent of the number of
+// agents.
 func (s *survey) lookAtSaves(ctx context.Context, conn *client.Client) error {
 	window := min(savesWindow, s.patience/2)
 	watch, stop := context.WithCancel(ctx)

@@ -25,7 +25,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// awaitDoctor runs the doctor until it finds exactly some things. It ignores findings about a busy machine.
+// awaitDoctor runs the doctor until it reports exactly the wanted findings. It ignores findings
+// about a busy machine.
 func awaitDoctor(t *testing.T, c *hawsertest.Cluster, want []string, args ...string) (e examinationView) {
 	t.Helper()
 	c.Eventually(fmt.Sprint("the doctor finds ", want), func() error {
@@ -49,8 +50,8 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-// Claim: a quarantine and a token that ends are named with their commands, also to a caller with few
-// rights, and no longer once they are settled.
+// Claim: a quarantine and an expiring token are reported with their commands, even to a caller with
+// few roles, until they are resolved.
 func TestDoctor_QuarantineAndTokens(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -59,7 +60,7 @@ func TestDoctor_QuarantineAndTokens(t *testing.T) {
 	for _, name := range []string{"crew/it's", "other"} {
 		noError(t, agent.Quarantine(ctx, conn, name, "me", "spends too much"))
 	}
-	_, err := agent.WriteRecord(ctx, conn, "other", agent.Record{Last: agent.Decision{Action: "restart"}}) // the quarantine lasts
+	_, err := agent.WriteRecord(ctx, conn, "other", agent.Record{Last: agent.Decision{Action: "restart"}}) // the quarantine continues
 	noError(t, err)
 	secret, _, err := conn.Access().CreateToken(ctx, "worker", time.Hour)
 	noError(t, err)
@@ -93,7 +94,8 @@ func TestDoctor_QuarantineAndTokens(t *testing.T) {
 	}
 }
 
-// Claim: an unknown effect is a problem, also if its agent has no version and is alone in its namespace.
+// Claim: an unknown effect is a problem, even if its agent has no version and is alone in its
+// namespace.
 func TestDoctor_UnknownEffectWithoutVersion(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -117,7 +119,8 @@ func TestDoctor_UnknownEffectWithoutVersion(t *testing.T) {
 	awaitDoctor(t, c, nil)
 }
 
-// Claim: an owner that the log records as unhealthy is named while the leader has no report of it.
+// Claim: an owner that the log records as unhealthy is reported while the leader has no report from
+// it.
 func TestSurvey_RecordedHealth(t *testing.T) {
 	t.Parallel()
 	conn := hawsertest.StartCluster(t, 1).Client()
@@ -133,8 +136,8 @@ func TestSurvey_RecordedHealth(t *testing.T) {
 	}
 }
 
-// Claim: runs and agents that stand still are named when enough time has passed, and those that are done
-// are not. Method: the checks get a later time.
+// Claim: stalled runs and agents are reported after enough time, and finished ones are not. Method:
+// give the checks a later time.
 func TestSurvey_Standstill(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
@@ -189,7 +192,8 @@ func TestSurvey_Standstill(t *testing.T) {
 	}
 }
 
-// Claim: the doctor names a few agents of a kind, in commands for their namespace, and counts the rest.
+// Claim: the doctor names a few agents of each kind, in commands for their namespace, and counts
+// the rest.
 func TestSurvey_IsBounded(t *testing.T) {
 	s := &survey{counts: map[[2]string]int{}}
 	for i := range 1000 {
@@ -202,7 +206,7 @@ func TestSurvey_IsBounded(t *testing.T) {
 	}
 }
 
-// Claim: when the time is up, each check says that it has not seen all.
+// Claim: when the timeout expires, each check reports that it is incomplete.
 func TestSurvey_SaysWhatItHadNoTimeFor(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
@@ -215,7 +219,8 @@ func TestSurvey_SaysWhatItHadNoTimeFor(t *testing.T) {
 	}
 }
 
-// Claim: an agent that saves all the time is named while it does. Method: many writers, so that a slow disk is fast enough.
+// Claim: an agent that saves continuously is reported. Method: many writers, so that even a slow
+// disk reaches the rate.
 func TestDoctor_AgentSavesOften(t *testing.T) {
 	testutil.Long(t)
 	c := hawsertest.StartCluster(t, 1)
@@ -226,7 +231,7 @@ func TestDoctor_AgentSavesOften(t *testing.T) {
 	for w := range writers {
 		go func() {
 			for i := 0; async.Sleep(ctx, 100*time.Millisecond); i++ {
-				_, _ = c.Client().Agent("loop").Save(ctx, fmt.Append(nil, w, " ", i), client.Overwrite()) // the doctor tells if they fail
+				_, _ = c.Client().Agent("loop").Save(ctx, fmt.Append(nil, w, " ", i), client.Overwrite()) // if saves fail, the doctor misses the finding and the test fails
 			}
 			done <- struct{}{}
 		}()
@@ -239,7 +244,7 @@ func TestDoctor_AgentSavesOften(t *testing.T) {
 	awaitDoctor(t, c, nil)
 }
 
-// Claim: the archives of a schedule count, whether the doctor is told their place or not.
+// Claim: scheduled archives count, with or without --backups.
 func TestDoctor_ScheduledArchives(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -255,7 +260,8 @@ func TestDoctor_ScheduledArchives(t *testing.T) {
 	}
 }
 
-// Claim: a node with another secret is named with the cause, the others are not, and all is well once it has the secret.
+// Claim: only the node with a different secret is reported, with the cause. The finding disappears
+// once the node has the right secret.
 func TestDoctor_SecretDiffers(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

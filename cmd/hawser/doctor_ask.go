@@ -17,39 +17,41 @@ import (
 )
 
 const (
-	// doctorPatience is the default of how long a node may take to answer: one that hangs does not
-	// hold up the others. doctorRounds are the most rounds of questions, each to the nodes that
-	// the last one told of.
+	// doctorPatience is the default time that a node may take to respond, so that a hung node does
+	// not delay the report. maxRounds limits the rounds of queries. Each round contacts the nodes
+	// that the previous round discovered.
 	doctorPatience = 2 * time.Second
 	doctorRounds   = 3
-	// doctorAtOnce is how many nodes are asked at the same time.
+	// doctorAtOnce is the number of nodes that are queried concurrently.
 	doctorAtOnce = 16
 )
 
-// reply is what came of a question to a node.
+// reply is the result of a status call to a node.
 type reply struct {
 	address string
 	status  client.Status
 	err     error
-	// member is the id of the member that failed to reply, if the address does not identify it.
+	// member is the ID of the member that failed to reply, if the address does not identify it.
 	member string
 }
 
-// examination is what is known of a cluster.
+// examination holds the data and findings that the doctor has collected about a cluster.
 type examination struct {
 	examinationView
 	replies []reply
-	// maxBackupAge is how old the newest archive may be.
+	// maxBackupAge is the maximum acceptable age of the newest archive.
 	maxBackupAge time.Duration
-	// trustsSchedule says that the nodes judge the age of their archives.
+	// trustsSchedule is true if the nodes monitor the age of their archives themselves.
 	trustsSchedule bool
-	// patience is how long a node may take to answer, and a check to look at the agents.
+	// patience limits each call to a node, and each check of agents.
 	patience time.Duration
-	// incomplete is the worst severity that an unfinished check could have found, "" if all checks finished.
+	// incomplete is the highest severity that an unfinished check could have found, or "" if all
+	// checks finished.
 	incomplete string
 }
 
-// skip records a check that did not finish, and the worst severity that the check could have found.
+// skip records a check that did not finish, and the highest severity that the check could have
+// found.
 func (e *examination) skip(severity, what string) {
 	e.NotExamined = append(e.NotExamined, what)
 	if severity != "" && e.incomplete != isWarning {
@@ -67,8 +69,8 @@ func (e *examination) reportIncomplete() {
 	e.Findings = append(e.Findings, d)
 }
 
-// examine asks all nodes, then those that serve about tokens and agents. every is the time from one
-// archive to the next, unless the nodes have a schedule and the flag is not set.
+// examine queries all nodes, and then checks tokens and agents through the nodes that are ready.
+// every is the backup interval. The nodes' schedule overrides it unless --backup-every is set.
 func examine(c *cli.Context, secrets encryption.Secrets, every time.Duration) *examination {
 	e := &examination{replies: askNodes(c), maxBackupAge: every + backupTime, patience: c.Duration(flagPatience)}
 	e.NotExamined = []string{}
@@ -85,14 +87,14 @@ func examine(c *cli.Context, secrets encryption.Secrets, every time.Duration) *e
 	e.lookAtBackups(c.Context, c.String(flagBackups), secrets, e.now())
 	e.reportIncomplete()
 	slices.SortStableFunc(e.Findings, func(a, b diagnosis) int {
-		const consequence = "no-voter-to-spare" // its cause comes first
+		const consequence = "no-voter-to-spare" // sorted after its cause
 		return cmp.Or(slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity), cmp.Compare(oneIf(a.Name == consequence), oneIf(b.Name == consequence)))
 	})
 	return e
 }
 
-// askNodes asks the endpoints, and then the members that they know and that have not
-// answered yet.
+// askNodes queries the endpoints, and then the members that they list and that have not replied
+// yet.
 func askNodes(c *cli.Context) (replies []reply) {
 	next := endpoints(c)
 	asked := map[string]bool{}
@@ -116,7 +118,8 @@ func askNodes(c *cli.Context) (replies []reply) {
 	return slices.DeleteFunc(replies, repeated(map[string]bool{}))
 }
 
-// repeated reports replies of nodes that have been seen: a node may have two addresses.
+// repeated returns a predicate that matches further replies from a node already seen. A node may
+// have two addresses.
 func repeated(seen map[string]bool) func(reply) bool {
 	return func(r reply) bool {
 		id := r.status.Self.ID
@@ -130,7 +133,7 @@ func hasAnswered(replies []reply, id string) bool {
 	return slices.ContainsFunc(replies, func(r reply) bool { return r.err == nil && r.status.Self.ID == id })
 }
 
-// askEach returns the replies of addresses, in their order.
+// askEach queries the addresses concurrently, and returns the replies in the same order.
 func askEach(c *cli.Context, addresses []string) []reply {
 	replies := make([]reply, len(addresses))
 	turns := make(chan struct{}, doctorAtOnce)
@@ -158,8 +161,9 @@ func ask(c *cli.Context, address string) reply {
 	return reply{address: address, status: status, err: err}
 }
 
-// newestOf returns the status of the leader, or else of the node that knows most. It is zero if no
-// member answers. A node that is cut off may count terms up, so one that serves comes first.
+// newestOf returns the status of the leader, or else of the most up-to-date node. It returns the
+// zero value if no member replied. Ready nodes rank first, because a partitioned node may keep
+// increasing its term.
 func newestOf(replies []reply) (newest client.Status) {
 	rank := func(s *client.Status) []uint64 {
 		return []uint64{oneIf(s.ClusterID != ""), oneIf(s.Ready), s.Term, oneIf(s.Leader == s.Self.ID)}
@@ -193,7 +197,7 @@ func membersOf(replies []reply) []client.Member {
 	return members
 }
 
-// now returns the cluster's clock, or this machine's if no leader has answered.
+// now returns the cluster time, or the local time if the leader has not replied.
 func (e *examination) now() time.Time {
 	if s := newestOf(e.replies); s.Ready && s.Leader == s.Self.ID && !s.MachineTime.IsZero() {
 		return s.MachineTime

@@ -17,10 +17,10 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// backupTime is how long an archive may take.
+// backupTime is the time allowed for writing one archive.
 const backupTime = 2 * time.Hour
 
-// schedule returns how often the nodes write an archive, 0 if no node tells of a schedule.
+// schedule returns the backup interval of the nodes, or 0 if no node reports a schedule.
 func (e *examination) schedule() (every time.Duration) {
 	for _, r := range e.replies {
 		every = max(every, r.status.BackupEvery)
@@ -28,10 +28,11 @@ func (e *examination) schedule() (every time.Duration) {
 	return every
 }
 
-// lookAtBackups looks for the newest archive of the whole cluster in a directory.
+// lookAtBackups checks the age of the newest archive of the whole cluster in dir, which is a
+// directory or a bucket.
 func (e *examination) lookAtBackups(ctx context.Context, dir string, secrets encryption.Secrets, now time.Time) {
 	if dir == "" {
-		if e.schedule() == 0 { // else the nodes judge their archives, by the condition backup-old
+		if e.schedule() == 0 { // with a schedule, the nodes raise the condition backup-old themselves
 			e.NotExamined = append(e.NotExamined, "archives: no node tells of a schedule (--backup-to); --"+flagBackups+" DIR names those that you make yourself")
 		}
 		return
@@ -46,7 +47,7 @@ func (e *examination) lookAtBackups(ctx context.Context, dir string, secrets enc
 		return
 	}
 	var newest time.Time
-	var locked error // of the last by name, which is usually the newest
+	var locked error // from the last file by name, which is usually the newest
 	for _, f := range files {
 		made, err := e.archived(ctx, filepath.Join(dir, f.Name()), secrets)
 		if errors.Is(err, encryption.ErrLocked) {
@@ -63,7 +64,8 @@ func (e *examination) lookAtBackups(ctx context.Context, dir string, secrets enc
 	e.judgeBackup(dir, newest, now)
 }
 
-// lookIntoBucket goes by names, which tell the time and the cluster.
+// lookIntoBucket checks the archives in a bucket by their names, which contain the time and the
+// cluster ID.
 func (e *examination) lookIntoBucket(ctx context.Context, address string, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -85,10 +87,11 @@ func (e *examination) lookIntoBucket(ctx context.Context, address string, now ti
 	e.judgeBackup(place.String(), newest, now)
 }
 
-// isAhead reports whether a wrong clock has dated an archive. It must not hide that no new ones come.
+// isAhead reports whether an archive was dated by a wrong clock. Such an archive must not hide that
+// backups have stopped.
 func isAhead(made, now time.Time) bool { return made.Sub(now) > time.Hour }
 
-// judgeBackup judges the age of the newest archive in a place.
+// judgeBackup adds a finding if the newest archive in dir is missing or too old.
 func (e *examination) judgeBackup(dir string, newest, now time.Time) {
 	switch age := now.Sub(newest); {
 	case newest.IsZero():
@@ -102,7 +105,8 @@ func (e *examination) judgeBackup(dir string, newest, now time.Time) {
 	}
 }
 
-// archived returns when a file was made, zero unless it is an archive of the whole cluster.
+// archived returns the creation time of the archive at path, or the zero time if it is not an
+// archive of the whole cluster.
 func (e *examination) archived(ctx context.Context, path string, secrets encryption.Secrets) (time.Time, error) {
 	a, closeFile, err := openArchive(ctx, path, secrets)
 	if err != nil {
@@ -113,7 +117,7 @@ func (e *examination) archived(ctx context.Context, path string, secrets encrypt
 		return time.Time{}, nil
 	}
 	if s := newestOf(e.replies); e.schedule() > 0 && a.Header().Generation == s.Generation && a.Header().Revision == s.Revision {
-		return e.now(), nil // a schedule does not archive unchanged data again
+		return e.now(), nil // scheduled backups skip unchanged data
 	}
 	return a.Header().CreatedAt, nil
 }

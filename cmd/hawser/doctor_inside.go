@@ -22,34 +22,36 @@ import (
 )
 
 const (
-	// doctorAgents is how many agents or tokens the doctor names, of each kind and severity.
+	// doctorAgents limits the agents or tokens that the doctor names for each kind and severity.
 	doctorAgents = 5
-	// doctorNamespaces is how many namespaces it looks into at most.
+	// doctorNamespaces limits the namespaces that the doctor checks.
 	doctorNamespaces = 1000
 )
 
-// survey gathers what is wrong with tokens and agents. Its checks run at the same time, so that a
-// slow check takes no time from the others. It is safe for concurrent use.
+// survey collects findings about tokens and agents. Its checks run concurrently, so that a slow
+// check takes no time from the others. It is safe for concurrent use.
 type survey struct {
 	cfg client.Config
-	// now is the cluster's clock.
+	// now is the cluster time.
 	now      time.Time
 	patience time.Duration
-	// hasAllTokens says that the tokens of all identities were examined. It is set before the checks begin.
+	// hasAllTokens is true if the tokens of all identities were checked. It is set before the
+	// concurrent checks begin.
 	hasAllTokens bool
 
 	mu     sync.Mutex
 	found  []diagnosis
 	counts map[[2]string]int // by name and severity
 	missed []string
-	// incomplete is the worst severity that an unfinished check could have found.
+	// incomplete is the highest severity that an unfinished check could have found.
 	incomplete string
 }
 
-// lookInside looks at tokens and at the agents of all namespaces, as far as there is time and right.
+// lookInside checks the tokens and the agents of all namespaces, as far as the timeout and the
+// caller's roles allow.
 func (e *examination) lookInside(c *cli.Context) {
 	addresses := e.serving()
-	if len(addresses) == 0 { // they can still tell that rights are missing, or that an archive is awaited
+	if len(addresses) == 0 { // nodes that are not ready can still report missing roles or a pending restore
 		for _, n := range e.Nodes {
 			if n.Answers {
 				addresses = append(addresses, n.Address)
@@ -73,7 +75,7 @@ func (e *examination) lookInside(c *cli.Context) {
 		s.miss(isWarning, "agents", err)
 	}
 	if s.hasAllTokens {
-		e.drop("", "token-ends") // the leader does not name them
+		e.drop("", "token-ends") // the leader's condition does not name the tokens
 	}
 	slices.Sort(s.missed)
 	e.Findings = append(e.Findings, s.findings()...)
@@ -82,7 +84,8 @@ func (e *examination) lookInside(c *cli.Context) {
 	}
 }
 
-// begin looks at rights and tokens, and returns the namespaces that the caller may see.
+// begin checks the caller's roles and the tokens, and returns the namespaces that the caller may
+// read.
 func (s *survey) begin(ctx context.Context) (namespaces []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.patience)
 	defer cancel()
@@ -98,7 +101,7 @@ func (s *survey) begin(ctx context.Context) (namespaces []string, err error) {
 	if lack != "" {
 		d := diagnose("rights-missing", "", "what the nodes notice about themselves is hidden: "+lack)
 		defer func() {
-			if errors.Is(err, hawser.ErrUnauthenticated) && (s.cfg.Token != "" || s.cfg.Files.Token != "") { // no grant helps
+			if errors.Is(err, hawser.ErrUnauthenticated) && (s.cfg.Token != "" || s.cfg.Files.Token != "") { // the token is invalid, so granting a role would not help
 				d.Problem, d.Do = "the nodes refuse the doctor's token: "+err.Error(), []string{"hawser token create NAME --save-token FILE   # as an administrator"}
 			}
 			s.tell(d)
@@ -125,7 +128,8 @@ func (s *survey) begin(ctx context.Context) (namespaces []string, err error) {
 	return namespaces, nil
 }
 
-// lookAtTokens names the tokens that end soon: all to an administrator, else the caller's own.
+// lookAtTokens reports tokens that expire soon. It checks all tokens for an administrator, and
+// otherwise the caller's own.
 func (s *survey) lookAtTokens(ctx context.Context, conn *client.Client) error {
 	state, err := conn.Access().Show(ctx, "")
 	s.hasAllTokens = err == nil
@@ -156,7 +160,7 @@ func (s *survey) lookAtTokens(ctx context.Context, conn *client.Client) error {
 	return err
 }
 
-// spanText is a duration in whole seconds, or in whole minutes if it is long.
+// spanText formats d in whole seconds, or in whole minutes if d exceeds an hour.
 func spanText(d time.Duration) string {
 	if d > time.Hour {
 		return ageText(d.Round(time.Minute))
@@ -164,10 +168,11 @@ func spanText(d time.Duration) string {
 	return ageText(d.Round(time.Second))
 }
 
-// tell adds a diagnosis, or only counts it if there are enough of its kind.
+// tell adds a finding. Beyond maxFindingsPerKind it only counts the finding.
 func (s *survey) tell(d diagnosis) { s.tellWith(d, func() string { return "" }) }
 
-// tellWith is tell with more words about the problem. It asks for them only if the diagnosis is shown.
+// tellWith is like add, but appends the result of more to the problem. It calls more only if the
+// finding is shown.
 func (s *survey) tellWith(d diagnosis, more func() string) {
 	s.mu.Lock()
 	kind := [2]string{d.Name, d.Severity}
@@ -183,8 +188,8 @@ func (s *survey) tellWith(d diagnosis, more func() string) {
 	s.found = append(s.found, d)
 }
 
-// miss records a check that did not finish. severity is the worst that the check could have found, or ""
-// if another check covers it. why may be nil.
+// miss records a check that did not finish. severity is the highest that the check could have
+// found, or "" if another check covers it. why may be nil.
 func (s *survey) miss(severity, what string, why error) {
 	if why != nil {
 		what += ": " + why.Error()
@@ -197,7 +202,7 @@ func (s *survey) miss(severity, what string, why error) {
 	}
 }
 
-// findings returns what was found, in order. The last one of a kind says how many were left out.
+// findings returns the sorted findings. The last finding of each kind states how many were omitted.
 func (s *survey) findings() []diagnosis {
 	slices.SortStableFunc(s.found, func(a, b diagnosis) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.About, b.About)) })
 	for i, d := range slices.Backward(s.found) {

@@ -12,11 +12,11 @@ import (
 	"github.com/hawserdb/hawser/cluster/condition"
 )
 
-// manual is where the pages of the manual are.
+// manual is the base URL of the manual.
 const manual = "https://github.com/hawserdb/hawser/blob/main/docs/"
 
-// ailments are what only somebody outside of the cluster sees, or what nobody has to act on
-// at once. The nodes know the others, as conditions.
+// ailments lists the problems that only an outside observer can detect, or that need no immediate
+// action. The nodes report all other problems as conditions.
 var ailments = []condition.Kind{
 	{
 		Name: "no-answer", Help: "A node does not answer clients.",
@@ -96,7 +96,7 @@ var ailments = []condition.Kind{
 	},
 }
 
-// hints are ailments that nobody has to act on.
+// hints lists the findings that need no action.
 var hints = []condition.Kind{
 	{
 		Name: "run-stalled", Help: "A durable run has recorded nothing for 30 s. If a process owns the run, this is a warning after ten minutes, unless all running steps have a timeout.",
@@ -135,8 +135,8 @@ var hints = []condition.Kind{
 	},
 }
 
-// diagnose returns a diagnosis of a kind that is known by its name. Newer nodes may tell of kinds
-// that this program does not know.
+// diagnose returns a finding of the named kind. The kind may be unknown, because newer nodes can
+// report new conditions.
 func diagnose(name, about, problem string) diagnosis {
 	d := diagnosis{Name: name, Severity: isWarning, About: about, Problem: problem, Do: []string{}}
 	isWanted := name == "upgrade-held"
@@ -154,7 +154,8 @@ func diagnose(name, about, problem string) diagnosis {
 	return d
 }
 
-// fill puts a name in the place of a word in capitals, and adds flags to the commands that have the word.
+// fill replaces the placeholder word with name in the suggested commands, and adds flags to the
+// commands that contain it.
 func (d diagnosis) fill(word, name string, flags ...string) diagnosis {
 	for i, line := range d.Do {
 		line, remark, hasRemark := strings.Cut(line, "   # ")
@@ -164,7 +165,7 @@ func (d diagnosis) fill(word, name string, flags ...string) diagnosis {
 			continue
 		}
 		words[at] = name
-		end := len(words) // of the arguments
+		end := len(words) // end of the arguments
 		if n := slices.IndexFunc(words[at+1:], func(w string) bool { return strings.HasPrefix(w, "--") }); n >= 0 {
 			end = at + 1 + n
 		}

@@ -17,10 +17,10 @@ import (
 	"github.com/hawserdb/hawser/cluster/condition"
 )
 
-// littleSpace is so little free space that a node may have ended for it.
+// littleSpace is the free disk space below which a full disk may be the reason that a node exited.
 const littleSpace = 256 << 20
 
-// found adds a diagnosis.
+// found adds a finding.
 func (e *examination) found(name, about, problem string) {
 	e.Findings = append(e.Findings, diagnose(name, about, problem))
 }
@@ -29,7 +29,7 @@ func (e *examination) has(name, about string) bool {
 	return slices.ContainsFunc(e.Findings, isOne(about, name))
 }
 
-// drop removes the diagnoses about a node that have one of some names.
+// drop removes the findings about a node that have one of the given names.
 func (e *examination) drop(about string, names ...string) {
 	e.Findings = slices.DeleteFunc(e.Findings, isOne(about, names...))
 }
@@ -38,7 +38,7 @@ func isOne(about string, names ...string) func(diagnosis) bool {
 	return func(d diagnosis) bool { return d.About == about && slices.Contains(names, d.Name) }
 }
 
-// lookAtNodes judges the replies.
+// lookAtNodes evaluates the replies of the nodes.
 func (e *examination) lookAtNodes() {
 	e.Findings = []diagnosis{}
 	members := membersOf(e.replies)
@@ -74,7 +74,7 @@ func (e *examination) lookAtNodes() {
 	e.noteHiddenStatus()
 }
 
-// takeConditions adds what the nodes have noticed, each thing once.
+// takeConditions adds the conditions that a node reports, without duplicates.
 func (e *examination) takeConditions(conditions []client.Condition) {
 	for _, held := range conditions {
 		if e.has(held.Name, held.Node) {
@@ -98,7 +98,8 @@ func (e *examination) serving() (addresses []string) {
 	return addresses
 }
 
-// lookAtSilence says why a node does not answer, unless the leader has said that it does not.
+// lookAtSilence reports why a node does not respond, unless the leader has already reported it as
+// silent.
 func (e *examination) lookAtSilence(r reply, members []client.Member) {
 	m := r.memberIn(members)
 	if cause := tlsCauseOf(r.err); cause != nil {
@@ -131,7 +132,8 @@ func (e *examination) lookAtSilence(r reply, members []client.Member) {
 	e.found("no-answer", m.ID, problem)
 }
 
-// silence puts the error of a reply into words. gRPC keeps only the text of its cause.
+// silence describes the error of a reply. It matches text, because gRPC does not preserve the type
+// of the cause.
 func (e *examination) silence(r reply) (problem string, isRefused bool) {
 	switch text := r.err.Error(); {
 	case strings.Contains(text, "connection refused"):
@@ -142,13 +144,13 @@ func (e *examination) silence(r reply) (problem string, isRefused bool) {
 	return fmt.Sprintf("%s does not answer within %v: %v", r.address, e.patience, r.err), false
 }
 
-// lookAtAnswer judges a node that answers. A cause takes the place of its symptoms, whose advice
-// would be to restart nodes that run.
+// lookAtAnswer evaluates a node that responded. It replaces symptoms with their cause, because the
+// advice for the symptoms would be to restart running nodes.
 func (e *examination) lookAtAnswer(r reply) {
 	s, id := r.status, r.status.Self.ID
 	isLost := e.has("leader-missing", id)
 	switch {
-	case id == "" && strings.Contains(s.Reason, "cluster secret probably differs"): // it is no member, and has no conditions
+	case id == "" && strings.Contains(s.Reason, "cluster secret probably differs"): // the node is not a member, so it has no conditions
 		e.found("secrets-differ", "", r.address+": "+s.Reason)
 	case id != "" && len(e.serving()) > 0 && s.ClusterID == e.ClusterID && (isLost || e.has("member-silent", id)):
 		e.drop(id, "leader-missing", "member-silent")
@@ -160,7 +162,7 @@ func (e *examination) lookAtAnswer(r reply) {
 	}
 }
 
-// lookAtOutage says what follows when no node serves.
+// lookAtOutage raises severities and reports a lost majority when no node is ready.
 func (e *examination) lookAtOutage(members []client.Member) {
 	follows := "No node serves clients."
 	if e.exitCode() == codeUnavailable {
@@ -170,7 +172,7 @@ func (e *examination) lookAtOutage(members []client.Member) {
 		switch d := &e.Findings[i]; {
 		case d.Name == "not-ready", d.Name == "no-answer":
 			d.Severity, d.Follows = isCritical, follows
-		case e.exitCode() == codeUnavailable: // because of TLS
+		case e.exitCode() == codeUnavailable: // TLS errors
 			d.Severity = isCritical
 		}
 	}
@@ -189,8 +191,8 @@ func (e *examination) lookAtOutage(members []client.Member) {
 	}
 }
 
-// lookAtLeadersClock names the leader if it blames all other members for the same difference, as a
-// leader of 0.1.0 does when its own clock is wrong.
+// lookAtLeadersClock blames the leader's clock if the leader reports the same offset for all other
+// members. A leader of 0.1.0 does so when its own clock is wrong.
 func (e *examination) lookAtLeadersClock() {
 	var others []string
 	var offsets []time.Duration
@@ -219,7 +221,7 @@ func (e *examination) lookAtLeadersClock() {
 	e.found("clocks-apart", e.Leader, condition.WrongClock(-offsets[0], others))
 }
 
-// lookAtVoters judges how many there are, and where.
+// lookAtVoters checks the number of voters and their distribution over machines.
 func (e *examination) lookAtVoters(members []client.Member) {
 	voters, machines := 0, map[string]int{}
 	for _, m := range members {

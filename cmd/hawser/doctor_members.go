@@ -11,7 +11,7 @@ import (
 	fsmtable "github.com/hawserdb/hawser/fsm/table"
 )
 
-// unreachedError explains why the doctor has no reply from a member that no failed call stands for.
+// unreachedError explains a missing reply from a member to which no failed call belongs.
 type unreachedError string
 
 func (e unreachedError) Error() string { return string(e) }

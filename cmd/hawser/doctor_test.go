@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// names returns what was found about something, "name" or "name about".
+// findingNames returns each finding as "name" or "name about".
 func (e examinationView) names() []string {
 	names := make([]string, len(e.Findings))
 	for i, d := range e.Findings {
@@ -27,8 +27,8 @@ func (e examinationView) names() []string {
 	return names
 }
 
-// Claim: a node that is dead and one that hangs are named, by an endpoint that knows them, and
-// hold up nothing: the third tells of itself. Without any there is another exit code.
+// Claim: a dead node and a hung node are reported through an endpoint that knows them, and do not
+// delay the report of the third node. If no node responds, the exit code differs.
 func TestDoctor_DeadAndHungNodes(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -94,7 +94,7 @@ func TestDoctor_VoterDownAfterRestart(t *testing.T) {
 	}
 }
 
-// Claim: each member of the configuration is counted once, whatever is known of its address.
+// Claim: each member of the configuration is counted once, whether or not its address is known.
 func TestExamination_CountsMembers(t *testing.T) {
 	withoutAddress := func(id string) reply {
 		r := soundReply(id)
@@ -146,8 +146,8 @@ func TestExamination_IncompleteChecks(t *testing.T) {
 	}
 }
 
-// Claim: an old archive, one of another cluster, and none are told; a new one of this cluster
-// is well.
+// Claim: an old archive, an archive of another cluster and a missing archive are reported. A recent
+// archive of this cluster is not.
 func TestDoctor_Backups(t *testing.T) {
 	t.Parallel()
 	want(t, codeUsage, "not a duration", "doctor", "--"+flagBackupEvery, "often")
@@ -196,8 +196,8 @@ func TestDoctor_Backups(t *testing.T) {
 	}
 }
 
-// Claim: encrypted archives are found with their key; without it the doctor says which one it
-// needs, and raises no alarm.
+// Claim: encrypted archives are found with their key. Without the key, the doctor names the key
+// that it needs, and reports no old backup.
 func TestDoctor_EncryptedBackups(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
@@ -216,7 +216,7 @@ func TestDoctor_EncryptedBackups(t *testing.T) {
 	}{{nil, true}, {[]string{"--encryption-key-file", key}, false}} {
 		got := command(t, nil, append([]string{"doctor", "-o", "json", "--endpoints", c.Endpoint(0), "--backups", dir}, test.args...)...)
 		e := decode[examinationView](t, got.stdout)
-		// A busy machine may have had no time for the agents, which stands there too.
+		// On a busy machine, the list may also contain agent checks that timed out.
 		locked := slices.ContainsFunc(e.NotExamined, func(what string) bool { return strings.Contains(what, "--encryption-key-file") })
 		if slices.Contains(e.names(), "backup-old") || locked != test.locked {
 			t.Errorf("%v: found %v, not examined: %q", test.args, e.names(), e.NotExamined)
@@ -224,7 +224,7 @@ func TestDoctor_EncryptedBackups(t *testing.T) {
 	}
 }
 
-// soundReply is that of a node of three, of which n1 leads.
+// soundReply returns the reply of one of three nodes, with n1 as the leader.
 func soundReply(id string) reply {
 	s := client.Status{ClusterID: "c1", Leader: "n1", Ready: true, Self: client.Member{ID: id}}
 	for _, n := range []string{"n1", "n2", "n3"} {
@@ -233,7 +233,7 @@ func soundReply(id string) reply {
 	return reply{address: id + ":7420", status: s}
 }
 
-// Claim: each thing is found when it is there, once, and with its severity.
+// Claim: each problem is reported once if it is present, with its severity.
 func TestExamination_Judges(t *testing.T) {
 	slow := client.Condition{Name: "disk-slow", Node: "n2", Text: "its disk is slow"}
 	silent := func(id string) reply { return reply{address: id + ":7420", err: errors.New("refused")} }
@@ -301,8 +301,8 @@ func TestExamination_Judges(t *testing.T) {
 	}
 }
 
-// Claim: who gets no answer learns whether that is due to TLS, or to an address that no member
-// has any more.
+// Claim: if a node does not respond, the report distinguishes a TLS error from an address that no
+// member uses.
 func TestExamination_SaysWhyNothingAnswers(t *testing.T) {
 	noTLS := errors.New(`status: unavailable: connection error: desc = "error reading server preface: EOF"`)
 	for _, test := range []struct {
@@ -328,7 +328,7 @@ func TestExamination_SaysWhyNothingAnswers(t *testing.T) {
 	}
 }
 
-// Claim: a node that is not ready is critical where no other one is.
+// Claim: a node that is not ready is critical if no other node is ready.
 func TestExamination_NoNodeIsReady(t *testing.T) {
 	e := &examination{replies: []reply{soundReply("n1"), soundReply("n2"), soundReply("n3")}}
 	for i := range e.replies {
@@ -340,7 +340,7 @@ func TestExamination_NoNodeIsReady(t *testing.T) {
 	}
 }
 
-// Claim: a file that is missing here is no fault of the nodes.
+// Claim: a missing local file is not blamed on the nodes.
 func TestDoctor_OwnFaults(t *testing.T) {
 	got := command(t, nil, "doctor", "--endpoints", "127.0.0.1:1", "--token-file", filepath.Join(t.TempDir(), "none"))
 	if got.code == codeOK || got.code == codeUnavailable || got.stdout != "" || !strings.Contains(got.stderr, "none: no such file") {

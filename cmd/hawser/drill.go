@@ -32,7 +32,7 @@ const (
 
 	maxFreeze = 10 * time.Minute
 	maxRounds = 100
-	// drillLook is how often it is looked whether agents go on.
+	// drillLook is the interval between checks for resumed agents.
 	drillLook = 100 * time.Millisecond
 )
 
@@ -90,41 +90,43 @@ Examples:
 	}
 }
 
-// The faults, as the report names them.
+// Names of the faults in the report.
 const (
 	faultKill   = "killed"
 	faultFreeze = "frozen"
 )
 
-// drill is what happens to a crew.
+// drill holds the state of one run of "hawser drill".
 type drill struct {
 	*program
 
 	conn           *client.Client
 	call           caller
 	prefix         string
-	named          []int // process ids
+	named          []int // from --pid
 	faults         []string
 	frozen, within time.Duration
 	wounds         []woundView
 }
 
-// woundView is what an agent went through as JSON. Keys are stable: add, never rename.
+// woundView is the JSON form of one fault's effect on one agent. Keys are stable: add, never
+// rename.
 type woundView struct {
 	Agent string `json:"agent"`
 	PID   int    `json:"pid"`
 	Fault string `json:"fault"`
-	// WentOn is false if the agent has not gone on in time, Seconds until it did.
+	// WentOn is false if the agent did not resume in time. Seconds is the time that the drill
+	// waited.
 	WentOn  bool    `json:"went_on"`
 	Seconds float64 `json:"seconds"`
 }
 
-// victim is a process of this machine, and the agents that it owns.
+// victim is a local process and the agents that it owns.
 type victim struct {
 	pid     int
 	agents  []string
 	command string
-	// holder is the "hawser agent run" above it, 0 for a process that was named.
+	// holder is the PID of its parent "hawser agent run", or 0 for a process from --pid.
 	holder int
 }
 
@@ -153,10 +155,10 @@ func (d *drill) run(ctx context.Context, rounds int, sure bool) error {
 	return nil
 }
 
-// find returns the processes that own agents and may be touched, and how many other agents
-// there are.
+// find returns the processes that the drill may signal, and the number of agents that other
+// processes own.
 func (d *drill) find() (victims []victim, elsewhere int, err error) {
-	owners := map[string]string{} // by agent
+	owners := map[string]string{} // keyed by agent name
 	err = d.call(func(ctx context.Context) error {
 		clear(owners)
 		for h, err := range d.conn.Holdings(ctx, hawser.ResourceClaim, d.prefix) {
@@ -181,7 +183,7 @@ func (d *drill) find() (victims []victim, elsewhere int, err error) {
 	return victims, elsewhere, nil
 }
 
-// ask shows what will happen and has a person agree.
+// ask prints the plan and asks for confirmation, unless sure is true.
 func (d *drill) ask(victims []victim, elsewhere, rounds int, sure bool) error {
 	t := newTable("PROCESS", "AGENTS", "COMMAND")
 	for _, v := range victims {
@@ -200,7 +202,8 @@ func (d *drill) ask(victims []victim, elsewhere, rounds int, sure bool) error {
 	return d.agree("Calls that they make break off.")
 }
 
-// agree has a person agree to what follows, and returns an error if nobody does.
+// agree prints what, followed by a confirmation prompt. It returns an error unless the user types
+// "yes".
 func (p *program) agree(what string) error {
 	say(p.stderr, "%s Go on? Type yes: ", what)
 	answer, err := bufio.NewReader(p.stdin).ReadString('\n')
@@ -213,7 +216,7 @@ func (p *program) agree(what string) error {
 	return nil
 }
 
-// abridge names a few agents.
+// abridge joins the first three names, and counts the rest.
 func abridge(names []string) string {
 	if more := len(names) - 3; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:3], ", "), more)
@@ -221,8 +224,8 @@ func abridge(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// strike does something to a process, which is another one by now if the one before was
-// killed, and waits until its agents go on.
+// strike applies a fault to a process, and waits until its agents resume. It looks the process up
+// again, because an earlier fault may have replaced it.
 func (d *drill) strike(ctx context.Context, v victim, fault string) error {
 	victims, _, err := d.find()
 	if err != nil {
@@ -254,11 +257,11 @@ func (d *drill) strike(ctx context.Context, v victim, fault string) error {
 	if err := d.await(ctx, v, fault, began); err != nil {
 		return err
 	}
-	async.Sleep(ctx, time.Until(began.Add(d.frozen))) // others may have gone on before
+	async.Sleep(ctx, time.Until(began.Add(d.frozen))) // the agents may have resumed elsewhere before the freeze ends
 	return ctx.Err()
 }
 
-// await waits until the agents of a process go on, and notes when each did.
+// await waits until the agents of a process resume, and records how long each took.
 func (d *drill) await(ctx context.Context, v victim, fault string, began time.Time) error {
 	limit := d.within
 	if fault == faultFreeze {
@@ -296,16 +299,17 @@ func (d *drill) await(ctx context.Context, v victim, fault string, began time.Ti
 	return nil
 }
 
-// pulse is what the store knows of an agent's work.
+// pulse is an agent's progress as the cluster sees it.
 type pulse struct {
 	version  uint64
-	instance string // the owner, if it reports
+	instance string // the owner, if it sends health reports
 	steps    uint64
-	waits    bool // for a message
+	waits    bool // waiting for a message
 	age      time.Duration
 }
 
-// goesOn reports whether an agent works again, which was as before so long ago.
+// goesOn reports whether the agent has made progress since before. elapsed is the time since the
+// fault.
 func (p pulse) goesOn(before pulse, elapsed time.Duration) bool {
 	if p.version > before.version {
 		return true
@@ -314,7 +318,7 @@ func (p pulse) goesOn(before pulse, elapsed time.Duration) bool {
 	return isNew && (p.waits || p.instance != before.instance && p.steps > 0 || p.instance == before.instance && p.steps > before.steps)
 }
 
-// pulses returns the pulse of each agent.
+// pulses returns the progress of each agent.
 func (d *drill) pulses() (map[string]pulse, error) {
 	pulses := map[string]pulse{}
 	err := d.call(func(ctx context.Context) error {
@@ -339,7 +343,7 @@ func (d *drill) pulses() (map[string]pulse, error) {
 	return pulses, err
 }
 
-// report tells what was done, and what came of it.
+// report prints the faults and their outcomes.
 func (d *drill) report(asJSON bool) error {
 	if asJSON {
 		return d.writeJSON(append([]woundView{}, d.wounds...))

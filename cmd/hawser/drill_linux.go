@@ -15,12 +15,12 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
-// findVictims returns the processes of this machine that own agents: commands of "hawser
-// agent run", and named ones. owners has the instance that owns each agent of the namespace.
+// findVictims returns the local processes that own agents: commands under "hawser agent run", and
+// the PIDs in named. owners maps each agent of the namespace to its owning instance.
 func findVictims(namespace string, owners map[string]string, named []int) (victims []victim) {
 	parents := parents()
 	spared := lineOf(parents, os.Getpid())
-	host, _ := os.Hostname() // without one no default name of an instance matches
+	host, _ := os.Hostname() // without a host name, no default instance name matches
 	for pid, parent := range parents {
 		if slices.Contains(spared, pid) {
 			continue
@@ -59,7 +59,7 @@ func isAgentRun(arguments []string) bool {
 	return false
 }
 
-// parents returns the parent of each process that runs.
+// parents maps the PID of each running process to the PID of its parent.
 func parents() map[int]int {
 	parents := map[int]int{}
 	for p := range procfs.Processes() {
@@ -70,7 +70,7 @@ func parents() map[int]int {
 	return parents
 }
 
-// lineOf returns a process and those above it.
+// lineOf returns pid and the PIDs of its ancestors.
 func lineOf(parents map[int]int, pid int) (line []int) {
 	for ; pid > 0 && !slices.Contains(line, pid); pid = parents[pid] {
 		line = append(line, pid)
@@ -78,8 +78,8 @@ func lineOf(parents map[int]int, pid int) (line []int) {
 	return line
 }
 
-// signalVictim sends a signal to a process that was found a moment ago, and to no other one
-// that has its number since then.
+// signalVictim sends a signal to a process. It compares the command line first, because the PID may
+// have been reused.
 func signalVictim(pid int, command string, s syscall.Signal) error {
 	process, err := os.FindProcess(pid)
 	if err != nil {
@@ -99,8 +99,8 @@ func killVictim(v victim) error {
 	return nil
 }
 
-// freezeVictim stops a process, and of a command also "hawser agent run" and all that runs
-// below it. The function that it returns lets them go on; it may be called again.
+// freezeVictim stops a process. For a command under "hawser agent run", it stops that parent and
+// all its descendants. thaw resumes the processes, and is idempotent.
 func freezeVictim(v victim) (thaw func(), err error) {
 	var stopped []*os.Process
 	thaw = sync.OnceFunc(func() {
@@ -127,7 +127,7 @@ func freezeVictim(v victim) (thaw func(), err error) {
 		parents := parents()
 		for pid := range parents {
 			if pid != v.holder && slices.Contains(lineOf(parents, pid), v.holder) {
-				_ = stop(pid) // it may just have ended
+				_ = stop(pid) // it may have just exited
 			}
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// writer is a command of "hawser agent run" that saves over and over.
+// writer is a command for "hawser agent run" that saves in a loop.
 const writer = `while :; do date +%N | "$0" state save "${HAWSER_AGENT#*/}" --overwrite >&2; sleep 0.1; done`
 
 // runWriter runs a writer for an agent until the test ends, and waits until it has saved.
@@ -46,8 +46,9 @@ func (f *fleet) runWriter(t *testing.T, name string) {
 	}
 }
 
-// Claim: a drill kills and freezes commands of "hawser agent run" that own agents below the
-// prefix, and tells that they went on; it touches nothing else, and nothing without a yes.
+// Claim: a drill kills and freezes the commands under "hawser agent run" that own agents below the
+// prefix, and reports that the agents resumed. It signals no other process, and none without
+// confirmation.
 func TestDrill_StrikesTheCrewAlone(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -55,7 +56,7 @@ func TestDrill_StrikesTheCrewAlone(t *testing.T) {
 	f.runWriter(t, "crew/a")
 	f.runWriter(t, "other/b")
 	others := f.commands(t, "other")
-	// One that looks like a command of the crew, and that nobody has named.
+	// A process that resembles a command of the crew, but is not named with --pid.
 	bystander := exec.Command("sleep", "1000")
 	bystander.Env = []string{envAgent + "=default/crew/a", envInstance + "=" + f.owner(t, "crew/a")}
 	if err := bystander.Start(); err != nil {
@@ -85,7 +86,7 @@ func TestDrill_StrikesTheCrewAlone(t *testing.T) {
 	}
 }
 
-// Claim: what a drill has frozen goes on when it is interrupted.
+// Claim: frozen processes resume when the drill is interrupted.
 func TestDrill_Interrupted(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -106,7 +107,7 @@ func TestDrill_Interrupted(t *testing.T) {
 	if code := waitExit(t, p); code == codeOK {
 		t.Errorf("exit code %d: %s", code, p.Tail(2000))
 	}
-	for found := range procfs.Processes() { // other tests freeze theirs
+	for found := range procfs.Processes() { // other tests also freeze processes
 		if procfs.Environ(found.ID)["HAWSER_ENDPOINTS"] == strings.Join(f.Endpoints(), ",") && found.State == "T" {
 			t.Errorf("process %d is still frozen: %s", found.ID, strings.Join(procfs.Arguments(found.ID), " "))
 		}

@@ -53,7 +53,7 @@ func effectsOf(ctx context.Context, c *cli.Context, conn *client.Client, limit i
 	return only(agent.Effects(ctx), func(e hawser.Effect) bool { return e.State == hawser.EffectOpen })
 }
 
-// effectState is the state of an effect in a word or two.
+// effectState returns a short description of an effect's state.
 func effectState(e hawser.Effect) string {
 	state := e.State.String()
 	if e.Resolved {
@@ -161,7 +161,7 @@ Examples:
 	}
 }
 
-// resolution is what the flags say.
+// resolution returns the resolution that the flags describe.
 func (p *program) resolution(c *cli.Context) (client.Resolution, error) {
 	r := client.Resolution{Force: c.Bool(flagForce), Reason: c.String(flagReason)}
 	if c.Bool(flagDone) {

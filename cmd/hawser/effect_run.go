@@ -25,7 +25,7 @@ const (
 	flagOnUnknown   = "on-unknown"
 	flagFailedCode  = "failed-code"
 	flagDescription = "description"
-	// envEffectKey is where a command that is an effect finds the effect's key.
+	// envEffectKey holds the idempotency key for a command under "hawser effect run".
 	envEffectKey = "HAWSER_EFFECT_KEY"
 )
 
@@ -82,7 +82,7 @@ func (p *program) runEffect(c *cli.Context) error {
 	}
 	options := []client.EffectOption{client.EffectDescription(c.String(flagDescription)), client.WithFence(fence)}
 	return withCalls(c, p.getenv(envInstance), func(conn *client.Client, call caller) error {
-		unread := make(chan os.Signal, 1) // a SIGPIPE that nobody takes would end this process
+		unread := make(chan os.Signal, 1) // an unhandled SIGPIPE would kill this process
 		signal.Notify(unread, syscall.SIGPIPE)
 		defer signal.Stop(unread)
 		leave, err := p.enterEffect(c, conn, call, policy)
@@ -94,7 +94,7 @@ func (p *program) runEffect(c *cli.Context) error {
 			return err
 		}
 		defer leave()
-		ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout)) // for the beginning
+		ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout)) // limits only the call that begins the effect
 		defer cancel()
 		var hasRun bool
 		var end error
@@ -116,8 +116,8 @@ func (p *program) runEffect(c *cli.Context) error {
 	})
 }
 
-// failure returns the end of a command that did not succeed, or why that end is not recorded.
-// [client.Agent.Effect] has joined both in err.
+// failure returns end, the error of the failed command, or an error if that outcome could not be
+// recorded. [client.Agent.Effect] joins both in err.
 func failure(id string, end, err error) error {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok && len(joined.Unwrap()) == 2 {
 		return fmt.Errorf("effect %q did not happen, and that is not recorded: %w", id, joined.Unwrap()[1])
@@ -125,7 +125,7 @@ func failure(id string, end, err error) error {
 	return end
 }
 
-// runRecorded runs the command of an effect, and returns its output and its end.
+// runRecorded runs the command of an effect, and returns its output and its error.
 func (p *program) runRecorded(c *cli.Context, path, key string) ([]byte, error) {
 	child := exec.Command(path, c.Args().Slice()[3:]...)
 	out := &recording{also: p.childOut()}
@@ -148,7 +148,7 @@ func parsePolicy(text string) (hawser.EffectPolicy, error) {
 	return 0, usageErrorf("--%s %q: is not ask, retry or skip", flagOnUnknown, text)
 }
 
-// recall tells how an effect ended that is not run now.
+// recall prints or returns the recorded outcome of an effect that this call did not run.
 func (p *program) recall(output []byte, err error) error {
 	unknown, isUnknown := errors.AsType[*hawser.UnknownEffectError](err)
 	switch {
@@ -163,8 +163,8 @@ func (p *program) recall(output []byte, err error) error {
 	return err
 }
 
-// recording keeps what a command writes, up to a byte more than can be recorded. Whether
-// anybody reads along does not matter to the command.
+// recording collects a command's output, up to one byte more than can be recorded, and copies it to
+// also. Errors from also do not affect the command.
 type recording struct {
 	text []byte
 	also io.Writer
@@ -181,7 +181,7 @@ func (r *recording) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// nobody holds nothing, for a command that runs under no claim of this process.
+// nobody is the hold for a command that runs without a claim of this process. It is never lost.
 type nobody struct{}
 
 func (nobody) Fence() hawser.Fence           { return hawser.Fence{} }

@@ -16,15 +16,16 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: a command that has ended well is not run again, and its output is printed instead; one
-// that ended otherwise is run again only if the policy says so, with the same key; one that says
-// that nothing happened, never.
+// Claim: a successful command is not run again, and its recorded output is printed instead. After
+// any other exit, it runs again only if the policy allows, with the same key. A command that
+// reports that nothing happened never runs again.
 func TestProcesses_EffectRun(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
 	f.want(t, 0, "state", "state", "save", "buyer")
 	calls := filepath.Join(t.TempDir(), "calls")
-	// run calls a service that answers with a text and an exit code, and returns how often it was called.
+	// run calls a service that responds with a text and an exit code, and returns the number of
+	// calls.
 	run := func(code int, id, answer, exit string, flags ...string) (got result, times int) {
 		t.Helper()
 		script := `echo "$HAWSER_EFFECT_KEY" >> "$0.$1"; printf %s "$2"; exit "$3"`
@@ -83,7 +84,7 @@ func TestProcesses_EffectRun(t *testing.T) {
 		t.Errorf("after it was resolved it printed %.80q", got.stdout)
 	}
 
-	// What has happened is recorded, though nobody reads along.
+	// The outcome is recorded even if stdout has no reader.
 	gone, unread, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -100,15 +101,16 @@ func TestProcesses_EffectRun(t *testing.T) {
 
 	f.want(t, codeUsage, "", "effect", "run", "buyer", "x", "--", "no-such-command")
 	f.want(t, codeUsage, "", "effect", "run", "buyer", "x", "--on-unknown", "never", "--", "true")
-	f.want(t, codeNotFound, "", "effect", "show", "buyer", "x") // neither has begun it
-	// The owner's fence comes along; without it an agent that was claimed begins nothing.
+	f.want(t, codeNotFound, "", "effect", "show", "buyer", "x") // neither call has begun the effect
+	// The owner's fence is passed on. Without it, a claimed agent cannot begin an effect.
 	f.want(t, 0, "", "agent", "run", "buyer", "--", f.bin, "effect", "run", "buyer", "owned", "--", "true")
 	f.want(t, codeConflict, "", "effect", "run", "buyer", "late", "--", "true")
-	f.want(t, 0, "", "effect", "forget", "buyer", "--through", "1") // people need no fence for that
+	f.want(t, 0, "", "effect", "forget", "buyer", "--through", "1") // an operator needs no fence to forget effects
 }
 
-// Claim: while a command runs, another call says so and runs nothing, whatever its policy. Soon after the first
-// call is killed nobody knows the outcome, and a call that waits to retry runs the command.
+// Claim: while a command runs, another call reports that and runs nothing, whatever its policy.
+// Soon after the first call is killed, the outcome is unknown, and a call that waits to retry runs
+// the command.
 func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()

@@ -17,23 +17,25 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// The journal does not know whether the process that began an effect is alive. So "effect run" holds a lock
-// from before the beginning until the outcome is recorded. The lock only informs: the journal alone decides
-// who may run the command.
+// The journal does not know whether the process that began an effect is alive. So "effect run"
+// holds a lock from before the effect begins until its outcome is recorded. The lock is only
+// informational: the journal alone decides which process may run the command.
 
-// lookAtEffect is how often a call looks whether the holder of the lock has begun or ended the effect.
+// lookAtEffect is the interval at which a waiting call checks whether the lock holder has begun or
+// finished the effect.
 const lookAtEffect = 250 * time.Millisecond
 
 var errRunning = errors.New("is running")
 
-// effectLock names the lock of an effect. It is below the agent's name, so the agent's rules of access cover it.
+// effectLock returns the name of an effect's lock. The name is below the agent's name, so the
+// agent's access rules cover it.
 func effectLock(agent hawser.AgentID, effect string) string {
 	sum := sha256.Sum256([]byte(effect))
 	return fmt.Sprintf("%s/hawser-effect-%x", agent.Name, sum[:8])
 }
 
-// enterEffect takes the effect's lock if this call may run the command. It returns an error that matches
-// errRunning while another call runs the command, unless the policy is to retry: then it waits.
+// enterEffect acquires the effect's lock if this call may run the command. While another call runs
+// the command, it returns an error that matches errRunning, or waits if the policy is to retry.
 func (p *program) enterEffect(c *cli.Context, conn *client.Client, call caller, policy hawser.EffectPolicy) (leave func(), err error) {
 	agent, id := conn.Agent(c.Args().First()), c.Args().Get(1)
 	name := effectLock(agent.ID(), id)
@@ -73,7 +75,8 @@ func (p *program) enterEffect(c *cli.Context, conn *client.Client, call caller, 
 	}
 }
 
-// runningError says who runs an open effect. It is nil if nobody holds the effect's lock.
+// runningError returns an error that names the instance running an open effect, or nil if no
+// process holds the effect's lock.
 func runningError(ctx context.Context, conn *client.Client, lock string, e hawser.Effect) (running, err error) {
 	for h, err := range conn.Holdings(ctx, hawser.ResourceLock, lock) {
 		if err != nil {
@@ -89,10 +92,10 @@ func runningError(ctx context.Context, conn *client.Client, lock string, e hawse
 	return nil, nil
 }
 
-// keepLock holds a lock until leave is called. It takes the lock again after an outage, and the command
-// goes on meanwhile.
+// keepLock holds a lock until leave is called. It reacquires the lock after an outage, while the
+// command keeps running.
 func keepLock(c *cli.Context, conn *client.Client, name string, lock *client.Lock) (leave func()) {
-	base := context.WithoutCancel(c.Context) // the command outlasts a signal by --grace
+	base := context.WithoutCancel(c.Context) // after a signal, the command may run for --grace
 	ctx, stop := context.WithCancel(base)
 	ended := make(chan struct{})
 	go func() {
@@ -111,6 +114,6 @@ func keepLock(c *cli.Context, conn *client.Client, name string, lock *client.Loc
 		<-ended
 		ctx, cancel := context.WithTimeout(base, hawser.DefaultTTL)
 		defer cancel()
-		_ = lock.Release(ctx) // the lock ends with its TTL too
+		_ = lock.Release(ctx) // on failure, the lock expires after its TTL
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// Claim: people see what an agent has begun, resolve what nobody knows of with a
-// reason, and are refused what makes no sense, with the documented exit codes.
+// Claim: the effect commands show open effects, resolve an unknown outcome with a reason, and
+// reject invalid requests, with the documented exit codes.
 func TestProcesses_Effects(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)

@@ -15,7 +15,8 @@ const (
 	flagEncryptionKeyCommand = "encryption-key-command"
 )
 
-// encryptionFlags are the flags for the key of what.
+// encryptionFlags returns the flags that provide an encryption key. what describes the purpose of
+// the key in the help.
 func encryptionFlags(what string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: flagEncryptionKeyFile, Usage: "`FILE` with the key that " + what + ", made by \"hawser secret generate\""},
@@ -23,10 +24,10 @@ func encryptionFlags(what string) []cli.Flag {
 	}
 }
 
-// archiveFlags are those of a command that reads an archive.
+// archiveFlags returns the encryption flags of a command that reads an archive.
 func archiveFlags() []cli.Flag { return encryptionFlags("opens an encrypted archive") }
 
-// keyArguments returns that flag and its value, nil for none.
+// keyArguments returns the encryption flag that is set and its value, or nil if none is set.
 func keyArguments(c *cli.Context) []string {
 	for _, name := range []string{flagEncryptionKeyFile, flagEncryptionKeyCommand} {
 		if value := c.String(name); value != "" {
@@ -36,7 +37,7 @@ func keyArguments(c *cli.Context) []string {
 	return nil
 }
 
-// readSecrets returns the keys that a command line names, nil for none.
+// readSecrets returns the encryption keys from the flags, or nil if no flag is set.
 func readSecrets(c *cli.Context) (encryption.Secrets, error) {
 	source := encryption.Source{File: config.InHome(c.String(flagEncryptionKeyFile)), Command: c.String(flagEncryptionKeyCommand)}
 	if source.File != "" && source.Command != "" {

@@ -16,9 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
-// Claim: people encrypt a node and its archives with the key that a command line makes. Nothing that
-// they write holds a state or a name in clear, also after kill -9, and without the key every command
-// says which one it needs.
+// Claim: a generated key encrypts a node and its archives. No file contains a state or a name in
+// plaintext, even after kill -9. Without the key, every command names the key that it needs.
 func TestEncryption_NodeAndArchives(t *testing.T) {
 	t.Parallel()
 	const planted = "what-nobody-may-read"

@@ -16,7 +16,8 @@ import (
 // a [hawser.Suggestion] in the text keeps its quoting.
 func escape(s string) string { return visible(s, "") }
 
-// escapeCell is [escape] for a cell of a table. It quotes a text that ends in a space, which a column would hide.
+// escapeCell is like [Escape] for a table cell. It quotes text that ends in a space, which the
+// column padding would hide.
 func escapeCell(s string) string {
 	if last, _ := utf8.DecodeLastRuneInString(s); unicode.Is(unicode.Zs, last) {
 		return `"` + escape(s) + `"`
@@ -24,7 +25,7 @@ func escapeCell(s string) string {
 	return escape(s)
 }
 
-// visible is [escape] that leaves the characters of kept unchanged.
+// visible is like [Escape], but leaves the characters in kept unchanged.
 func visible(s, kept string) string {
 	var shown strings.Builder
 	for len(s) > 0 {
@@ -50,8 +51,8 @@ func escapeLines(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-// shortenWords cuts words of more than 1000 bytes. It keeps a word with a single quote, because
-// removing the quote from a suggested command would expose the following text to the shell.
+// shortenWords truncates words of more than 1000 bytes. It keeps a word with a single quote,
+// because removing the quote from a suggested command would expose the following text to the shell.
 func shortenWords(line string) string {
 	const most, kept = 1000, 100
 	if len(line) <= most {
@@ -71,8 +72,8 @@ func shortenWords(line string) string {
 	return strings.Join(words, " ")
 }
 
-// dangerous reports whether a terminal could take r for more than a glyph. The zero-width
-// joiner and non-joiner belong to names and emoji.
+// dangerous reports whether a terminal could interpret r as more than a glyph. The zero-width
+// joiner and non-joiner are allowed, because names and emoji use them.
 func dangerous(r rune) bool {
 	if r == '\u200c' || r == '\u200d' {
 		return false

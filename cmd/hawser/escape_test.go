@@ -27,8 +27,7 @@ var hostile = []struct{ in, want string }{
 	{"del \x7f", `del \x7f`},
 }
 
-// Claim: nothing that a terminal takes for a command leaves the program in a
-// table, and ordinary text is left alone.
+// Claim: terminal control sequences are escaped, and ordinary text is unchanged.
 func TestEscape_Table(t *testing.T) {
 	for _, test := range hostile {
 		if got := escape(test.in); got != test.want {
@@ -37,12 +36,12 @@ func TestEscape_Table(t *testing.T) {
 	}
 }
 
-// Claim: labels and names with escapes do not reach the terminal raw, neither
-// in a table nor in JSON, and JSON still reads back as what it was.
+// Claim: control sequences in labels and names reach the terminal escaped, in tables and in JSON,
+// and the JSON still decodes to the original.
 func TestOutput_EscapesLabels(t *testing.T) {
 	for _, test := range hostile {
 		if !utf8.ValidString(test.in) {
-			continue // the wire carries UTF-8 alone
+			continue // the protocol carries only UTF-8
 		}
 		v := hawser.Version{Agent: hawser.AgentID{Namespace: "default", Name: "a"}, Number: 1, Labels: map[string]string{"k": test.in}, State: hawser.VersionLive}
 		for _, asJSON := range []bool{false, true} {
@@ -65,8 +64,8 @@ func TestOutput_EscapesLabels(t *testing.T) {
 	}
 }
 
-// Claim: a word that is too long for a message is cut between two characters; the others
-// stay, also a long path.
+// Claim: an overlong word in a message is truncated at a character boundary. Other words are kept,
+// including a long path.
 func TestEscapeLines_ShortensWords(t *testing.T) {
 	path := strings.Repeat("/folder", 140)
 	got := escapeLines("open " + path + ": a" + strings.Repeat("ü", 5000) + " is\nno name")
@@ -75,8 +74,7 @@ func TestEscapeLines_ShortensWords(t *testing.T) {
 	}
 }
 
-// Claim: whatever goes in, what comes out holds no control character and is
-// UTF-8.
+// Claim: for any input, the output is valid UTF-8 without control characters.
 func FuzzEscape(f *testing.F) {
 	for _, test := range hostile {
 		f.Add(test.in)
@@ -89,7 +87,7 @@ func FuzzEscape(f *testing.F) {
 	})
 }
 
-// Claim: a table tells a name that ends in a space from the one without.
+// Claim: a table distinguishes a name with a trailing space from the name without it.
 func TestTable_ShowsSpacesAtTheEnd(t *testing.T) {
 	var shown strings.Builder
 	if err := newTable("a", "a ").write(&shown); err != nil || shown.String() != "a  \"a \"\n" {
@@ -97,7 +95,7 @@ func TestTable_ShowsSpacesAtTheEnd(t *testing.T) {
 	}
 }
 
-// Claim: a reason in another encoding is refused, not stored garbled.
+// Claim: a reason in another encoding is rejected instead of being stored corrupted.
 func TestReason_IsUTF8(t *testing.T) {
 	var out strings.Builder
 	args := []string{"hawser", "agent", "quarantine", "a", "--reason", "J\xf6rg", "--endpoints", "127.0.0.1:0", "--timeout", "1ms"}

@@ -27,10 +27,10 @@ const (
 	codeUnknown     = 6
 )
 
-// usage is a command line that makes no sense.
+// usage reports an invalid command line.
 type usage struct {
 	text    string
-	command string // whose help to read, such as "state save"; "" is the program's
+	command string // the command whose help applies, such as "state save", or "" for the program
 }
 
 func (u usage) Error() string { return u.text }
@@ -39,17 +39,16 @@ func usageError(text string) error { return usage{text: text} }
 
 func usageErrorf(format string, args ...any) error { return usageError(fmt.Sprintf(format, args...)) }
 
-// ofCommand notes the full name of the command in an error that is a usage
-// error.
+// ofCommand records the full command name in err if err is a usage error.
 func ofCommand(name string, err error) error {
-	if u, ok := err.(usage); ok { //nolint:errorlint // one that is wrapped keeps what wraps it
+	if u, ok := err.(usage); ok { //nolint:errorlint // a wrapped error must keep its wrapper
 		u.command = strings.TrimSpace(strings.TrimPrefix(name, "hawser"))
 		return u
 	}
 	return err
 }
 
-// hinted is an error with advice that is printed on a line of its own.
+// hinted is an error with advice that is printed on a separate line.
 type hinted struct {
 	error
 	hint string
@@ -61,23 +60,22 @@ func hint(err error, format string, args ...any) error {
 	return hinted{err, fmt.Sprintf(format, args...)}
 }
 
-// own is an error of this process rather than of a call: what makes a call
-// unavailable elsewhere, such as a port that is taken, is a plain error here.
+// own is the error type of [LocalError].
 type own struct{ error }
 
 func (o own) Unwrap() error { return o.error }
 
-// report prints an error on stderr and returns the exit code for it.
+// report prints err to stderr and returns its exit code.
 func (p *program) report(err error) int {
 	if err == nil {
 		return codeOK
 	}
-	if err == context.Canceled { //nolint:errorlint // what wraps it says what became of the command
+	if err == context.Canceled { //nolint:errorlint // a wrapping error describes the outcome of the command
 		say(p.stderr, "hawser: interrupted\n")
 		return codeInterrupted
 	}
 	code := exitCode(err)
-	if _, silent := err.(*exitError); silent { //nolint:errorlint // one that is wrapped has something to say
+	if _, silent := err.(*exitError); silent { //nolint:errorlint // a wrapping error has a message to print
 		return code
 	}
 	err = withTLSCause(err)
@@ -88,7 +86,7 @@ func (p *program) report(err error) int {
 	return code
 }
 
-// exitCode returns the code for an error.
+// exitCode returns the exit code for err.
 func exitCode(err error) int {
 	if _, ok := errors.AsType[usage](err); ok {
 		return codeUsage
@@ -134,7 +132,7 @@ func exitCode(err error) int {
 	return codeError
 }
 
-// adviceFor returns what to do next, or "".
+// adviceFor returns advice on how to proceed after err, or "".
 func adviceFor(err error) string {
 	if h, ok := errors.AsType[hinted](err); ok {
 		return h.hint

@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// Claim: scripts can tell the cases apart: every code of an error has the exit
-// code that the help documents, wrapped or not.
+// Claim: every error code maps to the exit code that the help documents, whether or not the error
+// is wrapped.
 func TestExitCode_EveryCode(t *testing.T) {
 	want := map[hawser.Code]int{
 		hawser.CodeInternal: 1, hawser.CodeInvalid: 2, hawser.CodeNotFound: 3, hawser.CodeVersionGone: 3,
@@ -75,8 +75,8 @@ func TestExitCode_OtherErrors(t *testing.T) {
 	}
 }
 
-// Claim: an error for endpoints that nobody listens on names them and says
-// what to check, with exit code 5.
+// Claim: the error for unreachable endpoints names them, suggests what to check, and has exit code
+// 5.
 func TestUnavailable_NamesTheEndpoints(t *testing.T) {
 	for _, words := range []string{"state show a", "cluster status", "agent list", "state save a -f -"} {
 		args := append(strings.Fields(words), "--endpoints", "127.0.0.1:1,127.0.0.1:2", "--timeout", "200ms")
@@ -87,8 +87,7 @@ func TestUnavailable_NamesTheEndpoints(t *testing.T) {
 	}
 }
 
-// Claim: arguments that no server would take are refused before anything is
-// sent, with exit code 2.
+// Claim: invalid arguments are rejected with exit code 2 before any request is sent.
 func TestInvalidArguments(t *testing.T) {
 	id := hawser.RequestID{Kind: hawser.RequestSave, Agent: hawser.AgentID{Namespace: "default", Name: "other"}}.String()
 	for _, test := range []struct{ words, text string }{
@@ -124,7 +123,7 @@ func TestInvalidArguments(t *testing.T) {
 	}
 }
 
-// Claim: the first signal ends the context, the second one the process.
+// Claim: the first signal cancels the context, and the second exits the process.
 func TestInterruptible_SecondSignalExits(t *testing.T) {
 	exits := make(chan int, 1)
 	ctx, stop := interruptible(t.Context(), func(code int) { exits <- code })

@@ -25,11 +25,10 @@ import (
 
 var failoverTrials = flag.Int("failover.trials", 1, "kills of the leader in TestFailover_Trials, and as many freezes")
 
-// Claim: when the leader is killed or frozen, writes go on soon. Method: bench
-// failover beside the fault, with a client that knows all nodes; then the node
-// comes back. One trial each shows that detection works at all, since raft's
-// own timeout alone is above the limit; `make failover` prints and judges the
-// distribution of many.
+// Claim: writes resume soon after the leader is killed or frozen. Method: run "bench failover"
+// during the fault, with a client that knows all nodes, and then bring the node back. One trial of
+// each fault shows that failure detection works, because Raft's own timeout exceeds the limit.
+// `make failover` prints and checks the distribution of many trials.
 func TestFailover_Trials(t *testing.T) {
 	testutil.Long(t)
 	if runtime.GOOS == "windows" {
@@ -38,8 +37,8 @@ func TestFailover_Trials(t *testing.T) {
 	f := startFleet(t, 3)
 	for _, fault := range []struct {
 		name             string
-		once             time.Duration // limit of a single trial on a busy machine
-		middle, longest  time.Duration // of many on a quiet one
+		once             time.Duration // limit for a single trial on a busy machine
+		middle, longest  time.Duration // limits for many trials on an idle machine
 		strike, recovery func(leader int) error
 	}{
 		{
@@ -68,8 +67,8 @@ func TestFailover_Trials(t *testing.T) {
 	}
 }
 
-// Claim: a leader whose cable is pulled is replaced soon, though nothing tells
-// anybody that it is gone. Method: as above, each node in a network namespace.
+// Claim: a leader that is silently cut off from the network is replaced soon. Method: as above,
+// with each node in its own network namespace.
 func TestFailover_Cut(t *testing.T) {
 	testutil.Long(t)
 	const nodes = 3
@@ -102,9 +101,8 @@ func TestFailover_Cut(t *testing.T) {
 	f.judgeFailover(t, 4500*time.Millisecond, 1300*time.Millisecond, 2500*time.Millisecond, cut, func(int) error { mend(); return nil })
 }
 
-// judgeFailover runs the trials of one fault and compares the gaps with the
-// limits: once for a single trial on a busy machine, the others for many on a
-// quiet one.
+// judgeFailover runs the trials of one fault and compares the gaps with the limits. once applies to
+// a single trial on a busy machine, and the other limits to many trials on an idle one.
 func (f *fleet) judgeFailover(t *testing.T, once, middle, longest time.Duration, strike, recovery func(int) error) {
 	t.Helper()
 	var gaps []time.Duration
@@ -145,9 +143,9 @@ func (f *fleet) failover(t *testing.T, strike, recovery func(int) error) time.Du
 	return time.Duration(r.LongestGap * float64(time.Millisecond))
 }
 
-// Claim: nodes that stood still for longer than a disk may take, as on a machine that is
-// paused or moved, go on: their disks did not hang. Method: they are stopped while they
-// write, when some wait for their disk.
+// Claim: nodes that were suspended for longer than the disk timeout, as on a paused or migrated
+// machine, keep running, because their disks did not hang. Method: stop them under write load, when
+// some are waiting for their disk.
 func TestServer_MachineStoodStill(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

@@ -18,8 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// alone returns the arguments of a node that is a cluster by itself, on free
-// ports.
+// alone returns the arguments for a single-node cluster on free ports.
 func alone(dir string, more ...string) []string {
 	return append([]string{
 		"server", "--name", "n1", "--data-dir", dir, "--bootstrap-expect", "1", "--client-addr", "127.0.0.1:0",
@@ -27,7 +26,7 @@ func alone(dir string, more ...string) []string {
 	}, more...)
 }
 
-// startNode starts a process that the test's end kills.
+// startNode starts a process that is killed when the test ends.
 func startNode(t *testing.T, args ...string) *localcluster.Process {
 	t.Helper()
 	p, err := localcluster.Start(localcluster.Command{Path: builtBinary(t), Args: args, Log: filepath.Join(t.TempDir(), "log")})
@@ -38,7 +37,7 @@ func startNode(t *testing.T, args ...string) *localcluster.Process {
 	return p
 }
 
-// waitExit waits until a process ends and returns its code.
+// waitExit waits until a process exits, and returns its exit code.
 func waitExit(t *testing.T, p *localcluster.Process) int {
 	t.Helper()
 	select {
@@ -49,7 +48,7 @@ func waitExit(t *testing.T, p *localcluster.Process) int {
 	return p.ExitCode()
 }
 
-// waitLog waits until the log of a process holds a text.
+// waitLog waits until the log of a process contains text.
 func waitLog(t *testing.T, p *localcluster.Process, text string) {
 	t.Helper()
 	deadline := time.After(commandLimit)
@@ -66,7 +65,7 @@ func waitLog(t *testing.T, p *localcluster.Process, text string) {
 	}
 }
 
-// Claim: a node whose port is taken ends with code 1 and names the address.
+// Claim: a node whose port is taken exits with code 1 and names the address.
 func TestServer_PortTaken(t *testing.T) {
 	t.Parallel()
 	for _, which := range []string{flagClientAddr, flagPeerAddr, flagGossipAddr, flagHTTPAddr} {
@@ -82,9 +81,9 @@ func TestServer_PortTaken(t *testing.T) {
 	}
 }
 
-// Claim: a directory has one process and one node: a second process on it and
-// a node of another name are refused by name, with the exit code for
-// directories, and the first goes on.
+// Claim: a data directory belongs to one process and one node. A second process and a node with
+// another name are rejected with the exit code for directory errors, and the first process keeps
+// running.
 func TestServer_DirectoryInUseAndOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -113,8 +112,8 @@ func TestServer_DirectoryInUseAndOfAnotherNode(t *testing.T) {
 	}
 }
 
-// Claim: a node with another secret does not get in, is told why, and
-// disturbs nobody.
+// Claim: a node with a different secret cannot join, logs the reason, and does not disturb the
+// cluster.
 func TestServer_WrongSecret(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -133,8 +132,7 @@ func TestServer_WrongSecret(t *testing.T) {
 	f.want(t, codeOK, "one", "state", "save", "a")
 }
 
-// Claim: faults of the start line end the server with the code for usage and
-// name the field.
+// Claim: invalid flags make the server exit with a usage error that names the field.
 func TestServer_StartLine(t *testing.T) {
 	t.Parallel()
 	bin := builtBinary(t)
@@ -159,8 +157,8 @@ func TestServer_StartLine(t *testing.T) {
 	}
 }
 
-// Claim: SIGHUP does not stop a server, and SIGTERM does, gracefully, with exit code 0; flags come from
-// the environment too; the log shows what it runs with and never the secret.
+// Claim: SIGHUP does not stop a server, and SIGTERM stops it gracefully with exit code 0. The
+// environment also sets flags. The log shows the configuration, but never the secret.
 func TestServer_EnvironmentAndSignal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

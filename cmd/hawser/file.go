@@ -12,11 +12,10 @@ import (
 	"syscall"
 )
 
-// writeFile replaces the file at path, or the one that a symbolic link there names, by
-// data, atomically: whoever looks sees the old content or the whole new one, also after a
-// power cut. Files are readable by their owner alone unless the old file said otherwise.
-// A file that cannot be replaced is written in place: one that is itself a mount, as
-// containers have, or one in a directory that takes no new files.
+// writeFile atomically replaces the file at path with data, following symbolic links. Readers see
+// either the old or the complete new content, even after a power failure. A new file has mode 0600,
+// and an existing file keeps its mode. A file that cannot be replaced is written in place. That
+// applies to a mount point, as in containers, and to a file in a read-only directory.
 func writeFile(path string, data []byte) error {
 	mode := os.FileMode(0o600)
 	info, err := os.Stat(path)
@@ -37,17 +36,17 @@ func writeFile(path string, data []byte) error {
 	return nil
 }
 
-// maxLinks is how many symbolic links are followed, as Linux does.
+// maxLinks is the maximum number of symbolic links to follow, as in Linux.
 const maxLinks = 40
 
-// behindLinks returns the file that path names, which need not be there yet.
+// behindLinks follows symbolic links and returns the final path, which need not exist.
 func behindLinks(path string) string {
 	for range maxLinks {
 		target, err := os.Readlink(path)
 		if err != nil {
-			return path // it is no link
+			return path // not a link
 		}
-		if !filepath.IsAbs(target) { // not cleaned: "link/.." is the parent of what link names
+		if !filepath.IsAbs(target) { // not cleaned: "link/.." is the parent of the link's target
 			target = filepath.Dir(path) + string(filepath.Separator) + target
 		}
 		path = target
@@ -89,8 +88,8 @@ func writeInPlace(path string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// createFile writes a file that must not exist yet, with mode 0600. If it fails, it leaves none.
-// instead says what to do if the file exists.
+// createFile writes a new file with mode 0600, and leaves no file behind if it fails. If the file
+// exists, the error includes the advice in instead.
 func createFile(path string, data []byte, instead string) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {

@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-// Claim: a file that is itself a mount takes new content. Method: this test runs itself in
-// a mount namespace of its own, where the file is one.
+// Claim: a file that is a mount point can be written. Method: the test reruns itself in a new mount
+// namespace, in which the file is mounted.
 func TestWriteFile_IntoMount(t *testing.T) {
 	t.Parallel()
-	// TestMain removes variables of our own.
+	// TestMain removes the variables that begin with HAWSER_.
 	if mounted := os.Getenv("TEST_MOUNTED_FILE"); mounted != "" {
 		if err := writeFile(mounted, []byte("new")); err != nil {
 			t.Fatal(err)

@@ -13,8 +13,7 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// Claim: names of files that cannot be meant are refused before anything is written, asked or
-// printed, with what is wrong about them.
+// Claim: invalid file names are rejected with the reason, before any write, call or output.
 func TestFileNames_ThatCannotBeMeant(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, c := range []struct {
@@ -42,8 +41,8 @@ func TestFileNames_ThatCannotBeMeant(t *testing.T) {
 	}
 }
 
-// Claim: a file is replaced whole, keeps its mode, and a write that fails
-// leaves the old content and no temporary file.
+// Claim: a file is replaced atomically and keeps its mode. A failed write leaves the old content
+// and no temporary file.
 func TestWriteFile_IsAtomic(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "state")
@@ -75,12 +74,12 @@ func TestWriteFile_IsAtomic(t *testing.T) {
 	}
 }
 
-// Claim: a symbolic link stays, and the file that it names is written, there or not.
+// Claim: a symbolic link is kept, and its target is written, whether or not the target exists.
 func TestWriteFile_ThroughLinks(t *testing.T) {
 	dir := t.TempDir()
 	link, second, file := filepath.Join(dir, "link"), filepath.Join(dir, "second"), filepath.Join(dir, "sub", "file")
 	if err := errors.Join(os.Mkdir(filepath.Dir(file), 0o700), os.Symlink("second", link), os.Symlink(file, second)); err != nil {
-		t.Skip(err) // windows asks for a privilege
+		t.Skip(err) // Windows requires a privilege for links
 	}
 	for _, content := range []string{"new", "replaced"} {
 		if err := writeFile(link, []byte(content)); err != nil {
@@ -104,7 +103,7 @@ func wantFile(t *testing.T, path, content string, mode os.FileMode) {
 	}
 }
 
-// Claim: a secret is never written over another one, and its file is private.
+// Claim: a secret never overwrites another secret, and its file is private.
 func TestSecretGenerate_NeverOverwrites(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secret")
 	if got := command(t, nil, "secret", "generate", "-f", path); got.code != codeOK {

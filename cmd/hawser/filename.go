@@ -12,14 +12,13 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// maxStem keeps the name of a file below what file systems take.
+// maxStem keeps file names below the length limit of file systems.
 const maxStem = 160
 
-// fileName returns the name of the file for a version: the agent's name, of
-// which only letters, digits, - and _ stay and every other byte becomes % and
-// two hex digits, then @ and the number. A long name is cut and gets its hash.
-// Nothing that an archive holds can make it leave the folder, hide, or be a
-// device: it has no dot, no separator, and always an @.
+// fileName returns the file name for a version: the encoded agent name, "@" and the number.
+// Letters, digits, - and _ are kept, and all other bytes are percent-encoded. A long name is
+// truncated and gets a hash. The result has no dot or separator and always contains an @, so no
+// archive can produce a name that escapes the directory, is hidden, or refers to a device.
 func fileName(ref hawser.VersionRef) string {
 	var stem strings.Builder
 	for i := range len(ref.Agent.Name) {

@@ -10,11 +10,11 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// labelsOf returns the labels that the flag --label gives.
+// labelsOf parses the values of --label.
 func labelsOf(c *cli.Context) (map[string]string, error) {
 	labels := map[string]string{}
 	for _, label := range c.StringSlice(flagLabel) {
-		// A label may end with a space, but cannot contain the line end that a script leaves in it.
+		// Keep trailing spaces, but drop a newline that a script may leave in the value.
 		key, value, found := strings.Cut(strings.TrimFunc(label, isControlSpace), "=")
 		if !found || key == "" {
 			return nil, usageErrorf("--%s %q: is not KEY=VALUE", flagLabel, label)
@@ -29,7 +29,7 @@ func labelsOf(c *cli.Context) (map[string]string, error) {
 
 func isControlSpace(r rune) bool { return unicode.IsControl(r) && unicode.IsSpace(r) }
 
-// countTrue counts the choices that a command line has made.
+// countTrue returns the number of true values.
 func countTrue(choices ...bool) (n int) {
 	for _, isMade := range choices {
 		if isMade {

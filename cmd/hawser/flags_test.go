@@ -20,7 +20,8 @@ func TestLabels_SecondValueIsRejected(t *testing.T) {
 	}
 }
 
-// Claim: a label is not split at commas, and may be repeated with the same value. A line end is dropped.
+// Claim: a label is not split at commas, and may be repeated with the same value. A trailing
+// newline is dropped.
 func TestLabels_KeepCommas(t *testing.T) {
 	p := &program{getenv: func(string) string { return "" }}
 	app := p.app()

@@ -12,7 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// Names of the flags that every command has.
+// Names of the global flags.
 const (
 	flagEndpoints = "endpoints"
 	flagCluster   = "cluster"
@@ -28,7 +28,7 @@ const (
 	globalCategory = "GLOBAL FLAGS"
 )
 
-// defaultTimeout bounds one call with all its retries.
+// defaultTimeout limits one call, including its retries.
 const defaultTimeout = 10 * time.Second
 
 func globalFlags() []cli.Flag {
@@ -69,19 +69,19 @@ func globalFlags() []cli.Flag {
 	}
 }
 
-// Flags that an environment variable can set: those that every command has, and
-// those of the server. The variable's name is HAWSER_ and the flag's in capitals.
+// Sets of flags that environment variables can set. See [EnvVarName].
 var (
 	inEnvironment = map[string]bool{
 		flagEndpoints: true, flagCluster: true, flagNamespace: true, flagTimeout: true, flagOutput: true, flagTLSCA: true,
 		flagCert: true, flagKey: true, flagTokenFile: true, flagContext: true,
 	}
 	inServerEnvironment = serverSettings()
-	// inArchiveEnvironment are the flags of commands that read or write archives.
+	// inArchiveEnvironment contains the flags of commands that read or write archives.
 	inArchiveEnvironment = map[string]bool{flagEncryptionKeyFile: true, flagEncryptionKeyCommand: true, flagBackupTo: true}
 )
 
-// environmentName returns the variable that sets a flag of a command, or "".
+// environmentName returns the environment variable for one of a command's flags, or "" if the flag
+// has none. The name is HAWSER_ followed by the flag name in upper case.
 func environmentName(command *cli.Command, flag string) string {
 	ofServer := command.Name == "server" && inServerEnvironment[flag]
 	if !inEnvironment[flag] && !inArchiveEnvironment[flag] && !ofServer {
@@ -90,10 +90,9 @@ func environmentName(command *cli.Command, flag string) string {
 	return "HAWSER_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// document puts the name of the variable into the flag's usage and drops
-// "(default: false)".
-// The flags are not given to cli as EnvVars, for then it would read the
-// environment of the process, not the one that run was given.
+// document adds the name of the environment variable to a flag's help, and removes "(default:
+// false)". The variables are not passed to cli as EnvVars, because cli would read the process
+// environment instead of the getenv function given to run.
 func document(command *cli.Command, f cli.Flag) {
 	if b, ok := f.(*cli.BoolFlag); ok {
 		b.DisableDefaultText = true
@@ -105,11 +104,11 @@ func document(command *cli.Command, f cli.Flag) {
 	}
 }
 
-// hide leaves a flag out of the help.
+// hide hides a flag from the help.
 func hide(f cli.Flag) { reflect.ValueOf(f).Elem().FieldByName("Hidden").SetBool(true) }
 
-// nodeEnvironment returns an environment without Hawser's variables: the
-// nodes of a local cluster take their flags from their parent alone.
+// nodeEnvironment removes Hawser's variables from an environment, so that only flags configure the
+// nodes of a local cluster.
 func nodeEnvironment(all []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(v string) bool { return strings.HasPrefix(v, "HAWSER_") })
 }

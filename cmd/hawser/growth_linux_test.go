@@ -45,26 +45,27 @@ var (
 type growing struct {
 	*fleet
 	conns []*client.Client
-	// heads has the newest number of each agent. Only one client saves an agent.
+	// heads holds the newest version number of each agent. Only one client saves each agent.
 	heads []uint64
-	// steppers has, for each client, the agents that save differences in turn. turns counts their calls.
+	// steppers holds, for each client, the agents that save deltas in turn. turns counts their
+	// calls.
 	steppers [][]stepper
 	turns    []int
-	// stored sums up the stored sizes of their saves.
+	// stored is the total stored size of their saves.
 	stored atomic.Int64
 }
 
-// stepper is an agent whose state its client knows.
+// stepper is an agent whose state is cached by its client.
 type stepper struct {
 	n     int
 	agent *client.Agent
 	state []byte
 }
 
-// Claim: saves, restores and starts take no longer with many agents than with few, and nodes
-// need no more memory. Method: three nodes start from a filled store; clients save and restore
-// agents by chance; in the end all nodes are killed, and start again. `make growth` does that with
-// a thousand and a million agents, and prints what it measures.
+// Claim: saves, restores and restarts are no slower with many agents than with few, and nodes need
+// no more memory. Method: three nodes start from a prefilled store, clients save and restore random
+// agents, and finally all nodes are killed and restarted. `make growth` runs this with a thousand
+// and a million agents, and prints the measurements.
 func TestGrowth(t *testing.T) {
 	testutil.Trial(t)
 	if *growthProgram != "" {
@@ -75,7 +76,7 @@ func TestGrowth(t *testing.T) {
 			g := startGrowing(t, agents)
 			g.measureSaves(t)
 			memory, disk := g.size(t)
-			g.measure(t, *growthTime/3, g.restore) // beside the merges that have rested during the saves
+			g.measure(t, *growthTime/3, g.restore) // concurrently with the compactions that were deferred during the saves
 			restores := g.measure(t, *growthTime/10, g.restore)
 			t.Logf("%.0f restores/s, p99 %v; %d MiB of memory, %d MiB on disk",
 				float64(restores.Count())/(*growthTime/10).Seconds(), restores.Quantile(0.99), memory, disk)
@@ -89,7 +90,8 @@ func TestGrowth(t *testing.T) {
 	}
 }
 
-// startGrowing starts three nodes with so many agents, and waits until they have read them into memory.
+// startGrowing starts three nodes with the given number of agents, and waits until the nodes have
+// loaded them into memory.
 func startGrowing(t *testing.T, agents int) *growing {
 	t.Helper()
 	store := grownStore(t, agents)
@@ -102,14 +104,14 @@ func startGrowing(t *testing.T, agents int) *growing {
 	for range 4 {
 		cfg := client.Config{Endpoints: g.Endpoints(), Instance: "growth"}
 		if *growthDeltas {
-			cfg.MaxCachedBytes = math.MaxInt64 // without its copy an agent would save whole states
+			cfg.MaxCachedBytes = math.MaxInt64 // without the cached state, an agent would save whole states
 		}
 		c, err := client.Dial(cfg)
 		noError(t, err)
 		t.Cleanup(func() { _ = c.Close() })
 		g.conns = append(g.conns, c)
 	}
-	if agents < 10_000 || *growthLevel < 3 { // such nodes read nothing
+	if agents < 10_000 || *growthLevel < 3 { // such nodes preload nothing
 		return g
 	}
 	for i := range g.Nodes() {
@@ -128,9 +130,9 @@ func growthName(agent int) string { return fmt.Sprintf("growth/%d", agent) }
 
 func (g *growing) agent(n int) *client.Agent { return g.conns[n%len(g.conns)].Agent(growthName(n)) }
 
-// save saves one of the agents of a client, by a new handle. Such a handle has seen no version, so
-// the node looks for an earlier attempt among all of them. Beyond 64 versions that would take two
-// more calls, and only with few agents; so the save names the head there.
+// save saves one of a client's agents through a new handle. The handle has seen no version, so the
+// node searches all versions for an earlier attempt. Beyond 64 versions, which only few agents
+// reach, that search would take two more calls, so the save then passes the head.
 func (g *growing) save(ctx context.Context, caller int, state []byte) error {
 	n := mathrand.IntN(len(g.heads) / *growthClients)**growthClients + caller
 	_, _ = rand.Read(state) // documented never to fail
@@ -145,8 +147,8 @@ func (g *growing) save(ctx context.Context, caller int, state []byte) error {
 	return err
 }
 
-// prepareSteps restores all agents, so that their next saves are differences. Each agent then saves
-// once. A node reads more for that save than for later ones, so its rate is printed too.
+// prepareSteps restores all agents, so that their next saves are deltas, and then saves each agent
+// once. A node reads more for that first save than for later ones, so its rate is printed too.
 func (g *growing) prepareSteps(t *testing.T) {
 	t.Helper()
 	each := len(g.heads) / *growthClients
@@ -171,10 +173,10 @@ func (g *growing) prepareSteps(t *testing.T) {
 	if mean := g.stored.Load() / int64(each**growthClients); mean > int64(*growthSize/2) {
 		t.Fatalf("a save has stored %d bytes: these were no differences", mean)
 	}
-	runtime.GC() // of a million handles; not during the measurement
+	runtime.GC() // collects a million handles before the measurement
 }
 
-// next returns the agent of a client whose turn it is.
+// next returns the client's next agent in round-robin order.
 func (g *growing) next(caller int) *stepper {
 	g.turns[caller]++
 	return &g.steppers[caller][g.turns[caller]%len(g.steppers[caller])]
@@ -200,8 +202,8 @@ func (g *growing) restore(ctx context.Context, _ int, _ []byte) error {
 	return err
 }
 
-// measureSaves prints the rate of saves, and what one costs. It first saves for half the time without
-// measuring, because nodes verify and merge what was saved only later.
+// measureSaves prints the rate of saves and the cost of one save. It first saves for half the
+// duration without measuring, because nodes verify and compact saved data with a delay.
 func (g *growing) measureSaves(t *testing.T) {
 	t.Helper()
 	save := g.save
@@ -224,17 +226,18 @@ func (g *growing) measureSaves(t *testing.T) {
 	}
 }
 
-// growthCall is a call of one of the clients. state is the client's memory for a state.
+// growthCall is one call by a client. state is the client's buffer for a state.
 type growthCall = func(ctx context.Context, caller int, state []byte) error
 
-// measure has all clients do a call again and again, and at least once.
+// measure makes all clients repeat a call for the duration, and at least once.
 func (g *growing) measure(t *testing.T, duration time.Duration, call growthCall) *histogram.Histogram {
 	t.Helper()
 	end := time.Now().Add(duration)
 	return g.run(t, func(done int) bool { return done == 0 || time.Now().Before(end) }, call)
 }
 
-// run has each client repeat a call while more returns true. done counts the client's calls so far.
+// run makes each client repeat a call while more returns true. done counts the client's calls so
+// far.
 func (g *growing) run(t *testing.T, more func(done int) bool, call growthCall) *histogram.Histogram {
 	t.Helper()
 	latencies := &histogram.Histogram{}
@@ -258,7 +261,7 @@ func (g *growing) run(t *testing.T, more func(done int) bool, call growthCall) *
 	return latencies
 }
 
-// nodeCost is what a node has used since its start: processor time, and bytes from and to the disk.
+// nodeCost is a node's CPU time and disk I/O since its start.
 type nodeCost struct {
 	processor     time.Duration
 	read, written int64
@@ -277,7 +280,7 @@ func (g *growing) size(t *testing.T) (memory, disk int64) {
 		memory = max(memory, procNumber(t, g.Process(i).PID(), "status", "RssAnon")<<10) // without mapped files
 		err := filepath.WalkDir(node.Dir, func(_ string, entry fs.DirEntry, err error) error {
 			if errors.Is(err, fs.ErrNotExist) {
-				return nil // removed meanwhile
+				return nil // removed in the meantime
 			}
 			if err != nil || entry.IsDir() {
 				return err
@@ -294,7 +297,7 @@ func (g *growing) size(t *testing.T) (memory, disk int64) {
 	return memory >> 20, disk >> 20
 }
 
-// procNumber returns a number from a file that Linux has for a process.
+// procNumber returns a number from a process's file in /proc.
 func procNumber(t *testing.T, pid int, file, name string) (number int64) {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))

@@ -25,7 +25,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// grownStore returns the directory of a store with so many agents, and fills the store if it is not there yet.
+// grownStore returns the directory of a store with the given number of agents, and fills the store
+// if it does not exist yet.
 func grownStore(t *testing.T, agents int) string {
 	t.Helper()
 	dir := filepath.Join(cmp.Or(*growthStores, t.TempDir()), fmt.Sprintf("%dx%dx%d-level%d", agents, *growthVersions, *growthSize, *growthLevel))
@@ -47,11 +48,12 @@ type filler struct {
 	t      *testing.T
 	m      *fsm.Machine
 	random *rand.ChaCha8
-	// states are saved in turn. They are too many for one to be twice in a block of the engine.
+	// states are saved in turn. There are enough of them that no block of the engine contains a
+	// duplicate.
 	states  [4096]history.Save
 	saves   int
 	index   uint64
-	now     time.Time // of the entries
+	now     time.Time // timestamp of the entries
 	waiting [][]byte
 }
 
@@ -67,9 +69,9 @@ func newFiller(t *testing.T, m *fsm.Machine) *filler {
 	return f
 }
 
-// fill saves the older versions in the order of the keys, which costs few merges. It saves the newest
-// version of each agent in random order. So the engine's upper levels have parts of all agents, as in a
-// store that has grown.
+// fill saves the older versions in key order, which needs few compactions, and the newest version
+// of each agent in random order. The engine's upper levels then contain parts of all agents, as in
+// a store that grew over time.
 func (f *filler) fill(agents int) {
 	f.apply(&fsm.RaiseLevel{Level: uint32(*growthLevel)}) //nolint:gosec // a small number
 	names := make([]string, agents)
@@ -85,7 +87,7 @@ func (f *filler) fill(agents int) {
 	for _, i := range rand.New(f.random).Perm(agents) {
 		f.save(names[i], *growthVersions-1)
 	}
-	f.now = f.now.Add(time.Hour) // or the nodes would verify all heads as new ones
+	f.now = f.now.Add(time.Hour) // otherwise the nodes would verify all heads as new versions
 	f.apply(&fsm.TrimEvents{Before: f.m.Info().Revision + 1})
 	noError(f.t, f.m.Flush())
 	for merges := int64(-1); ; time.Sleep(time.Duration(f.saves) * time.Microsecond) {
@@ -110,7 +112,7 @@ func (f *filler) save(name string, seen int) {
 	}
 }
 
-// apply applies the saves that wait, and then last unless it is nil.
+// apply applies the pending saves, followed by last unless it is nil.
 func (f *filler) apply(last fsm.Command) {
 	if last != nil {
 		f.waiting = append(f.waiting, fsm.AppendCommand(nil, last))
@@ -127,8 +129,8 @@ func (f *filler) apply(last fsm.Command) {
 	f.waiting = f.waiting[:0]
 }
 
-// adopt gives each node, which is stopped, a checkpoint of the store. The tables are hard links, and
-// the operating system has none of them in memory afterwards.
+// adopt installs a checkpoint of the store in each stopped node. The tables are hard links, and are
+// evicted from the page cache.
 func (g *growing) adopt(t *testing.T, store string) {
 	t.Helper()
 	source, err := fsm.Open(store, fsm.Options{})

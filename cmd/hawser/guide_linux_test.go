@@ -20,10 +20,11 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
-// Claim: docs/access.md takes a cluster of three nodes from open to least rights, and answers who may read
-// an agent and who deleted a version. Then a node takes up a certificate that docs/operations.md renews.
-// Method: bash gets every command of the guide, after those of "Three nodes by hand" in docs/operations.md,
-// with other ports. A line that ends with "# refused" must fail.
+// Claim: docs/access.md takes a cluster of three nodes from open access to least privilege, and
+// shows who may read an agent and who deleted a version. A node then loads a certificate that is
+// renewed as in docs/operations.md. Method: bash runs the commands of "Three nodes by hand" in
+// docs/operations.md and then every command of the guide, on other ports. A line that ends with "#
+// refused" must fail.
 func TestGuide_FromOpenToLeastRights(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -50,9 +51,9 @@ func TestGuide_FromOpenToLeastRights(t *testing.T) {
 	}
 }
 
-// Claim: the commands of docs/operations.md restart a cluster node by node, change its secret, let it
-// grow and shrink, move it to another machine, replace a lost disk and look for what fills the disks,
-// and the state stays. Method: bash gets them one after the other, with other ports.
+// Claim: the commands of docs/operations.md perform a rolling restart, rotate the secret, add and
+// remove nodes, move the cluster to another machine, replace a lost disk and inspect disk usage,
+// without losing state. Method: bash runs them in order, on other ports.
 func TestGuide_LifeOfACluster(t *testing.T) {
 	t.Parallel()
 	script := bashOf(t, operations(t, "Three nodes by hand")) + "echo kept | hawser state save crew/a\n"
@@ -92,11 +93,11 @@ func operations(t *testing.T, title string) string {
 	return ""
 }
 
-// refusedLine is a command that the page shows to be refused.
+// refusedLine matches a command that the page marks as refused.
 var refusedLine = regexp.MustCompile(`(?m)^(.*\S) +# refused$`)
 
-// bashOf returns the commands of a document as a script that ends at the first one that fails. An ID stands
-// for the first one of the list above it.
+// bashOf returns the commands of a document as a script that stops at the first failure. The
+// placeholder ID is replaced with the first ID in the preceding list.
 func bashOf(t *testing.T, document string) string {
 	t.Helper()
 	var script strings.Builder
@@ -108,7 +109,7 @@ func bashOf(t *testing.T, document string) string {
 	return strings.ReplaceAll(text, "revoke ID\n", "revoke \"$(sed -n '2s/ .*//p' list)\"\n")
 }
 
-// onFreePorts puts free ports in the place of 7420 and those after it.
+// onFreePorts replaces 7420 and the following ports with free ports.
 func onFreePorts(t *testing.T, script string) string {
 	t.Helper()
 	const first = 7420
@@ -140,7 +141,7 @@ func runBash(t *testing.T, dir, script string) string {
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "HAWSER_TIMEOUT="+commandLimit.String(),
 		"PATH="+filepath.Dir(builtBinary(t))+string(os.PathListSeparator)+os.Getenv("PATH"))
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that it ends the nodes
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets the script stop its nodes
 	cmd.WaitDelay = 30 * time.Second
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

@@ -12,15 +12,15 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// Help fits a terminal of helpWidth columns. What stands on the left of a list takes
-// helpLeft of them, or a line of its own.
+// Help text is wrapped at helpWidth columns. The left column of a list is helpLeft wide, and a
+// longer entry gets its own line.
 const (
 	helpWidth = 80
 	helpLeft  = 26
 )
 
-// addHelp writes the help of the program and of the command that the words name: what to type
-// first, then why, then every flag.
+// addHelp sets the help templates of the program and of the command that words select. A command's
+// help shows its usage, its description and its flags.
 func addHelp(app *cli.App, words []string) {
 	app.CustomAppHelpTemplate = literal(fmt.Sprintf("%s - %s\n\nUSAGE:\n   %s\n%s\nRun \"hawser help COMMAND\" for one of them.\n\n%s\n",
 		app.Name, app.Usage, app.UsageText, commandList(app.Commands), app.Description))
@@ -47,7 +47,7 @@ func helpOf(c *cli.Command) string {
 	return text + flagLists(c.Flags)
 }
 
-// literal returns a template that prints text as it is.
+// literal returns a template that prints text literally.
 func literal(text string) string { return strings.ReplaceAll(text, "{{", `{{"{{"}}`) }
 
 func commandList(commands []*cli.Command) string {
@@ -58,7 +58,7 @@ func commandList(commands []*cli.Command) string {
 	return "\nCOMMANDS:\n" + list.String()
 }
 
-// flagLists lists the flags that are not hidden, those that every command has at the end.
+// flagLists formats the visible flags, with the global flags last.
 func flagLists(flags []cli.Flag) string {
 	var own, global string
 	flags = slices.SortedFunc(slices.Values(flags), func(a, b cli.Flag) int { return strings.Compare(a.Names()[0], b.Names()[0]) })
@@ -72,7 +72,7 @@ func flagLists(flags []cli.Flag) string {
 			usage += " (default: " + text + ")"
 		}
 		value := ""
-		if parts := strings.SplitN(usage, "`", 3); len(parts) == 3 { // the name of its value
+		if parts := strings.SplitN(usage, "`", 3); len(parts) == 3 { // backquotes mark the name of the value
 			value, usage = " "+parts[1], strings.Join(parts, "")
 		}
 		var names []string
@@ -92,7 +92,7 @@ func flagLists(flags []cli.Flag) string {
 	return own + "\n" + globalCategory + ":\n" + global
 }
 
-// entry is a line of a list in two columns, or more where the right one is long.
+// entry formats one entry of a two-column list, and wraps the right column.
 func entry(left, right string, width int) string {
 	left, indent := "   "+left, 3+width+2
 	if utf8.RuneCountInString(left)+2 > indent {
@@ -101,7 +101,7 @@ func entry(left, right string, width int) string {
 	return wrap(fmt.Sprintf("%-*s", indent, left), right, indent)
 }
 
-// prose wraps the paragraphs of a text; lines that begin with a space stay as they are.
+// prose wraps the paragraphs of text. Lines that begin with a space are left unchanged.
 func prose(text string) string {
 	var wrapped, paragraph string
 	for line := range strings.Lines(text + "\n") {
@@ -120,7 +120,7 @@ func prose(text string) string {
 	return wrapped
 }
 
-// wrap adds words to the begin of a line, and goes on in lines that are indented.
+// wrap appends words to begin, and wraps them onto lines with the given indent.
 func wrap(begin, words string, indent int) string {
 	text, column := begin, utf8.RuneCountInString(begin)
 	for i, word := range strings.Fields(words) {

@@ -11,8 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// Claim: the help of every command is what testdata shows, fits a terminal of 80 columns, and "help X" and
-// "X --help" are the same, on stdout with exit code 0.
+// Claim: the help of every command matches testdata and fits in 80 columns. "help X" and "X --help"
+// print the same text to stdout, with exit code 0.
 func TestHelp_Golden(t *testing.T) {
 	t.Parallel()
 	var all strings.Builder
@@ -48,8 +48,7 @@ func commandPaths(commands []*cli.Command, above []string) [][]string {
 	return paths
 }
 
-// Claim: every leaf shows at least one example, and each example is a command
-// line that the program itself takes.
+// Claim: every leaf has at least one example, and each example is a valid command line.
 func TestHelp_ExamplesParse(t *testing.T) {
 	t.Parallel()
 	for _, leaf := range leaves((&program{}).app().Commands) {
@@ -66,8 +65,8 @@ func TestHelp_ExamplesParse(t *testing.T) {
 	}
 }
 
-// examplesOf returns the arguments of the example lines of a leaf's help:
-// what stands after "hawser" on the indented lines, continued ones joined.
+// examplesOf returns the examples in a leaf's help: the text after "hawser" on indented lines, with
+// continuations joined.
 func examplesOf(leaf *cli.Command) []string {
 	var examples []string
 	_, text, _ := strings.Cut("\n"+strings.ReplaceAll(leaf.Description, "\\\n", ""), "\nExample")
@@ -82,8 +81,8 @@ func examplesOf(leaf *cli.Command) []string {
 	return examples
 }
 
-// shellWords splits a line as a shell does, as far as the examples need it: by
-// spaces that are not within double quotes.
+// shellWords splits a line at spaces outside double quotes, which is enough shell syntax for the
+// examples.
 func shellWords(line string) (words []string) {
 	word, quoted, begun := strings.Builder{}, false, false
 	for _, r := range line {

@@ -11,9 +11,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// The life of an agent's history through the commands of the program: diff,
-// rollback, fork, pins, what was derived from what, and verification, with
-// their exit codes.
+// Claim: diff, rollback, fork, pin, impact and verify work on an agent's history, with the
+// documented exit codes.
 func TestProcesses_History(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -130,8 +129,8 @@ func TestProcesses_History(t *testing.T) {
 	f.want(t, 2, "", "state", "remove", "planner", "one")
 }
 
-// Retention through the commands: the dry run tells, the policy removes, the
-// pinned version stays, a removed version is gone and not unknown.
+// Claim: a dry run reports what retention would remove, the policy removes it, a pinned version
+// stays, and a removed version is reported as gone instead of unknown.
 func TestProcesses_Retention(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -158,7 +157,7 @@ func TestProcesses_Retention(t *testing.T) {
 	f.want(t, 3, "", "state", "restore", "crew/a", "--version", "2")
 	f.want(t, 0, "", "retention", "set", "crew", "--remove")
 	f.want(t, 0, "x", "state", "save", "threads/1")
-	f.want(t, 0, "x", "state", "save", "other") // the cluster's clock goes on
+	f.want(t, 0, "x", "state", "save", "other") // advances the cluster time
 	f.want(t, 2, "", "retention", "set", "threads", "--remove", "--expire-after", "1ms")
 	if out := f.want(t, 0, "", "retention", "set", "threads", "--keep-all", "--expire-after", "1ms", "--dry-run").stdout; !strings.HasPrefix(out, "would remove 1 version of 1 agent,") {
 		t.Errorf("dry run of an expiry: %q", out)
@@ -177,7 +176,7 @@ func TestProcesses_Retention(t *testing.T) {
 	}
 }
 
-// eventually waits until done, within the time that one command may take.
+// eventually waits until done returns true, for at most the timeout of one command.
 func eventually(t *testing.T, done func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(commandLimit); !done(); {

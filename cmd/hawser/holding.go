@@ -35,7 +35,7 @@ const (
 	flagIdleAfter = "idle-after"
 )
 
-// What a command that runs under a claim or lock finds in its environment.
+// Environment variables that are set for a command that runs under a claim or lock.
 const (
 	envFence    = "HAWSER_FENCE"
 	envAgent    = "HAWSER_AGENT"
@@ -147,10 +147,11 @@ Examples:
 	}
 }
 
-// errFinished ends a process whose command need not run.
+// errFinished makes the process exit successfully because its command does not need to run.
 var errFinished error = &exitError{code: codeOK}
 
-// claimAllowed claims an agent, unless nobody is to run it, or its work is done.
+// claimAllowed claims an agent. It releases the claim and returns an error if the agent is
+// quarantined or its work is done.
 func claimAllowed(ctx context.Context, conn *client.Client, f *finish, name string, options []client.HoldOption) (*client.Claim, error) {
 	claim, err := conn.Agent(name).Claim(ctx, options...)
 	if err != nil {
@@ -166,7 +167,7 @@ func claimAllowed(ctx context.Context, conn *client.Client, f *finish, name stri
 	if err != nil {
 		releasing, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
 		defer cancel()
-		_ = claim.Release(releasing) // else it ends with its time to live
+		_ = claim.Release(releasing) // on failure, the claim expires after its TTL
 		return nil, err
 	}
 	return claim, nil
@@ -200,15 +201,17 @@ Examples:
 	}
 }
 
-// tellIfWithin warns if this process was started under the lock or claim that it asks for. That is no
-// error: a lock may have room for more, and the outer command may end without waiting for this one.
+// tellIfWithin warns if this process was started under the same lock or claim that it requests.
+// That is not an error: a lock may allow several holders, and the outer command may exit without
+// waiting for this one.
 func (p *program) tellIfWithin(variable, name string) {
 	if p.getenv(variable) == name {
 		say(p.stderr, "hawser: the command that started this one holds %q ($%s); if it waits for this one, both can wait for ever\n", name, variable)
 	}
 }
 
-// hold runs the command under what acquire waits for.
+// hold runs the command under the claim or lock that acquire returns. With --restart it acquires a
+// lost claim again.
 func (p *program) hold(c *cli.Context, acquire func(context.Context, *client.Client) (held, string, error)) error {
 	if c.Duration(flagGrace) < 0 {
 		return usageErrorf("--%s %s: must not be negative", flagGrace, c.Duration(flagGrace))
@@ -238,8 +241,8 @@ func (p *program) hold(c *cli.Context, acquire func(context.Context, *client.Cli
 	}
 }
 
-// acquire waits for what the command is to run under. If that is to be run again, it does
-// so however long the cluster is away.
+// acquire calls acquire. With --restart it retries temporary errors for as long as the cluster is
+// unavailable.
 func (p *program) acquire(
 	c *cli.Context, conn *client.Client, acquire func(context.Context, *client.Client) (held, string, error),
 ) (held, string, error) {
@@ -255,19 +258,19 @@ func (p *program) acquire(
 	}
 }
 
-// passes reports whether an error of one that waits may be gone the next time. Its place
-// in the queue is lost when the cluster is away for longer than the time to live.
+// passes reports whether a retry may resolve an error of a waiting process. A waiter loses its
+// place in the queue if the cluster is unavailable for longer than the TTL.
 func passes(err error) bool {
 	code := exitCode(err)
 	return code == codeUnavailable || code == codeUnknown ||
 		errors.Is(err, hawser.ErrOwnershipLost) || errors.Is(err, hawser.ErrLeaseExpired) || errors.Is(err, hawser.ErrWrongGeneration)
 }
 
-// restart is when the command is run again.
+// restart returns the value of --restart.
 func restart(c *cli.Context) string { return cmp.Or(c.String(flagRestart), restartNever) }
 
-// holdOnce runs the command until it is over or what it runs under is lost. Its
-// environment names that.
+// holdOnce runs the command until it is done or h is lost, and then releases h. name is the
+// environment entry that identifies the claim or lock.
 func (p *program) holdOnce(c *cli.Context, conn *client.Client, program string, h held, name string) (lost bool, err error) {
 	proof, err := proofOf(c)
 	if err != nil {
@@ -277,7 +280,7 @@ func (p *program) holdOnce(c *cli.Context, conn *client.Client, program string, 
 		child := exec.Command(program, c.Args().Slice()[2:]...)
 		child.Stdin, child.Stdout, child.Stderr = p.stdin, p.childOut(), p.stderr
 		child.Env = append(child.Environ(), name, fmt.Sprintf("%s=%d", envFence, h.Fence().Token), envInstance+"="+conn.Instance())
-		for _, flag := range []string{flagEndpoints, flagCluster, flagNamespace, flagTLSCA, flagCert, flagKey} { // what it calls hawser for is in the same place
+		for _, flag := range []string{flagEndpoints, flagCluster, flagNamespace, flagTLSCA, flagCert, flagKey} { // nested hawser commands use the same cluster and namespace
 			if value := c.String(flag); value != "" {
 				child.Env = append(child.Env, environmentName(c.Command, flag)+"="+value)
 			}
@@ -306,16 +309,16 @@ func (p *program) holdOnce(c *cli.Context, conn *client.Client, program string, 
 	return lost, err
 }
 
-// releaseTime bounds the release after the command has ended.
+// releaseTime limits the release of a claim or lock after the command has exited.
 const releaseTime = 2 * time.Second
 
-// limits are how long a command may take to end: after a signal to this
-// process, and after what it runs under was lost.
+// limits limits how long a command may take to exit. Grace applies after a signal to this process,
+// and Lost after the claim or lock is lost.
 type limits struct{ grace, lost time.Duration }
 
-// supervise runs a command to its end, and ends what it leaves behind: nothing of it is to
-// work beside the next holder, or the next run. A signal to this process ends it, as does
-// the loss of what it runs under.
+// supervise runs a command until it exits, and then stops the processes that it left behind, so
+// that none of them overlaps with the next holder or the next run. It stops the command early if
+// ctx is canceled or h is lost.
 func (p *program) supervise(ctx context.Context, child *exec.Cmd, h held, limit limits) error {
 	ended, err := start(child)
 	if err != nil {
@@ -324,11 +327,11 @@ func (p *program) supervise(ctx context.Context, child *exec.Cmd, h held, limit 
 	return p.await(ctx, child, ended, h, limit)
 }
 
-// await is supervise for a command that has started.
+// await is like [Run] for a command that has already started.
 func (p *program) await(ctx context.Context, child *exec.Cmd, ended <-chan error, h held, limit limits) error {
 	select {
 	case err := <-ended:
-		_ = stop(child, nil, limit, h.Done()) // its own end is the answer
+		_ = stop(child, nil, limit, h.Done()) // the command's own exit status is the result
 		return exitOf(err)
 	case <-ctx.Done():
 		if err := exitOf(stop(child, ended, limit, h.Done())); err != nil {
@@ -337,22 +340,21 @@ func (p *program) await(ctx context.Context, child *exec.Cmd, ended <-chan error
 		return &exitError{code: codeInterrupted}
 	case <-h.Done():
 		say(p.stderr, "hawser: %s; the command is stopped\n", escapeLines(h.Err().Error()))
-		_ = stop(child, ended, limits{grace: limit.lost}, nil) // that it was lost is the answer
+		_ = stop(child, ended, limits{grace: limit.lost}, nil) // the loss is the result
 		return &exitError{code: codeConflict}
 	}
 }
 
-// It is looked whether something of a command remains after lookFirst, then after twice as
-// long each time, up to lookMost.
+// stop polls for remaining processes after minPollInterval, and doubles the interval up to
+// maxPollInterval.
 const (
 	lookFirst = 20 * time.Millisecond
 	lookMost  = 500 * time.Millisecond
 )
 
-// stop tells a command and what it has started to end, and kills them when that takes too
-// long. They are told once and have the time together: a shell dies of the signal at once,
-// while the program that it waited for still saves its work. ended is nil for a command
-// that has ended.
+// stop terminates a command and its descendants, and kills them after the grace period. They are
+// signaled once and share that period: a shell dies of the signal at once, while the program that
+// it started may still be saving its work. ended is nil if the command has already exited.
 func stop(child *exec.Cmd, ended <-chan error, limit limits, lost <-chan struct{}) (err error) {
 	terminate(child)
 	end := time.Now().Add(limit.grace)
@@ -364,7 +366,7 @@ func stop(child *exec.Cmd, ended <-chan error, limit limits, lost <-chan struct{
 		select {
 		case err = <-ended:
 			ended = nil
-		case <-lost: // while they were taking their time
+		case <-lost: // lost during the grace period
 			lost = nil
 			timer.Reset(min(time.Until(end), limit.lost))
 		case <-timer.C:
@@ -374,20 +376,20 @@ func stop(child *exec.Cmd, ended <-chan error, limit limits, lost <-chan struct{
 			look.Reset(pause)
 		}
 	}
-	kill(child) // also what was started while remains looked
+	kill(child) // also kills processes that started during the last poll
 	if ended != nil {
 		err = <-ended
 	}
 	return err
 }
 
-// exitError is the exit code of a command that was run, which has said itself
-// what it had to say.
+// exitError makes the program exit with Code without printing a message, usually because a child
+// command has printed its own.
 type exitError struct{ code int }
 
 func (e *exitError) Error() string { return fmt.Sprintf("the command ended with exit code %d", e.code) }
 
-// exitOf makes the end of a command this program's.
+// exitOf converts the result of Wait to an error with the command's exit code.
 func exitOf(err error) error {
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return &exitError{code: exitCodeOf(exit)}

@@ -18,9 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: a program whose list has an address of another cluster stays with its own while
-// that is down, and goes over to the other one when its own is restored there to be
-// continued, not when it is a copy.
+// Claim: a client whose endpoints include another cluster stays with its own cluster during an
+// outage. It switches if its cluster is restored there with --continues, but not to a plain copy.
 func TestIdentity_TwoClustersInOneList(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -43,7 +42,7 @@ func TestIdentity_TwoClustersInOneList(t *testing.T) {
 	}
 	awaitRefusal := func() {
 		t.Helper()
-		for limit := 3 * time.Second; ; limit *= 3 { // it asks everywhere meanwhile
+		for limit := 3 * time.Second; ; limit *= 3 { // the client tries all endpoints in the meantime
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			_, err := c.Agent("planner").Restore(ctx)
 			cancel()
@@ -62,7 +61,7 @@ func TestIdentity_TwoClustersInOneList(t *testing.T) {
 	}
 	awaitRefusal()
 	other.want(t, codeUsage, "", "snapshot", "restore", archive, "--continues", "planner")
-	other.want(t, codeOK, "", "snapshot", "restore", archive, "--continues", "archive") // nobody has used it
+	other.want(t, codeOK, "", "snapshot", "restore", archive, "--continues", "archive") // the other cluster is still unused
 	other.want(t, codeOK, "", "snapshot", "restore", archive, "--continues", "archive")
 	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
 	defer cancel()

@@ -14,20 +14,21 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// input is what a command reads from stdin or a file. Opening and reading it are two
-// steps: what can be refused is refused at once, and what belongs to the start of the
-// command is done before the input ends.
+// input is data that a command reads from stdin or a file. Opening and reading are separate steps,
+// so that invalid input is rejected early, and the command can do its initial work before the input
+// ends.
 type input struct {
-	what string // what is read, such as "state"
-	most int    // bytes
+	what string // name for messages, such as "state"
+	most int    // size limit
 	from io.Reader
-	file *os.File // to be closed, nil for stdin
-	// mayBeEmpty accepts a pipe that ends without a byte.
+	file *os.File // nil for stdin
+	// mayBeEmpty makes Read accept empty input from a pipe.
 	mayBeEmpty bool
 }
 
-// openInput opens the file, or stdin for "-" and "". It refuses a terminal, for a person
-// who forgot the file would wait for ever, and a file that is too large.
+// openInput opens the file at path, or stdin for "-" and "". It rejects a file larger than
+// maxBytes. If path is "", it also rejects a terminal, because a user who forgot the file would
+// wait indefinitely.
 func (p *program) openInput(path, what string, most int) (*input, error) {
 	in := &input{what: what, most: most, from: p.stdin}
 	if path != "" && path != "-" {
@@ -54,8 +55,8 @@ func (in *input) close() {
 	}
 }
 
-// read returns the bytes as they are, and closes the input. Nothing from stdin or a pipe
-// mostly means that the command before it has failed, so that is refused.
+// read returns the input unchanged, and closes it. It rejects empty input from stdin or a pipe,
+// which usually means that the previous command in the pipeline failed.
 func (in *input) read() ([]byte, error) {
 	defer in.close()
 	var data bytes.Buffer
@@ -90,7 +91,7 @@ func (in *input) piped() bool {
 	return err == nil && info.Mode()&os.ModeNamedPipe != 0
 }
 
-// readInput opens and reads at once.
+// readInput opens an input and reads all of it. See [Env.OpenInput].
 func (p *program) readInput(path, what string, most int) ([]byte, error) {
 	in, err := p.openInput(path, what, most)
 	if err != nil {
@@ -99,8 +100,8 @@ func (p *program) readInput(path, what string, most int) ([]byte, error) {
 	return in.read()
 }
 
-// left returns how many bytes a regular file still has, 0 for everything else. Files of
-// the kernel say 0 and have some.
+// left returns the number of unread bytes in a regular file, and 0 for any other reader. Files in
+// /proc and similar file systems report 0 even if they have content.
 func left(r io.Reader) int64 {
 	f, ok := r.(*os.File)
 	if !ok {

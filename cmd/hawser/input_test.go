@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: an input comes from stdin or a file, and one above the limit is refused
-// without being read whole, or at all if the file says how long it is.
+// Claim: input comes from stdin or a file. Input above the limit is rejected without being read
+// completely, or without being read at all if its size is known.
 func TestReadInput(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state")
 	if err := os.WriteFile(path, []byte("from file"), 0o600); err != nil {
@@ -65,7 +65,7 @@ type endless struct{}
 
 func (endless) Read(b []byte) (int, error) { return len(b), nil }
 
-// duringInput calls a function before the first byte comes.
+// duringInput is a reader that calls a function before it returns the first byte.
 type duringInput struct {
 	call func()
 	io.Reader
@@ -79,7 +79,7 @@ func (d *duringInput) Read(b []byte) (int, error) {
 	return d.Reader.Read(b)
 }
 
-// piped runs a command line against a cluster, with what it reads from stdin.
+// piped runs a command line against a cluster, with the given stdin.
 func piped(t *testing.T, cluster *hawsertest.Cluster, stdin io.Reader, args ...string) result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
@@ -88,8 +88,8 @@ func piped(t *testing.T, cluster *hawsertest.Cluster, stdin io.Reader, args ...s
 	return result{code, stdout.String(), stderr.String()}
 }
 
-// Claim: a save from a pipe is conditional on the head that there was before the pipe
-// began to flow, whether there was one or not.
+// Claim: a save from a pipe is conditional on the head from before the input began, whether or not
+// the agent had a head.
 func TestStateSave_NoticesWhoSavedWhileItRead(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -112,8 +112,7 @@ func TestStateSave_NoticesWhoSavedWhileItRead(t *testing.T) {
 	}
 }
 
-// Claim: commands that save a growing state store what is new in it, though each is a process
-// of its own.
+// Claim: separate commands that save a growing state store only the new data.
 func TestStateSave_StoresWhatIsNew(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -140,7 +139,8 @@ func TestStateSave_StoresWhatIsNew(t *testing.T) {
 	}
 }
 
-// Claim: a pipe that ends without a byte changes nothing, and the error says how to mean it.
+// Claim: empty input from a pipe changes nothing, and the error explains how to save an empty
+// state.
 func TestEmptyInput(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1)
 	agent := cluster.Client().Agent("a")

@@ -98,7 +98,8 @@ func (p *program) limitsRemove() *cli.Command {
 	}
 }
 
-// checkIdentity refuses a variable without a value: it would change the limits of the namespace.
+// checkIdentity rejects an empty --identity, as from an unset shell variable. It would change the
+// limits of the namespace instead.
 func checkIdentity(c *cli.Context) error {
 	if c.IsSet(flagIdentity) && c.String(flagIdentity) == "" {
 		return usageErrorf("--%s is empty: name one, or leave the flag out for the limits of a namespace", flagIdentity)
@@ -113,7 +114,7 @@ func setLimits(ctx context.Context, c *cli.Context, conn *client.Client, limits 
 	return conn.Cluster().LimitNamespace(ctx, c.String(flagNamespace), limits)
 }
 
-// limitChange returns what the flags change.
+// limitChange returns a function that applies the limits in the flags.
 func limitChange(c *cli.Context) (func(*hawser.Limits), error) {
 	var changes []func(*hawser.Limits)
 	for name, field := range map[string]func(*hawser.Limits) *uint64{
@@ -144,7 +145,7 @@ func limitChange(c *cli.Context) (func(*hawser.Limits), error) {
 	}, nil
 }
 
-// parseSize reads a number of bytes, which may have a unit.
+// parseSize parses a number of bytes with an optional unit.
 func parseSize(flag, text string) (uint64, error) {
 	digits, shift := text, 0
 	for i, unit := range []string{"KiB", "MiB", "GiB", "TiB"} {

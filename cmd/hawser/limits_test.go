@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// Claim: a namespace gets no more versions than it may have, also from a new leader, and others
-// notice nothing. The refusal says which limit it is. With the limit removed it goes on.
+// Claim: a namespace cannot exceed its version limit, even under a new leader, and other namespaces
+// are unaffected. The error names the limit. Saves succeed again once the limit is removed.
 func TestProcesses_Limits(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 3)
@@ -46,7 +46,7 @@ func TestProcesses_Limits(t *testing.T) {
 	}
 	f.want(t, codeUsage, "", "limits", "set")
 	f.want(t, codeUsage, "", "limits", "set", "--bytes", "10GB")
-	for _, verb := range [][]string{{"set", "--requests", "5"}, {"remove"}} { // a variable without a value is no namespace
+	for _, verb := range [][]string{{"set", "--requests", "5"}, {"remove"}} { // an empty --identity must not select the namespace
 		f.want(t, codeUsage, "", append([]string{"limits", "--identity", ""}, verb...)...)
 	}
 }

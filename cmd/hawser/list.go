@@ -32,7 +32,8 @@ func limitOf(c *cli.Context) (int, error) {
 	return n, nil
 }
 
-// beyond asks for one more than limit, so that a list that was cut is noticed.
+// beyond requests one item more than limit, so that [Truncate] can detect a longer list. A limit of
+// 0 requests all items.
 func beyond(limit int) client.ListOption {
 	if limit == 0 {
 		return client.Limit(0)
@@ -40,8 +41,8 @@ func beyond(limit int) client.ListOption {
 	return client.Limit(limit + 1)
 }
 
-// listed is the action of a command that lists what find yields, as JSON or with
-// table. find is given how many are asked for, 0 for all.
+// listed returns the action of a command that prints the items from find, as JSON or as a table.
+// find receives the value of --limit, where 0 means no limit.
 func listed[T, V any](
 	p *program, find func(context.Context, *cli.Context, *client.Client, int) iter.Seq2[T, error], view func(T) V, table columns[T],
 ) cli.ActionFunc {
@@ -60,9 +61,8 @@ func listed[T, V any](
 	}
 }
 
-// atMost yields at most limit items of a sequence, all for 0, up to its first error. It
-// says on stderr that there are more, so that no script takes a part for the whole
-// unnoticed.
+// atMost yields at most limit items, or all items if limit is 0, and stops after an error. It
+// reports omitted items on stderr, so that a partial list is not mistaken for the whole.
 func atMost[T any](p *program, limit int, items iter.Seq2[T, error]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		n := 0
@@ -79,14 +79,15 @@ func atMost[T any](p *program, limit int, items iter.Seq2[T, error]) iter.Seq2[T
 	}
 }
 
-// streamList writes what writeJSON writes of a list of views, item by item, so that a list
-// may be longer than memory. An error in between leaves the list open: what was written is
-// no JSON then, so that nobody takes it for the whole.
+// streamList writes the same output as [Env.WriteJSON] for a list, but item by item, so that the
+// list need not fit in memory. After an error it leaves the list unterminated, so that the partial
+// output is not valid JSON.
 func streamList[T, V any](p *program, items iter.Seq2[T, error], of func(T) V) error {
 	return streamBetween(p, "", items, of, "")
 }
 
-// streamMember is streamList for a list that is the last member of the object head.
+// streamMember writes the JSON object head with one additional, last field. The field is named
+// member and streams items as a list.
 func streamMember[T, V any](p *program, head any, member string, items iter.Seq2[T, error], of func(T) V) error {
 	text, err := safeJSON(head, "")
 	if err != nil {
@@ -95,7 +96,8 @@ func streamMember[T, V any](p *program, head any, member string, items iter.Seq2
 	return streamBetween(p, fmt.Sprintf("%s,\n  %q: ", strings.TrimSuffix(text, "\n}"), member), items, of, "\n}")
 }
 
-// streamBetween writes a list between two texts. A list that follows a text is indented.
+// streamBetween writes a JSON list between before and after. It indents the list if before is not
+// empty.
 func streamBetween[T, V any](p *program, before string, items iter.Seq2[T, error], of func(T) V, after string) error {
 	indent := ""
 	if before != "" {
@@ -112,19 +114,19 @@ func streamBetween[T, V any](p *program, before string, items iter.Seq2[T, error
 			err = writeResult(out, next+"\n  "+indent+p.stale.mark(text, indent+"  "))
 		}
 		if err != nil {
-			_ = out.Flush() // the first error counts
+			_ = out.Flush() // the first error takes precedence
 			return err
 		}
 		next, end = ",", "\n"+indent+"]"
 	}
-	_, _ = out.WriteString(end + after + "\n") // its error stays, and Flush returns it
+	_, _ = out.WriteString(end + after + "\n") // Flush returns any error
 	if err := out.Flush(); err != nil {
 		return fmt.Errorf("write the result: %w", err)
 	}
 	return nil
 }
 
-// collect returns all items, up to the first error.
+// collect returns all items, or the first error.
 func collect[T any](items iter.Seq2[T, error]) (all []T, _ error) {
 	for item, err := range items {
 		if err != nil {

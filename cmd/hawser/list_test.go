@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// found yields items as a list does that ends with an error, nil for none.
+// found yields items, followed by the error last unless it is nil.
 func found[T any](last error, items ...T) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for _, item := range items {
@@ -38,8 +38,8 @@ func manyAgents(n int) []hawser.Agent {
 	return agents
 }
 
-// Claim: a list that is written item by item is, byte for byte, the one that is written
-// whole, and one that ends with an error is no JSON.
+// Claim: a streamed list is byte for byte the same as a list written at once, and a list that ends
+// with an error is not valid JSON.
 func TestStreamList(t *testing.T) {
 	failed := errors.New("failed")
 	agents := func(n int, last error) iter.Seq2[hawser.Agent, error] { return found(last, manyAgents(n)...) }
@@ -62,8 +62,8 @@ func TestStreamList(t *testing.T) {
 	}
 }
 
-// Claim: a long table is written while it is read, with each agent once and its columns in
-// line; of a short one that fails nothing is written, and an empty one has its header.
+// Claim: a long table is written while it is read, with each agent once and aligned columns. A
+// short table that fails writes nothing, and an empty table has its header.
 func TestStreamTable(t *testing.T) {
 	var out bytes.Buffer
 	p, most := &program{stdout: &out}, 0
@@ -99,8 +99,7 @@ func TestStreamTable(t *testing.T) {
 	}
 }
 
-// Claim: a list in another order than it comes in begins with the right items, and equal
-// ones stay in their order, however long it is.
+// Claim: a sorted list of any length begins with the right items, and the sort is stable.
 func TestFirst(t *testing.T) {
 	items := func(yield func(int, error) bool) {
 		for i := range 5000 {

@@ -15,11 +15,11 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
-// startTimeout is how long a local cluster may take until every node is ready.
+// startTimeout limits the wait until all nodes of a local cluster are ready.
 const startTimeout = time.Minute
 
-// localSecret returns the file with the secret of the local cluster in dir,
-// and makes it at the first start.
+// localSecret returns the path of the cluster secret in dir, and creates the file on the first
+// start.
 func localSecret(dir string) (string, error) {
 	path := filepath.Join(dir, "secret")
 	err := writeSecret(path, peer.NewSecret()+"\n")
@@ -29,8 +29,8 @@ func localSecret(dir string) (string, error) {
 	return path, nil
 }
 
-// newLocal returns the local cluster in dir, of which nothing runs yet. Its
-// nodes are this program, with these arguments beside those that they need.
+// newLocal returns a local cluster in dir, without starting it. Its nodes run this executable, with
+// args as additional arguments.
 func newLocal(dir string, nodes []localcluster.Node, args ...string) (*localcluster.Cluster, error) {
 	if err := checkLocal(dir, len(nodes)); err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func newLocal(dir string, nodes []localcluster.Node, args ...string) (*localclus
 	return localcluster.NewCluster(localcluster.Config{Path: self, Nodes: nodes, SecretFile: secret, Args: args, Env: nodeEnvironment(os.Environ())}), nil
 }
 
-// checkLocal refuses a directory that holds a cluster of another size.
+// checkLocal rejects a directory that holds a cluster of a different size.
 func checkLocal(dir string, nodes int) error {
 	found, err := filepath.Glob(filepath.Join(dir, "n[1-9]", "node.json"))
 	if err != nil {
@@ -62,7 +62,7 @@ func checkLocal(dir string, nodes int) error {
 	return nil
 }
 
-// stopLocal ends the nodes of a local cluster gracefully, whatever became of ctx.
+// stopLocal stops the nodes of a local cluster gracefully, even if ctx is canceled.
 func stopLocal(ctx context.Context, local *localcluster.Cluster) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout+5*time.Second)
 	defer cancel()

@@ -14,14 +14,13 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// logLevel is the level of a node's log. It can change while the node runs, if --log-level
-// names a file that holds it.
+// logLevel is a node's log level. It can change at run time if --log-level names a file.
 type logLevel struct {
 	given string // the value of the flag
 	slog.LevelVar
 }
 
-// read sets the level to what is given now.
+// read sets the level from the flag's value, or from the file that the value names.
 func (l *logLevel) read() error {
 	level, err := parseLevel(l.given)
 	if err == nil {
@@ -39,7 +38,7 @@ func (l *logLevel) read() error {
 	return nil
 }
 
-// parseLevel knows the word that other programs have for warn, too.
+// parseLevel parses a log level. It also accepts "warning" for warn.
 func parseLevel(text string) (level slog.Level, err error) {
 	if text = strings.TrimSpace(text); strings.EqualFold(text, "warning") {
 		return slog.LevelWarn, nil
@@ -56,7 +55,7 @@ func readLevel(file string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, 100)) // far more than the longest word
 }
 
-// reload reads the level again and says what it found. What cannot be read changes nothing.
+// reload reads the level again and logs any change. On an error it keeps the current level.
 func (l *logLevel) reload(ctx context.Context, log *slog.Logger) {
 	before := l.Level()
 	if err := l.read(); err != nil {

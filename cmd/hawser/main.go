@@ -19,18 +19,18 @@ func main() {
 	os.Exit(code)
 }
 
-// program is what every command may use of the outside.
+// program is a command's access to its process: the standard streams and the environment variables.
 type program struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	getenv         func(string) string
-	// stale says how old what a command has read may be, nil for up to date.
+	// stale describes the source of a stale read. It is nil for other reads.
 	stale *staleness
 }
 
-// run executes one command line, args[0] being the program's name, and
-// returns the exit code. It reads and writes nothing but what it is given and
-// the files, ports and processes that the command names.
+// run executes one command line and returns the exit code. args[0] is the program name. run uses
+// only the given streams and environment, and the files, ports and processes that the command
+// names.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) int {
 	if isTerminal(stdout) {
 		safe := &safeTerminal{out: stdout}

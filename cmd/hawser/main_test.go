@@ -11,24 +11,22 @@ import (
 	"testing"
 )
 
-// rewrite makes the golden tests write what they find: look at the diff, then
-// commit it.
+// rewrite makes the golden tests update their files. Review the diff before you commit it.
 var rewrite = flag.Bool("rewrite", false, "write the golden files instead of comparing")
 
-// result is what one command line did.
+// result is the outcome of one command line.
 type result struct {
 	code           int
 	stdout, stderr string
 }
 
-// command runs one command line in this process, with an environment of its
-// own and nothing on stdin.
+// command runs one command line in this process, with the given environment and empty stdin.
 func command(t *testing.T, env map[string]string, args ...string) result {
 	t.Helper()
 	return commandReading(t, "", env, args...)
 }
 
-// commandReading is command with standard input.
+// commandReading is like command with the given stdin.
 func commandReading(t *testing.T, stdin string, env map[string]string, args ...string) result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer

@@ -49,7 +49,7 @@ func messageFlags() []cli.Flag {
 	}
 }
 
-// readMessage reads what messageFlags say.
+// readMessage returns the payload and the options from the flags of messageFlags.
 func (p *program) readMessage(c *cli.Context) (payload []byte, options []client.MessageOption, err error) {
 	labels, err := labelsOf(c)
 	if err != nil {
@@ -60,7 +60,7 @@ func (p *program) readMessage(c *cli.Context) (payload []byte, options []client.
 	if err != nil {
 		return nil, nil, err
 	}
-	in.mayBeEmpty = len(c.StringSlice(flagLabel)) > 0 // which may say it all
+	in.mayBeEmpty = len(c.StringSlice(flagLabel)) > 0 // labels may be the whole message
 	payload, err = in.read()
 	return payload, options, err
 }
@@ -121,7 +121,7 @@ func (p *program) runMessageSend(c *cli.Context) error {
 		sender := conn.Sender()
 		m, err := sender.Send(ctx, c.Args().First(), payload, options...)
 		if !errors.Is(err, hawser.ErrOutcomeUnknown) {
-			_ = sender.Close(ctx) // else it ends by itself
+			_ = sender.Close(ctx) // on failure, the session expires
 		}
 		if err != nil {
 			return err
@@ -230,16 +230,16 @@ var messageColumns = columns[hawser.Message]{
 	},
 }
 
-// maxBeginning is how many characters of a message a table shows.
+// maxBeginning is the number of characters of a message that a table shows.
 const maxBeginning = 40
 
-// beginning is the start of the first line of a text, and nothing of other bytes.
+// beginning returns the start of the first line of payload, or "" if payload is not UTF-8.
 func beginning(payload []byte) string {
 	line, _, _ := strings.Cut(string(payload[:min(len(payload), 4*maxBeginning)]), "\n")
 	if !utf8.Valid(payload) {
 		return ""
 	}
-	runes := []rune(strings.ToValidUTF8(line, "")) // a character may be cut
+	runes := []rune(strings.ToValidUTF8(line, "")) // the slice may have split a character
 	if len(runes) > maxBeginning {
 		return string(runes[:maxBeginning]) + "..."
 	}

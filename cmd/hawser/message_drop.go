@@ -60,7 +60,7 @@ func (p *program) runMessageDrop(c *cli.Context) error {
 		if err := keepMessage(path, m); err != nil {
 			return fmt.Errorf("nothing was dropped: %w", err)
 		}
-		// The labels are printed before the drop, so that they outlast a lost answer and a kill.
+		// Print the labels before the drop, so that they survive a lost response or a kill.
 		say(p.stderr, "hawser: the message is in %s; after the drop, this command sends it again:\n   %s\n", escape(path), sendAgain(c, m, path))
 		for _, key := range slices.Sorted(maps.Keys(m.Labels)) {
 			if strings.Contains(key, "=") {
@@ -74,7 +74,7 @@ func (p *program) runMessageDrop(c *cli.Context) error {
 	})
 }
 
-// findMessage returns a message of an agent's inbox.
+// findMessage returns the message with the given number from an agent's inbox.
 func findMessage(ctx context.Context, agent *client.Agent, number uint64) (hawser.Message, error) {
 	for m, err := range agent.Messages(ctx) {
 		if err != nil || m.Number == number {
@@ -90,7 +90,8 @@ func findMessage(ctx context.Context, agent *client.Agent, number uint64) (hawse
 	}
 }
 
-// keepMessage writes a payload to a file, unless the file has other content, such as another message.
+// keepMessage writes the payload to a file. It fails if the file has other content, such as another
+// message.
 func keepMessage(path string, m hawser.Message) error {
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
 		var kept []byte

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-// Claim: a person asks an agent at the command line and gets its answer as it is; when none
-// comes in time, and when nobody is there to answer, the exit code says so.
+// Claim: "message ask" prints the agent's answer unchanged. The exit code reports a timeout, and an
+// agent that cannot be asked.
 func TestProcesses_MessageAsk(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -59,8 +59,8 @@ func TestProcesses_MessageAsk(t *testing.T) {
 	}
 }
 
-// Claim: the command waits for a message that comes later, passes over what it is told to, and
-// says by its exit code that none came.
+// Claim: "message wait" waits for a later message, skips messages up to --after, and reports a
+// timeout by its exit code.
 func TestProcesses_MessageWait(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)

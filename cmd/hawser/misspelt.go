@@ -13,14 +13,14 @@ import (
 	"github.com/hawserdb/hawser/client/recovery"
 )
 
-// ourVariables is how the names of all our variables begin.
+// ourVariables is the prefix of all of Hawser's environment variables.
 const ourVariables = "HAWSER_"
 
-// misspelt returns a line about each variable of an environment that looks like one of
-// ours and is none. It is no error: platforms set HAWSER_PORT and the like by themselves.
+// misspelt returns a warning for each variable that is similar to one of Hawser's variables, but
+// unknown. These are not errors, because platforms set variables such as HAWSER_PORT automatically.
 func misspelt(environment []string) (lines []string) {
 	known := []string{envFence, envAgent, envLock, envInstance, envEffectKey, recovery.EnvBuild, recovery.EnvShed, "HAWSER_TOKEN", "HAWSER_URL"}
-	server := &cli.Command{Name: "server"} // which has the flags of every command and its own
+	server := &cli.Command{Name: "server"} // the server has the global flags and its own
 	for _, flags := range []map[string]bool{inEnvironment, inServerEnvironment} {
 		for flag := range flags {
 			known = append(known, environmentName(server, flag))
@@ -42,9 +42,9 @@ func misspelt(environment []string) (lines []string) {
 	return lines
 }
 
-// edits returns how many letters must be added, removed or replaced to make b of a.
+// edits returns the Levenshtein distance between a and b.
 func edits(a, b string) int {
-	row := make([]int, len(b)+1) // row[j] is for the letters of a so far, and the first j of b
+	row := make([]int, len(b)+1) // row[j] is the distance between the current prefix of a and b[:j]
 	for j := range row {
 		row[j] = j
 	}

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Claim: a variable that is nearly one of ours is named with the right one, without its
-// value; others are left alone, such as those that Kubernetes sets for a Service "hawser".
+// Claim: a misspelled variable is reported with the right name and without its value. Other
+// variables are ignored, such as those that Kubernetes sets for a Service "hawser".
 func TestMisspelt_NamesTheRightOne(t *testing.T) {
 	for variable, meant := range map[string]string{
 		"HAWSER_ENDPOINT": "HAWSER_ENDPOINTS", "HAWSER_NAMSPACE": "HAWSER_NAMESPACE", "hawser_endpoints": "HAWSER_ENDPOINTS",

@@ -30,7 +30,8 @@ Examples:
 	}
 }
 
-// explainSizes passes on the sizes. If any are missing, it says why on stderr, once.
+// explainSizes yields sizes unchanged. If any size is missing, it prints the possible reasons to
+// stderr once.
 func (p *program) explainSizes(sizes iter.Seq2[client.NamespaceSize, error]) iter.Seq2[client.NamespaceSize, error] {
 	return func(yield func(client.NamespaceSize, error) bool) {
 		told := false
@@ -56,7 +57,7 @@ var namespaceColumns = columns[client.NamespaceSize]{
 	},
 }
 
-// namespaceView is a namespace as JSON. A size that is unknown is left out.
+// namespaceView is the JSON form of a namespace. It omits an unknown size.
 type namespaceView struct {
 	Namespace string `json:"namespace"`
 	*jsonview.NamespaceSize

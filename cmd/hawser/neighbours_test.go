@@ -33,7 +33,7 @@ var (
 	neighboursOnly    = flag.String("neighbours.only", "", "measure only kinds of work that have this in their name")
 )
 
-// neighbourhood is a cluster in which small saves are measured beside other work.
+// neighbourhood is a cluster in which small saves are measured concurrently with other work.
 type neighbourhood struct {
 	*fleet
 	conns []*client.Client
@@ -41,18 +41,18 @@ type neighbourhood struct {
 	large string
 	// joining starts a fourth node, which joins the others.
 	joining *localcluster.Cluster
-	// saved counts the large states, old the times that makeOld ran.
+	// saved counts the large states, and old counts the calls of makeOld.
 	saved, old int
 }
 
-// work is something that may disturb small saves. prepare runs before the measurement,
-// run until ctx ends, and at least once; both may be nil.
+// work is a workload that may slow small saves. prepare runs before the measurement. run is
+// repeated until ctx is done, and at least once. Both may be nil.
 type work struct {
 	name         string
 	prepare, run func(ctx context.Context, t *testing.T, n *neighbourhood)
 }
 
-// works are the kinds of work, in the order in which they have their turns.
+// works lists the workloads in the order in which they run.
 var works = []work{
 	{"nothing", nil, func(ctx context.Context, _ *testing.T, _ *neighbourhood) { <-ctx.Done() }},
 	{"a large state is saved", nil, func(_ context.Context, t *testing.T, n *neighbourhood) {
@@ -74,9 +74,9 @@ var works = []work{
 	{"retention removes versions", makeOld, removeOld},
 }
 
-// Claim: small saves go on beside all other work. Method: clients save all the time, alone
-// and beside each kind of work by turns. `make neighbours` does it for longer, and prints
-// by how much the slowest hundredth becomes slower.
+// Claim: small saves continue during all other work. Method: clients save continuously, first alone
+// and then with each workload in turn. `make neighbours` runs longer, and prints the increase of
+// the p99 latency.
 func TestNeighbours(t *testing.T) {
 	testutil.Trial(t)
 	n := startNeighbourhood(t)
@@ -137,7 +137,8 @@ func startNeighbourhood(t *testing.T) *neighbourhood {
 	return n
 }
 
-// hawser runs a command in a process of its own, so that the small saves share only the nodes with it.
+// hawser runs a command in a separate process, so that it shares only the nodes with the small
+// saves.
 func (n *neighbourhood) hawser(t *testing.T, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), n.bin, args...)
@@ -147,7 +148,7 @@ func (n *neighbourhood) hawser(t *testing.T, args ...string) {
 	}
 }
 
-// measure adds to latencies how long small saves take while w is done.
+// measure records in latencies the latency of small saves while w runs.
 func (n *neighbourhood) measure(t *testing.T, w work, latencies *loadgen.Tally) {
 	t.Helper()
 	plan := benchPlan{clients: *neighboursClients, agents: *neighboursClients, size: 1024}
@@ -170,7 +171,7 @@ func (n *neighbourhood) measure(t *testing.T, w work, latencies *loadgen.Tally) 
 	}
 }
 
-// oldVersions is how many versions an agent has of which retention leaves one.
+// oldVersions is the number of versions per agent before retention removes all but one.
 const oldVersions = 200
 
 // makeOld makes versions for removeOld.
@@ -192,10 +193,10 @@ func makeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 	group.Wait()
 }
 
-// removeOld has retention remove them. The stores are compacted soon after.
+// removeOld makes retention remove the versions from makeOld. The stores are compacted soon after.
 func removeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 	t.Helper()
-	n.want(t, codeOK, "", "retention", "set", fmt.Sprintf("old-%d", n.old), "--keep-last", "1") //nolint:contextcheck // commands have a time of their own
+	n.want(t, codeOK, "", "retention", "set", fmt.Sprintf("old-%d", n.old), "--keep-last", "1") //nolint:contextcheck // commands have their own timeout
 	<-ctx.Done()
 }
 
@@ -212,5 +213,5 @@ func catchUp(ctx context.Context, t *testing.T, n *neighbourhood) {
 	if err := errors.Join(n.joining.Ready(ready, joiner), n.joining.KillAll()); err != nil {
 		t.Fatal(err)
 	}
-	n.want(t, codeOK, "", "cluster", "remove", node.Name) //nolint:contextcheck // commands have a time of their own
+	n.want(t, codeOK, "", "cluster", "remove", node.Name) //nolint:contextcheck // commands have their own timeout
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// startArchiving starts nodes that write archives to a place.
+// startArchiving starts nodes that write archives to a backup store.
 func startArchiving(t *testing.T, nodes int, place string, args ...string) *fleet {
 	t.Helper()
 	dir := t.TempDir()
@@ -47,7 +47,7 @@ func (*fleet) await(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// archiveChanges saves a change and waits until the newest archive has it, several times.
+// archiveChanges repeatedly saves a change and waits until the newest archive contains it.
 func (f *fleet) archiveChanges(t *testing.T, dir string, times int) {
 	t.Helper()
 	for range times {
@@ -60,7 +60,7 @@ func (f *fleet) archiveChanges(t *testing.T, dir string, times int) {
 	}
 }
 
-// awaitLevel waits until archives hold tokens and rules.
+// awaitLevel waits for the feature level at which archives contain tokens and rules.
 func (f *fleet) awaitLevel(t *testing.T) {
 	t.Helper()
 	f.await(t, "the new cluster has the newest feature level", func() bool {
@@ -102,8 +102,9 @@ func TestOperator_Unchanged(t *testing.T) {
 	f.archiveChanges(t, place, 1)
 }
 
-// Claim: after a recovery, a drill takes the new cluster's archive from among those of both clusters. An
-// archive with a date in the future does not pass for the newest, and an unrelated cluster is no successor.
+// Claim: after a recovery, a drill picks the new cluster's archive from a store with both clusters.
+// An archive dated in the future does not count as the newest, and an unrelated cluster is not a
+// successor.
 func TestOperator_DrillAfterRecovery(t *testing.T) {
 	testutil.Long(t)
 	place := t.TempDir()
@@ -148,8 +149,9 @@ func TestOperator_DrillAfterRecovery(t *testing.T) {
 	}
 }
 
-// Claim: new machines get tokens, rules and their enforcement from an archive, which holds no secret. Only
-// an administrator gets them into an archive, and a repeat of the restore brings no revoked token back.
+// Claim: new machines get tokens, rules and their enforcement from an archive, which contains no
+// secret. Only an administrator can export them, and repeating the restore does not bring back a
+// revoked token.
 func TestOperator_AccessInArchives(t *testing.T) {
 	testutil.Long(t)
 	dir := t.TempDir()

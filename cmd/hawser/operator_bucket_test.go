@@ -20,9 +20,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// strictBucket has the rules of several vendors at once. It demands a checksum of each part, refuses a
-// signature over Accept-Encoding, lists uploads by whole keys only, and lets nobody list parts or abort.
-// Its uploads have one part, and their keys as ids.
+// strictBucket combines the restrictions of several vendors. It requires a checksum for each part,
+// rejects a signature over Accept-Encoding, lists uploads only by complete key, and forbids listing
+// parts and aborting. Its uploads have one part, and use their keys as IDs.
 type strictBucket struct {
 	mu               sync.Mutex
 	objects, uploads map[string][]byte
@@ -73,8 +73,9 @@ func (b *strictBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, "<Result>"+answer+"</Result>")
 }
 
-// Claim: a cluster writes archives to a bucket with the rules of all vendors, and goes on when a dead node
-// has left an upload that nobody may measure or abort. The commands list and read what is there.
+// Claim: a cluster writes archives to a bucket with the restrictions of all vendors, and continues
+// after a dead node has left an upload that cannot be inspected or aborted. The commands list and
+// read the archives.
 func TestOperator_Bucket(t *testing.T) {
 	testutil.Long(t)
 	bucket := &strictBucket{objects: map[string][]byte{}, uploads: map[string][]byte{}, begun: map[string]time.Time{}}

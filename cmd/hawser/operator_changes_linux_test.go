@@ -32,7 +32,7 @@ func (f *fleet) featureLevel(t *testing.T) uint32 {
 	return decode[statusView](t, f.want(t, codeOK, "", "cluster", "status", "-o", "json", "--wait", "2m").stdout).FeatureLevel
 }
 
-// tells reports whether the status has a text.
+// statusContains reports whether the cluster status contains text.
 func (f *fleet) tells(t *testing.T, text string) bool {
 	t.Helper()
 	return strings.Contains(f.hawser(t, "", "cluster", "status", "-o", "json").stdout, text)
@@ -45,8 +45,8 @@ func (f *fleet) wantState(t *testing.T, agent, state string) {
 	}
 }
 
-// Claim: an agent that was deleted while it ran comes back whole, although its program has made it anew,
-// and the commands that undelete prints continue from the deleted state.
+// Claim: an agent that was deleted while it ran is undeleted completely, even though its program
+// has recreated it, and the suggested commands continue from the deleted state.
 func TestOperator_UndeleteARunningAgent(t *testing.T) {
 	testutil.Long(t)
 	f := startFleet(t, 1)
@@ -62,7 +62,7 @@ func TestOperator_UndeleteARunningAgent(t *testing.T) {
 		}
 		if state == "old " {
 			f.want(t, codeOK, "", "agent", "delete", "crew/a")
-			_ = claim.Release(t.Context()) // the delete has ended it
+			_ = claim.Release(t.Context()) // the delete has already ended the claim
 		}
 	}
 	run("old ")
@@ -81,10 +81,11 @@ func TestOperator_UndeleteARunningAgent(t *testing.T) {
 	}
 }
 
-// Claim: each disk is judged by the --min-free-disk of its own node, whoever leads.
+// Claim: each disk is checked against the --min-free-disk of its own node, whichever node is the
+// leader.
 func TestOperator_OwnMarksOfDisks(t *testing.T) {
 	testutil.Long(t)
-	for _, strict := range []int{1, 2} { // so many nodes want more free than any disk has
+	for _, strict := range []int{1, 2} { // number of nodes that require more free space than any disk has
 		t.Run(fmt.Sprint(strict, " of 3 are full"), func(t *testing.T) {
 			dir := t.TempDir()
 			plan, err := localcluster.PlanFree(dir, 3)
@@ -97,13 +98,13 @@ func TestOperator_OwnMarksOfDisks(t *testing.T) {
 				}
 				return []string{"env", "HAWSER_MIN_FREE_DISK=1"}
 			})
-			leader := plan[2*(strict-1)].Name // its mark is that of the minority
+			leader := plan[2*(strict-1)].Name // the leader's threshold is in the minority
 			eventually(t, func() bool { return f.hawser(t, "", "cluster", "transfer", leader).code == codeOK })
 			if strict == 2 {
 				eventually(t, func() bool { return strings.Contains(f.hawser(t, "x", "state", "save", "a").stderr, "full") })
 				return
 			}
-			for range 4 { // the leader looks at the disks once a second
+			for range 4 { // the leader checks the disks once per second
 				f.want(t, codeOK, "x", "state", "save", "a", "--timeout", "2m")
 				time.Sleep(time.Second)
 			}
@@ -111,7 +112,7 @@ func TestOperator_OwnMarksOfDisks(t *testing.T) {
 	}
 }
 
-// Claim: a node that has missed both steps of a rotation takes the new secret without a restart.
+// Claim: a node that missed both steps of a rotation adopts the new secret without a restart.
 func TestOperator_MissedRotation(t *testing.T) {
 	testutil.Long(t)
 	f := startFleet(t, 3)
@@ -137,8 +138,8 @@ func TestOperator_MissedRotation(t *testing.T) {
 	f.want(t, codeOK, "x", "state", "save", "a", "--timeout", "2m")
 }
 
-// Claim: agents that were owned are restored. If a restore is refused, its dry run is refused alike, and
-// no agent has changed.
+// Claim: agents that were owned can be restored. If a restore is rejected, its dry run is rejected
+// in the same way, and no agent changes.
 func TestOperator_RestoreOwnedAgents(t *testing.T) {
 	testutil.Long(t)
 	f := startFleet(t, 1)
@@ -192,9 +193,10 @@ func TestOperator_RestoreOwnedAgents(t *testing.T) {
 	restore(codeOK, "good", "--force")
 }
 
-// Claim: while an upgrade is held, the nodes work with the new version and can go back to the released
-// one. After the command they cannot. Method: `make operator` names the released program. Without
-// it, one node starts on the recorded data of that release, and the way back is not tried.
+// Claim: while an upgrade is held, the nodes run the new version and can be downgraded to the
+// release. After finish-upgrade they cannot. Method: `make operator` provides the released binary.
+// Without it, one node starts on the recorded data of that release, and the downgrade is not
+// tested.
 func TestOperator_HeldUpgrade(t *testing.T) {
 	testutil.Long(t)
 	dir, previous, nodes := t.TempDir(), *operatorPrevious, 3
@@ -250,8 +252,8 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 	}
 }
 
-// upgradeAndGoBack founds the cluster anew with the released program, upgrades it, takes every node back,
-// and upgrades it again.
+// upgradeAndGoBack bootstraps a new cluster with the released binary, upgrades it, downgrades every
+// node, and upgrades it again.
 func (s *shift) upgradeAndGoBack(t *testing.T, previous string) {
 	t.Helper()
 	current := s.bin
@@ -278,14 +280,14 @@ func (s *shift) upgradeAndGoBack(t *testing.T, previous string) {
 	eventually(t, func() bool { return s.tells(t, "upgrade-held") })
 	s.work(t, "new")
 	old := decode[statusView](t, s.want(t, codeOK, "", "cluster", "status", "-o", "json", "--endpoints", s.Nodes()[0].Client).stdout).Node
-	if err := errors.Join(s.Process(0).Kill(), os.RemoveAll(s.Nodes()[0].Dir), s.Start(0)); err != nil { // the new version makes all files of n1
+	if err := errors.Join(s.Process(0).Kill(), os.RemoveAll(s.Nodes()[0].Dir), s.Start(0)); err != nil { // the new version creates all files of n1
 		t.Fatal(err)
 	}
 	eventually(t, func() bool {
 		time.Sleep(200 * time.Millisecond)
 		return len(s.status(t).Members) == 4 || !slices.ContainsFunc(s.status(t).Members, func(m jsonview.Member) bool { return m.ID == old })
 	})
-	s.hawser(t, "", "cluster", "remove", old, "--force") // or the leader does, later
+	s.hawser(t, "", "cluster", "remove", old, "--force") // otherwise the leader removes it later
 	s.awaitVoters(t, old)
 	eventually(t, func() bool {
 		return strings.Contains(s.hawser(t, "", "cluster", "history").stdout, "the old n1 ("+old+") was removed")
@@ -316,7 +318,7 @@ func (s *shift) upgradeAndGoBack(t *testing.T, previous string) {
 	s.restartAll(t)
 }
 
-// work writes something of many kinds below a prefix, and an archive of that name.
+// work writes data of many kinds below the prefix name, and an archive with that name.
 func (f *fleet) work(t *testing.T, name string) {
 	t.Helper()
 	a := name + "/a"

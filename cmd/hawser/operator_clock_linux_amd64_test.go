@@ -22,7 +22,7 @@ func TestOperator_ClockAhead(t *testing.T) {
 	const wrongBy = 32 * 24 * time.Hour
 	place := t.TempDir()
 	f := startArchiving(t, 3, place, "--backup-every", "2s", "--backup-keep", "30d")
-	wall, err := faultclock.Take(f.Process(0).PID()) // n1 is the first in turn unless it leads
+	wall, err := faultclock.Take(f.Process(0).PID()) // n1 writes the first backup unless it is the leader
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,8 +57,8 @@ func TestOperator_ClockAhead(t *testing.T) {
 	}
 }
 
-// Claim: when all clocks are ahead at an election, the cluster does what the manual announces. Its time
-// stays ahead, a condition tells so, the last archive from before stays, and a new cluster gets all
+// Claim: if all clocks are ahead at an election, the cluster behaves as documented: its time stays
+// ahead, a condition reports that, the last earlier archive is kept, and a new cluster gets all
 // states with the right time.
 func TestOperator_AllClocksAhead(t *testing.T) {
 	testutil.Long(t)

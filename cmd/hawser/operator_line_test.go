@@ -15,7 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// slowLine returns an address whose connections reach a node at so many bytes a second, in each direction.
+// slowLine returns the address of a proxy to node that carries rate bytes per second in each
+// direction.
 func slowLine(t *testing.T, node string, rate int) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -51,14 +52,14 @@ func slowLine(t *testing.T, node string, rate int) string {
 	return l.Addr().String()
 }
 
-// Claim: a state is saved, restored and archived over a line that needs longer than the default timeout
-// for it, and a --timeout that somebody has set holds. Method: 8 MB at 500 KB/s, to one node.
+// Claim: a state is saved, restored and archived over a link that needs longer than the default
+// timeout, and an explicit --timeout is enforced. Method: 8 MB at 500 KB/s, to one node.
 func TestOperator_SlowLine(t *testing.T) {
 	testutil.Long(t)
 	f := startFleet(t, 1)
 	state := randomState(1, 8_000_000)
 	f.want(t, codeOK, state, "state", "save", "there", "--timeout", "2m")
-	line := slowLine(t, f.Endpoints()[0], 500_000) + "," + slowLine(t, f.Endpoints()[0], 500_000) // so that there is another one to go to
+	line := slowLine(t, f.Endpoints()[0], 500_000) + "," + slowLine(t, f.Endpoints()[0], 500_000) // gives the client a second endpoint to fail over to
 	over := func(stdin string, args ...string) result {
 		var stdout, stderr bytes.Buffer
 		code := run(t.Context(), append([]string{"hawser", "--endpoints", line}, args...), strings.NewReader(stdin), &stdout, &stderr, noEnvironment)

@@ -29,14 +29,15 @@ var (
 	operatorWriters  = flag.Int("operator.writers", 8, "agents that are saved all the time")
 )
 
-// shift is an operator's turn of duty.
+// shift is a cluster under load on which an operator performs tasks.
 type shift struct {
 	*fleet
 	*savers
 	round int
 }
 
-// chores are what an operator does, in this order, as docs/operations.md and docs/backup.md say.
+// chores lists the tasks from docs/operations.md and docs/backup.md, in the order in which they
+// run.
 var chores = []struct {
 	name string
 	do   func(*shift, *testing.T)
@@ -48,10 +49,10 @@ var chores = []struct {
 	{"recover from one directory of three", (*shift).recover},
 }
 
-// Claim: a cluster serves while its operator works, and loses nothing but what a recovery from
-// one of three directories announces. Method: agents are saved all the time; their client
-// repeats calls for a minute. `make operator` begins with nodes of the released version and goes
-// on for an hour.
+// Claim: a cluster keeps serving during operator tasks, and loses only the data that a recovery
+// from one of three directories announces. Method: agents save continuously, and their client
+// retries for a minute. `make operator` starts with nodes of the released version and runs for an
+// hour.
 func TestOperator(t *testing.T) {
 	testutil.Trial(t)
 	dir := t.TempDir()
@@ -91,7 +92,7 @@ func TestOperator(t *testing.T) {
 	}
 }
 
-// chore does one. Only the last one, the recovery, may lose saves.
+// chore performs one task. Only the last task, the recovery, may lose saves.
 func (s *shift) chore(t *testing.T, name string, do func(*shift, *testing.T)) {
 	t.Helper()
 	if _, lost := s.through(t, name, func() { do(s, t) }); lost > 0 && name != chores[len(chores)-1].name {
@@ -111,7 +112,8 @@ func (s *shift) restartAll(t *testing.T) {
 	}
 }
 
-// replaceNode starts a node without its data. The others make it a voter, and forget the old one.
+// replaceNode starts a node without its data. The other nodes promote it to a voter, and remove the
+// old member.
 func (s *shift) replaceNode(t *testing.T) {
 	t.Helper()
 	i := s.round % len(s.Nodes())
@@ -133,8 +135,8 @@ func (s *shift) status(t *testing.T) statusView {
 	return decode[statusView](t, s.want(t, codeOK, "", "cluster", "status", "-o", "json", "--timeout", "30s").stdout)
 }
 
-// awaitVoters waits until the cluster has three voters and no other member, and none of them is
-// the one that is gone.
+// awaitVoters waits until the cluster consists of exactly three voters, none of which is the member
+// gone.
 func (s *shift) awaitVoters(t *testing.T, gone string) {
 	t.Helper()
 	voters := func() (voters []string) {
@@ -156,7 +158,7 @@ func (s *shift) awaitVoters(t *testing.T, gone string) {
 	}
 }
 
-// restoreAgent saves an archive, and brings an agent back that was spoilt since.
+// restoreAgent saves an archive, overwrites an agent, and restores that agent.
 func (s *shift) restoreAgent(t *testing.T) {
 	t.Helper()
 	file := filepath.Join(s.dir, fmt.Sprintf("backup-%d.hawser", s.round))
@@ -170,7 +172,7 @@ func (s *shift) restoreAgent(t *testing.T) {
 	}
 }
 
-// changeSecret has all nodes take a new secret, by way of a file with both.
+// changeSecret rotates the secret on all nodes, through a file that contains both secrets.
 func (s *shift) changeSecret(t *testing.T) {
 	t.Helper()
 	first, err := os.ReadFile(s.secret)
@@ -207,7 +209,7 @@ func (s *shift) changeSecret(t *testing.T) {
 	}
 }
 
-// said counts a text in the logs of the nodes.
+// countLogged counts the occurrences of text in each node's log.
 func (s *shift) said(t *testing.T, text string) []int {
 	t.Helper()
 	counts := make([]int, len(s.Nodes()))
@@ -221,7 +223,8 @@ func (s *shift) said(t *testing.T, text string) []int {
 	return counts
 }
 
-// recover ends all nodes at once, and goes on from the directory of one. What that had is there.
+// recover stops all nodes at once, and recovers the cluster from one node's directory. That node's
+// data must survive.
 func (s *shift) recover(t *testing.T) {
 	t.Helper()
 	i := (s.round + 1) % len(s.Nodes())

@@ -17,23 +17,23 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// savers are agents that are saved all the time, while an operator works or things break.
+// savers saves agents continuously during operator tasks and faults.
 type savers struct {
 	writers []*counter
 	calls   atomic.Int64
 	failed  atomic.Int64
-	// stop ends the saves and waits for the last one. The end of the test does it too.
+	// stop stops the saves and waits for the last one. It also runs when the test ends.
 	stop func()
 }
 
-// counter counts in the state of an agent: each save has the number after the last one.
+// counter is an agent whose state is a number that each save increments.
 type counter struct {
 	agent *client.Agent
 
 	mu sync.Mutex
-	// acknowledged is the newest number that a save returned for.
+	// acknowledged is the highest number whose save was acknowledged.
 	acknowledged int
-	// lost is how many of them were missing when the agent was restored.
+	// lost counts the acknowledged saves that were missing when the agent was restored.
 	lost int
 }
 
@@ -51,8 +51,8 @@ func startSavers(t *testing.T, conn *client.Client) *savers {
 	return s
 }
 
-// through does something, and waits until every agent is saved after it. It returns how many
-// calls have failed meanwhile, and how many acknowledged saves are missing.
+// through calls do, and waits until every agent has been saved afterwards. It returns the number of
+// failed calls and of lost acknowledged saves.
 func (s *savers) through(t *testing.T, name string, do func()) (failed int64, lost int) {
 	t.Helper()
 	begin, calls, failedBefore, lostBefore := time.Now(), s.calls.Load(), s.failed.Load(), s.lost()
@@ -63,7 +63,7 @@ func (s *savers) through(t *testing.T, name string, do func()) (failed int64, lo
 	return failed, lost
 }
 
-// awaitSaves waits until every agent has a save that began after now.
+// awaitSaves waits until every agent has completed a save that began after this call.
 func (s *savers) awaitSaves(t *testing.T) {
 	t.Helper()
 	for _, w := range s.writers {
@@ -80,7 +80,7 @@ func (s *savers) lost() (sum int) {
 	return sum
 }
 
-// write saves an agent until ctx ends. Whatever a failed save did, it goes on from what is there.
+// write saves an agent until ctx is done. After a failed save, it continues from the stored state.
 func (s *savers) write(ctx context.Context, t *testing.T, w *counter) {
 	t.Helper()
 	next := 1
@@ -105,7 +105,7 @@ func (s *savers) write(ctx context.Context, t *testing.T, w *counter) {
 	}
 }
 
-// resume returns the number after the one that is stored, 0 if that is not known yet.
+// resume returns the stored number plus one, or 0 if the stored number is not known yet.
 func (w *counter) resume(ctx context.Context) int {
 	checkpoint, err := w.agent.Restore(ctx)
 	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
@@ -127,7 +127,7 @@ func (w *counter) number() int {
 	return w.acknowledged
 }
 
-// await waits until a number is acknowledged, or the agent has begun before it again.
+// await waits until number is acknowledged, or the agent has restarted from a lower number.
 func (w *counter) await(t *testing.T, number int) {
 	t.Helper()
 	first := w.number()

@@ -25,22 +25,24 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// badWeek is a cluster with TLS, access control and a schedule of archives, on disks and links that fail.
+// badWeek is a cluster with TLS, access control and scheduled backups, on disks and links that
+// fail.
 type badWeek struct {
 	*testcluster.Rig
 	*savers
 	bin, dir string
-	// cluster is its id: the second cluster of the rig writes archives to the same folder.
+	// cluster is the cluster's ID. A second test cluster writes archives to the same directory.
 	cluster string
-	// archives matches the cluster's files in the folder of backups, and known are those seen so far.
+	// archives matches the cluster's files in the backup directory, and known lists the files seen
+	// so far.
 	archives string
 	known    []string
 }
 
-// mishaps are the faults of the week. Each mends what it has broken, as the manual says.
+// mishaps lists the faults of the week. Each repairs its damage as the manual describes.
 var mishaps = []struct {
 	name string
-	// outage: the manual announces that calls fail meanwhile.
+	// outage is true if the manual states that calls fail during the fault.
 	outage bool
 	happen func(*testing.T, *badWeek)
 }{
@@ -56,8 +58,9 @@ var mishaps = []struct {
 	{"the certificates end", true, endCertificates},
 }
 
-// Claim: no fault of a bad week costs an acknowledged save, an archive, a version that retention
-// keeps, a deleted agent that can come back, or a token. Calls fail only where the manual says so.
+// Claim: no fault of the week loses an acknowledged save, an archive, a version that retention
+// keeps, an agent that can be undeleted, or a token. Calls fail only where the manual states that
+// they do.
 func TestOperator_BadWeek(t *testing.T) {
 	testutil.Trial(t)
 	w := beginBadWeek(t)
@@ -161,7 +164,7 @@ func (w *badWeek) leader(t *testing.T) (i int) {
 	return i
 }
 
-// awaitWhole starts the nodes that have ended, as systemd does, and waits until all are ready.
+// awaitWhole restarts the nodes that have exited, as systemd does, and waits until all are ready.
 func (w *badWeek) awaitWhole(t *testing.T) {
 	t.Helper()
 	w.until(t, "all nodes are ready", func() bool {
@@ -207,7 +210,8 @@ func freezeLeader(t *testing.T, w *badWeek) {
 	}
 }
 
-// slowLinks gives all hosts, the clients' too, a line of 16 Mbit/s with a round trip of 100 to 200 ms.
+// slowLinks limits all hosts, including the clients', to 16 Mbit/s with a round trip of 100 to 200
+// ms.
 func slowLinks(t *testing.T, w *badWeek) {
 	t.Helper()
 	var links [][2]int
@@ -224,7 +228,7 @@ func slowLinks(t *testing.T, w *badWeek) {
 	}
 }
 
-// wrongClock has the wall clock of the leader, or of a follower, wrong for three turns of the schedule.
+// wrongClock skews the wall clock of the leader or of a follower for three backup intervals.
 type wrongClock struct {
 	offset   time.Duration
 	follower bool
@@ -262,7 +266,8 @@ func fillAllDisks(t *testing.T, w *badWeek) {
 	w.fillDisks(t, 0, 1, 2)
 }
 
-// fillDisks lets the disks of nodes refuse writes, until each has. A majority with room goes on.
+// fillDisks makes the disks of the given nodes reject writes, until each has rejected one. A
+// majority with free space keeps serving.
 func (w *badWeek) fillDisks(t *testing.T, nodes ...int) {
 	t.Helper()
 	refused := func() (sum uint64) {
@@ -305,7 +310,8 @@ func cutPower(t *testing.T, w *badWeek) {
 	}
 }
 
-// endCertificates lets the nodes' certificate end. The doctor names the cause, and new files cure it without a restart.
+// endCertificates lets the nodes' certificate expire. The doctor names the cause, and new files fix
+// it without a restart.
 func endCertificates(t *testing.T, w *badWeek) {
 	t.Helper()
 	var hosts []string

@@ -26,29 +26,29 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// What a process of the crew finds in its environment. Lists have commas.
+// Environment variables of a crew process. Lists are separated by commas.
 const (
-	envCrew   = "CREW_AGENTS" // which it runs, as "AGENT SHOP SCRIBE", or as "AGENT" for a scribe
+	envCrew   = "CREW_AGENTS" // the agents to run, each as "AGENT SHOP SCRIBE", or as "AGENT" for a scribe
 	envStores = "CREW_ENDPOINTS"
 )
 
-// crewPause is how long an agent thinks in a step.
+// crewPause is the time that an agent spends in one step.
 const crewPause = 300 * time.Millisecond
 
 // crewState is the state of an agent of the crew.
 type crewState struct {
-	// Ordered counts what the agent has ordered, Waits that the scribe has not confirmed the
-	// newest order yet.
+	// Ordered counts the agent's orders. Waits is true until the scribe has confirmed the newest
+	// order.
 	Ordered int
 	Waits   bool
-	// Noted is the newest order of each agent that a scribe has heard of.
+	// Noted is the newest order that a scribe has received from each agent.
 	Noted map[string]int
-	// Odd is what should never happen.
+	// Odd lists violations, and must stay empty.
 	Odd []string
 }
 
-// runCrew is the program of a process of the crew. It does what the manual says, and leaves
-// every setting as it is.
+// runCrew is the main function of a crew process. It follows the manual, and uses only default
+// settings.
 func runCrew() error {
 	c, err := client.Dial(client.Config{Endpoints: strings.Split(os.Getenv(envStores), ","), Instance: os.Getenv(recovery.EnvInstance)})
 	if err != nil {
@@ -83,7 +83,7 @@ func runCrew() error {
 	return errors.Join(ends...)
 }
 
-// orderFrom is the step of an agent that orders from a shop, and has a scribe note each order.
+// orderFrom returns the step of an agent that orders from a shop, and sends each order to a scribe.
 func orderFrom(c *http.Client, shop, name, scribe string) agent.Step[crewState] {
 	return func(ctx context.Context, t *agent.Turn[crewState]) error {
 		s := t.State
@@ -112,7 +112,7 @@ func orderFrom(c *http.Client, shop, name, scribe string) agent.Step[crewState] 
 	}
 }
 
-// note is the step of a scribe: it notes an order and confirms it.
+// note is the step of a scribe: it records an order and confirms it.
 func note(ctx context.Context, t *agent.Turn[crewState]) error {
 	m, err := t.Message(ctx)
 	if err != nil {

@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// trouble is something that keeps agents from going on, from one time to another.
+// trouble is a period in which a fault blocks agents.
 type trouble struct {
 	kind     string
 	agents   []string
 	from, to time.Time
 }
 
-// waits is how soon agents went on after each kind of trouble.
+// waits records how soon agents resumed after each kind of fault.
 type waits struct {
 	after map[string][]time.Duration
 	times map[string]int
@@ -29,7 +29,7 @@ type waits struct {
 	longest time.Duration
 }
 
-// waits judges the times between answers: an agent waits while nothing keeps it.
+// waits evaluates the gaps between responses. An agent counts as waiting while no fault blocks it.
 func (o *ordeal) waits(began, ended time.Time) waits {
 	w := waits{after: map[string][]time.Duration{}, times: map[string]int{}}
 	slices.SortFunc(o.troubles, func(a, b trouble) int { return a.from.Compare(b.from) })
@@ -52,11 +52,11 @@ func (o *ordeal) waits(began, ended time.Time) waits {
 	return w
 }
 
-// add judges one agent by its answers and its troubles, both in their order.
+// add evaluates one agent from its responses and its faults, both in chronological order.
 func (w *waits) add(name string, answers []time.Time, troubles []trouble, began time.Time) {
 	for i := 1; i < len(answers); i++ {
 		last, next := answers[i-1], answers[i]
-		free, kind := last, "" // since when nothing keeps it, and what did
+		free, kind := last, "" // the end and the kind of the last fault
 		for _, tr := range troubles {
 			if tr.to.Before(last) || !tr.from.Before(next) {
 				continue
@@ -97,7 +97,7 @@ func (w *waits) table() string {
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
 
-// page is the page of the manual.
+// page returns the report as a page for the manual.
 func (o *ordeal) page(w waits, took time.Duration) string {
 	orders, repeats := 0, 0
 	for i, name := range o.callers {
@@ -110,7 +110,7 @@ func (o *ordeal) page(w waits, took time.Duration) string {
 		orders, repeats, w.verdict(), w.table(), seconds(crewPause), runtime.NumCPU(), o.busy())
 }
 
-// verdict says how soon agents went on.
+// verdict summarizes how soon agents resumed.
 func (w *waits) verdict() string {
 	if len(w.late) == 0 {
 		return fmt.Sprintf("Every agent went on within %.0f s of its service.", soonAfter.Seconds())
@@ -118,7 +118,7 @@ func (w *waits) verdict() string {
 	return fmt.Sprintf("Agents went on within %.0f s of their services, except %s: %s at most.", soonAfter.Seconds(), plural(len(w.late), "time"), seconds(w.longest))
 }
 
-// busy says how busy the machine was, "" if it was not.
+// busy describes the machine's load, or returns "" if the machine was not busy.
 func (o *ordeal) busy() string {
 	load := 0.0
 	for _, l := range o.loads {
@@ -147,8 +147,8 @@ The time runs from the end of the trouble to the next answer that an agent got f
 Everything ran on one machine with %d cores%s. ` + "`make outages DURATION=10m`" + ` does it again and writes this page; it fails if an agent ends or is late, or if anything is lost or happens twice.
 `
 
-// Claim: an agent waits from the end of the last trouble to its next answer, and standing
-// still between two troubles counts as well.
+// Claim: a wait lasts from the end of the last fault to the agent's next response, and a stall
+// between two faults counts too.
 func TestOutages_Waits(t *testing.T) {
 	began := time.Now()
 	at := func(seconds ...int) (times []time.Time) {
@@ -160,9 +160,9 @@ func TestOutages_Waits(t *testing.T) {
 	span := func(kind string, from, to int) trouble { return trouble{kind: kind, from: at(from)[0], to: at(to)[0]} }
 	w := waits{after: map[string][]time.Duration{}}
 	w.add("a", at(0, 1, 20, 21, 50, 60), []trouble{
-		span("away", 2, 15), span("busy", 10, 18), // one ends within the other
-		span("killed", 30, 30), span("away", 38, 47), // nothing for 8 s between them, and 9 s before
-		span("slow", 55, 70), // it goes on all the same
+		span("away", 2, 15), span("busy", 10, 18), // overlapping faults
+		span("killed", 30, 30), span("away", 38, 47), // idle for 8 s between these faults, and for 9 s before them
+		span("slow", 55, 70), // the agent makes progress regardless
 	}, began)
 	if got := fmt.Sprint(w.after); got != "map[away:[3s] busy:[2s]]" {
 		t.Error(got)

@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
-// shop is a service that the crew calls. It knows a call that is repeated by its key, as
-// services do where that matters, and writes down what should not happen.
+// shop is a service that the crew calls. It deduplicates calls by their idempotency key, and
+// records violations.
 type shop struct {
 	t     *testing.T
 	addr  string
@@ -26,10 +26,10 @@ type shop struct {
 
 	mu      sync.Mutex // guards all below
 	server  *http.Server
-	deaf    bool                      // nobody gets its answers
-	orders  map[string]map[int]string // by agent and number, the key
+	deaf    bool                      // responses are dropped
+	orders  map[string]map[int]string // idempotency keys, by agent and order number
 	keys    map[string]bool
-	answers map[string][]time.Time // by agent, when it got one
+	answers map[string][]time.Time // response times, by agent
 	repeats int
 	odd     []string
 }
@@ -37,7 +37,7 @@ type shop struct {
 // openShop opens a service on loopback. It closes with the test.
 func openShop(t *testing.T) *shop {
 	t.Helper()
-	port, err := freeport.Take(1) // nobody takes it while the service is away
+	port, err := freeport.Take(1) // reserved while the service is down
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func (s *shop) sell(w http.ResponseWriter, r *http.Request) {
 	_, _ = fmt.Fprintf(w, "receipt for order %d of %s", n, name)
 }
 
-// shopTroubles are what can be wrong with a service.
+// shopTroubles lists the faults of a service.
 var shopTroubles = []struct {
 	name    string
 	trouble hawsertest.Trouble
@@ -106,7 +106,7 @@ var shopTroubles = []struct {
 	{"answers lost after the call was carried out", hawsertest.Broken},
 }
 
-// suffer has a service in trouble for so long.
+// suffer applies a fault to the service until wait returns.
 func (s *shop) suffer(t hawsertest.Trouble, wait func()) {
 	if t == hawsertest.Away {
 		s.close()
@@ -127,7 +127,7 @@ func (s *shop) setDeaf(deaf bool) {
 	s.deaf = deaf
 }
 
-// shuffled returns 0 to n-1 over and over, each time in another order.
+// shuffled returns a function that yields 0 to n-1 repeatedly, in a new order each round.
 func shuffled(lots *rand.Rand, n int) func() int {
 	var left []int
 	return func() int {
@@ -140,7 +140,7 @@ func shuffled(lots *rand.Rand, n int) func() int {
 	}
 }
 
-// answeredSince reports whether an agent has had an answer since then.
+// answeredSince reports whether an agent has received a response since the given time.
 func (s *shop) answeredSince(name string, then time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +148,7 @@ func (s *shop) answeredSince(name string, then time.Time) bool {
 	return len(all) > 0 && all[len(all)-1].After(then)
 }
 
-// ordered returns how many orders of an agent there were.
+// ordered returns the number of an agent's orders.
 func (s *shop) ordered(name string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -39,23 +39,23 @@ var (
 
 const (
 	crewShops = 3
-	// crewProcesses run all agents together, but for those that have a process of their own.
+	// crewProcesses is the number of processes that share all agents without a dedicated process.
 	crewProcesses = 3
-	// soonAfter is how soon an agent goes on after its service, and after all else.
+	// soonAfter is the time within which an agent must resume after a fault ends.
 	soonAfter = 5 * time.Second
-	// crewPatience bounds the wait for what must come, however busy the machine is.
+	// crewPatience limits the wait for an event that must happen, even on a busy machine.
 	crewPatience = 2 * time.Minute
 )
 
-// ordeal is a crew of agents, and all that happens to it.
+// ordeal is a crew of agents and the faults that are applied to it.
 type ordeal struct {
 	t     *testing.T
 	store *fleet
 	conn  *client.Client
 	shops []*shop
 	lots  *rand.Rand
-	// callers have shop i%3 and a scribe; those of the first part run in processes of their
-	// own, under supervision, all others in each of the crew's processes.
+	// Caller i uses shop i%3 and a scribe. The first alone callers run in dedicated, supervised
+	// processes, and the others in every shared process.
 	callers, scribes []string
 	alone            int
 	env              []string
@@ -65,16 +65,16 @@ type ordeal struct {
 	mu       sync.Mutex // guards all below
 	troubles []trouble
 	odd      []string
-	loads    []float64 // of the machine, now and then
+	loads    []float64 // periodic samples of the machine's load
 }
 
-// crewProcess is a process that runs agents, and then the next one that does.
+// crewProcess is a process that runs agents, and its successors after restarts.
 type crewProcess struct {
 	name string
-	// agent is the only one that it runs, under supervision; "" if it shares the others.
+	// agent is the only agent of a supervised process, or "" for a shared process.
 	agent string
 	pid   func() int
-	// start starts a shared process; await waits for its end.
+	// start starts a shared process, and await waits for its exit.
 	start func() error
 	await func() error
 }
@@ -87,7 +87,7 @@ func (o *ordeal) object(format string, args ...any) {
 	o.odd = append(o.odd, fmt.Sprintf(format, args...))
 }
 
-// Write takes what processes of the crew print: that an agent has ended.
+// Write receives the output of crew processes, which reports that an agent has ended.
 func (o *ordeal) Write(line []byte) (int, error) {
 	o.object("%s", strings.TrimSpace(string(line)))
 	return len(line), nil
@@ -99,8 +99,8 @@ func (o *ordeal) lineOf(caller int) string {
 	return o.callers[caller] + " " + o.shopOf(caller).url() + " " + o.scribeOf(caller)
 }
 
-// during notes a trouble of some agents while f runs. If it is over at once for them, because
-// others take over, it has no length.
+// during records a fault of the given agents while f runs. If atOnce is true, other processes take
+// over immediately, so the fault has no duration.
 func (o *ordeal) during(kind string, agents []string, atOnce bool, f func()) {
 	tr := trouble{kind: kind, agents: agents, from: time.Now()}
 	f()
@@ -112,7 +112,7 @@ func (o *ordeal) during(kind string, agents []string, atOnce bool, f func()) {
 	o.troubles = append(o.troubles, tr)
 }
 
-// startShared starts a process that runs all agents that have none of their own.
+// startShared starts a process that runs all agents without a dedicated process.
 func (o *ordeal) startShared(name string) error {
 	lines := slices.Clone(o.scribes)
 	for i := o.alone; i < len(o.callers); i++ {
@@ -143,7 +143,7 @@ func (o *ordeal) startShared(name string) error {
 	return err
 }
 
-// startAlone starts an agent in a process of its own, which is supervised until ctx ends.
+// startAlone starts an agent in a dedicated process, which is supervised until ctx is done.
 func (o *ordeal) startAlone(ctx context.Context, caller int, running *sync.WaitGroup) error {
 	name := o.callers[caller]
 	log, err := os.Create(filepath.Join(o.logs, strings.ReplaceAll(name, "/", "-")))
@@ -171,7 +171,7 @@ func (o *ordeal) startAlone(ctx context.Context, caller int, running *sync.WaitG
 	return nil
 }
 
-// held returns the agents that a process owns, and those whose scribe it does.
+// held returns the agents that a process owns, and the agents whose scribe it owns.
 func (o *ordeal) held(ctx context.Context, p *crewProcess) []string {
 	if p.agent != "" {
 		return []string{p.agent}
@@ -195,19 +195,20 @@ func (o *ordeal) held(ctx context.Context, p *crewProcess) []string {
 	return names
 }
 
-// between returns a time between two, of which short ones are as likely as long ones.
+// between returns a random duration between two bounds, with short and long durations equally
+// likely.
 func between(lots *rand.Rand, least, most time.Duration) time.Duration {
 	return time.Duration(float64(least) * math.Pow(float64(most)/float64(least), lots.Float64()))
 }
 
-// again calls f until ctx ends, each time after a pause.
+// again calls f after a random pause, repeatedly until ctx is done.
 func again(ctx context.Context, lots *rand.Rand, least, most time.Duration, f func()) {
 	for async.Sleep(ctx, between(lots, least, most)) {
 		f()
 	}
 }
 
-// troubleShop makes trouble for one service after the other kind of it, until ctx ends.
+// troubleShop applies one kind of fault after another to a service, until ctx is done.
 func (o *ordeal) troubleShop(ctx context.Context, i int, lots *rand.Rand, longest time.Duration) {
 	var agents []string
 	for n, name := range o.callers {
@@ -276,7 +277,7 @@ func (o *ordeal) must(err error) {
 	}
 }
 
-// start starts the crew; the function that it returns ends it.
+// start starts the crew, and returns a function that stops it.
 func (o *ordeal) start(ctx context.Context) (stop func()) {
 	var running sync.WaitGroup
 	supervised, cancel := context.WithCancel(ctx)
@@ -304,7 +305,7 @@ func (o *ordeal) start(ctx context.Context) (stop func()) {
 	}
 }
 
-// awaitAll waits until every agent has had an answer since then.
+// awaitAll waits until every agent has received a response since the given time.
 func (o *ordeal) awaitAll(ctx context.Context, what string, then time.Time) {
 	limit := time.Now().Add(crewPatience)
 	for i, name := range o.callers {
@@ -317,10 +318,10 @@ func (o *ordeal) awaitAll(ctx context.Context, what string, then time.Time) {
 	}
 }
 
-// Claim: agents outlast the trouble of the services that they call, of their processes and of
-// the store's nodes: none ends, none is quarantined, no call is carried out twice, no message
-// is lost or comes twice, and each goes on soon after its service. Method: agents as in the
-// manual, with no setting of their own but a name; services that know repeated calls by their key.
+// Claim: agents survive faults of the services that they call, of their processes and of the nodes.
+// No agent ends or is quarantined, no call is executed twice, no message is lost or duplicated, and
+// each agent resumes soon after its service does. Method: agents as in the manual with default
+// settings, and services that deduplicate calls by key.
 func TestOutages(t *testing.T) {
 	testutil.Long(t)
 	seed := *outagesSeed
@@ -365,13 +366,13 @@ func TestOutages(t *testing.T) {
 	for _, odd := range o.odd {
 		t.Error(odd)
 	}
-	if *outagesReport != "" && !t.Failed() { // the page says who was late, too
+	if *outagesReport != "" && !t.Failed() { // the page also lists the late agents
 		if err := os.WriteFile(*outagesReport, []byte(o.page(waits, ended.Sub(began))), 0o600); err != nil {
 			t.Error(err)
 		}
 	}
 	for _, late := range waits.late {
-		if t.Log(late); *outagesReport != "" { // else the machine may be busy with other tests
+		if t.Log(late); *outagesReport != "" { // otherwise other tests may be loading the machine
 			t.Fail()
 		}
 	}
@@ -380,7 +381,7 @@ func TestOutages(t *testing.T) {
 	}
 }
 
-// trouble makes all of it for outagesDuration.
+// trouble applies all faults for outagesDuration.
 func (o *ordeal) trouble(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, *outagesDuration)
 	defer cancel()
@@ -398,7 +399,7 @@ func (o *ordeal) trouble(ctx context.Context) {
 	troubling.Wait()
 }
 
-// weigh notes how busy the machine is, where Linux tells, until ctx ends.
+// weigh samples the machine's load on Linux, until ctx is done.
 func (o *ordeal) weigh(ctx context.Context) {
 	for async.Sleep(ctx, time.Second) {
 		text, err := os.ReadFile("/proc/loadavg")
@@ -414,7 +415,7 @@ func (o *ordeal) weigh(ctx context.Context) {
 	}
 }
 
-// check compares what agents have saved with what services and scribes have got.
+// check compares the saved states with the calls that services and scribes received.
 func (o *ordeal) check(ctx context.Context) {
 	noted := map[string]map[string]int{}
 	for _, name := range slices.Concat(o.scribes, o.callers) {
@@ -428,11 +429,11 @@ func (o *ordeal) check(ctx context.Context) {
 		}
 		noted[name] = s.Noted
 		if i := slices.Index(o.callers, name); i >= 0 {
-			// The last order may have been carried out, and the step not saved.
+			// The last order may have been executed without its step being saved.
 			if got := o.shopOf(i).ordered(name); got != s.Ordered && got != s.Ordered+1 {
 				o.object("%s has ordered %d times, and its service has got %d", name, s.Ordered, got)
 			}
-			// The last one may not have been read.
+			// The scribe may not have read the last order.
 			if got := noted[o.scribeOf(i)][name]; got != s.Ordered && got != s.Ordered-1 {
 				o.object("%s has ordered %d times, and its scribe has noted %d", name, s.Ordered, got)
 			}
@@ -450,7 +451,7 @@ func (o *ordeal) check(ctx context.Context) {
 	}
 }
 
-// showLogs shows the end of what each process has written.
+// showLogs logs the end of each process's output.
 func (o *ordeal) showLogs() {
 	files, _ := filepath.Glob(filepath.Join(o.logs, "*"))
 	for _, file := range files {

@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// The output formats.
+// Values of --output.
 const (
 	outputTable = "table"
 	outputJSON  = "json"
@@ -26,11 +26,11 @@ func checkOutput(_ *cli.Context, format string) error {
 	return nil
 }
 
-// wantsJSON reports whether the result goes out as JSON.
+// wantsJSON reports whether --output is json.
 func wantsJSON(c *cli.Context) bool { return c.String(flagOutput) == outputJSON }
 
-// writeJSON writes one indented JSON value. JSON escapes ASCII control
-// characters itself; the others that a terminal could obey are escaped here.
+// writeJSON writes value as indented JSON. It also escapes the non-ASCII characters that a terminal
+// could interpret.
 func (p *program) writeJSON(value any) error {
 	text, err := safeJSON(value, "")
 	if err != nil {
@@ -39,7 +39,7 @@ func (p *program) writeJSON(value any) error {
 	return p.printf("%s\n", p.stale.mark(text, ""))
 }
 
-// writeLine writes a value as JSON on one line.
+// writeLine writes value as JSON on one line.
 func (p *program) writeLine(value any) error {
 	line, err := json.Marshal(value)
 	if err != nil {
@@ -48,7 +48,8 @@ func (p *program) writeLine(value any) error {
 	return p.printf("%s\n", escapeJSON(string(line)))
 }
 
-// result writes value with --output json, and otherwise the text. The caller escapes the arguments.
+// result writes value as JSON if --output is json, and the formatted text otherwise. The caller
+// must escape args.
 func (p *program) result(c *cli.Context, value any, format string, args ...any) error {
 	if wantsJSON(c) {
 		return p.writeJSON(value)
@@ -56,7 +57,7 @@ func (p *program) result(c *cli.Context, value any, format string, args ...any) 
 	return p.printf(format, args...)
 }
 
-// resultTable writes value with --output json, and otherwise the table.
+// resultTable writes value as JSON if --output is json, and the table otherwise.
 func (p *program) resultTable(c *cli.Context, value any, t *table) error {
 	if wantsJSON(c) {
 		return p.writeJSON(value)
@@ -64,7 +65,7 @@ func (p *program) resultTable(c *cli.Context, value any, t *table) error {
 	return t.write(p.stdout)
 }
 
-// printf writes a part of the result.
+// printf writes formatted output to stdout.
 func (p *program) printf(format string, args ...any) error {
 	return writeResult(p.stdout, fmt.Sprintf(format, args...))
 }
@@ -76,11 +77,11 @@ func writeResult(w io.Writer, text string) error {
 	return nil
 }
 
-// unsafeInJSON reports whether r has to be escaped. Line breaks stand outside strings only.
+// unsafeInJSON reports whether r must be escaped. Raw newlines occur only outside of strings.
 func unsafeInJSON(r rune) bool { return r != '\n' && (r < ' ' || r > '~') && dangerous(r) }
 
-// safeJSON returns value as JSON that a terminal may show, every line but the
-// first after prefix.
+// safeJSON returns value as indented JSON that is safe for a terminal. Every line except the first
+// begins with prefix.
 func safeJSON(value any, prefix string) (string, error) {
 	text, err := json.MarshalIndent(value, prefix, "  ")
 	if err != nil {
@@ -89,7 +90,7 @@ func safeJSON(value any, prefix string) (string, error) {
 	return escapeJSON(string(text)), nil
 }
 
-// escapeJSON escapes what a terminal could obey in JSON.
+// escapeJSON escapes the characters in JSON text that a terminal could interpret.
 func escapeJSON(text string) string {
 	if !strings.ContainsFunc(text, unsafeInJSON) {
 		return text
@@ -109,11 +110,11 @@ func escapeJSON(text string) string {
 	return safe.String()
 }
 
-// say tells a person something beside the result. Where that cannot be
-// written, nobody reads it, which is no reason to fail.
+// say prints a notice for the user that is not part of the result. It ignores write errors, because
+// a lost notice is no reason to fail.
 func say(w io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(w, format, args...) }
 
-// plural returns "1 agent", "2 agents".
+// plural formats a count with its noun, such as "1 agent" or "2 agents".
 func plural[N int | uint64](n N, noun string) string {
 	if n == 1 {
 		return "1 " + noun

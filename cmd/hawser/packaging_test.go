@@ -24,7 +24,7 @@ func packaged(t *testing.T, file string) string {
 	return string(text)
 }
 
-// Claim: the packages find the files that they take from the checkout.
+// Claim: all files that the packages take from the checkout exist.
 func TestPackages_FilesExist(t *testing.T) {
 	files := regexp.MustCompile(`\b(deploy|docs)/\S+`).FindAllString(packaged(t, "nfpm.yaml"), -1)
 	if len(files) < 5 {
@@ -37,7 +37,7 @@ func TestPackages_FilesExist(t *testing.T) {
 	}
 }
 
-// Claim: who installs a package has the alerts and the board, without a checkout.
+// Claim: the packages include the alert rules and the dashboard.
 func TestPackages_HaveAlerts(t *testing.T) {
 	for _, file := range []string{"hawser.rules.yaml", "hawser.dashboard.json"} {
 		if !strings.Contains(packaged(t, "nfpm.yaml"), "  - src: deploy/packaging/prometheus/"+file+"\n    dst: /usr/share/hawser/"+file+"\n") {
@@ -46,8 +46,7 @@ func TestPackages_HaveAlerts(t *testing.T) {
 	}
 }
 
-// Claim: the unit's command line is one that the program takes, and the package installs the
-// file that it names.
+// Claim: the unit's command line is valid, and the package installs the file that it names.
 func TestPackages_UnitFitsTheServer(t *testing.T) {
 	start := regexp.MustCompile(`(?m)^ExecStart=/usr/bin/(hawser .*--config (\S+).*)$`).FindStringSubmatch(packaged(t, "hawser.service"))
 	if start == nil {
@@ -61,7 +60,7 @@ func TestPackages_UnitFitsTheServer(t *testing.T) {
 	}
 }
 
-// Claim: every variable that a deployment sets is one of the server, or of clients.
+// Claim: every variable that a deployment sets is a setting of the server or of clients.
 func TestDeployments_NameSettings(t *testing.T) {
 	known := map[string]bool{"HAWSER_IMAGE": true, "HAWSER_SUPPORT_IMAGE": true, "HAWSER_ENDPOINTS": true}
 	for flag := range inServerEnvironment {
@@ -83,8 +82,7 @@ func TestDeployments_NameSettings(t *testing.T) {
 	}
 }
 
-// Claim: systemd starts a node again after the exit codes that a restart may cure, and
-// after no others.
+// Claim: systemd restarts a node only after the exit codes that a restart may fix.
 func TestPackages_RestartsThatHelp(t *testing.T) {
 	curable := []halt.Reason{halt.Log, halt.Stable, halt.Engine, halt.Hung}
 	final := []string{fmt.Sprint(codeUsage)}

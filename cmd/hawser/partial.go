@@ -12,16 +12,15 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/atomicfile"
 )
 
-// partial is a file that gets its name only when it is complete and durable.
-// Until then it is NAME.partial- and some digits, in the same folder.
+// partial is a file that gets its final name only when it is complete and durable. Until then it is
+// named NAME.partial- plus some digits, in the same directory.
 type partial struct {
 	*os.File
 	path    string
 	replace bool
 }
 
-// createPartial begins a file, readable by its owner alone. Unless replace is
-// set, the name must be free.
+// createPartial creates a partial file with mode 0600. Unless replace is true, path must not exist.
 func createPartial(path string, replace bool) (*partial, error) {
 	f := &partial{path: path, replace: replace}
 	if err := f.check(); err != nil {
@@ -35,7 +34,7 @@ func createPartial(path string, replace bool) (*partial, error) {
 	return f, nil
 }
 
-// check refuses a name that may not be taken.
+// check returns an error if the file cannot be written under its final name.
 func (f *partial) check() error {
 	switch f.path {
 	case "":
@@ -60,11 +59,11 @@ func (f *partial) check() error {
 	return nil
 }
 
-// commit makes the file durable and gives it its name.
+// commit syncs and closes the file, and renames it to its final name.
 func (f *partial) commit() error {
 	err := f.Sync()
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = f.check() // somebody else may have made one meanwhile
+		err = f.check() // another process may have created the file in the meantime
 	}
 	if err == nil {
 		err = os.Rename(f.Name(), f.path)
@@ -75,5 +74,5 @@ func (f *partial) commit() error {
 	return atomicfile.SyncDir(filepath.Dir(f.path))
 }
 
-// discard removes what was written.
+// discard closes and removes the file.
 func (f *partial) discard() error { return errors.Join(f.Close(), os.Remove(f.Name())) }

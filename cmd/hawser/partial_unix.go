@@ -11,7 +11,7 @@ import (
 	"syscall"
 )
 
-// keepOwner gives the file the owner and the mode of the one that it replaces.
+// keepOwner copies the owner and mode from the file that f replaces.
 func (f *partial) keepOwner() error {
 	info, err := os.Stat(f.path)
 	if err != nil {

@@ -3,5 +3,5 @@
 
 package main
 
-// keepOwner does nothing: files inherit their rights from the folder.
+// keepOwner does nothing, because files inherit their permissions from the directory.
 func (*partial) keepOwner() error { return nil }

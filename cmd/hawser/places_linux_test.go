@@ -13,21 +13,21 @@ import (
 	"testing"
 )
 
-// Claim: a node that is not root starts, and starts again, on a volume that it has by way of
-// a group, with lost+found in it, and with a secret that root owns. Method: between its
-// starts the test does what the kubelet does for fsGroup.
+// Claim: a non-root node starts and restarts on a volume that it accesses through a group, with
+// lost+found in it, and with a secret that root owns. Method: between the starts, the test emulates
+// the kubelet's handling of fsGroup.
 func TestServer_VolumeOfAGroup(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
 		t.Skip("NOT TESTED: only root can start a node as another user")
 	}
-	const user, group = 61000, 62000               // nobody's
-	dir, err := os.MkdirTemp("", "hawser-volume-") //nolint:usetesting // others must get into it
+	const user, group = 61000, 62000               // unused IDs
+	dir, err := os.MkdirTemp("", "hawser-volume-") //nolint:usetesting // other users need access
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	bin := filepath.Join(dir, "hawser") // the test's own may lie where others cannot look
+	bin := filepath.Join(dir, "hawser") // the test's binary may be in a directory that other users cannot read
 	built, err := os.ReadFile(builtBinary(t))
 	if err != nil {
 		t.Fatal(err)
@@ -81,8 +81,8 @@ func errOr(errs ...error) error {
 	return nil
 }
 
-// readUntil starts a command and returns what it has said on stderr when that has a text. What
-// it says later is read and dropped.
+// readUntil starts a command, and returns its stderr as soon as that contains text. Later output is
+// discarded.
 func readUntil(t *testing.T, c *exec.Cmd, text string) string {
 	t.Helper()
 	log := filepath.Join(t.TempDir(), "log")
@@ -101,9 +101,9 @@ func readUntil(t *testing.T, c *exec.Cmd, text string) string {
 	return said
 }
 
-// namedNodes runs in a network and with a hosts file of its own: three nodes that know each
-// other by name, of which one is in the hosts file only after all have started. At last the
-// first node stands still, and a client knows all of them by one name.
+// namedNodes runs with its own network and hosts file. Three nodes know each other by name, and one
+// name is added to the hosts file only after all have started. Finally the first node is frozen,
+// and a client reaches all nodes through one name.
 const namedNodes = `cd "$1"; H=$2; ip link set lo up; echo 'hosts: files' > nss; : > resolv
 printf '127.0.0.1 localhost\n127.0.0.1 one\n127.0.0.2 two\n' > hosts
 mount --bind hosts /etc/hosts && mount --bind nss /etc/nsswitch.conf && mount --bind resolv /etc/resolv.conf || exit 9
@@ -120,10 +120,10 @@ kill -STOP $first
 for i in 1 2 3; do echo $i | "$H" state save s --overwrite --timeout 60s >out 2>&1 || { cat out; exit 3; }; done
 kill -CONT $first`
 
-// manyNames runs as namedNodes does, but its nodes have IPv6 alone. In --join each stands in
-// another way than it knows itself: by its name, by another name with a dot at the end, and by
-// its address. One name has an IPv4 address, too, which no machine has. At last the machine has no
-// 127.0.0.1, and a node listens at localhost.
+// manyNames is like namedNodes, but its nodes have only IPv6. --join lists each node in another
+// form than the node itself uses: by name, by another name with a trailing dot, and by address. One
+// name also has an unused IPv4 address. Finally 127.0.0.1 is removed, and a node listens on
+// localhost.
 const manyNames = `cd "$1"; H=$2; ip link set lo up; echo 'hosts: files' > nss; : > resolv
 for i in 1 2 3; do ip -6 addr add fd00::$i/128 dev lo nodad || exit 9; done
 printf '127.0.0.1 localhost\n::1 localhost\nfd00::1 one\nfd00::2 two two.x\nfd00::3 three half\n10.9.9.1 half\n' > hosts
@@ -141,16 +141,16 @@ ip addr del 127.0.0.1/8 dev lo
 	--http-addr localhost:7480 2>log-four &
 echo 1 | "$H" state save s --timeout 60s --endpoints localhost:7420 >out 2>&1 || { cat out; exit 2; }`
 
-// Claim: nodes found a cluster by their names, one waits until the resolver knows its own,
-// and clients use every address of a name.
+// Claim: nodes bootstrap a cluster by their names, a node waits until its own name resolves, and
+// clients use every address of a name.
 func TestServer_NamesInsteadOfAddresses(t *testing.T) { inNetwork(t, namedNodes) }
 
-// Claim: nodes found a cluster, and clients reach them, on machines with IPv6 alone and
-// however a name or an address is written.
+// Claim: nodes bootstrap a cluster, and clients reach it, on IPv6-only machines and with any
+// spelling of a name or address.
 func TestServer_NamesAndAddressesOfIPv6(t *testing.T) { inNetwork(t, manyNames) }
 
-// inNetwork runs a script as root of a network, a process table and mounts of its own. It gets
-// a folder with a cluster secret, and the program.
+// inNetwork runs a script as root in new network, PID and mount namespaces. Its arguments are a
+// directory with a cluster secret, and the binary.
 func inNetwork(t *testing.T, script string) {
 	t.Helper()
 	namespace := []string{"--user", "--map-root-user", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "--propagation", "private"}
@@ -172,7 +172,7 @@ func inNetwork(t *testing.T, script string) {
 	}
 }
 
-// Claim: "crew/" lists the agents that a retention policy of "crew/" is for.
+// Claim: "crew/" lists the agents that a retention policy for "crew/" covers.
 func TestAgentList_AsRetentionTakesIt(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)

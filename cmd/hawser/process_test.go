@@ -21,10 +21,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// commandLimit bounds one command line of the tests with real processes.
+// commandLimit limits one command line in the tests with real processes.
 const commandLimit = 3 * time.Minute
 
-// build builds the binary once for all tests, and TestMain removes it.
+// build builds the binary once for all tests. TestMain removes it.
 var build = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "hawser-test-")
 	if err != nil {
@@ -47,7 +47,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(envCrew) != "" {
 		os.Exit(recovery.ExitCode(runCrew()))
 	}
-	for _, v := range os.Environ() { // the tests give each command line its own
+	for _, v := range os.Environ() { // each test passes its own environment
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "HAWSER_") {
 			_ = os.Unsetenv(name)
 		}
@@ -74,13 +74,13 @@ func builtBinary(t *testing.T) string {
 type fleet struct {
 	*localcluster.Cluster
 	bin, dir, secret string
-	// inProcess runs command lines in the test's own process, at a fifth of the cost. It is not for
-	// commands that start programs or take signals.
+	// inProcess runs command lines in the test process, at a fifth of the cost. It does not suit
+	// commands that start programs or handle signals.
 	inProcess bool
 }
 
-// startFleet starts a cluster and waits until every node is ready. It is
-// killed when the test ends; its logs are shown when the test failed.
+// startFleet starts a cluster and waits until every node is ready. The cluster is killed when the
+// test ends, and its logs are shown if the test failed.
 func startFleet(t *testing.T, nodes int) *fleet {
 	t.Helper()
 	dir := t.TempDir()
@@ -91,8 +91,7 @@ func startFleet(t *testing.T, nodes int) *fleet {
 	return startFleetOf(t, dir, plan, nil)
 }
 
-// startFleetOf starts the nodes of a plan, each with these arguments and within
-// what localcluster.Config says.
+// startFleetOf starts the nodes of a plan, each with args. See localcluster.Config for within.
 func startFleetOf(t *testing.T, dir string, plan []localcluster.Node, within func(int) []string, args ...string) *fleet {
 	t.Helper()
 	f := &fleet{bin: builtBinary(t), dir: dir}
@@ -137,7 +136,7 @@ func (f *fleet) hawser(t *testing.T, stdin string, args ...string) result {
 	return execute(t, f.bin, stdin, []string{"HAWSER_ENDPOINTS=" + endpoints}, args...)
 }
 
-// want runs a command line and fails the test unless it ends with the code.
+// want runs a command line and fails the test unless it exits with code.
 func (f *fleet) want(t *testing.T, code int, stdin string, args ...string) result {
 	t.Helper()
 	got := f.hawser(t, stdin, args...)

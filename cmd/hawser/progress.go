@@ -11,22 +11,22 @@ import (
 )
 
 const (
-	// progressEvery is how often a bar is drawn, progressWidth how wide it is.
+	// progressEvery is the minimum time between two redraws, and progressWidth the width of the
+	// bar.
 	progressEvery = 100 * time.Millisecond
 	progressWidth = 30
 )
 
-// progress is a bar on a terminal. Where there is none it does nothing. It is
-// not safe for concurrent use.
+// progress draws progress on a terminal, and does nothing without a terminal. It is not safe for
+// concurrent use.
 type progress struct {
-	out   io.Writer // nil: no terminal
+	out   io.Writer // nil without a terminal
 	what  string
 	drawn time.Time
 	used  bool
 }
 
-// progress returns a bar for something that takes a while; clear it before
-// anything else is printed.
+// progress returns a bar with the given label. Clear the bar before printing anything else.
 func (p *program) progress(what string) *progress {
 	if !isTerminal(p.stderr) {
 		return &progress{what: what}
@@ -34,8 +34,7 @@ func (p *program) progress(what string) *progress {
 	return &progress{out: p.stderr, what: what}
 }
 
-// show draws how much of total is done, with a note behind it. A total of 0 is
-// not known.
+// show draws the share of total that is done, followed by note. A total of 0 means unknown.
 func (b *progress) show(done, total int64, note string) {
 	if b.out == nil || time.Since(b.drawn) < progressEvery {
 		return
@@ -58,7 +57,7 @@ func (b *progress) clear() {
 	}
 }
 
-// byteCount returns n with a unit.
+// byteCount formats n with a binary unit, such as "1.5 KiB".
 func byteCount(n int64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	value, i := float64(n), 0

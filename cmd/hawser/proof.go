@@ -14,22 +14,22 @@ import (
 	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
-// Keys of what a command line notes in the app: what is wrong with its context, the token in
-// the environment, and the one that was read from stdin, which is there once.
+// Keys in cli.App.Metadata: the error of the selected context, the token from the environment, and
+// the token from stdin, which can be read only once.
 const (
 	faultOfContext     = "fault of the context"
 	tokenOfEnvironment = "token of the environment"
 	tokenOfStdin       = "token of stdin"
 )
 
-// maxTokenLine bounds what is read from stdin for a token.
+// maxTokenLine limits the length of a token line on stdin.
 const maxTokenLine = 16 << 10
 
-// maxCommentLines bounds the comments before a token on stdin.
+// maxCommentLines limits the comment lines before a token on stdin.
 const maxCommentLines = 100
 
-// proof is a token or a file that has it. A token never stands on a command line, which
-// others on the machine can read.
+// proof holds a token or the path of a token file. Tokens are never passed as arguments, which
+// other users of the machine can read.
 type proof struct{ token, file string }
 
 func proofOf(c *cli.Context) (proof, error) {
@@ -60,7 +60,7 @@ func proofOf(c *cli.Context) (proof, error) {
 	return proof{token: token}, nil
 }
 
-// readLine reads no byte after the line: the rest may be a state.
+// readLine reads one line without reading ahead, because the rest of the input may be a state.
 func readLine(r io.Reader) (string, error) {
 	var line strings.Builder
 	one := make([]byte, 1)
@@ -73,7 +73,7 @@ func readLine(r io.Reader) (string, error) {
 	return "", io.ErrShortBuffer
 }
 
-// environment returns the variables by which a command proves the same.
+// environment returns the environment entries that pass the credentials to a child command.
 func (p proof) environment() []string {
 	file := p.file
 	if path, err := filepath.Abs(file); err == nil && file != "" {

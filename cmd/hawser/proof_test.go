@@ -11,7 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// Claim: the first line of stdin may have what shells and editors put around a token.
+// Claim: the token on the first line of stdin may be surrounded by the characters that shells and
+// editors add.
 func TestProof_OfStdin(t *testing.T) {
 	for _, line := range []string{"abc\n", "\ufeffabc\r\n", "\"abc\" \r\n"} {
 		set := flag.NewFlagSet("", flag.ContinueOnError)

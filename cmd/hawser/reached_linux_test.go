@@ -9,9 +9,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// reachedNode runs as namedNodes does. Nodes listen at an address that is not loopback: of a new
-// cluster, whose leader is killed while it makes the first administrator; of one that began on loopback;
-// and of one of the released version.
+// reachedNode is like namedNodes, with nodes on a non-loopback address. It covers a new cluster
+// whose leader is killed while it creates the first administrator, a cluster that began on
+// loopback, and a cluster of the released version.
 const reachedNode = `cd "$1"; H=$2; ip link set lo up; ip addr add 10.9.0.1/32 dev lo || exit 9
 fail() { echo "$1"; cat out; exit 1; }
 node() { # NAME FLAGS...
@@ -74,9 +74,10 @@ says 'access control is off: everybody who reaches this node'
 answers /metrics 'crew/a'
 stop`
 
-// Claim: a new cluster that other machines reach has an administrator, whose token is in a file that the log
-// names, and serves nobody else; probes and metrics are open by a flag. A cluster that began on loopback
-// refuses until access control is on. One of the released version goes on, and warns.
+// Claim: a new cluster that other machines can reach creates an administrator, logs the path of the
+// token file, and rejects all other callers. A flag opens probes and metrics. A cluster that began
+// on loopback rejects remote callers until access control is enabled. A cluster of the released
+// version keeps serving, and warns.
 func TestServer_ReachedByOthers(t *testing.T) {
 	t.Setenv("RELEASED", compat.Data(t, "4d792ae"))
 	inNetwork(t, reachedNode)

@@ -70,7 +70,7 @@ Examples:
 	}
 }
 
-// stopped makes archives from a stopped node.
+// stopped exports an archive from the data directory of a stopped node.
 type stopped struct{ node *recovery.Node }
 
 var _ exporter = stopped{}

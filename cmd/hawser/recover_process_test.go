@@ -15,9 +15,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: what a cluster lost to an old copy of a data directory comes back by the way
-// that the node that still has it names. Method: n2 is started from a copy that knows
-// nothing of the last saves, while n3 was away and n1, which has them, is dead.
+// Claim: data that a cluster lost to an old copy of a data directory can be recovered by the steps
+// that the node with the data suggests. Method: n2 starts from a copy without the last saves, n3
+// missed those saves, and n1, which has them, is dead.
 func TestRecover_WhatAnOldCopyLost(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -95,8 +95,7 @@ func TestRecover_WhatAnOldCopyLost(t *testing.T) {
 	}
 }
 
-// copyPrivately copies a data directory so that only its owner can use it, as a node
-// demands.
+// copyPrivately copies a data directory with access for only its owner, as a node requires.
 func copyPrivately(t *testing.T, from, to string) {
 	t.Helper()
 	err := os.CopyFS(to, os.DirFS(from))
@@ -116,7 +115,7 @@ func copyPrivately(t *testing.T, from, to string) {
 	}
 }
 
-// Claim: a directory that is in use, or none of a node, is refused by name.
+// Claim: a directory that is in use or is not a data directory is rejected by name.
 func TestRecoverArchive_Refuses(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -128,7 +127,7 @@ func TestRecoverArchive_Refuses(t *testing.T) {
 	f.want(t, codeUsage, "", "recover", "archive", file)
 }
 
-// Claim: a directory that is named twice is refused as that, not as in use by this very process.
+// Claim: a directory that is listed twice is reported as such, not as locked by this process.
 func TestClusterRecover_NamedTwice(t *testing.T) {
 	dir := t.TempDir()
 	got := command(t, nil, "cluster", "recover", dir, dir+string(filepath.Separator)+".")

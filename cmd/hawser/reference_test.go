@@ -20,7 +20,7 @@ import (
 
 var writeReference = flag.Bool("reference.write", false, "write the generated parts of docs/cli.md, docs/access.md and docs/alerts.md")
 
-// Claim: docs/cli.md has every error, and the help of every command.
+// Claim: docs/cli.md lists every error code and the help of every command.
 func TestReference_CommandLine(t *testing.T) {
 	t.Parallel()
 	var list, texts strings.Builder
@@ -39,7 +39,7 @@ func TestReference_CommandLine(t *testing.T) {
 		"\n## Global flags\n\nCommands that talk to a cluster take these, too.\n\n```\n"+strings.TrimRight(global, "\n")+"\n```\n"+texts.String())
 }
 
-// errorTable has every code, with what its comment in errors.go says.
+// errorTable returns a table of all error codes, with their comments from errors.go.
 func errorTable(t *testing.T) string {
 	t.Helper()
 	comments := codeComments(t)
@@ -54,7 +54,7 @@ func errorTable(t *testing.T) string {
 	return table
 }
 
-// Claim: docs/alerts.md has a runbook for all that nodes and the doctor find.
+// Claim: docs/alerts.md has a runbook for every condition and every finding of the doctor.
 func TestReference_Runbooks(t *testing.T) {
 	t.Parallel()
 	var text strings.Builder
@@ -88,7 +88,7 @@ func codeComments(t *testing.T) (comments []string) {
 	return comments
 }
 
-// compareReference compares the generated part of a page, which is at its end, or writes it.
+// compareReference compares or rewrites the generated part at the end of a page.
 func compareReference(t *testing.T, file, want string) {
 	t.Helper()
 	const mark = "<!-- Generated from here on: make reference -->\n\n"

@@ -17,16 +17,16 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// releasedAnswer is what the released program printed about its data.
+// releasedAnswer is the output of the released binary for one command on its data.
 type releasedAnswer struct {
 	Command string `json:"command"`
-	// Archived says whether a cluster that was restored from the archive prints the same.
+	// Archived is true if a cluster restored from the archive prints the same output.
 	Archived bool `json:"archived"`
 	Printed  any  `json:"printed"`
 }
 
-// Claim: the data directory and the archive of a release open whole. Method: a node on the
-// directory, and a cluster restored from the archive, print what the released program printed.
+// Claim: the data directory and the archive of a release open without loss. Method: a node on the
+// directory, and a cluster restored from the archive, print the same output as the released binary.
 func TestReleased_Data(t *testing.T) {
 	t.Parallel()
 	if compat.Writing() {
@@ -59,8 +59,8 @@ func TestReleased_Data(t *testing.T) {
 	}
 }
 
-// holds reports whether a JSON value has all that the released value had. It may have more keys.
-// After a restore it may lack the flag that archives do not keep; see docs/backup.md.
+// holds reports whether a JSON value contains everything in the released value. It may have more
+// keys. After a restore it may lack the flag that archives do not keep; see docs/backup.md.
 func holds(now, was any, isRestored bool) bool {
 	switch was := was.(type) {
 	case map[string]any:

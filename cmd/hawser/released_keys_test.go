@@ -49,7 +49,7 @@ func jsonArgument(call *ast.CallExpr) ast.Expr {
 	return call.Args[place]
 }
 
-// keys tells each key below a type, with the way to it.
+// keys calls visit with the path of each JSON key below a type.
 func keys(t types.Type, path string, tell func(string)) {
 	if name := types.Unalias(t).String(); name == "time.Time" || strings.HasSuffix(name, "/view.Fence") {
 		t = types.Typ[types.String]

@@ -15,15 +15,14 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// Claim: scripts that were written for the released program still work. Method: a line
-// for each command, name of a flag and environment variable, and one for each key of
-// the JSON that the commands print.
+// Claim: scripts that were written for a release still work. Method: record a line for each
+// command, flag name, environment variable and JSON key.
 func TestReleased_CommandLine(t *testing.T) {
 	t.Parallel()
 	compat.Keep(t, "cli.txt", append(listCommands((&program{}).app().Commands), listKeys(t)...))
 }
 
-// Claim: each error, and each reason for which a node stops itself, keeps its exit code.
+// Claim: each error code, and each reason for which a node halts, keeps its exit code.
 func TestReleased_ExitCodes(t *testing.T) {
 	var lines []string
 	for _, code := range hawser.Codes() {
@@ -56,7 +55,7 @@ func listCommands(commands []*cli.Command) []string {
 	return lines
 }
 
-// listArguments says with how many arguments a command can be called, up to eight.
+// listArguments lists the numbers of arguments that a command accepts, up to eight.
 func listArguments(c *cli.Command) []string {
 	var lines []string
 	for n := range 9 {

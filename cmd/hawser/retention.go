@@ -104,8 +104,8 @@ func (p *program) runRetentionSet(ctx context.Context, c *cli.Context, conn *cli
 	return p.result(c, jsonview.OfPruning(change, false), "%s; what is no longer kept goes in the background\n", done)
 }
 
-// retentionRules reads the rules, of which there must be one, or a word that
-// says what else is meant.
+// retentionRules returns the retention rules from the flags. It requires exactly one of: some
+// rules, --keep-all, or --remove.
 func retentionRules(c *cli.Context) (hawser.Retention, error) {
 	r := hawser.Retention{
 		KeepLast: c.Uint64("keep-last"), KeepHourly: c.Uint64("keep-hourly"),
@@ -151,7 +151,7 @@ func prefixText(prefix string) string {
 	return prefix
 }
 
-// rulesText is rules in words.
+// rulesText describes retention rules in words.
 func rulesText(r hawser.Retention) string {
 	text := keptText(r)
 	if r.ExpireAfter > 0 {

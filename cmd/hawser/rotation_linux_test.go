@@ -20,9 +20,9 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
-// Claim: certificates of nodes and clients, the authority of both, and the cluster secret with the
-// key of gossip change while three nodes work, and no save fails, at none of them: those that do not
-// lead hand saves on. Each change goes by way of a file that has the old and the new one.
+// Claim: node and client certificates, their authority, and the cluster secret with its gossip key
+// can be rotated on three running nodes, and no save fails at any node, including followers that
+// forward saves. Each rotation uses a file that contains both the old and the new value.
 func TestRotation_LosesNoCall(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -96,7 +96,8 @@ func TestRotation_LosesNoCall(t *testing.T) {
 			}
 		}()
 	}
-	// reload has all nodes read their files, waits until each has said so, and for saves after that.
+	// reload makes all nodes reload their files, waits until each has logged that, and then waits
+	// for further saves.
 	said := map[string]int{}
 	reload := func(text string) {
 		t.Helper()
@@ -135,7 +136,7 @@ func TestRotation_LosesNoCall(t *testing.T) {
 	reload(certificate)
 	put("client", read("new/ci.pem", "new/ci-key.pem"))
 	put("ca", read("new/ca.pem"))
-	reload(certificate) // which closes the connections that were opened with the old one
+	reload(certificate) // closes the connections that use the old certificate
 	first, next := read("secret"), peer.NewSecret()+"\n"
 	put("secret", first+next)
 	reload("has a second secret")
@@ -148,7 +149,7 @@ func TestRotation_LosesNoCall(t *testing.T) {
 		}
 		t.Logf("%d saves at node %d", saves[i].Load(), i+1)
 	}
-	// One that starts again is heard by gossip with the new key alone.
+	// A restarted node can gossip with only the new key.
 	if err := errors.Join(f.Process(0).Kill(), f.Start(0)); err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ Examples:
 		},
 		Action: func(c *cli.Context) error {
 			path := c.String(flagFile)
-			if path == "" && c.IsSet(flagFile) { // a variable without a value must not bring the secret into a log
+			if path == "" && c.IsSet(flagFile) { // an unset shell variable must not send the secret to a log
 				return usageErrorf("--%s is empty: name a file, or - for stdout", flagFile)
 			}
 			secret := peer.NewSecret() + "\n"
@@ -43,7 +43,7 @@ Examples:
 			if toFile {
 				err := writeSecret(path, secret)
 				if c.Bool(flagIfMissing) && errors.Is(err, fs.ErrExist) {
-					_, err = peer.ReadSecret(path) // a file without a secret is no success
+					_, err = peer.ReadSecret(path) // the existing file must contain a valid secret
 				}
 				return err
 			}

@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/config/settingtest"
 )
 
-// Claim: a secret in the wrong place appears in no error, list of contexts or log of the configuration.
+// Claim: a misplaced secret appears in no error and no list of contexts.
 func TestSecrets_AreNotPrinted(t *testing.T) {
 	t.Parallel()
 	token := settingtest.Load(t).Tokens[0].Want

@@ -19,13 +19,12 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 )
 
-// stopTimeout bounds a graceful stop: handing over the leadership, answering
-// what is in flight, closing the stores.
+// stopTimeout limits a graceful stop: transferring leadership, finishing calls in flight, and
+// closing the stores.
 const stopTimeout = 30 * time.Second
 
-// haltTimeout bounds the end of a node that has stopped itself. What still runs in
-// it may wait for its store for ever, and if it leads nobody else can until it is
-// gone.
+// haltTimeout limits the shutdown of a node that has halted itself. Its goroutines may wait for the
+// store indefinitely, and if it is the leader, no other node can lead until it exits.
 const haltTimeout = 2 * time.Second
 
 func (p *program) server() *cli.Command {
@@ -50,7 +49,7 @@ Examples:
 func (p *program) runServer(c *cli.Context) error {
 	faults := p.readSettings(c)
 	if c.Bool(flagCheck) && slices.ContainsFunc(faults, isUnread) {
-		return mistakes(faults) // what a node lacks without its file is no news
+		return mistakes(faults) // all other errors would only follow from the missing file
 	}
 	level := &logLevel{given: c.String(flagLogLevel)}
 	cfg, origins, wrong := p.readServerFlags(c, level)
@@ -78,7 +77,7 @@ func (p *program) runServer(c *cli.Context) error {
 	}
 	defer endTraces()
 	if c.Bool(flagStopWithStdin) {
-		go func() { // ends with the process: a read of stdin cannot be called off
+		go func() { // exits with the process, because a read of stdin cannot be canceled
 			_, _ = io.Copy(io.Discard, p.stdin)
 			cancel()
 		}()
@@ -86,7 +85,8 @@ func (p *program) runServer(c *cli.Context) error {
 	return serve(ctx, cfg, origins, level)
 }
 
-// readServerFlags returns what the flags say, and all that is wrong with them. It also sets level.
+// readServerFlags returns the configuration from the flags, and all errors in them. It also sets
+// level.
 func (p *program) readServerFlags(c *cli.Context, level *logLevel) (cfg cluster.Config, origins []string, faults []error) {
 	cfg = serverConfig(c)
 	var badFormat, badHold, badHost, badOrigin error
@@ -99,12 +99,12 @@ func (p *program) readServerFlags(c *cli.Context, level *logLevel) (cfg cluster.
 	return cfg, origins, slices.DeleteFunc(faults, func(err error) bool { return err == nil })
 }
 
-// serve runs a node until ctx ends or the node stops itself.
+// serve runs a node until ctx is canceled or the node halts itself.
 func serve(ctx context.Context, cfg cluster.Config, origins []string, level *logLevel) error {
-	hangups := make(chan os.Signal, 1) // from here on none ends the process
+	hangups := make(chan os.Signal, 1) // from here on, SIGHUP does not kill the process
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
-	unheard := make(chan os.Signal, 1) // the node outlives who reads its log
+	unheard := make(chan os.Signal, 1) // the node outlives the reader of its log
 	signal.Notify(unheard, syscall.SIGPIPE)
 	defer signal.Stop(unheard)
 	node, err := cluster.Open(ctx, cfg)
@@ -149,9 +149,8 @@ func serve(ctx context.Context, cfg cluster.Config, origins []string, level *log
 	return nil
 }
 
-// closeWithin calls end and gives up when ctx ends, a moment after end should
-// have: a disk that hangs lets nothing end that waits for it, and the process
-// must.
+// closeWithin calls end, and stops waiting one second after ctx is done. A hung disk can block end
+// indefinitely, but the process must still exit.
 func closeWithin(ctx context.Context, end func(context.Context) error) error {
 	done := make(chan error, 1)
 	go func() { done <- end(ctx) }()

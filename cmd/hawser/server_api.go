@@ -18,12 +18,12 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// drainAPI is how long requests to the HTTP API may go on when the node stops. Then they get
-// an error that says whether something was executed.
+// drainAPI limits the time that HTTP requests may continue while the node stops. After that they
+// fail with an error that states whether they were executed.
 const drainAPI = 3 * time.Second
 
-// serveAPI has the node answer the HTTP API, and returns what ends that. In clear it answers
-// outside of this machine only with --insecure.
+// serveAPI enables the node's HTTP API, and returns a function that shuts it down. Plain HTTP is
+// served on a non-loopback address only with --insecure.
 func serveAPI(node *cluster.Node, cfg cluster.Config, hosts, origins []string) (end func(context.Context) error, err error) {
 	isOpen := cfg.Insecure || isLoopback(cfg.HTTPAddr)
 	if !isOpen && cfg.TLSCert == "" {
@@ -50,7 +50,7 @@ func serveAPI(node *cluster.Node, cfg cluster.Config, hosts, origins []string) (
 	}
 	return func(ctx context.Context) error {
 		if node.Err() != nil {
-			return nil // the process ends, whatever waits
+			return nil // the node has halted, so the process exits without draining
 		}
 		ctx, cancel := context.WithTimeout(ctx, drainAPI)
 		defer cancel()
@@ -62,7 +62,7 @@ func originFlag() cli.Flag {
 	return &cli.StringSliceFlag{Name: flagHTTPOrigin, Usage: "`ORIGINS` of web pages that may call the HTTP API, such as https://app.example.com, separated by commas or given repeatedly"}
 }
 
-// originsOf returns the origins of --http-origin.
+// originsOf parses --http-origin.
 func originsOf(c *cli.Context) ([]string, error) {
 	origins, err := gateway.ParseOrigins(config.Split(c.StringSlice(flagHTTPOrigin)...))
 	if err != nil {
@@ -71,7 +71,8 @@ func originsOf(c *cli.Context) ([]string, error) {
 	return origins, nil
 }
 
-// httpHostsOf returns the names of --http-host. It drops a port, because the node compares only the name.
+// httpHostsOf returns the names in --http-host. It drops ports, because the node compares only
+// names.
 func httpHostsOf(c *cli.Context) ([]string, error) {
 	hosts := config.Addresses(c.StringSlice(flagHTTPHost)...)
 	for i, host := range hosts {
@@ -86,7 +87,7 @@ func httpHostsOf(c *cli.Context) ([]string, error) {
 	return hosts, nil
 }
 
-// advice is what the console says about conditions: the same as the doctor.
+// advice returns the console's advice for each condition, which is the same as the doctor's.
 func advice() map[string]gateway.Advice {
 	all := map[string]gateway.Advice{}
 	for _, k := range cluster.Conditions() {
@@ -95,7 +96,7 @@ func advice() map[string]gateway.Advice {
 	return all
 }
 
-// onlySecure returns h for requests in TLS; it refuses others.
+// onlySecure passes TLS requests to h, and rejects all others.
 func onlySecure(h http.Handler) http.Handler {
 	off := gateway.Off("this address serves plain HTTP only with --insecure; use https")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -107,7 +108,7 @@ func onlySecure(h http.Handler) http.Handler {
 	})
 }
 
-// isLoopback reports whether only this machine reaches an address.
+// isLoopback reports whether address is reachable only from this machine.
 func isLoopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {

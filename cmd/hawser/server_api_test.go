@@ -14,9 +14,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: the HTTP API serves where only this machine reaches it, and elsewhere only with
-// --insecure; a refusal says so. Method: the node listens on loopback, and is told that it
-// does not.
+// Claim: the HTTP API is served on loopback, and on other addresses only with --insecure, which the
+// error explains. Method: the node listens on loopback, but is configured as if it did not.
 func TestServer_APIOffOutside(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	for _, tt := range []struct {

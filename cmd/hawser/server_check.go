@@ -16,11 +16,11 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 )
 
-// checkTimeout bounds the questions to the DNS.
+// checkTimeout limits the DNS lookups of --check.
 const checkTimeout = 10 * time.Second
 
-// checkServer prints whether a node can start. The error lists all that is wrong, faults of
-// the environment and the configuration file first.
+// checkServer prints whether a node can start. The error lists all problems, beginning with faults,
+// which come from the environment and the configuration file.
 func (p *program) checkServer(c *cli.Context, cfg cluster.Config, faults []error) error {
 	cfg.Logger = nil // a check logs nothing
 	ctx, cancel := context.WithTimeout(c.Context, checkTimeout)
@@ -36,7 +36,7 @@ func (p *program) checkServer(c *cli.Context, cfg cluster.Config, faults []error
 	return mistakes(faults)
 }
 
-// isUnread reports whether a fault is that the configuration file cannot be read at all.
+// isUnread reports whether err means that the configuration file cannot be read at all.
 func isUnread(fault error) bool {
 	_, unread := errors.AsType[*fs.PathError](fault)
 	return unread

@@ -15,9 +15,9 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// Names of the flags of a server. Each fills the field of cluster.Config of
-// about the same name, in serverConfig. A new flag is also a variable and a line of
-// the file of --config, so docs/hawser.yaml must describe it.
+// Names of the server's flags. serverConfig copies each to the field of cluster.Config with a
+// similar name. Every flag is also an environment variable and a key in the --config file, so
+// docs/hawser.yaml must describe it.
 const (
 	flagDataDir         = "data-dir"
 	flagName            = "name"
@@ -127,8 +127,8 @@ func serverConfig(c *cli.Context) cluster.Config {
 	}
 }
 
-// logConfig tells what the node runs with. It names the files of secrets, never
-// a secret, which may also be in a command.
+// logConfig logs the node's effective configuration. It logs the paths of secrets, but never a
+// secret, nor the key command, which may contain one.
 func logConfig(logger *slog.Logger, cfg cluster.Config) {
 	backupTo := ""
 	if cfg.Backup.To != nil {
@@ -160,12 +160,12 @@ func loggedPath(path string) string {
 	return path
 }
 
-// nodeName returns the name of a node for what is given, which may be the name of its host:
-// capitals, dots and underscores are in many of those.
+// nodeName converts a host name to a node name: it lowercases letters, and replaces dots and
+// underscores with hyphens.
 func nodeName(given string) string {
 	name := strings.NewReplacer(".", "-", "_", "-").Replace(strings.ToLower(given))
 	if membership.CheckNodeName(name) != nil {
-		return given // which is then refused as it was given
+		return given // so that the validation error quotes the original
 	}
 	return name
 }

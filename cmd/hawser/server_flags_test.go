@@ -5,7 +5,7 @@ package main
 
 import "testing"
 
-// Claim: a host's name names its node.
+// Claim: a host name is converted to a valid node name.
 func TestNodeName(t *testing.T) {
 	for given, want := range map[string]string{"n1": "n1", "ip-10-0-0-1.ec2.internal": "ip-10-0-0-1-ec2-internal", "My_Host": "my-host", "Not A Name": "Not A Name"} {
 		if got := nodeName(given); got != want {

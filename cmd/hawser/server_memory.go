@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// usualGarbage is how much garbage a heap of medium size may gather.
+	// usualGarbage is the garbage that a medium-sized heap may accumulate between collections.
 	usualGarbage = 128 << 20
-	// leastMemoryLimit is the soft limit of a heap that is not large.
+	// leastMemoryLimit is the lower bound of the soft memory limit.
 	leastMemoryLimit = 1280 << 20
 )
 
@@ -26,14 +26,14 @@ type garbageRule struct {
 	limit   int64
 }
 
-// garbageRuleFor returns the settings for a process that uses so many bytes. The limit is always above
-// them: at its limit the collector would run without a pause.
+// garbageRuleFor returns the settings for a process whose live heap and stacks take used bytes. The
+// limit is always above used, because the collector runs continuously at its limit.
 func garbageRuleFor(used uint64) garbageRule {
 	percent := min(100, max(25, 100*usualGarbage/max(used, 1)))
 	return garbageRule{int(percent), int64(max(leastMemoryLimit, used+used/4))}
 }
 
-// set applies the settings, and returns the previous ones. It stops all goroutines for a moment.
+// set applies the settings, and returns the previous ones. It briefly stops all goroutines.
 func (r garbageRule) set(keepPercent bool) garbageRule {
 	if !keepPercent {
 		r.percent = debug.SetGCPercent(r.percent)
@@ -42,9 +42,9 @@ func (r garbageRule) set(keepPercent bool) garbageRule {
 	return r
 }
 
-// boundGarbage keeps the collector at [garbageRuleFor] until end is called. By default the heap grows to
-// twice what is in use. That wastes 300 MB with a million agents, and a gigabyte beside large states.
-// With keepPercent it sets only the limit.
+// boundGarbage keeps adjusting the garbage collector with gcSettingsFor until end is called. By
+// default the heap grows to twice the live size, which wastes 300 MB with a million agents, and a
+// gigabyte with large states. If keepPercent is true, only the memory limit is set.
 func boundGarbage(ctx context.Context, keepPercent bool) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	current := garbageRuleFor(0)

@@ -5,8 +5,8 @@ package main
 
 import "testing"
 
-// Claim: garbage may double a small heap, add 128 MiB to a medium one and a quarter to a large one. The
-// limit never comes down to what is in use.
+// Claim: garbage may double a small heap, add 128 MiB to a medium heap, and add a quarter to a
+// large heap. The limit always exceeds the live size.
 func TestGarbageRuleFor(t *testing.T) {
 	for used, want := range map[uint64]garbageRule{
 		0: {100, leastMemoryLimit}, 100 << 20: {100, leastMemoryLimit}, 256 << 20: {50, leastMemoryLimit},

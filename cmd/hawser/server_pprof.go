@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// checkProfilerPort returns an error if no profiler can listen at port. 0 is none.
+// checkProfilerPort returns an error if port is out of range. 0 disables the profiler.
 func checkProfilerPort(port int) error {
 	if port < 0 || port > 65535 {
 		return usageErrorf("--%s %d: is not a port from 1 to 65535", flagPprof, port)
@@ -22,8 +22,8 @@ func checkProfilerPort(port int) error {
 	return nil
 }
 
-// openProfiler serves Go's profiler at a port of 127.0.0.1, which only this machine reaches,
-// until end is called. A node that cannot open it works without.
+// openProfiler serves pprof on a port of 127.0.0.1 until end is called. If it cannot listen, the
+// node runs without the profiler.
 func openProfiler(ctx context.Context, port int, log *slog.Logger) (end func()) {
 	var listen net.ListenConfig
 	l, err := listen.Listen(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
@@ -35,7 +35,7 @@ func openProfiler(ctx context.Context, port int, log *slog.Logger) (end func()) 
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = server.Serve(l) // until it is closed
+		_ = server.Serve(l) // returns when the server is closed
 	}()
 	log.InfoContext(ctx, "the profiler is open", "url", fmt.Sprintf("http://%s/debug/pprof/", l.Addr()))
 	return func() {
@@ -44,8 +44,8 @@ func openProfiler(ctx context.Context, port int, log *slog.Logger) (end func()) 
 	}
 }
 
-// profiler answers requests that name this machine as their host: a web page can have a
-// browser here send others.
+// profiler returns the pprof handler. It accepts only a loopback Host header, because a web page
+// can make a local browser send requests under other names.
 func profiler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)

@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-// Claim: the profiler is at a port of loopback, and gone after its end.
+// Claim: the profiler listens on loopback, and closes its port when it is stopped.
 func TestProfiler_OnLoopback(t *testing.T) {
 	var log strings.Builder
 	end := openProfiler(t.Context(), 0, slog.New(slog.NewTextHandler(&log, nil)))
@@ -44,7 +44,7 @@ func TestProfiler_OnLoopback(t *testing.T) {
 	}
 }
 
-// Claim: a page in a browser that reaches the port under another name learns nothing.
+// Claim: the profiler rejects a browser request that uses another host name.
 func TestProfiler_RefusesOtherHosts(t *testing.T) {
 	for host, want := range map[string]int{
 		"127.0.0.1:6060": http.StatusOK, "localhost:6060": http.StatusOK, "[::1]:6060": http.StatusOK,

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// serverSettings returns the flags of the server that the environment can set too: all except the
-// hidden one with which "hawser dev" controls its nodes.
+// serverSettings returns the server's flags that environment variables can set: all except the
+// hidden flag with which "hawser dev" controls its nodes.
 func serverSettings() map[string]bool {
 	settings := map[string]bool{}
 	for _, f := range serverFlags() {
@@ -27,8 +27,8 @@ func serverSettings() map[string]bool {
 	return settings
 }
 
-// readSettings sets the flags of the server that the command line does not have: from the
-// environment, then from the file of --config. It returns all that is wrong with them.
+// readSettings sets the server's flags that are not on the command line, first from the environment
+// and then from the --config file. It returns all errors in those values.
 func (p *program) readSettings(c *cli.Context) []error {
 	var faults []error
 	for _, f := range c.Command.Flags {
@@ -70,8 +70,8 @@ func faultLine(err error) int {
 	return fault.Line
 }
 
-// applySetting returns what is wrong with a setting, or "". It never shows a value: somebody
-// may have written a secret into the file.
+// applySetting sets the flag for s unless it is already set, and returns an error message or "".
+// The message never includes a value, because the file may contain secrets.
 func applySetting(c *cli.Context, s configfile.Setting) string {
 	known := slices.DeleteFunc(slices.Clone(c.Command.Flags), func(f cli.Flag) bool { return !inConfigFile(f.Names()[0]) })
 	i := slices.IndexFunc(known, func(f cli.Flag) bool { return f.Names()[0] == s.Name })
@@ -97,7 +97,7 @@ func applySetting(c *cli.Context, s configfile.Setting) string {
 	return ""
 }
 
-// inConfigFile reports whether a file can have a setting with the name of a flag.
+// inConfigFile reports whether the configuration file may set the flag.
 func inConfigFile(flag string) bool {
 	return inServerEnvironment[flag] && flag != flagConfig && flag != flagCheck
 }

@@ -19,7 +19,8 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 )
 
-// settingsOf returns with what "hawser server" would start, and what is wrong with that.
+// settingsOf returns the configuration with which "hawser server" would start, and the errors in
+// its settings.
 func settingsOf(t *testing.T, env map[string]string, args ...string) (cfg cluster.Config, faults []error) {
 	t.Helper()
 	p := &program{stdin: strings.NewReader(""), stdout: io.Discard, stderr: io.Discard, getenv: func(name string) string { return env[name] }}
@@ -49,8 +50,8 @@ func configFile(t *testing.T, text string) string {
 	return path
 }
 
-// Claim: a flag wins over the environment, and that over the file, whose empty values leave
-// the default.
+// Claim: a flag overrides the environment, which overrides the file. An empty value in the file
+// keeps the default.
 func TestSettings_WhichWins(t *testing.T) {
 	file := configFile(t, "name: file\ndata-dir: file\nlog-store: boltdb\njoin: [a:1, b:2]\nvoters: 5\ninsecure: yes\nclient-addr:\nhttp-addr: ''\n")
 	env := map[string]string{"HAWSER_CONFIG": file, "HAWSER_NAME": "environment", "HAWSER_DATA_DIR": "environment", "HAWSER_VOTERS": ""}
@@ -67,8 +68,8 @@ func TestSettings_WhichWins(t *testing.T) {
 	}
 }
 
-// Claim: all mistakes come at once, each with its place and the name that was meant, and
-// none shows a value. A start refuses them as a check does.
+// Claim: all errors are reported together, each with its location and the intended name, and none
+// shows a value. A start reports the same errors as --check.
 func TestSettings_MistakesComeTogether(t *testing.T) {
 	file := configFile(t, "data_dir: hunter2\ncluster-secret: hunter2\nvoters: hunter2\nname: [hunter2]\nendpoints: hunter2\nstop-with-stdin: true\n")
 	for _, more := range [][]string{nil, {"--check"}} {
@@ -102,7 +103,8 @@ func TestSettings_MalformedOrigin(t *testing.T) {
 	}
 }
 
-// Claim: a file that cannot be read is the one mistake, not all that is then missing.
+// Claim: an unreadable file is reported as the only error, without the settings that are missing as
+// a result.
 func TestSettings_UnreadableFile(t *testing.T) {
 	for _, path := range []string{t.TempDir(), filepath.Join(t.TempDir(), "none")} {
 		got := command(t, nil, "server", "--check", "--config", path)
@@ -112,7 +114,7 @@ func TestSettings_UnreadableFile(t *testing.T) {
 	}
 }
 
-// Claim: a file without a setting is named, so that nobody looks for what it should have said.
+// Claim: a file without settings is reported by name.
 func TestSettings_EmptyFile(t *testing.T) {
 	for _, text := range []string{"", "# name: n1\n"} {
 		file := configFile(t, text)
@@ -122,7 +124,7 @@ func TestSettings_EmptyFile(t *testing.T) {
 	}
 }
 
-// Claim: a check says that all is well, with exit code 0, and makes nothing.
+// Claim: --check reports success with exit code 0, and creates nothing.
 func TestSettings_CheckOfAGoodFile(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	file := configFile(t, "name: n1\nbootstrap-expect: 1\nmin-free-disk: -1\n"+
@@ -140,15 +142,15 @@ func TestSettings_CheckOfAGoodFile(t *testing.T) {
 	}
 }
 
-// Claim: the example in the manual is valid, as it is and with every line switched on, and has
-// every setting.
+// Claim: the example in the manual lists every setting, and is valid both as it is and with every
+// line uncommented.
 func TestSettings_Example(t *testing.T) {
 	text, err := os.ReadFile("../../docs/hawser.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
 	all := regexp.MustCompile(`(?m)^#([a-z])`).ReplaceAllString(string(text), "$1")
-	oneKey := regexp.MustCompile(`(?m)^encryption-key-command:.*$`).ReplaceAllString(all, "") // a file excludes it
+	oneKey := regexp.MustCompile(`(?m)^encryption-key-command:.*$`).ReplaceAllString(all, "") // conflicts with the key file
 	oneKey = strings.Replace(oneKey, "/etc/hawser/webhook", "'"+configFile(t, "https://chat.example/hook\n")+"'", 1)
 	for _, text := range []string{string(text), oneKey} {
 		cfg, faults := settingsOf(t, nil, "--config", configFile(t, text))

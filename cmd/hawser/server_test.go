@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// A node that hangs while it closes does not keep the process: a hung disk is
-// a reason to end, with an exit code. One that closes in time is waited for.
+// Claim: a node that hangs while closing, as on a hung disk, does not keep the process from exiting
+// with an error. A node that closes in time is waited for.
 func TestCloseWithin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), stopTimeout)

@@ -25,15 +25,15 @@ import (
 )
 
 const (
-	// flushTraces is how long a node that stops waits for the collector.
+	// flushTraces limits the time that a stopping node waits for the collector.
 	flushTraces = 2 * time.Second
-	// tracesPath is where a collector takes traces, below its address.
+	// tracesPath is the path for traces, relative to the collector's base URL.
 	tracesPath = "/v1/traces"
-	// complainAgain is how long errors of the collector are not repeated in the log.
+	// complainAgain is the minimum time between two logged errors of the collector.
 	complainAgain = time.Minute
 )
 
-// checkTraceTo returns an error unless address is that of a collector, or empty.
+// checkTraceTo returns an error unless address is empty or an HTTP or HTTPS URL.
 func checkTraceTo(address string) error {
 	u, err := url.Parse(address)
 	if address != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
@@ -42,8 +42,9 @@ func checkTraceTo(address string) error {
 	return nil
 }
 
-// collectorURLs returns where traces go, by --trace-to or else by the variables of OpenTelemetry; none
-// for nowhere. The second URL is for a collector that does not know the first.
+// collectorURLs returns the URLs for traces, from --trace-to or else from the OpenTelemetry
+// variables. An empty result disables tracing. A second URL is a fallback for a collector that
+// rejects the first.
 func collectorURLs(traceTo string, getenv func(string) string) ([]string, error) {
 	said := func(name string) string { return config.Clean(getenv("OTEL_" + name)) }
 	base := traceTo
@@ -70,13 +71,14 @@ func collectorURLs(traceTo string, getenv func(string) string) ([]string, error)
 		return []string{traceTo}, nil
 	}
 	u.Path = path + tracesPath
-	if traceTo != "" && path != "" { // the flag may also name the whole URL
+	if traceTo != "" && path != "" { // the flag may also be the complete URL
 		return []string{u.String(), traceTo}, nil
 	}
 	return []string{u.String()}, nil
 }
 
-// exporters sends spans by the first exporter whose URL the collector knows. The batcher makes one call at a time.
+// exporters sends spans through the first exporter whose URL the collector accepts. The batcher
+// makes one call at a time.
 type exporters []sdktrace.SpanExporter
 
 // ExportSpans implements sdktrace.SpanExporter.
@@ -104,8 +106,8 @@ func (e exporters) Shutdown(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// openTraces has the node send its part of traces to its collector, if it has one, until end is
-// called. A collector that is away costs those traces, and nothing else.
+// openTraces makes the node export spans to its collector, if it has one, until end is called. If
+// the collector is unavailable, only the spans are lost.
 func openTraces(ctx context.Context, traceTo string, getenv func(string) string, cfg *cluster.Config) (end func(), err error) {
 	urls, err := collectorURLs(traceTo, getenv)
 	end = func() {}
@@ -156,17 +158,17 @@ func exportTraces(ctx context.Context, urls []string, isRequired bool, getenv fu
 	return func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTraces)
 		defer cancel()
-		_ = provider.Shutdown(ctx) // whoever wants to know has read the log
+		_ = provider.Shutdown(ctx) // the error handler has logged any failure
 	}, nil
 }
 
-// complainer logs errors of the collector, one a minute.
+// complainer logs errors of the collector, at most one per minute.
 type complainer struct {
 	log    *slog.Logger
 	redact func(string) string
 
 	mu   sync.Mutex
-	last time.Time // when it did so
+	last time.Time // time of the last logged error
 }
 
 // Handle implements otel.ErrorHandler.

@@ -29,7 +29,7 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
-// spans are those that a collector was sent: the id of each with its parent and name.
+// spans is a fake collector. It records the ID, parent and name of each span.
 type spans struct {
 	mu  sync.Mutex
 	all map[string]span
@@ -55,7 +55,7 @@ func (s *spans) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// path returns the names from the first span of a trace to one of that name, or nil.
+// path returns the names from the root span of a trace to the span with the given name, or nil.
 func (s *spans) path(trace, name string) (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,8 +81,8 @@ func (s *spans) await(t *testing.T, trace, name string, want ...string) {
 	}
 }
 
-// Claim: one trace leads from the client through the node that it calls and the leader to the
-// engine, also for calls that share a stream, and for HTTP. Calls without one send nothing.
+// Claim: one trace leads from the client through the called node and the leader to the engine, also
+// for multiplexed calls and for HTTP. Untraced calls send no spans.
 func TestTraces_LeadToTheEngine(t *testing.T) {
 	t.Parallel()
 	seen := &spans{all: map[string]span{}}
@@ -103,7 +103,7 @@ func TestTraces_LeadToTheEngine(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	if _, err := c.Agent("quiet").Save(t.Context(), []byte("0")); err != nil { // which opens the stream
+	if _, err := c.Agent("quiet").Save(t.Context(), []byte("0")); err != nil { // opens the stream
 		t.Fatal(err)
 	}
 	const save = "hawser.v1.State/Save"
@@ -134,11 +134,12 @@ func TestTraces_LeadToTheEngine(t *testing.T) {
 	_ = resp.Body.Close()
 	for _, trace := range traces {
 		for _, stage := range []string{"queue", "log and commit", "apply"} {
-			// The node, its call to the leader, the leader; the client's own span stays with the client.
+			// The spans of the node, its call to the leader, and the leader. The client's span is
+			// not exported.
 			seen.await(t, trace, stage, save, save, save, stage)
 		}
 	}
-	seen.await(t, trace, "apply", save, save, save, save, "apply") // first the call of the HTTP API to its node
+	seen.await(t, trace, "apply", save, save, save, save, "apply") // the first span is the HTTP API's call to its node
 	seen.mu.Lock()
 	defer seen.mu.Unlock()
 	for _, one := range seen.all {
@@ -148,7 +149,8 @@ func TestTraces_LeadToTheEngine(t *testing.T) {
 	}
 }
 
-// Claim: the flag and the variables of OpenTelemetry name the collector as its specification has it.
+// Claim: the flag and the OpenTelemetry variables select the collector as the specification
+// describes.
 func TestCollectorURLs(t *testing.T) {
 	t.Parallel()
 	const general, signal = "OTEL_EXPORTER_OTLP_ENDPOINT=", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="
@@ -182,7 +184,8 @@ func TestCollectorURLs(t *testing.T) {
 	}
 }
 
-// Claim: traces reach a collector below the path of --trace-to, and also one that takes them at that very path.
+// Claim: traces reach a collector below the path of --trace-to, and also a collector at exactly
+// that path.
 func TestTraceTo_WithAPath(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{"/otlp" + tracesPath, "/otlp"} {
@@ -206,7 +209,7 @@ func TestTraceTo_WithAPath(t *testing.T) {
 	}
 }
 
-// Claim: variables of OpenTelemetry that the node cannot use cost its traces, and not its start.
+// Claim: unusable OpenTelemetry variables disable tracing, but do not prevent the start.
 func TestOpenTraces_StartsDespiteOddVariables(t *testing.T) {
 	server := httptest.NewTLSServer(http.NotFoundHandler())
 	defer server.Close()

@@ -13,12 +13,12 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// codeInterrupted is the exit code after a second signal, as shells give it
-// to a program that SIGINT ended.
+// codeInterrupted is the exit code after an interrupt. Shells report the same code for a program
+// that SIGINT killed.
 const codeInterrupted = 130
 
-// interruptible returns a context that ends with the first SIGINT or SIGTERM.
-// The second one calls exit at once. The returned function ends both.
+// interruptible returns a context that is canceled by the first SIGINT or SIGTERM. A second signal
+// calls exit. The returned function cancels the context and stops the signal handling.
 func interruptible(ctx context.Context, exit func(int)) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	signals := make(chan os.Signal, 2)
@@ -44,19 +44,20 @@ func interruptible(ctx context.Context, exit func(int)) (context.Context, func()
 	}
 }
 
-// parent has a command that starts processes end them, and remove its files, after other
-// signals too, as after SIGTERM: SIGHUP comes when its terminal closes, SIGPIPE when it
-// writes to a pipe that nobody reads any longer. Each would end it alone.
+// parent marks a command that starts processes. SIGHUP (its terminal closed), SIGPIPE (its output
+// pipe closed) and SIGQUIT then cancel its context as SIGTERM does, so that it stops its children
+// and removes its files. By default these signals would kill only the parent.
 func parent(command *cli.Command) *cli.Command {
 	return endedBy(command, syscall.SIGQUIT, syscall.SIGPIPE)
 }
 
-// endedBy has signals end a command as SIGTERM does, and SIGHUP unless it is ignored.
+// endedBy makes the given signals cancel the command's context, as SIGTERM does. It adds SIGHUP
+// unless that signal is ignored.
 func endedBy(command *cli.Command, signals ...os.Signal) *cli.Command {
 	action := command.Action
 	command.Action = func(c *cli.Context) error {
 		ending := slices.Clone(signals)
-		if !signal.Ignored(syscall.SIGHUP) { // else nohup has started it
+		if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 			ending = append(ending, syscall.SIGHUP)
 		}
 		ctx, stop := signal.NotifyContext(c.Context, ending...)

@@ -40,11 +40,11 @@ func terminal(t *testing.T) (window, inside *os.File) {
 	return window, inside
 }
 
-// Claim: dev ends its nodes and removes its files when its terminal closes, and when
-// nobody reads its output any longer, as after "hawser dev | head".
+// Claim: dev stops its nodes and removes its files when its terminal closes, and when its output
+// pipe closes, as after "hawser dev | head".
 func TestDev_LeavesNothingWhenItsReaderGoes(t *testing.T) {
 	t.Parallel()
-	heard := make(chan os.Signal, 1) // tests that nohup started would have dev ignore SIGHUP too
+	heard := make(chan os.Signal, 1) // under nohup, dev would inherit an ignored SIGHUP
 	signal.Notify(heard, syscall.SIGHUP)
 	defer signal.Stop(heard)
 	for _, where := range []string{"terminal", "pipe"} {
@@ -66,7 +66,7 @@ func TestDev_LeavesNothingWhenItsReaderGoes(t *testing.T) {
 			if err := dev.Start(); err != nil {
 				t.Fatal(err)
 			}
-			t.Cleanup(func() { _ = dev.Process.Kill() }) // its nodes end with their stdin
+			t.Cleanup(func() { _ = dev.Process.Kill() }) // its nodes exit when their stdin closes
 			_ = writer.Close()
 			said := ""
 			for lines := bufio.NewScanner(reader); !strings.Contains(said, "Ctrl-C stops") && lines.Scan(); {
@@ -79,12 +79,12 @@ func TestDev_LeavesNothingWhenItsReaderGoes(t *testing.T) {
 			if err := reader.Close(); err != nil {
 				t.Fatal(err)
 			}
-			if where == "pipe" { // it finds out when it writes: that the node has ended
+			if where == "pipe" { // dev notices the closed pipe when it reports that the node has exited
 				if err := syscall.Kill(pids[0], syscall.SIGKILL); err != nil {
 					t.Fatal(err)
 				}
 			}
-			_ = dev.Wait() // how it ends is for nobody
+			_ = dev.Wait() // the exit status is irrelevant
 			waitGone(t, pids)
 			if left, err := os.ReadDir(tmp); err != nil || len(left) != 0 {
 				t.Errorf("left behind: %v, %v", left, err)
@@ -93,8 +93,8 @@ func TestDev_LeavesNothingWhenItsReaderGoes(t *testing.T) {
 	}
 }
 
-// Claim: process 1 of a container waits for what its command leaves behind. Method: the
-// command runs in a process namespace of its own, and lists those that have ended.
+// Claim: as process 1 of a container, hawser reaps the orphans of its command. Method: the command
+// runs in a new PID namespace, and lists the zombies.
 func TestHolding_AdoptsOrphans(t *testing.T) {
 	t.Parallel()
 	namespace := []string{"--user", "--map-root-user", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"}
@@ -121,8 +121,8 @@ func TestHolding_AdoptsOrphans(t *testing.T) {
 	}
 }
 
-// Claim: SIGHUP has a node read the level of its log and the cluster secret again, and one
-// whose log nobody reads any longer goes on.
+// Claim: SIGHUP makes a node reload its log level and the cluster secret. A node keeps running
+// after its log pipe closes.
 func TestServer_ReloadsAndOutlivesItsReader(t *testing.T) {
 	t.Parallel()
 	level, secret := filepath.Join(t.TempDir(), "level"), filepath.Join(t.TempDir(), "secret")

@@ -31,8 +31,7 @@ const (
 	flagDir           = "dir"
 )
 
-// patience is how long a stream may stand still, unless --timeout says more or
-// less.
+// patience is the time that a stream may stall if --timeout is not set.
 const patience = time.Minute
 
 func (p *program) snapshot() *cli.Command {
@@ -41,8 +40,8 @@ func (p *program) snapshot() *cli.Command {
 		p.snapshotRestore(), offline(p.snapshotPurge(), flagNamespace))
 }
 
-// openArchive opens an archive, encrypted or not, which the returned function closes. It is a
-// file, or lies in a bucket.
+// openArchive opens a plain or encrypted archive in a file or bucket. The returned function closes
+// it.
 func openArchive(ctx context.Context, path string, secrets encryption.Secrets) (*snapshot.Archive, func(), error) {
 	if strings.HasPrefix(path, s3.Scheme) {
 		bucket, name, err := inBucket(path)
@@ -70,7 +69,7 @@ func openArchive(ctx context.Context, path string, secrets encryption.Secrets) (
 	return a, func() { _ = f.Close() }, nil
 }
 
-// inBucket returns the bucket and the name of s3://BUCKET/PREFIX/NAME?endpoint=URL.
+// inBucket splits s3://BUCKET/PREFIX/NAME?endpoint=URL into the bucket and NAME.
 func inBucket(address string) (*s3.Bucket, string, error) {
 	path, query, _ := strings.Cut(address, "?")
 	slash := strings.LastIndex(path, "/")
@@ -81,7 +80,7 @@ func inBucket(address string) (*s3.Bucket, string, error) {
 	return bucket, path[slash+1:], err
 }
 
-// withArchive calls f with the archive that is the first argument.
+// withArchive opens the archive in the first argument, and calls f with it.
 func withArchive(c *cli.Context, f func(*snapshot.Archive) error) error {
 	secrets, err := readSecrets(c)
 	if err != nil {
@@ -95,7 +94,7 @@ func withArchive(c *cli.Context, f func(*snapshot.Archive) error) error {
 	return inFile(c.Args().First(), f(a))
 }
 
-// inFile names the archive in an error that is about its bytes.
+// inFile adds path to err if err reports a corrupt archive.
 func inFile(path string, err error) error {
 	if hawser.CodeOf(err) == hawser.CodeCorrupt {
 		return fmt.Errorf("%s: %w", path, err)
@@ -103,8 +102,7 @@ func inFile(path string, err error) error {
 	return err
 }
 
-// agentCount says how many agents an archive has, the same way everywhere:
-// those with versions, and those that were deleted before it was made.
+// agentCount formats an archive's numbers of live and deleted agents.
 func agentCount(live, deleted uint64) string {
 	if deleted == 0 {
 		return plural(live, "agent")
@@ -112,8 +110,8 @@ func agentCount(live, deleted uint64) string {
 	return fmt.Sprintf("%s (and %d deleted)", plural(live, "agent"), deleted)
 }
 
-// selection returns the namespace and the prefix that a command line names:
-// none without a prefix, unless --namespace is there.
+// selection returns the namespace and prefix that the command line selects. Both are empty if there
+// is neither a prefix nor --namespace.
 func selection(c *cli.Context, prefix string) (string, string, error) {
 	namespace := c.String(flagNamespace)
 	if prefix == "" && !c.IsSet(flagNamespace) {
@@ -126,13 +124,13 @@ func selection(c *cli.Context, prefix string) (string, string, error) {
 	return namespace, prefix, err
 }
 
-// noneBelow is the error for a selection of which the archive has no agent.
+// noneBelow returns the error for a selection that matches no agent in the archive.
 func noneBelow(namespace, prefix string) error {
 	return hint(&hawser.Error{Code: hawser.CodeNotFound, Op: "agents below", Key: namespace + "/" + prefix, Msg: "the archive has none"},
 		"\"hawser snapshot inspect FILE\" lists all that it has")
 }
 
-// stallTimeout is how long a stream may stand still.
+// stallTimeout returns how long a stream may stall.
 func stallTimeout(c *cli.Context) time.Duration {
 	if c.IsSet(flagTimeout) {
 		return c.Duration(flagTimeout)

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// spoiled returns the crew's items, with another SHA-256 in the given versions of
-// researcher-7, which are in a state.
+// spoiled returns the items of the test crew, with a wrong SHA-256 and the given state in the given
+// versions of researcher-7.
 func spoiled(t *testing.T, state hawser.VersionState, numbers ...uint64) [][]byte {
 	t.Helper()
 	items, agent := itemsOf(crew...), ""
@@ -38,8 +38,8 @@ func spoiled(t *testing.T, state hawser.VersionState, numbers ...uint64) [][]byt
 	return items
 }
 
-// Claim: when the version that is asked for is bad, restore and extract change
-// nothing and name the newest one that is good, with the flags that select it.
+// Claim: if the requested version is bad, restore and extract change nothing, and name the newest
+// good version with the flags that select it.
 func TestSnapshot_BadHead(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -71,9 +71,8 @@ func TestSnapshot_BadHead(t *testing.T) {
 	want(t, codeError, "no version of it in the archive is good", "snapshot", "restore", path, "--agent", "researcher-7", "--endpoints", nobody)
 }
 
-// Claim: a version that is not what its hash says and that nobody marked makes
-// verify and a restore of everything name it and the way out; that way works.
-// One that is marked does neither.
+// Claim: if an unmarked version does not match its hash, verify and a full restore name the version
+// and a workaround, and the workaround succeeds. A version that is marked as bad causes no error.
 func TestSnapshot_BadUnmarked(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -91,7 +90,7 @@ func TestSnapshot_BadUnmarked(t *testing.T) {
 	}
 	for _, args := range [][]string{{"--prefix", "crew"}, {"--agent", "researcher-7"}, {"--agent", "researcher-7", "--version", "1"}} {
 		args = append([]string{"snapshot", "restore", path, "--dry-run", "--endpoints", "127.0.0.1:1", "--timeout", "50ms"}, args...)
-		want(t, codeUnavailable, "", args...) // all was rebuilt: only the cluster is missing
+		want(t, codeUnavailable, "", args...) // everything was rebuilt, and only the cluster is missing
 	}
 	want(t, codeOK, "1 version had been marked as bad", "snapshot", "verify", archiveOf(t, spoiled(t, hawser.VersionBad, 2)))
 }

@@ -58,7 +58,7 @@ Examples:
 	}
 }
 
-// printDiff prints changes, and counts them by their kinds.
+// printDiff prints the changes, and counts them by kind in counts.
 func (p *program) printDiff(changes iter.Seq2[snapshot.Change, error], counts map[string]uint64) error {
 	t := newTable("CHANGE", "AGENT", "OLD", "NEW")
 	for change, err := range changes {
@@ -79,14 +79,14 @@ func (p *program) printDiff(changes iter.Seq2[snapshot.Change, error], counts ma
 	return p.printf("%d added, %d removed, %d changed\n", counts[added], counts[removed], counts[changed])
 }
 
-// What became of an agent.
+// Kinds of change.
 const (
 	added   = "added"
 	removed = "removed"
 	changed = "changed"
 )
 
-// changeView is an agent that differs, as JSON.
+// changeView is the JSON form of an agent that differs between two archives.
 type changeView struct {
 	Change     string `json:"change"`
 	Namespace  string `json:"namespace"`

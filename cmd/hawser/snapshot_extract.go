@@ -53,7 +53,7 @@ Examples:
 	}
 }
 
-// extracted is a file that was written, as JSON.
+// extracted is the JSON form of an extracted file.
 type extracted struct {
 	File    string `json:"file"`
 	Version uint64 `json:"version"`
@@ -84,8 +84,8 @@ func (p *program) extract(c *cli.Context, a *snapshot.Archive, id hawser.AgentID
 	return errors.Join(p.printExtracted(c, files), err)
 }
 
-// openHistory opens an agent's history. Of a damaged one it says so, and
-// returns what is left.
+// openHistory opens an agent's history. If the history is damaged, it prints a warning and returns
+// the readable part.
 func (p *program) openHistory(a *snapshot.Archive, id hawser.AgentID) (*snapshot.History, error) {
 	e, err := a.Agent(id)
 	if err != nil {
@@ -121,8 +121,8 @@ func (p *program) extractFile(c *cli.Context, v *snapshot.Version, state []byte)
 	return p.printExtracted(c, []extracted{{path, v.Number, v.Size, v.SHA256.String()}})
 }
 
-// extractDir writes the versions that are wanted into the folder. Those that
-// cannot be rebuilt do not keep the others back.
+// extractDir writes the wanted versions into --dir. It continues after a version that cannot be
+// rebuilt.
 func extractDir(c *cli.Context, id hawser.AgentID, h *snapshot.History, wanted func(*snapshot.Version) bool) ([]extracted, error) {
 	dir := c.String(flagDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -164,7 +164,7 @@ func extractDir(c *cli.Context, id hawser.AgentID, h *snapshot.History, wanted f
 	return files, atomicfile.SyncDir(dir)
 }
 
-// writeInto writes a file of the folder that is complete or not there.
+// writeInto atomically writes a file in root.
 func writeInto(root *os.Root, name string, data []byte, replace bool) (err error) {
 	if _, err := root.Lstat(name); err == nil && !replace {
 		return hint(os.ErrExist, "--%s replaces it", flagForce)

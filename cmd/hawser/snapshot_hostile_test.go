@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// hostileAgents is an archive whose agents have names that no cluster takes.
+// hostileAgents has names that no cluster accepts.
 var hostileAgents = []archived{
 	{"../../evil", []string{"one"}},
 	{"/etc/evil", []string{"two"}},
@@ -25,9 +25,8 @@ var hostileAgents = []archived{
 	{"x\xff\x7f", []string{"five"}},
 }
 
-// Claim: an archive cannot make extract write outside the folder, whatever its
-// agents are called, nor restore save under such a name; and what it prints of
-// them moves no cursor.
+// Claim: no agent name in an archive makes extract write outside the directory, makes restore save
+// under an invalid name, or sends control sequences to the terminal.
 func TestSnapshot_HostileNames(t *testing.T) {
 	t.Parallel()
 	path := archiveFile(t, hostileAgents...)
@@ -52,8 +51,8 @@ func TestSnapshot_HostileNames(t *testing.T) {
 	want(t, codeError, "no cluster takes it", "snapshot", "verify", path)
 }
 
-// Claim: an archive whose bytes are right and that a cluster would refuse is not verified
-// as good, and a restore refuses it before it begins: the cluster can be used.
+// Claim: an intact archive that a cluster would reject fails verification, and a restore rejects it
+// before changing anything, so the cluster stays usable.
 func TestSnapshotVerify_ByTheRulesOfTheRestore(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -91,9 +90,8 @@ func TestSnapshotVerify_ByTheRulesOfTheRestore(t *testing.T) {
 	}
 }
 
-// Claim: links that stand where extract writes are not followed: without
-// --force it stops, with it they are replaced, and what they lead to stays as it
-// is.
+// Claim: extract does not follow symbolic links at its output paths. It stops without --force, and
+// replaces the links with it. Their targets are unchanged.
 func TestSnapshotExtract_FollowsNoLinks(t *testing.T) {
 	path := archiveFile(t, crew...)
 	dir := t.TempDir()

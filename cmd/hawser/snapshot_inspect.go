@@ -60,10 +60,10 @@ Examples:
 	}
 }
 
-// isLive is false for deleted agents, which only the totals count.
+// isLive reports whether e is not deleted. Deleted agents appear only in the totals.
 func isLive(e snapshot.Entry) bool { return e.Live != 0 }
 
-// archiveView is an archive as JSON. Keys are stable: add, never rename.
+// archiveView is the JSON form of an archive. Keys are stable: add, never rename.
 type archiveView struct {
 	File       string     `json:"file"`
 	Format     int        `json:"format"`
@@ -104,7 +104,7 @@ type totalsView struct {
 	Rules        uint64  `json:"rules"`
 }
 
-// entryView is an agent of an archive as JSON.
+// entryView is the JSON form of an agent in an archive.
 type entryView struct {
 	Namespace    string  `json:"namespace"`
 	Agent        string  `json:"agent"`
@@ -143,7 +143,8 @@ func viewEntry(e snapshot.Entry) entryView {
 	}
 }
 
-// contentText says how many versions an archive holds, and what of the agents' work and of access.
+// contentText lists an archive's numbers of versions, messages, effects, transactions, cuts, tokens
+// and rules.
 func contentText(s snapshot.Summary) string {
 	parts := []string{plural(s.Versions, "version")}
 	for _, part := range []struct {
@@ -160,7 +161,7 @@ func contentText(s snapshot.Summary) string {
 	return parts[0]
 }
 
-// ratio returns content by stored, to two digits; 0 when nothing is stored.
+// ratio returns content divided by stored, truncated to two decimals, or 0 if stored is 0.
 func ratio(content, stored int64) float64 {
 	if stored == 0 {
 		return 0
@@ -189,7 +190,7 @@ func (p *program) inspectTable(a *snapshot.Archive, entries iter.Seq2[snapshot.E
 	if err != nil {
 		return err
 	}
-	var t *table // an archive without agents has none
+	var t *table // stays nil for an archive without agents
 	for e, err := range entries {
 		if err == nil && t == nil {
 			t, err = newTable("AGENT", "VERSION", "VERSIONS", "CONTENT", "STORED", "RATIO", "OLDEST", "NEWEST"), p.printf("\n")

@@ -12,9 +12,9 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// pick returns a version of a history and its bytes, compared; 0 is the newest.
-// When it cannot be rebuilt, the error says which other one can; flags are those
-// that select the agent.
+// pick returns a version of h and its verified content. number 0 selects the newest version. If the
+// version cannot be rebuilt, the error suggests the newest good version, preceded by flags, which
+// select the agent.
 func pick(ctx context.Context, h *snapshot.History, number uint64, flags string) (*snapshot.Version, []byte, error) {
 	v, err := h.Version(number)
 	if err == nil {
@@ -39,13 +39,13 @@ func pick(ctx context.Context, h *snapshot.History, number uint64, flags string)
 	return nil, nil, hint(err, "its newest good version in the archive is %d: %s--%s %d", good, flags, flagVersion, good)
 }
 
-// newestGood returns the number of the newest version that can be rebuilt, 0
-// for none. It rebuilds the whole history: mostly one delta after another.
+// newestGood returns the number of the newest version that can be rebuilt, or 0 if there is none.
+// It rebuilds the whole history, mostly one delta after another.
 func newestGood(ctx context.Context, h *snapshot.History) (uint64, error) {
 	good := uint64(0)
 	for v, err := range h.Versions() {
 		if err != nil {
-			break // what lies behind the damage cannot be had either
+			break // versions after the damage are unreadable too
 		}
 		if err := ctx.Err(); err != nil {
 			return 0, err

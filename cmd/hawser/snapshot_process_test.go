@@ -19,9 +19,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: what a cluster holds comes back out of an archive: agent by agent into
-// the running cluster, and as a whole into a new one, whose archive then holds
-// the same. Any node writes the archive.
+// Claim: a cluster's data can be restored from an archive, agent by agent into the running cluster,
+// and completely into a new cluster, whose own archive is then equal. Any node can write the
+// archive.
 func TestSnapshot_BetweenClusters(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -70,7 +70,7 @@ func TestSnapshot_BetweenClusters(t *testing.T) {
 	if got := f.want(t, codeOK, "", "state", "restore", "large"); got.stdout != string(noise(400<<10)) {
 		t.Error("the large state came back as another")
 	}
-	f.want(t, codeError, "", "snapshot", "restore", all) // is not empty
+	f.want(t, codeError, "", "snapshot", "restore", all) // the cluster is not empty
 
 	fresh := startFleet(t, 1)
 	fresh.want(t, codeOK, "", "snapshot", "restore", all, "--dry-run")
@@ -93,9 +93,9 @@ func TestSnapshot_BetweenClusters(t *testing.T) {
 	}
 }
 
-// Claim: a save that is killed, interrupted, or whose node dies never leaves a
-// file under the name that is not a whole archive; one that is interrupted
-// leaves nothing at all. Method: ends at the moment when some of it is written.
+// Claim: a save that is killed, interrupted or loses its node never leaves an incomplete file under
+// the final name. An interrupted save leaves no file at all. Method: stop the save once some data
+// is written.
 func TestSnapshotSave_EndedInBetween(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -126,7 +126,7 @@ func TestSnapshotSave_EndedInBetween(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if _, err := os.Stat(path); err == nil { // it was faster than we
+			if _, err := os.Stat(path); err == nil { // the save finished before it was stopped
 				want(t, codeOK, "verified", "snapshot", "verify", path)
 				if err := os.Remove(path); err != nil {
 					t.Fatal(err)
@@ -143,8 +143,7 @@ func TestSnapshotSave_EndedInBetween(t *testing.T) {
 	}
 }
 
-// endSave begins a save, ends it when a megabyte is written, and reports
-// whether it failed.
+// endSave begins a save, stops it after a megabyte is written, and reports whether it failed.
 func endSave(t *testing.T, f *fleet, path string, stop func(*os.Process) error) bool {
 	t.Helper()
 	save := exec.CommandContext(t.Context(), f.bin, "snapshot", "save", path, "--endpoints", strings.Join(f.Endpoints(), ","))
@@ -194,7 +193,7 @@ func written(t *testing.T, path string) int64 {
 	return 0
 }
 
-// noise returns the same bytes each time, which do not pack.
+// noise returns deterministic, incompressible bytes.
 func noise(n int) []byte {
 	source := rand.NewChaCha8([32]byte{1})
 	b := make([]byte, n)

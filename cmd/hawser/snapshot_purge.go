@@ -69,7 +69,7 @@ Examples:
 	}
 }
 
-// purgeArchive takes agents out of an archive, and returns the name that it has then.
+// purgeArchive removes agents from an archive, and returns the archive's new path.
 func (p *program) purgeArchive(ctx context.Context, path string, secrets encryption.Secrets, ids []hawser.AgentID) (string, error) {
 	a, closeFile, err := openArchive(ctx, path, secrets)
 	if err != nil {
@@ -89,18 +89,18 @@ func (p *program) purgeArchive(ctx context.Context, path string, secrets encrypt
 	if err != nil {
 		return "", err
 	}
-	err = f.keepOwner() // the nodes may have to read it
+	err = f.keepOwner() // the nodes may need to read the file
 	if err == nil {
 		err = inFile(path, p.writeWithout(ctx, a, f.File, secrets, gone))
 	}
 	if err != nil {
 		return "", errors.Join(err, f.discard())
 	}
-	closeFile() // some systems replace no file that is open
+	closeFile() // some systems cannot replace an open file
 	return path, f.commit()
 }
 
-// purgeInBucket returns the address of the new archive.
+// purgeInBucket purges an archive in a bucket, and returns the address of the new archive.
 func purgeInBucket(ctx context.Context, address string, purge backupstore.Purge) (string, error) {
 	bucket, name, err := inBucket(address)
 	if err != nil {
@@ -114,7 +114,7 @@ func purgeInBucket(ctx context.Context, address string, purge backupstore.Purge)
 	return strings.Replace(address, f.Name, made.Name, 1), err
 }
 
-// writeWithout writes an archive without some agents to a file, and verifies it.
+// writeWithout writes a copy of a without the agents that gone matches, and verifies the copy.
 func (p *program) writeWithout(ctx context.Context, a *snapshot.Archive, to *os.File, secrets encryption.Secrets, gone func(hawser.AgentID) bool) error {
 	if err := backupstore.Encrypt(to, secrets, func(out io.Writer) error {
 		_, err := a.Without(ctx, out, gone)

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// Claim: "snapshot purge" replaces a file by one without the agents that it names, encrypted if there is
-// a key. If it cannot, the file stays as it was, and nothing else is left.
+// Claim: "snapshot purge" replaces a file with a copy that lacks the named agents, encrypted if a
+// key is given. If it fails, the file is unchanged, and no other file is left.
 func TestSnapshotPurge(t *testing.T) {
 	t.Parallel()
 	file := archiveFile(t, crew...)
@@ -62,7 +62,7 @@ func TestSnapshotPurge(t *testing.T) {
 	}
 	want(t, codeError, "checksum", "snapshot", "purge", file, "researcher-7")
 	unchanged()
-	if err := os.WriteFile(file, before[:300], 0o600); err != nil { // as while somebody writes it
+	if err := os.WriteFile(file, before[:300], 0o600); err != nil { // like a file that is still being written
 		t.Fatal(err)
 	}
 	want(t, codeError, "hawser: "+file+": archive: corrupt", "snapshot", "purge", file, "researcher-7")

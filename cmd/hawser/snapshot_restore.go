@@ -103,7 +103,7 @@ func (p *program) runRestore(c *cli.Context) error {
 	})
 }
 
-// importer is the part of a client that a cluster is filled with.
+// importer is the subset of client.Client that restores an archive.
 type importer interface {
 	exporter
 	Import(ctx context.Context, start client.ImportStart, items iter.Seq2[[]byte, error]) (client.Imported, error)
@@ -113,11 +113,11 @@ type importer interface {
 const (
 	flagContinues     = "continues"
 	flagWithoutAccess = "without-access"
-	// continuesArchive stands for the cluster that the archive was made of.
+	// continuesArchive is the value of --continues that selects the archive's own cluster.
 	continuesArchive = "archive"
 )
 
-// continued returns the id of the cluster whose place is taken, "" for none.
+// continued returns the ID of the cluster that this one replaces, or "" without --continues.
 func continued(c *cli.Context, h snapshot.Header) (string, error) {
 	id := c.String(flagContinues)
 	if id == continuesArchive {
@@ -129,15 +129,16 @@ func continued(c *cli.Context, h snapshot.Header) (string, error) {
 	return id, nil
 }
 
-// importedView is a whole restore, as JSON.
+// importedView is the JSON result of a full restore.
 type importedView struct {
 	Agents   uint64 `json:"agents"`
 	Deleted  uint64 `json:"deleted"`
 	Versions uint64 `json:"versions"`
-	// Continues is the cluster whose clients go over to this one.
+	// Continues is the ID of the cluster whose clients switch to this one.
 	Continues string `json:"continues,omitempty"`
 	DryRun    bool   `json:"dry_run"`
-	// Tokens and Rules count those of the archive. Enforced says that the restore switches access control on.
+	// Tokens and Rules are the counts in the archive. Enforced is true if the restore enables
+	// access control.
 	Tokens   int  `json:"tokens"`
 	Rules    int  `json:"rules"`
 	Enforced bool `json:"enforced"`
@@ -191,7 +192,7 @@ func (p *program) restoreAll(c *cli.Context, a *snapshot.Archive, conn *client.C
 	if access.Enforced && view.DryRun {
 		say(p.stderr, "the restore would switch access control on, so that you need a token afterwards; --%s leaves it as it is\n", flagWithoutAccess)
 	}
-	if access.Enforced && !view.DryRun { // last, because it may shut this client out
+	if access.Enforced && !view.DryRun { // last, because it may lock this client out
 		if err := conn.Access().EnforceRestored(c.Context); err != nil {
 			return hint(err, "everything was restored, but access control is not on yet; repeat the same command")
 		}
@@ -220,7 +221,7 @@ func (p *program) printImported(c *cli.Context, view importedView, s snapshot.Su
 
 var errSeen = errors.New("seen")
 
-// checkEmpty returns an error if the cluster has agents, as an import would.
+// checkEmpty returns an error if the cluster is in use, as an import would.
 func checkEmpty(ctx context.Context, conn exporter, stall time.Duration) error {
 	ctx, watch := watchStall(ctx, stall)
 	defer watch.end()
@@ -242,7 +243,7 @@ func checkEmpty(ctx context.Context, conn exporter, stall time.Duration) error {
 	}
 }
 
-// importArchive sends tokens and rules, and all other items of the archive.
+// importArchive sends the tokens and rules in access, followed by all items of the archive.
 func (p *program) importArchive(ctx context.Context, a *snapshot.Archive, access snapshot.Access, conn importer, stall time.Duration) error {
 	ctx, watch := watchStall(ctx, stall)
 	defer watch.end()

@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// checkRestorable returns the refusal that a save to one of the targets would meet. A restore asks
-// before it saves anything, so that a dry run ends like the real run, and no crew is restored by half.
-// What the cluster does not tell this caller is left to the saves.
+// checkRestorable returns the error that a save to one of the targets would get. A restore calls it
+// before the first save, so that a dry run fails like the real run, and no group of agents is
+// restored partially. Conditions that the caller may not read are left for the saves to detect.
 func checkRestorable(c *cli.Context, conn *client.Client, targets []target) error {
 	if len(targets) == 0 {
 		return nil
@@ -48,7 +48,7 @@ func checkRestorable(c *cli.Context, conn *client.Client, targets []target) erro
 	return nil
 }
 
-// checkOwner refuses a target that a process owns now, unless --force is given.
+// checkOwner rejects a target that currently has an owner, unless --force is set.
 func checkOwner(c *cli.Context, conn *client.Client, to target) error {
 	if c.Bool(flagForce) {
 		return nil
@@ -66,7 +66,7 @@ func checkOwner(c *cli.Context, conn *client.Client, to target) error {
 		"stop the owner, or add --%s: its claim ends, and the next owner resumes from the restored version", flagForce)
 }
 
-// checkRights refuses targets to which the caller may not save.
+// checkRights rejects targets that the caller may not save to.
 func checkRights(c *cli.Context, conn *client.Client, targets []target) error {
 	for _, to := range targets {
 		ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout))
@@ -85,8 +85,8 @@ func checkRights(c *cli.Context, conn *client.Client, targets []target) error {
 	return nil
 }
 
-// checkRoom refuses targets that a limit of their namespace has no room for. How many bytes a version
-// takes is not known before it is saved.
+// checkRoom rejects targets that would exceed a limit of their namespace. The stored size of a
+// version is unknown until it is saved.
 func checkRoom(l client.Limited, targets []target) error {
 	created := uint64(0)
 	for _, to := range targets {

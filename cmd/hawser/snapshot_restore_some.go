@@ -22,16 +22,16 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// labelArchive is the label of a version that came out of an archive: the
-// beginning of the archive's SHA-256, and which version it was.
+// labelArchive is the label on a version that was restored from an archive. Its value is a prefix
+// of the archive's SHA-256, and the original version.
 const labelArchive = wire.LabelArchive
 
-// restored is what became of one agent, as JSON.
+// restored is the JSON result of restoring one agent.
 type restored struct {
 	Namespace string `json:"namespace"`
 	Agent     string `json:"agent"`
-	// From is the version in the archive, Version the one that was made or is
-	// there already; 0 in a dry run.
+	// FromAgent and FromVersion identify the version in the archive. Version is the new version, or
+	// the existing head if that is unchanged. It is 0 if a dry run skipped the save.
 	FromAgent   string `json:"from_agent"`
 	FromVersion uint64 `json:"from_version"`
 	Version     uint64 `json:"version"`
@@ -41,15 +41,15 @@ type restored struct {
 	DryRun      bool   `json:"dry_run"`
 }
 
-// What a restore does to an agent.
+// Values of RestoredView.Action.
 const (
 	actionCreate = "create"
 	actionAppend = "append"
 	actionNone   = "unchanged"
 )
 
-// restoreSome appends versions of the archive to agents of a running cluster.
-// Everything is rebuilt and compared before the first is saved.
+// restoreSome appends versions from the archive to agents of a running cluster. It rebuilds and
+// verifies all versions before it saves the first.
 func (p *program) restoreSome(c *cli.Context, a *snapshot.Archive, conn *client.Client) error {
 	at, err := atOf(c)
 	if err != nil {
@@ -87,7 +87,7 @@ func (p *program) restoreSome(c *cli.Context, a *snapshot.Archive, conn *client.
 	if young > 0 {
 		say(p.stderr, "hawser: %s of the archive had no version then, or none that was kept, and stay as they are\n", plural(uint64(young), "agent"))
 	}
-	if unknown != nil { // what is wrong with the archive is said first: no cluster mends that
+	if unknown != nil { // errors in the archive are reported first, because a working cluster would not fix them
 		return unknown
 	}
 	if err := checkRestorable(c, conn, changed); err != nil {
@@ -114,11 +114,10 @@ func (p *program) restoreSome(c *cli.Context, a *snapshot.Archive, conn *client.
 	return p.printRestored(c, done)
 }
 
-// deletedNamed is how many deleted agents a restore names.
+// deletedNamed is the maximum number of deleted agents that a restore names.
 const deletedNamed = 5
 
-// chosen returns the entries that the command line selects. To select nothing
-// is an error.
+// chosen returns the entries that the command line selects. An empty selection is an error.
 func (p *program) chosen(c *cli.Context, a *snapshot.Archive) ([]snapshot.Entry, error) {
 	if name := c.String(flagAgent); name != "" {
 		id, err := hawser.NewAgentID(c.String(flagNamespace), name)
@@ -160,8 +159,8 @@ func (p *program) chosen(c *cli.Context, a *snapshot.Archive) ([]snapshot.Entry,
 	return entries, nil
 }
 
-// wanted says which version of an agent: the newest one, but that with a number, or the newest
-// one at a time.
+// wanted selects a version of an agent: by number, as of a time, or the newest if both fields are
+// zero.
 type wanted struct {
 	number uint64
 	at     time.Time
@@ -169,7 +168,7 @@ type wanted struct {
 
 var errYoung = errors.New("has no version from before that time")
 
-// numberIn returns the number of the version in a history, 0 for the newest.
+// numberIn returns the number of the selected version in h, or 0 for the newest.
 func (w wanted) numberIn(h *snapshot.History) (uint64, error) {
 	if w.at.IsZero() {
 		return w.number, nil
@@ -191,8 +190,8 @@ func (w wanted) numberIn(h *snapshot.History) (uint64, error) {
 	return number, nil
 }
 
-// rebuild returns a version of an agent and its bytes, compared. Names are those that a
-// cluster takes.
+// rebuild returns a version of an agent and its verified content. It rejects agent names that a
+// cluster would not accept.
 func (p *program) rebuild(ctx context.Context, a *snapshot.Archive, e snapshot.Entry, which wanted) (*snapshot.Version, []byte, error) {
 	if id, err := hawser.NewAgentID(e.ID.Namespace, e.ID.Name); err != nil || id != e.ID {
 		return nil, nil, errors.Join(fmt.Errorf("agent %q has a name that no cluster takes", e.ID.String()), err)
@@ -212,20 +211,20 @@ func (p *program) rebuild(ctx context.Context, a *snapshot.Archive, e snapshot.E
 	return v, state, err
 }
 
-// target is an agent that gets a version of the archive.
+// target is an agent in the cluster that receives a version from the archive.
 type target struct {
 	id     hawser.AgentID
 	head   uint64 // 0 for none
 	sha256 hawser.Hash
-	// wasOwned says that it takes saves only from an owner, or by force.
+	// wasOwned is true if the agent accepts saves only from its owner, or with force.
 	wasOwned bool
 }
 
-// has reports whether the head has the bytes of a version.
+// has reports whether the target's head has the same content as v.
 func (t target) has(v *snapshot.Version) bool { return t.head != 0 && t.sha256 == v.SHA256 }
 
-// findTargets returns the target of each entry with the head that it has before anything
-// is rebuilt, which can take minutes: whoever saves in the meantime is not overruled.
+// findTargets returns the target of each entry with its current head. It runs before the rebuild,
+// which can take minutes, so that a save in the meantime causes a conflict and is not overwritten.
 func findTargets(c *cli.Context, entries []snapshot.Entry, conn *client.Client) ([]target, error) {
 	targets := make([]target, len(entries))
 	for i, e := range entries {
@@ -263,7 +262,7 @@ func renamed(c *cli.Context, id hawser.AgentID) (hawser.AgentID, error) {
 	return hawser.NewAgentID(id.Namespace, as)
 }
 
-// askRenamed has a person agree if a prefix under another name would change agents that exist.
+// askRenamed asks for confirmation if --prefix with --as would change existing agents.
 func (p *program) askRenamed(c *cli.Context, changed []target) error {
 	if c.String(flagPrefix) == "" || !c.IsSet(flagAs) || c.Bool(flagYes) || c.Bool(flagDryRun) {
 		return nil
@@ -278,7 +277,7 @@ func (p *program) askRenamed(c *cli.Context, changed []target) error {
 	return p.agree(fmt.Sprintf("This will give a new head to %s that the cluster has already (--%s lists all).", plural(len(existing), "agent"), flagDryRun))
 }
 
-// restoreOne saves one version on top of what the target had.
+// restoreOne saves one version on top of the head recorded in to.
 func (p *program) restoreOne(
 	c *cli.Context, a *snapshot.Archive, conn *client.Client, from hawser.VersionRef, to target, v *snapshot.Version, state []byte,
 ) (restored, error) {
@@ -312,13 +311,13 @@ func (p *program) restoreOne(
 	return one, nil
 }
 
-// restoreLabels returns the labels of a version and the one that names the
-// archive. When that is one too many, the last of its own goes.
+// restoreLabels returns the labels of v plus labelArchive. If that exceeds the limit, it drops the
+// last label of v.
 func (p *program) restoreLabels(a *snapshot.Archive, from hawser.VersionRef, v *snapshot.Version) []client.SaveOption {
 	var options []client.SaveOption
 	for _, key := range slices.Sorted(maps.Keys(v.Labels)) {
 		switch {
-		case key == labelArchive: // of an earlier restore
+		case key == labelArchive: // from an earlier restore
 		case len(options) == hawser.MaxLabels-1:
 			say(p.stderr, "hawser: %s: the label %q makes room for %s\n", escape(from.String()), escape(key), labelArchive)
 		default:
@@ -328,8 +327,8 @@ func (p *program) restoreLabels(a *snapshot.Archive, from hawser.VersionRef, v *
 	return append(options, client.Label(labelArchive, archiveLabel(a.SHA256(), from)))
 }
 
-// archiveLabel returns the label's value, cut at the end of a character if the
-// agent's name is too long for it.
+// archiveLabel returns the value for labelArchive. It truncates the value at a character boundary
+// if the agent's name is too long.
 func archiveLabel(sha hawser.Hash, from hawser.VersionRef) string {
 	value := sha.String()[:16] + " " + from.String()
 	if len(value) <= hawser.MaxLabelValue {

@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// exporter is the part of a client that an archive is made from.
+// exporter is the subset of client.Client that exports an archive.
 type exporter interface {
 	ExportAll(ctx context.Context, namespace, prefix string, start func(client.ExportStart) error, items func([][]byte) error, opts ...client.ReadOption) error
 }
@@ -105,7 +105,7 @@ func (p *program) printSaved(c *cli.Context, saved savedView) error {
 		agentCount(saved.Agents, saved.Deleted), contentText(saved.summary), escape(saved.File), saved.ContentBytes, saved.Size, saved.SHA256, encrypted)
 }
 
-// savedView is an archive that was made, as JSON.
+// savedView is the JSON form of a newly written archive.
 type savedView struct {
 	File         string `json:"file"`
 	Size         int64  `json:"size"`
@@ -122,26 +122,26 @@ type savedView struct {
 	Cuts         uint64 `json:"cuts"`
 	Tokens       uint64 `json:"tokens"`
 	Rules        uint64 `json:"rules"`
-	// EncryptionKey is the id of the key.
+	// EncryptionKey is the ID of the key.
 	EncryptionKey string `json:"encryption_key,omitempty"`
 
-	// Entries of the node's log, see client.ExportStart.
+	// Log indexes of the node. See client.ExportStart.
 	committed, last uint64
 	summary         snapshot.Summary
 	accessWithheld  bool
 }
 
-// saveJob makes one archive.
+// saveJob writes one archive.
 type saveJob struct {
 	path, namespace, prefix string
 	force                   bool
 	stall                   time.Duration
-	secrets                 encryption.Secrets // the first one encrypts the archive
+	secrets                 encryption.Secrets // the first key encrypts the archive
 	reads                   []client.ReadOption
 	bar                     *progress
 }
 
-// run makes the archive as a file.
+// run writes the archive to the file at j.path.
 func (j saveJob) run(ctx context.Context, from exporter) (saved savedView, err error) {
 	f, err := createPartial(j.path, j.force)
 	if err != nil {
@@ -152,13 +152,13 @@ func (j saveJob) run(ctx context.Context, from exporter) (saved savedView, err e
 		return err
 	})
 	if err != nil {
-		_ = f.discard() // why the save failed says more
+		_ = f.discard() // the error of the save is more useful
 		return savedView{}, fmt.Errorf("save an archive: %w", err)
 	}
 	return saved, f.commit()
 }
 
-// write writes the plain archive to f, and describes it.
+// write writes the unencrypted archive to f, and returns its description.
 func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (savedView, error) {
 	defer j.bar.clear()
 	ctx, watch := watchStall(ctx, j.stall)

@@ -20,16 +20,16 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// fakeCluster sends items, and takes them.
+// fakeCluster exports and imports archive items.
 type fakeCluster struct {
 	items    [][]byte
 	revision hawser.Revision
-	fail     func(sent int) error // nil: never; may wait for ctx
+	fail     func(sent int) error // nil never fails; may block until ctx is done
 	stall    bool                 // send nothing more after the first item
 
 	taken [][]byte
 	start client.ImportStart
-	// continues is the cluster whose place it was told to take.
+	// continues is the cluster ID that was passed to Continue.
 	continues string
 }
 
@@ -74,8 +74,8 @@ func (f *fakeCluster) Continue(_ context.Context, cluster string) error {
 
 func quiet() *program { return &program{stdout: &bytes.Buffer{}, stderr: &bytes.Buffer{}} }
 
-// Claim: a save that ends well leaves one file, which is an archive of all that
-// was sent; it replaces another only with --force.
+// Claim: a successful save leaves one file, which is a valid archive of all items sent. It replaces
+// an existing file only with --force.
 func TestSaveJob(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "a.hawser")
@@ -98,8 +98,8 @@ func TestSaveJob(t *testing.T) {
 	}
 }
 
-// Claim: whatever ends a save in between, no file stays under the name or any
-// other, and an old archive under the name stays as it is.
+// Claim: a save that fails for any reason leaves no new file, and an old archive under the same
+// name is unchanged.
 func TestSaveJob_InterruptedLeavesNothing(t *testing.T) {
 	items := itemsOf(crew...)
 	failed := errors.New("node gone")
@@ -132,7 +132,7 @@ func TestSaveJob_InterruptedLeavesNothing(t *testing.T) {
 	}
 }
 
-// Claim: Ctrl-C ends a save and removes what it wrote.
+// Claim: Ctrl-C stops a save and removes its partial file.
 func TestSaveJob_Canceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	dir := t.TempDir()
@@ -164,7 +164,7 @@ func failAt(n int, err error) func(int) error {
 	}
 }
 
-// Claim: a whole restore sends every item in order, and says whose they are.
+// Claim: a full restore sends every item in order, and identifies the archive.
 func TestImportArchive(t *testing.T) {
 	path := archiveFile(t, crew...)
 	a, closeFile, err := openArchive(t.Context(), path, nil)
@@ -191,8 +191,7 @@ func TestImportArchive(t *testing.T) {
 	}
 }
 
-// Claim: command lines that cannot be meant are usage errors, before anything
-// is asked or written.
+// Claim: invalid command lines are usage errors, before any call or write.
 func TestSnapshot_Usage(t *testing.T) {
 	t.Parallel()
 	path := archiveFile(t, crew...)
@@ -218,7 +217,7 @@ func TestSnapshot_Usage(t *testing.T) {
 	want(t, codeNotFound, "not in this archive", "snapshot", "restore", path, "--agent", "crew/writer", "--version", "4")
 }
 
-// Claim: the label that names the archive fits, whatever the agent is called.
+// Claim: the archive label fits the size limit for every agent name.
 func TestArchiveLabel(t *testing.T) {
 	for _, name := range []string{"a", strings.Repeat("x", hawser.MaxAgentName), strings.Repeat("ü", hawser.MaxAgentName/2)} {
 		got := archiveLabel(hawser.Hash{0xab}, hawser.VersionRef{Agent: hawser.AgentID{Namespace: "default", Name: name}, Number: 12})
@@ -230,7 +229,7 @@ func TestArchiveLabel(t *testing.T) {
 	var _ snapshot.Item = (*snapshot.Agent)(nil)
 }
 
-// Claim: a bar is drawn on a terminal only, and is gone when it is cleared.
+// Claim: a progress bar is drawn only on a terminal, and Clear removes it.
 func TestProgress(t *testing.T) {
 	p := quiet()
 	bar := p.progress("saving")

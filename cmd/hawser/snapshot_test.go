@@ -20,13 +20,13 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// archived is an agent of a test archive and the states of its versions.
+// archived is an agent of a test archive, with the states of its versions.
 type archived struct {
 	name   string
 	states []string
 }
 
-// itemsOf returns the encoded items of agents, which must be in order.
+// itemsOf returns the encoded archive items of agents, which must be sorted.
 func itemsOf(agents ...archived) [][]byte {
 	var items [][]byte
 	add := func(item snapshot.Item) { items = append(items, snapshot.AppendItem(nil, item)) }
@@ -89,11 +89,10 @@ func archiveOf(t *testing.T, items [][]byte) string {
 	return path
 }
 
-// want runs a command line and fails the test unless it ends with the code and
-// says something with these words.
+// want runs a command line, and fails the test unless it exits with code and prints words.
 func want(t *testing.T, code int, words string, args ...string) result {
 	t.Helper()
-	ports, err := freeport.Take(1) // where no cluster is, least of all somebody's own
+	ports, err := freeport.Take(1) // no cluster listens here, so the test cannot reach a developer's own cluster
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +103,7 @@ func want(t *testing.T, code int, words string, args ...string) result {
 	return got
 }
 
-// filesIn returns the names in a folder.
+// filesIn returns the names of the files in dir.
 func filesIn(t *testing.T, dir string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -118,8 +117,8 @@ func filesIn(t *testing.T, dir string) []string {
 	return names
 }
 
-// Claim: inspect shows what an archive holds, as a table and as JSON with
-// stable keys, and a prefix selects whole segments.
+// Claim: inspect shows an archive's contents, as a table and as JSON with stable keys, and a prefix
+// selects whole segments.
 func TestSnapshotInspect(t *testing.T) {
 	t.Parallel()
 	path := archiveFile(t, crew...)
@@ -154,8 +153,7 @@ func TestSnapshotInspect(t *testing.T) {
 	want(t, codeOK, "agents", "snapshot", "inspect", archiveFile(t))
 }
 
-// Claim: a list that is longer than what is laid out at once is whole, in both
-// forms.
+// Claim: a list that is longer than one batch of rows is complete, in both formats.
 func TestSnapshotInspect_Long(t *testing.T) {
 	t.Parallel()
 	var many []archived
@@ -173,7 +171,7 @@ func TestSnapshotInspect_Long(t *testing.T) {
 	}
 }
 
-// Claim: verify says that all is good, or names the damage and exits with 1.
+// Claim: verify reports success, or names the damage and exits with code 1.
 func TestSnapshotVerify(t *testing.T) {
 	t.Parallel()
 	path := archiveFile(t, crew...)
@@ -202,13 +200,13 @@ func TestSnapshotVerify(t *testing.T) {
 	if broken.OK || broken.First == nil || broken.First.Agent != "default/researcher-7" || len(broken.Bad) == 0 {
 		t.Errorf("%+v", broken)
 	}
-	// What is not damaged can still be had.
+	// Undamaged agents can still be extracted.
 	want(t, codeOK, "a draft", "snapshot", "extract", path, "crew/writer", "-f", "-")
 	want(t, codeError, "offset", "snapshot", "restore", path, "--agent", "researcher-7")
 }
 
-// Claim: a file that is no archive, or cut, or missing, is an error that says so
-// and has no partial result.
+// Claim: a file that is missing, truncated or not an archive gives an error that states the cause,
+// and no partial result.
 func TestSnapshot_NoArchive(t *testing.T) {
 	path := archiveFile(t, crew...)
 	file, err := os.ReadFile(path)
@@ -240,8 +238,7 @@ func TestSnapshot_NoArchive(t *testing.T) {
 	}
 }
 
-// Claim: extract writes the versions that it is asked for, byte for byte, and
-// replaces nothing unless told to.
+// Claim: extract writes the requested versions byte for byte, and replaces no file without --force.
 func TestSnapshotExtract(t *testing.T) {
 	t.Parallel()
 	path, dir := archiveFile(t, crew...), t.TempDir()
@@ -269,8 +266,8 @@ func TestSnapshotExtract(t *testing.T) {
 	want(t, codeUsage, "--all needs", "snapshot", "extract", path, "researcher-7", "--all", "-f", "-")
 }
 
-// Claim: no agent's name makes a file's name that leaves the folder, hides, is
-// a device, or is that of another agent.
+// Claim: no agent name produces a file name that escapes the directory, is hidden, is a device, or
+// collides with another agent's.
 func TestFileName(t *testing.T) {
 	seen := map[string]string{}
 	for _, name := range []string{
@@ -288,7 +285,7 @@ func TestFileName(t *testing.T) {
 	}
 }
 
-// Claim: diff says what was added, removed and changed.
+// Claim: diff reports added, removed and changed agents.
 func TestSnapshotDiff(t *testing.T) {
 	t.Parallel()
 	from := archiveFile(t, crew...)

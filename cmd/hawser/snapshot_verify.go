@@ -55,13 +55,14 @@ Examples:
 	}
 }
 
-// wayOut says what can be done with an archive of which some is bad.
+// wayOut explains how to use a partly damaged archive.
 const wayOut = "a full restore refuses this archive, but you can restore the unlisted versions agent by agent:\n" +
 	"\"hawser snapshot restore FILE --" + flagAgent + " NAME\" (--" + flagVersion + " N for an older version), or --" + flagPrefix + "; " +
 	"while the cluster is there, save again:\n" +
 	"it marks versions that were saved wrong as bad within minutes, and an archive made after that is restored whole"
 
-// verifyArchive verifies with a progress bar, and rehearses the restore of what is good.
+// verifyArchive verifies an archive with a progress bar. It also checks, concurrently, that a
+// cluster would accept the archive.
 func (p *program) verifyArchive(ctx context.Context, a *snapshot.Archive) (*snapshot.Report, error) {
 	bar := p.progress("verifying")
 	defer bar.clear()
@@ -85,10 +86,11 @@ func (p *program) verifyArchive(ctx context.Context, a *snapshot.Archive) (*snap
 	return report, failure
 }
 
-// maxVerifiers bounds the memory of a verification on a large machine.
+// maxVerifiers limits the memory use of a verification on a machine with many cores.
 const maxVerifiers = 8
 
-// rehearse returns why a cluster of this version would refuse the archive, nil if it would take it.
+// rehearse returns as refusal the error with which a cluster of this version would reject the
+// archive, or nil if it would accept the archive.
 func rehearse(ctx context.Context, a *snapshot.Archive) (refusal, err error) {
 	h, s := a.Header(), a.Summary()
 	start := &history.ImportStart{Archive: a.SHA256(), Generation: uint64(h.Generation), Revision: uint64(h.Revision)}
@@ -132,7 +134,7 @@ func (p *program) printReport(a *snapshot.Archive, r *snapshot.Report) error {
 		agentCount(r.Agents, r.Deleted), contentText(a.Summary()), r.Bytes, known, a.SHA256())
 }
 
-// reportView is a verification as JSON.
+// reportView is the JSON result of "snapshot verify".
 type reportView struct {
 	File        string      `json:"file"`
 	OK          bool        `json:"ok"`
@@ -175,7 +177,7 @@ func viewReport(path string, a *snapshot.Archive, r *snapshot.Report) reportView
 	return view
 }
 
-// agentText is an agent's full name, "" for none.
+// agentText returns an agent's full name, or "" for the zero ID.
 func agentText(id hawser.AgentID) string {
 	if id.IsZero() {
 		return ""

@@ -16,11 +16,11 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Claim: agents go on from a cluster that was restored. Messages that waited wait in their order, and
-// one that is sent again under its id is still one; an effect that was done is not done again, one
-// that nobody knows of is unknown, and a fork knows them too; a cut can be rolled back to; a
-// transaction that was committed is, one that was not decided is aborted, and says why. Method: real
-// commands; the restore is broken off in the middle of the messages, and repeated.
+// Claim: agents resume on a restored cluster. Waiting messages keep their order, and a message
+// resent with its ID is not duplicated. A done effect does not run again, an unknown effect stays
+// unknown, and a fork inherits both. A cut can be rolled back to. A committed transaction stays
+// committed, and an undecided one is aborted with a reason. Method: real commands. The restore is
+// interrupted among the messages, and repeated.
 func TestSnapshot_Work(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -67,7 +67,7 @@ func TestSnapshot_Work(t *testing.T) {
 
 	dir := t.TempDir()
 	file := filepath.Join(dir, "all.hawser")
-	eventually(t, func() bool { // the feature level of a new cluster rises after a moment
+	eventually(t, func() bool { // a new cluster raises its feature level after a short delay
 		saved := f.want(t, codeOK, "", "snapshot", "save", file, "--all-namespaces", "--force")
 		return strings.HasPrefix(saved.stdout, "saved 4 agents with 6 versions, 2 messages, 2 effects, 2 transactions and 1 cut")
 	})
@@ -113,7 +113,7 @@ func TestSnapshot_Work(t *testing.T) {
 	}
 }
 
-// breakOff ends a restore in the middle of the messages.
+// breakOff interrupts a restore in the middle of the messages.
 func breakOff(t *testing.T, conn *client.Client, file string) {
 	t.Helper()
 	errEnough := errors.New("enough")

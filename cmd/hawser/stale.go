@@ -19,14 +19,15 @@ import (
 
 const flagStale = "stale"
 
-// staleCommands read what a node without a leader can answer too.
+// staleCommands lists the commands that a node can serve without a leader.
 var staleCommands = []string{
 	"state restore", "state versions", "state show", "state diff", "state verify", "state impact",
 	"agent list", "agent show", "agent claims", "agent events", "message list", "effect list", "effect show",
 	"txn list", "txn show", "cut list", "cut show", "retention show", "snapshot save", "namespace list",
 }
 
-// addStale gives the commands that can read without a leader the flag for it.
+// addStale adds --stale to the commands that can read without a leader. above is the path of their
+// parent command.
 func (p *program) addStale(commands []*cli.Command, above string) {
 	for _, c := range commands {
 		name := strings.TrimSpace(above + " " + c.Name)
@@ -47,24 +48,24 @@ func (p *program) addStale(commands []*cli.Command, above string) {
 	}
 }
 
-// staleness says where the result of a stale read comes from.
+// staleness describes the source of a stale read.
 type staleness struct {
-	// Node is the id of the node that answered.
+	// Node is the ID of the node that responded.
 	Node string `json:"node"`
-	// AgeSeconds is for how long that node has known no leader: what was written since is
-	// missing. 0 while it knows one.
+	// AgeSeconds is the time since that node last had a leader, or 0 if it has one. Writes from
+	// that period are missing.
 	AgeSeconds int64 `json:"age_seconds"`
 }
 
-// mark adds the key "stale" to an object in JSON, or to each object of a list. Of a text that
-// begins with an object, every line but the first one begins with prefix.
+// mark adds the key "stale" to a JSON object, or to each object of a JSON list. Every line of text
+// except the first must begin with prefix.
 func (s *staleness) mark(text, prefix string) string {
 	if s == nil {
 		return text
 	}
 	value, err := json.Marshal(s)
 	if err != nil {
-		panic(err) // a string and a number can be encoded
+		panic(err) // a string and a number always encode
 	}
 	line := fmt.Sprintf("\n%s  \"stale\": %s", prefix, value)
 	end := "\n" + prefix + "}"
@@ -77,29 +78,29 @@ func (s *staleness) mark(text, prefix string) string {
 	return strings.ReplaceAll(text, end, ","+line+end)
 }
 
-// awaitsArchive is how a node of a new cluster says that it is to be filled first.
+// awaitsArchive is part of the error from a node of a new cluster that is waiting for a restore.
 const awaitsArchive = "waits for its archive"
 
-// saysWhy reports whether a node has answered why it does nothing for now, so that more time
-// would not help.
+// saysWhy reports whether err contains a node's reason for not serving, in which case a longer
+// timeout would not help.
 func saysWhy(err error) bool {
 	return slices.ContainsFunc([]string{notInACluster, noLeader, awaitsArchive}, func(why string) bool {
 		return strings.Contains(err.Error(), why)
 	})
 }
 
-// survivor is a node that has answered, at an address of --endpoints.
+// survivor is the result of a status call to one address of --endpoints.
 type survivor struct {
 	address string
 	client.Status
 	err error
 }
 
-// staleWait is how long the other nodes are waited for once one has answered.
+// staleWait limits the wait for the other nodes after the first has responded.
 const staleWait = time.Second
 
-// chooseStale finds the node that has most, and has the command ask that one alone. It says
-// on stderr how old that is.
+// chooseStale sets --endpoints to the most up-to-date node, and prints to stderr how old that
+// node's data may be.
 func (p *program) chooseStale(c *cli.Context) error {
 	addresses := endpoints(c)
 	found, err := survivors(c, addresses)
@@ -130,7 +131,8 @@ func (p *program) chooseStale(c *cli.Context) error {
 	return c.Set(flagEndpoints, best.address)
 }
 
-// survivors asks every address for itself, and returns the nodes of a cluster that answer.
+// survivors queries each address separately, and returns the responding nodes that belong to a
+// cluster.
 func survivors(c *cli.Context, addresses []string) ([]survivor, error) {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout))
 	defer cancel()

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// journal saves numbers for as long as it can, and knows the last one that was acknowledged.
+// journal saves increasing numbers for as long as it can, and tracks the last acknowledged number.
 type journal struct {
 	saved chan int
 	end   context.CancelFunc
@@ -45,7 +45,7 @@ func keepJournal(t *testing.T, c *client.Client) *journal {
 	return j
 }
 
-// more waits until so many further numbers were acknowledged.
+// more waits until n more numbers are acknowledged.
 func (j *journal) more(t *testing.T, n int) {
 	t.Helper()
 	late := time.After(commandLimit)
@@ -58,7 +58,7 @@ func (j *journal) more(t *testing.T, n int) {
 	}
 }
 
-// stop ends it, and takes what was acknowledged until then.
+// stop stops the journal, and records the last acknowledged number.
 func (j *journal) stop() {
 	j.end()
 	for n := range j.saved {
@@ -66,10 +66,10 @@ func (j *journal) stop() {
 	}
 }
 
-// Claim: after the loss of two nodes of three, all that was acknowledged comes back by the
-// commands of "Losing a majority" in docs/troubleshooting.md, and programs that run go over to the
-// new cluster. Method: one node is lost, and then the leader in the midst of saves, whose
-// last ones the third node has in its log alone.
+// Claim: after two of three nodes are lost, the commands of "Losing a majority" in
+// docs/troubleshooting.md recover all acknowledged writes, and running programs switch to the new
+// cluster. Method: lose one node, and then the leader during saves, so that the third node has the
+// last saves only in its log.
 func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -125,8 +125,8 @@ func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 	}
 }
 
-// Claim: when all machines are put back from backups of different moments, the nodes that are
-// older say so and name the way out, and an archive from the newest brings back what it has.
+// Claim: if all machines are restored from backups of different times, the older nodes report that
+// and suggest a recovery, and an archive from the newest node restores its data.
 func TestStale_AllMachinesArePutBack(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -174,7 +174,7 @@ func TestStale_AllMachinesArePutBack(t *testing.T) {
 	}
 }
 
-// awaitMarks waits until a node remembers that the others have all that is committed.
+// awaitMarks waits until a node has recorded that its peers have all committed entries.
 func (f *fleet) awaitMarks(t *testing.T, i int) {
 	t.Helper()
 	committed := decode[statusView](t, f.want(t, codeOK, "", "cluster", "status", "-o", "json").stdout).CommitIndex
@@ -197,8 +197,8 @@ func (f *fleet) awaitMarks(t *testing.T, i int) {
 	}
 }
 
-// followManual gives the commands of "Losing a majority" in docs/troubleshooting.md for node i, the
-// last one, and does what stands below them.
+// followManual runs the commands of "Losing a majority" in docs/troubleshooting.md for node i, the
+// last one left, and follows the instructions below them.
 func (f *fleet) followManual(t *testing.T, i int) {
 	t.Helper()
 	manual, err := os.ReadFile("../../docs/troubleshooting.md")
@@ -207,7 +207,7 @@ func (f *fleet) followManual(t *testing.T, i int) {
 	}
 	_, section, _ := strings.Cut(string(manual), "\n## Losing a majority\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	_, section, _ = strings.Cut(section, "\n1. ") // before the steps stands what the doctor prints
+	_, section, _ = strings.Cut(section, "\n1. ") // skip the doctor's output, which precedes the steps
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
 	}
@@ -255,8 +255,8 @@ func (f *fleet) followManual(t *testing.T, i int) {
 	f.waitReady(t)
 }
 
-// renewFromArchive saves what the newest node has, and restores it into a new cluster, which it
-// returns.
+// renewFromArchive saves an archive from the newest node, restores it into a new cluster, and
+// returns that cluster.
 func (f *fleet) renewFromArchive(t *testing.T) *fleet {
 	t.Helper()
 	rescue := filepath.Join(f.dir, "rescue.hawser")
@@ -271,8 +271,8 @@ func (f *fleet) renewFromArchive(t *testing.T) *fleet {
 	return f
 }
 
-// renew ends all nodes, moves their data directories away, and starts them as a new cluster
-// that waits for an archive.
+// renew stops all nodes, moves their data directories aside, and starts them as a new cluster that
+// waits for an archive.
 func (f *fleet) renew(t *testing.T) *fleet {
 	t.Helper()
 	if err := f.KillAll(); err != nil {

@@ -13,10 +13,10 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// errStalled ends a stream that stands still.
+// errStalled is the cancellation cause for a stalled stream.
 var errStalled = errors.New("the stream stands still")
 
-// stallWatch ends a context when something was waited for too long.
+// stallWatch cancels a context if an operation makes no progress for too long.
 type stallWatch struct {
 	limit  time.Duration
 	timer  *time.Timer
@@ -24,7 +24,8 @@ type stallWatch struct {
 	rests  atomic.Bool
 }
 
-// watchStall returns a context and what ends it; the wait begins now.
+// watchStall returns a context and a running timer that cancels the context after limit without
+// progress.
 func watchStall(ctx context.Context, limit time.Duration) (context.Context, *stallWatch) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	return ctx, &stallWatch{limit: limit, cancel: cancel, timer: time.AfterFunc(limit, func() {
@@ -32,29 +33,30 @@ func watchStall(ctx context.Context, limit time.Duration) (context.Context, *sta
 	})}
 }
 
-// moved begins the wait anew.
+// moved records progress and restarts the timer.
 func (w *stallWatch) moved() { w.timer.Reset(w.limit) }
 
-// rest says that nothing is waited for until wait is called.
+// rest stops the timer until resume is called.
 func (w *stallWatch) rest() {
 	w.rests.Store(true)
 	w.timer.Stop()
 }
 
-// wait begins a wait unless there is one.
+// wait restarts the timer if it is paused.
 func (w *stallWatch) wait() {
 	if w.rests.Swap(false) {
 		w.timer.Reset(w.limit)
 	}
 }
 
-// end ends the context.
+// end stops the timer and cancels the context.
 func (w *stallWatch) end() {
 	w.timer.Stop()
 	w.cancel(nil)
 }
 
-// stalled says in err that it is because the stream stood still, if it is.
+// stalled wraps err in an unavailable error if a [StallTimer] canceled ctx. Otherwise it returns
+// err unchanged.
 func stalled(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); errors.Is(cause, errStalled) {
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "stream", Err: errors.Join(cause, err)}

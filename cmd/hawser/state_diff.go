@@ -53,7 +53,7 @@ func exitCodeFlag() cli.Flag {
 	return &cli.BoolFlag{Name: flagExitCode, Usage: "end with exit code 1 if there are differences"}
 }
 
-// differ ends a comparison as --exit-code says.
+// differ returns an error with exit code 1 if there are differences and --exit-code is set.
 func differ(c *cli.Context, differences bool) error {
 	if differences && c.Bool(flagExitCode) {
 		return &exitError{code: codeError}
@@ -61,7 +61,7 @@ func differ(c *cli.Context, differences bool) error {
 	return nil
 }
 
-// versionArgument reads the number of a version.
+// versionArgument parses argument i as a version number.
 func versionArgument(c *cli.Context, i int) (uint64, error) {
 	n, err := strconv.ParseUint(c.Args().Get(i), 10, 64)
 	if err != nil || n == 0 {

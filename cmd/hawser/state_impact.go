@@ -54,7 +54,7 @@ Example:
 	}
 }
 
-// parseRef reads AGENT@VERSION, an agent of the namespace of the command.
+// parseRef parses AGENT@VERSION, in the namespace of the command.
 func parseRef(c *cli.Context, text string) (hawser.VersionRef, error) {
 	at := strings.LastIndexByte(text, '@')
 	if at < 0 {
@@ -68,7 +68,7 @@ func parseRef(c *cli.Context, text string) (hawser.VersionRef, error) {
 	return hawser.VersionRef{Agent: agent, Number: n}, err
 }
 
-// impactView is the answer as JSON. Keys are stable: add, never rename.
+// impactView is the JSON result of "state impact". Keys are stable: add, never rename.
 type impactView struct {
 	Affected  []affectedView `json:"affected"`
 	Truncated bool           `json:"truncated"`

@@ -32,7 +32,7 @@ Examples:
 		Action: func(c *cli.Context) error {
 			path := c.String(flagFile)
 			toFile := path != "" && path != "-"
-			if wantsJSON(c) && !toFile && p.getenv(environmentName(c.Command, flagOutput)) == "" { // which is for all commands
+			if wantsJSON(c) && !toFile && p.getenv(environmentName(c.Command, flagOutput)) == "" { // HAWSER_OUTPUT applies to all commands, so it is not an error here
 				return usageError("-o json describes what was restored, so the state itself needs a file: -f FILE")
 			}
 			return withTransfer(c, func(ctx context.Context, conn *client.Client) error {

@@ -57,7 +57,7 @@ Examples:
 	}
 }
 
-// numberAt returns the number of the version that an agent had at a time.
+// numberAt returns the number of the version that was the agent's head at the given time.
 func numberAt(ctx context.Context, agent *client.Agent, at time.Time) (uint64, error) {
 	oldest := hawser.Version{}
 	for v, err := range agent.Versions(ctx, client.Limit(0)) {

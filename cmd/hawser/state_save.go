@@ -71,11 +71,11 @@ func (p *program) runStateSave(c *cli.Context) error {
 	}
 	defer in.close()
 	var v hawser.Version
-	// Under hawser agent run it is the owner who saves.
+	// Under "hawser agent run", save as the owning instance.
 	err = withCalls(c, p.getenv(envInstance), func(conn *client.Client, call caller) error {
 		agent := conn.Agent(c.Args().First())
 		if !c.IsSet(flagExpect) && !c.Bool(flagOverwrite) && !c.IsSet(flagRequestID) {
-			// Before the input ends: what somebody saves meanwhile is not in it.
+			// Read the head before the input ends, because the input cannot reflect a later save.
 			if err := call(func(ctx context.Context) error {
 				head, err := headNumber(ctx, agent)
 				options = append(options, client.ExpectVersion(head))
@@ -102,7 +102,7 @@ func (p *program) runStateSave(c *cli.Context) error {
 	return p.result(c, viewVersion(v), "saved version %d of %s: %d bytes, sha256 %s\n", v.Number, escape(v.Agent.String()), v.Size, v.SHA256)
 }
 
-// headNumber returns the number of an agent's head, 0 when it has none.
+// headNumber returns the number of an agent's head, or 0 if it has none.
 func headNumber(ctx context.Context, agent *client.Agent) (uint64, error) {
 	info, err := agent.Show(ctx)
 	switch {
@@ -162,8 +162,8 @@ func (p *program) saveOptions(c *cli.Context) ([]client.SaveOption, error) {
 	return append(options, client.ContentType(c.String("content-type")), client.Schema(c.String("schema")), client.ReadBase()), nil
 }
 
-// fence returns the fence of the flag, or of the environment that hawser agent run makes for
-// that agent; 0 for none.
+// fence returns the fence in --fence, or else the fence that "hawser agent run" has set for the
+// agent in the first argument. It returns 0 if there is none.
 func (p *program) fence(c *cli.Context) (uint64, error) {
 	if c.IsSet(flagFence) {
 		return c.Uint64(flagFence), nil
@@ -178,8 +178,8 @@ func (p *program) fence(c *cli.Context) (uint64, error) {
 	return fence, nil
 }
 
-// parseRequest reads --request-id and compares it with the command that is to
-// repeat it.
+// parseRequest parses --request-id, and checks that the ID belongs to the given kind of request and
+// to the agent in the first argument.
 func parseRequest(c *cli.Context, kind hawser.RequestKind) (hawser.RequestID, error) {
 	id, err := hawser.ParseRequestID(c.String(flagRequestID))
 	if err != nil {

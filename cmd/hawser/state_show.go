@@ -30,8 +30,8 @@ func (p *program) stateShow() *cli.Command {
 	}
 }
 
-// atVersion calls f with the agent and the version that AGENT[@VERSION] and --version name.
-// A name may end in @ and a number itself: then it is that agent, if there is one.
+// atVersion calls f with the agent and version from AGENT[@VERSION] and --version. An agent's name
+// may itself end in @ and a number, and such an agent takes precedence.
 func atVersion[T any](c *cli.Context, f func(name string, version uint64) (T, error)) (T, error) {
 	name := c.Args().First()
 	found, err := f(name, c.Uint64(flagVersion))

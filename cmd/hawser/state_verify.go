@@ -23,14 +23,15 @@ Examples:
    hawser state verify crew/`,
 		Action: func(c *cli.Context) error {
 			return withAnswers(c, func(_ context.Context, conn *client.Client) error {
-				// verify has no time limit: a node of an earlier release says nothing before an agent is done.
+				// verify has no timeout, because nodes of earlier releases send nothing until they
+				// finish an agent.
 				return p.verify(c, conn, c.Args().First())
 			})
 		},
 	}
 }
 
-// verifyView is the result as JSON. Keys are stable: add, never rename.
+// verifyView is the JSON result of "state verify". Keys are stable: add, never rename.
 type verifyView struct {
 	Agents   int              `json:"agents"`
 	Versions uint64           `json:"versions"`

@@ -12,18 +12,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// errorPipe returns the pipe through which a command's standard error passes on its way to stderr.
-// If stderr is a terminal, the pipe is a new terminal, so that the command keeps its colours.
+// errorPipe returns the pipe that carries a command's stderr. If stderr is a terminal, the pipe is
+// a new pseudoterminal, so that the command keeps its colours.
 func errorPipe(stderr io.Writer) (from, to *os.File, err error) {
 	if f, ok := stderr.(*os.File); ok && isTerminal(f) {
-		if from, to, err := terminalLike(f); err == nil { // else the machine has no terminal left
+		if from, to, err := terminalLike(f); err == nil { // on failure, fall back to a plain pipe
 			return from, to, nil
 		}
 	}
 	return os.Pipe()
 }
 
-// terminalLike returns both ends of a new terminal of the size of model. It passes bytes on unchanged.
+// terminalLike returns both ends of a new pseudoterminal with the size of model. It passes bytes
+// through unchanged.
 func terminalLike(model *os.File) (from, to *os.File, err error) {
 	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {

@@ -10,5 +10,5 @@ import (
 	"os"
 )
 
-// errorPipe returns the pipe through which a command's standard error passes.
+// errorPipe returns the pipe that carries a command's stderr.
 func errorPipe(io.Writer) (from, to *os.File, err error) { return os.Pipe() }

@@ -12,11 +12,11 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// rowsAtOnce is how many rows of a long table are laid out together.
+// rowsAtOnce is the number of rows of a long table that are laid out together.
 const rowsAtOnce = 1000
 
-// table collects rows and writes them in columns. Cells are escaped. A table that is written in
-// parts keeps the widths of its columns, or widens them.
+// table collects rows and writes them in aligned columns. It escapes all cells. If a table is
+// written in batches, its columns never get narrower.
 type table struct {
 	widths []int
 	rows   [][]string
@@ -39,8 +39,8 @@ func (t *table) add(cells ...string) {
 	t.rows = append(t.rows, row)
 }
 
-// stream adds a row to a table that may be longer than memory, and writes rowsAtOnce rows at a time.
-// The caller writes the rest.
+// stream adds a row, and writes the table once it has [RowsPerBatch] rows, so that the table need
+// not fit in memory. The caller must write the remaining rows.
 func (t *table) stream(w io.Writer, cells ...string) error {
 	if t.add(cells...); len(t.rows) < rowsAtOnce {
 		return nil
@@ -62,7 +62,8 @@ func (t *table) write(w io.Writer) error {
 	return writeResult(w, text.String())
 }
 
-// fields is a table of two columns without a header, for one thing.
+// fields writes pairs of names and values as a two-column table without a header. It omits empty
+// values.
 func fields(w io.Writer, pairs ...string) error {
 	t := &table{}
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -73,14 +74,14 @@ func fields(w io.Writer, pairs ...string) error {
 	return t.write(w)
 }
 
-// columns lays out things of a kind in a table: one a row.
+// columns defines a table with one row for each value of T.
 type columns[T any] struct {
 	header []string
 	row    func(T) []string
 }
 
-// streamTable writes a table of items as they arrive. Of a list with fewer than rowsAtOnce items it
-// writes nothing before the list is complete.
+// streamTable writes a table as its items arrive. It writes a list of fewer than [RowsPerBatch]
+// items only when the list is complete.
 func streamTable[T any](p *program, items iter.Seq2[T, error], of columns[T]) error {
 	t := newTable(of.header...)
 	for item, err := range items {

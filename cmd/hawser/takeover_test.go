@@ -26,12 +26,12 @@ import (
 
 var takeoverTrials = flag.Int("takeover.trials", 1, "kills of an owner in TestTakeover_Trials")
 
-// instance is a process that owns an agent, or waits for it: the program with a
-// command under it, each in a process group of its own.
+// instance is a "hawser agent run" that owns an agent or waits for it. hawser and its command each
+// have their own process group.
 type instance struct {
 	name  string
 	cmd   *exec.Cmd
-	group string // file with the command's group, once that runs
+	group string // file that holds the command's process group, once the command runs
 	done  chan struct{}
 }
 
@@ -45,13 +45,13 @@ func (f *fleet) instanceWithTTL(t *testing.T, name, agent, ttl, script string) *
 	i := &instance{name: name, group: filepath.Join(t.TempDir(), "group"), done: make(chan struct{})}
 	i.cmd = exec.Command(f.bin, "agent", "run", agent, "--instance", name, "--ttl", ttl, "--", "sh", "-c", "echo $$ > "+i.group+"; "+script)
 	i.cmd.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","), "HAWSER="+f.bin)
-	i.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // as without a terminal
+	i.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // no controlling terminal
 	if err := i.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	go func() {
 		defer close(i.done)
-		_ = i.cmd.Wait() // killed, mostly
+		_ = i.cmd.Wait() // usually killed
 	}()
 	t.Cleanup(func() { i.strike(syscall.SIGKILL); <-i.done })
 	return i
@@ -59,7 +59,7 @@ func (f *fleet) instanceWithTTL(t *testing.T, name, agent, ttl, script string) *
 
 // strike sends a signal to all processes of the instance.
 func (i *instance) strike(s syscall.Signal) {
-	_ = syscall.Kill(-i.cmd.Process.Pid, s) // maybe gone
+	_ = syscall.Kill(-i.cmd.Process.Pid, s) // it may have exited
 	text, _ := os.ReadFile(i.group)
 	if group, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
 		_ = syscall.Kill(-group, s) // as above
@@ -76,7 +76,7 @@ func (f *fleet) dial(t *testing.T, instance string) *client.Client {
 	return c
 }
 
-// owner waits until an agent has an owner that is not the given one.
+// owner waits until an agent has an owner other than not, and returns the owner.
 func owner(t *testing.T, c *client.Client, agent, not string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -92,9 +92,9 @@ func owner(t *testing.T, c *client.Client, agent, not string) string {
 	return ""
 }
 
-// The owner of an agent is killed with kill -9; how long until the one that
-// waits has saved under its own fence? The time to live is 1 s: p50 1.1 s and
-// p99 1.3 s at most over 50 trials (make takeover).
+// Claim: after the owner of an agent is killed with kill -9, a waiting instance soon saves under
+// its own fence. With a TTL of 1 s, p50 is at most 1.1 s and p99 at most 1.3 s over 50 trials (make
+// takeover).
 func TestTakeover_Trials(t *testing.T) {
 	testutil.Long(t)
 	f := startFleet(t, 3)
@@ -127,8 +127,8 @@ func TestTakeover_Trials(t *testing.T) {
 	}
 }
 
-// An owner that was paused (SIGSTOP) for longer than its time to live finds that out when it is
-// resumed, and ends its command.
+// Claim: an owner that was paused (SIGSTOP) for longer than its TTL notices the loss when it
+// resumes, and stops its command.
 func TestHolding_PausedOwner(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -159,8 +159,8 @@ func TestHolding_PausedOwner(t *testing.T) {
 	}
 }
 
-// A command is told that its agent is lost before it is killed. It has a tenth of the time to live
-// for that, so the time to live is long here.
+// Claim: a command gets SIGTERM for a lost claim before it is killed. It has a tenth of the TTL to
+// exit, so this test uses a long TTL.
 func TestHolding_ToldWhenLost(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -171,12 +171,11 @@ func TestHolding_ToldWhenLost(t *testing.T) {
 	waitForFile(t, file, func(text string) bool { return text == "told\n" })
 }
 
-// Claim: nothing that a command has started works beside the next owner, however the
-// command has ended. Method: it leaves a process behind that writes to a file for as long
-// as it lives.
+// Claim: no process that a command started overlaps with the next owner, however the command
+// exited. Method: the command leaves behind a process that keeps writing to a file.
 func TestHolding_LeavesNothingBehind(t *testing.T) {
 	t.Parallel()
-	heard := make(chan os.Signal, 1) // so that commands hear SIGHUP even if nohup has started the test
+	heard := make(chan os.Signal, 1) // so that commands receive SIGHUP even if the test runs under nohup
 	signal.Notify(heard, syscall.SIGHUP)
 	defer signal.Stop(heard)
 	f := startFleet(t, 1)
@@ -213,8 +212,8 @@ func TestHolding_LeavesNothingBehind(t *testing.T) {
 	}
 }
 
-// Claim: a command is run again as asked for, under the same claim, and under a new
-// one when that was taken away; one that succeeds is run again only if always.
+// Claim: a command restarts according to --restart, under the same claim, or under a new one if the
+// claim was lost. A successful command restarts only with "always".
 func TestHolding_Restarts(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -240,8 +239,8 @@ func TestHolding_Restarts(t *testing.T) {
 	}
 }
 
-// keep has an agent run for ever, by a command that adds its fence to a file, and
-// returns the file with what the program says.
+// keep runs an agent indefinitely with a command that appends its fence to file. It returns the
+// path of the file with hawser's output.
 func (f *fleet) keep(t *testing.T, agent, file string, flags ...string) (said string) {
 	t.Helper()
 	out, err := os.Create(filepath.Join(t.TempDir(), "said"))
@@ -279,9 +278,9 @@ func waitForFile(t *testing.T, file string, is func(text string) bool) {
 	}
 }
 
-// Claim: a command that is to run always does so again after the cluster was away for
-// longer than its claim lasts, whether or not calls end meanwhile; one that is started
-// in an outage waits for the end of it.
+// Claim: a command with --restart always runs again after an outage that is longer than its TTL,
+// whether or not calls time out during the outage. A command that starts during an outage waits for
+// the cluster.
 func TestHolding_Outage(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -307,9 +306,8 @@ func TestHolding_Outage(t *testing.T) {
 	fencesOf(t, file("c"), 1)
 }
 
-// Claim: an agent whose command fails again and again is put in quarantine, with what
-// was decided on record; it is not started again then, however it is run, until it is
-// released.
+// Claim: an agent whose command keeps failing is quarantined, and the decisions are recorded. No
+// form of "agent run" starts it until it is released.
 func TestHolding_Quarantine(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -335,8 +333,8 @@ func TestHolding_Quarantine(t *testing.T) {
 	f.want(t, 2, "", "agent", "run", "a", "--attempts", "0", "--", "true")
 }
 
-// Claim: a command that cannot use the state of its agent finds older versions at its next
-// starts, until it can use one.
+// Claim: a command that rejects its agent's state gets older versions on its next starts, until it
+// accepts one.
 func TestHolding_RollsBack(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -349,8 +347,8 @@ func TestHolding_RollsBack(t *testing.T) {
 	}
 }
 
-// Claim: what runs under a claim is for the cluster and the namespace that the flags
-// of its parent name, and saves as the owner. Method: a save without any flags.
+// Claim: a command under a claim inherits the cluster and namespace from its parent's flags, and
+// saves as the owner. Method: a save without any flags.
 func TestHolding_HandsFlagsOn(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -363,8 +361,8 @@ func TestHolding_HandsFlagsOn(t *testing.T) {
 	}
 }
 
-// A command under a claim or lock: its environment and exit code, who else
-// waits, a lost claim, a killed parent.
+// Claim: a command under a claim or lock gets the documented environment and returns its exit code.
+// The test also covers waiters, a lost claim and a killed parent.
 func TestHolding_Commands(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
@@ -376,11 +374,11 @@ func TestHolding_Commands(t *testing.T) {
 	if v := decode[[]versionView](t, f.want(t, 0, "", "state", "versions", "planner", "-o", "json").stdout); len(v) != 1 || v[0].Epoch == 0 {
 		t.Errorf("saved under the claim: %+v", v)
 	}
-	f.want(t, 4, "two", "state", "save", "planner") // it was claimed: not without a fence
+	f.want(t, 4, "two", "state", "save", "planner") // a claimed agent requires a fence
 	f.want(t, 0, "two", "state", "save", "planner", "--force")
 	f.want(t, 0, "", "agent", "unclaim", "planner")
 	f.want(t, 0, "three", "state", "save", "planner")
-	f.want(t, 4, "", "agent", "handover", "planner", "nobody") // nobody owns it
+	f.want(t, 4, "", "agent", "handover", "planner", "nobody") // the agent has no owner
 
 	c := f.dial(t, "test")
 	i := f.instance(t, "first", "b", "sleep 60")
@@ -389,7 +387,7 @@ func TestHolding_Commands(t *testing.T) {
 	begin := time.Now()
 	f.want(t, 0, "", "agent", "unclaim", "b")
 	<-i.done
-	if code := i.cmd.ProcessState.ExitCode(); code != codeConflict || time.Since(begin) > commandLimit { // it sleeps for longer
+	if code := i.cmd.ProcessState.ExitCode(); code != codeConflict || time.Since(begin) > commandLimit { // the command would sleep for longer
 		t.Errorf("the command under a claim that was taken away ended with code %d after %v", code, time.Since(begin))
 	}
 	f.want(t, 5, "", "lock", "l", "--", "sh", "-c", "exit 5")

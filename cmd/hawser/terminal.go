@@ -10,13 +10,14 @@ import (
 	"unicode/utf8"
 )
 
-// safeTerminal shows control characters as escapes, except line ends and tabs. It stands between every command
-// and a stdout that is a terminal, because states, messages and results come from strangers.
+// safeTerminal is a writer that escapes control characters, except newlines and tabs. It wraps
+// stdout if that is a terminal, because states, messages and results are untrusted.
 type safeTerminal struct {
 	out io.Writer
 
 	mu sync.Mutex
-	// held is the end of the last write: a part of a character, or a CR that a LF may follow.
+	// held is the unwritten end of the last write: an incomplete character, or a CR that an LF may
+	// follow.
 	held string
 }
 
@@ -33,12 +34,12 @@ func (t *safeTerminal) Write(b []byte) (int, error) {
 	}
 	t.held = text[end:]
 	if _, err := io.WriteString(t.out, visible(strings.ReplaceAll(text[:end], "\r\n", "\n"), "\n\t")); err != nil {
-		return 0, err //nolint:wrapcheck // a writer
+		return 0, err //nolint:wrapcheck // a writer passes errors through
 	}
 	return len(b), nil
 }
 
-// flush writes what is held.
+// flush writes any pending bytes.
 func (t *safeTerminal) flush() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -47,7 +48,8 @@ func (t *safeTerminal) flush() {
 	}
 }
 
-// childOut returns stdout for a command that the person has named, which may use the terminal as it likes.
+// childOut returns stdout without escaping, for a child command that the user chose and that may
+// use the terminal freely.
 func (p *program) childOut() io.Writer {
 	if t, ok := p.stdout.(*safeTerminal); ok {
 		return t.out

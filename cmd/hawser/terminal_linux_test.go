@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// onTerminal runs a command whose stdout is a terminal, and returns what the terminal got.
+// onTerminal runs a command whose stdout is a terminal, and returns the terminal's output.
 func onTerminal(t *testing.T, args ...string) string {
 	t.Helper()
 	ours, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
@@ -37,11 +37,12 @@ func onTerminal(t *testing.T, args ...string) string {
 	}
 	run(t.Context(), append([]string{"hawser"}, args...), strings.NewReader(""), theirs, theirs, func(string) string { return "" })
 	_ = theirs.Close()
-	shown, _ := io.ReadAll(ours) // it ends with an error once the other side is closed
+	shown, _ := io.ReadAll(ours) // fails once the other end is closed
 	return string(shown)
 }
 
-// Claim: what strangers stored reaches a terminal escaped. A command that the person runs keeps its terminal.
+// Claim: stored bytes reach a terminal escaped. A child command keeps direct access to the
+// terminal.
 func TestTerminal_StoredBytesAreEscaped(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	const text = "hello \x1b[2J"
@@ -62,7 +63,8 @@ func TestTerminal_StoredBytesAreEscaped(t *testing.T) {
 	}
 }
 
-// Claim: the last words of a command are recorded also when a person starts it at a terminal, which the command still sees.
+// Claim: a command's last stderr output is recorded even if it was started from a terminal, and the
+// command still sees a terminal.
 func TestTerminal_LastWordsAreHeard(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()

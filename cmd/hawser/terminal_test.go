@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// Claim: a terminal gets text, line ends and tabs, and nothing that it would obey, however the writes are cut.
+// Claim: a terminal receives text, newlines and tabs, but no control sequences, however the writes
+// are split.
 func TestTerminal_EscapesWhatItWouldObey(t *testing.T) {
 	const (
 		sent = "J\u00f6rg \U0001f600\t\\n\r\n\x1b[2J\x07\u009b\u202eover\rwrite\x9b\n\xe2\x82"

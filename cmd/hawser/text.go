@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// originText names the version that v repeats, "" for none.
+// originText returns the version that v was copied from, or "" if there is none.
 func originText(v hawser.Version) string {
 	if v.Origin.IsZero() {
 		return ""
@@ -29,7 +29,7 @@ func refTexts(refs []hawser.VersionRef) []string {
 	return texts
 }
 
-// timestamp returns t as RFC 3339 in UTC, "" for the zero time.
+// timestamp formats t as RFC 3339 in UTC, with fractional seconds. It returns "" for the zero time.
 func timestamp(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -37,7 +37,7 @@ func timestamp(t time.Time) string {
 	return t.UTC().Format(time.RFC3339Nano)
 }
 
-// clock is timestamp for a table: to the second.
+// clock is like [FormatTimestamp] with whole seconds, for tables.
 func clock(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -45,7 +45,7 @@ func clock(t time.Time) string {
 	return t.UTC().Format(time.RFC3339)
 }
 
-// labelList returns labels as k=v, sorted.
+// labelList formats labels as a sorted, comma-separated list of k=v.
 func labelList(labels map[string]string) string {
 	list := make([]string, 0, len(labels))
 	for _, k := range slices.Sorted(maps.Keys(labels)) {
@@ -54,7 +54,7 @@ func labelList(labels map[string]string) string {
 	return strings.Join(list, ",")
 }
 
-// stateText is the state of a version, and that it is pinned.
+// stateText returns the state of a version, followed by ", pinned" if it is pinned.
 func stateText(v hawser.Version) string {
 	if v.Pinned {
 		return v.State.String() + ", pinned"
@@ -64,7 +64,7 @@ func stateText(v hawser.Version) string {
 
 func number(n uint64) string { return strconv.FormatUint(n, 10) }
 
-// optional is number with nothing for 0.
+// optional formats n in decimal, or returns "" for 0.
 func optional(n uint64) string {
 	if n == 0 {
 		return ""

@@ -12,8 +12,8 @@ type tlsCause struct{ text, cause, advice string }
 
 const certificateExpired = "certificate has expired or is not yet valid"
 
-// tlsCauses are what the texts of gRPC, TLS and X.509 mean here, and what to do. They have
-// no types once a call has failed: gRPC keeps the text alone.
+// tlsCauses lists the known errors of gRPC, TLS and X.509. They are matched by text, because gRPC
+// does not preserve their types.
 var tlsCauses = []tlsCause{
 	{
 		"remote error: tls: expired certificate",
@@ -41,13 +41,13 @@ var tlsCauses = []tlsCause{
 		"give the file of the authority that has signed it",
 	},
 	{
-		"x509: ", // the name or address is the one thing that is left to verify
+		"x509: ", // the host name is the only remaining X.509 check
 		"the certificate of the node is not valid for its address in --endpoints",
 		"use a name or address that the certificate has, or issue a certificate for this address",
 	},
 }
 
-// tlsCauseOf returns what is wrong about TLS, nil if that is not the reason for err.
+// tlsCauseOf returns the TLS problem that caused err, or nil if err has another cause.
 func tlsCauseOf(err error) *tlsCause {
 	_, text, isConnection := strings.Cut(err.Error(), `connection error: desc = "`)
 	if !isConnection {
@@ -61,7 +61,7 @@ func tlsCauseOf(err error) *tlsCause {
 	return nil
 }
 
-// withTLSCause begins an error with what is wrong about TLS, if that is the reason for it.
+// withTLSCause prefixes err with its TLS cause, if it has one.
 func withTLSCause(err error) error {
 	if c := tlsCauseOf(err); c != nil {
 		return hint(fmt.Errorf("%s: %w", c.cause, err), "%s", c.advice)

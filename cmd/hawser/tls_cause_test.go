@@ -16,13 +16,13 @@ import (
 	"testing"
 )
 
-// Claim: the first words say what is wrong about TLS, and the exit code stays. Nobody waits
-// until the time is over for what only a person can change. Method: the servers only shake
-// hands, which is as far as these calls come.
+// Claim: an error begins with its TLS cause, and keeps its exit code. A permanent TLS error is
+// returned without waiting for the timeout. Method: servers that only perform the handshake, which
+// is as far as these calls get.
 func TestTLSCause_IsNamedFirst(t *testing.T) {
 	t.Parallel()
 	secure, plain := httptest.NewUnstartedServer(nil), httptest.NewServer(nil)
-	secure.EnableHTTP2 = true // which gRPC asks for
+	secure.EnableHTTP2 = true // required by gRPC
 	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
 	secure.StartTLS()
 	t.Cleanup(secure.Close)
@@ -45,8 +45,8 @@ func TestTLSCause_IsNamedFirst(t *testing.T) {
 	}
 }
 
-// Claim: a node serves with a certificate that a Windows editor has saved in one file with its
-// key, a command trusts one on a single line, and a node names what is wrong with a file.
+// Claim: a node accepts a certificate and key that a Windows editor saved in one file, a command
+// accepts a certificate on a single line, and a node explains an invalid file.
 func TestServer_CertificateAsSaved(t *testing.T) {
 	t.Parallel()
 	source := httptest.NewTLSServer(nil) // for its certificate, which is valid for 127.0.0.1

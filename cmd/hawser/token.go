@@ -46,7 +46,7 @@ Examples:
 				if err := writeSecret(path, secret+"\n"); err != nil {
 					return errors.Join(fmt.Errorf("the new token is revoked: %w", err), conn.Access().RevokeToken(ctx, token.ID))
 				}
-				secret = "" // nobody else sees it
+				secret = "" // do not print a token that was saved
 			}
 			if wantsJSON(c) {
 				created := viewToken(token)

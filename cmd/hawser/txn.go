@@ -39,7 +39,7 @@ var txnColumns = columns[hawser.TxnInfo]{
 	},
 }
 
-// stateOf is the state of a transaction in a word or two.
+// stateOf returns a short description of a transaction's state.
 func stateOf(t hawser.TxnInfo) string {
 	switch {
 	case t.Kept:
@@ -50,7 +50,7 @@ func stateOf(t hawser.TxnInfo) string {
 	return t.State.String()
 }
 
-// waitsFor says who has to do something next, and whom that one waits for.
+// waitsFor lists the parties that must act next, and the transactions that block them.
 func waitsFor(t hawser.TxnInfo) string {
 	var who []string
 	for _, participant := range t.Participants {

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// Claim: a usage error names the command whose help tells more, and a value
-// that cannot be read is named with its flag as it is typed.
+// Claim: a usage error names the command whose help applies. A malformed value is reported with its
+// flag as typed.
 func TestUsage_NamesTheHelp(t *testing.T) {
 	for _, c := range []struct {
 		words []string
@@ -34,14 +34,14 @@ func TestUsage_NamesTheHelp(t *testing.T) {
 	}
 }
 
-// Claim: --version alone is the command version.
+// Claim: --version alone runs the version command.
 func TestUsage_Version(t *testing.T) {
 	if flag, word := command(t, nil, "--version"), command(t, nil, "version"); flag != word || flag.code != codeOK {
 		t.Errorf("hawser --version: %+v; hawser version: %+v", flag, word)
 	}
 }
 
-// Claim: a list that was cut says so on stderr; a whole one says nothing.
+// Claim: a truncated list prints a notice to stderr, and a complete list does not.
 func TestAtMost_SaysWhatIsCut(t *testing.T) {
 	for _, c := range []struct{ items, limit, want int }{{5, 0, 5}, {5, 5, 5}, {5, 6, 5}, {5, 4, 4}} {
 		var told bytes.Buffer

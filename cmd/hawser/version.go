@@ -17,7 +17,8 @@ import (
 // `make version`, which copies it to the manifests.
 const releaseVersion = "0.3.0"
 
-// The Makefile and the packaging scripts set these, for builds in which the go command does not read git.
+// The Makefile and the packaging scripts set these with -X, for builds without version control
+// information.
 var stampedCommit, stampedDate string
 
 func (p *program) version() *cli.Command {
@@ -46,8 +47,7 @@ func (p *program) version() *cli.Command {
 	}
 }
 
-// sources says from which sources a program was built. Commit and date are empty where
-// nobody stamped them.
+// sources identifies the sources of a build. commit and date are empty if they are unknown.
 type sources struct{ version, commit, date string }
 
 func thisBuild() sources {
@@ -58,8 +58,8 @@ func thisBuild() sources {
 	return buildOf(info, stampedCommit, stampedDate)
 }
 
-// pseudoVersion is what the go command calls a commit without a tag: its time and hash
-// stand at the end.
+// pseudoVersion matches the version that the go command gives to an untagged commit. It ends with
+// the commit's time and hash.
 var pseudoVersion = regexp.MustCompile(`[-.](\d{4})(\d\d)(\d\d)\d{6}-([0-9a-f]{12})(\+dirty)?$`)
 
 func buildOf(info *debug.BuildInfo, commit, date string) sources {
@@ -78,7 +78,7 @@ func buildOf(info *debug.BuildInfo, commit, date string) sources {
 	return b
 }
 
-// short is what a node tells the others of itself, in at most 32 bytes.
+// short returns the version that a node advertises to its peers, in at most 32 bytes.
 func (b sources) short() string {
 	if b.commit == "" {
 		return b.version

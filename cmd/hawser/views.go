@@ -14,11 +14,13 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// Package jsonview describes the answers that the command line shares with the HTTP API. This file lists
-// every key that the command line has released in another form. Each type embeds the shared view, and
-// its own fields replace the keys of the same name. A new key belongs in package jsonview, not here.
+// Package jsonview defines the JSON forms that the command line shares with the HTTP API. This file
+// lists every key that the command line has released in a different form. Each type embeds the
+// shared form, and its own fields replace the keys of the same name. A new key belongs in package
+// jsonview, not here.
 //
-// The command line also names the code of a refusal in the audit trail differently: see printAudit.
+// The command line also uses different names for error codes in the audit log: see printAudit in
+// package authcmd.
 
 // These aliases are for embedding: a field named Version would hide the field Version of a view.
 type (
@@ -28,7 +30,8 @@ type (
 	sharedMessage = jsonview.Message
 )
 
-// versionView names other versions as text, and has "" for what is missing.
+// versionView is the JSON form of a version. It refers to other versions as strings, and uses ""
+// for missing values.
 type versionView struct {
 	sharedVersion
 	CreatedAt   string   `json:"created_at"`
@@ -41,7 +44,7 @@ func viewVersion(v hawser.Version) versionView {
 	return versionView{jsonview.OfVersion(v), timestamp(v.CreatedAt), originText(v), refTexts(v.DerivedFrom), v.Txn}
 }
 
-// agentView has null as the version of a deleted agent.
+// agentView is the JSON form of an agent. The version of a deleted agent is null.
 type agentView struct {
 	sharedAgent
 	CreatedAt string       `json:"created_at"`
@@ -62,7 +65,7 @@ func viewStateDiff(d client.Diff) stateDiffView {
 	return stateDiffView{jsonview.OfDifference(d), viewVersion(d.From), viewVersion(d.To)}
 }
 
-// statusView has the generation as a number, and "" for a missing time.
+// statusView is the JSON form of a status. The generation is a number, and a missing time is "".
 type statusView struct {
 	jsonview.Status
 	Generation  uint64 `json:"generation"`
@@ -79,7 +82,8 @@ type holdingView struct {
 	Holders []holderView `json:"holders"`
 }
 
-// holderView has the fence as a number. FenceString is for readers whose numbers are floating-point.
+// holderView is the JSON form of a holder. Fence is a number, and FenceString is for parsers that
+// use floating-point numbers.
 type holderView struct {
 	jsonview.Holder
 	Fence       uint64 `json:"fence"`
@@ -94,7 +98,8 @@ func viewHolding(h hawser.Holding) holdingView {
 	})}
 }
 
-// eventView has the fence as holderView has it, and the cursor that HTTP sends as the event's id.
+// eventView is the JSON form of an event. It encodes the fence as [HolderView] does, and adds the
+// cursor that HTTP sends as the event ID.
 type eventView struct {
 	jsonview.Event
 	Fence       uint64 `json:"fence,omitempty"`
@@ -106,7 +111,8 @@ func viewEvent(e hawser.Event, cursor string) eventView {
 	return eventView{jsonview.OfEvent(e), e.Token, optional(e.Token), cursor}
 }
 
-// effectView has the id under the key "effect", and leaves out what an open effect lacks.
+// effectView is the JSON form of an effect. The ID has the key "effect", and fields that an open
+// effect lacks are omitted.
 type effectView struct {
 	sharedEffect
 	Effect  string `json:"effect"`
@@ -118,7 +124,8 @@ func viewEffect(e hawser.Effect) effectView {
 	return effectView{jsonview.OfEffect(e), e.ID, e.Version, e.Reason}
 }
 
-// messageView has keys of its own for the number, the id and the sender. Its payload is always base64.
+// messageView is the JSON form of a message. It has its own keys for the number, the ID and the
+// sender. The payload is always base64.
 type messageView struct {
 	sharedMessage
 	Message     uint64 `json:"message"`
@@ -135,25 +142,26 @@ func viewMessage(m hawser.Message) messageView {
 	if utf8.Valid(m.Payload) {
 		v.Text = string(m.Payload)
 	}
-	v.Bytes = nil // Payload has them
+	v.Bytes = nil // Payload replaces it
 	return v
 }
 
-// viewHealth names the agent with its namespace, and says "waits" for "waiting".
+// viewHealth returns the JSON form of h. The agent's name includes its namespace, and the role is
+// "waits" instead of "waiting".
 func viewHealth(h hawser.InstanceHealth) jsonview.Health {
 	v := jsonview.OfHealth(h)
 	v.Agent, v.Role = h.Agent.String(), roleOf(h)
 	return v
 }
 
-// anomalyView may also be what an instance reports, which has no time.
+// anomalyView is the JSON form of an anomaly. An anomaly that an instance reported has no time.
 type anomalyView struct {
 	jsonview.Anomaly
 	Instance string    `json:"instance,omitempty"`
 	Since    time.Time `json:"since,omitzero"`
 }
 
-// rollbackView has "" for a missing time.
+// rollbackView is the JSON form of a rollback report. A missing time is "".
 type rollbackView struct {
 	jsonview.RollbackReport
 	Time string `json:"time"`
@@ -163,7 +171,7 @@ func viewRollback(r hawser.RollbackReport) rollbackView {
 	return rollbackView{jsonview.OfRollbackReport(r), timestamp(r.Time)}
 }
 
-// limitedView leaves out the usage where nothing counts it.
+// limitedView is the JSON form of limits. It omits the usage if the cluster does not track it.
 type limitedView struct {
 	jsonview.Limited
 	Used *jsonview.LimitValues `json:"used,omitempty"`
@@ -177,7 +185,7 @@ func viewLimited(l client.Limited) limitedView {
 	return v
 }
 
-// retentionView has null as the source of the default rules.
+// retentionView is the JSON form of retention rules. The source of the default rules is null.
 type retentionView struct {
 	jsonview.Retention
 	Source *jsonview.Policy `json:"source"`
@@ -188,7 +196,7 @@ func viewRetention(r client.EffectiveRetention) retentionView {
 	return retentionView{v, v.Source}
 }
 
-// explanationView has null for no rule.
+// explanationView is the JSON form of an access explanation. A missing rule is null.
 type explanationView struct {
 	jsonview.Explanation
 	Rule *jsonview.AccessRule `json:"rule"`
@@ -199,7 +207,8 @@ func viewExplanation(x client.AccessExplanation) explanationView {
 	return explanationView{v, v.Rule}
 }
 
-// tokenView has null for no expiry. Token is the secret, which only "token create" shows.
+// tokenView is the JSON form of a token. A missing expiry is null. Token is the secret, which only
+// "token create" prints.
 type tokenView struct {
 	jsonview.AccessToken
 	ExpiresAt *time.Time `json:"expires_at"`
@@ -214,7 +223,7 @@ func viewToken(t client.AccessToken) tokenView {
 	return v
 }
 
-// printVersion prints one version, as a table of fields or JSON.
+// printVersion prints one version, as JSON or as a table of fields.
 func (p *program) printVersion(json bool, v hawser.Version) error {
 	if json {
 		return p.writeJSON(viewVersion(v))

@@ -13,9 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// Claim: the keys and forms of JSON results are those of testdata, which
-// scripts depend on: lower_snake keys, times in RFC 3339, hashes in hex, lists
-// and maps never null. Tables beside them.
+// Claim: JSON results keep the keys and forms in testdata, on which scripts depend: snake_case
+// keys, RFC 3339 times, hex hashes, and no null lists or maps. The file also has the corresponding
+// tables.
 func TestViews_Golden(t *testing.T) {
 	at := time.Date(2026, 11, 23, 16, 40, 1, 500_000_000, time.UTC)
 	v := hawser.Version{

@@ -66,7 +66,7 @@ func (p *program) printEvents(ctx context.Context, c *cli.Context, conn *client.
 	left := c.Int("count")
 	for batch, err := range conn.Watch(ctx, options...) {
 		if ctx.Err() != nil {
-			return nil // it was interrupted, which is how it ends
+			return nil // an interrupt is the normal way to end a watch
 		}
 		if err != nil {
 			return err
