@@ -91,6 +91,10 @@ func TestBackup_Purged(t *testing.T) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
+}
+
+// Claim: the notice after a purge depends on the backup schedule and the feature level.
+func TestArchiveNotice(t *testing.T) {
 	for words, status := range map[string]client.Status{
 		"still hold it; \"hawser snapshot purge\"": {FeatureLevel: 2},
 		"may hold it for another 30d6h,":           {FeatureLevel: 1, BackupEvery: 6 * time.Hour, BackupKeep: 30 * 24 * time.Hour},

@@ -63,6 +63,9 @@ func TestBench_TellsCores(t *testing.T) {
 			t.Errorf("%s %s: %d nodes, %d lead", args[0], args[1], len(got.Nodes), leaders)
 		}
 	}
+}
+
+func TestCoresText(t *testing.T) {
 	one := 0.137
 	if text := coresText([]nodeCores{{Node: "n1", Leader: true, Cores: &one}, {Node: "n2"}}); text != "n1 (leader) 0.14, n2 not known" {
 		t.Errorf("printed as %q", text)

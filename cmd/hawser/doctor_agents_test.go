@@ -35,7 +35,7 @@ func awaitDoctor(t *testing.T, c *hawsertest.Cluster, want []string, args ...str
 		e.Findings = slices.DeleteFunc(e.Findings, func(d diagnosis) bool {
 			return slices.Contains([]string{"disk-slow", "disk-low", "voters-together"}, d.Name)
 		})
-		if !slices.Equal(slices.Sorted(slices.Values(e.names())), want) {
+		if !slices.Equal(slices.Sorted(slices.Values(findingNames(e.Findings))), want) {
 			return fmt.Errorf("it finds %s", got.stdout)
 		}
 		return nil

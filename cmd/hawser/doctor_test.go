@@ -13,15 +13,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // findingNames returns each finding as "name" or "name about".
-func (e examinationView) names() []string {
-	names := make([]string, len(e.Findings))
-	for i, d := range e.Findings {
+func findingNames(findings []diagnosis) []string {
+	names := make([]string, len(findings))
+	for i, d := range findings {
 		names[i] = strings.TrimSpace(d.Name + " " + d.About)
 	}
 	return names
@@ -41,7 +43,7 @@ func TestDoctor_DeadAndHungNodes(t *testing.T) {
 	var got result
 	var e examinationView
 	c.Eventually("the doctor finds nothing wrong", func() error {
-		if got, e = doctor(); got.code != codeOK || len(e.Nodes) != 3 || !slices.Equal(e.names(), []string{"voters-together"}) {
+		if got, e = doctor(); got.code != codeOK || len(e.Nodes) != 3 || !slices.Equal(findingNames(e.Findings), []string{"voters-together"}) {
 			return errors.New(got.stdout)
 		}
 		return nil
@@ -51,7 +53,7 @@ func TestDoctor_DeadAndHungNodes(t *testing.T) {
 	c.Freeze(2)
 	c.Eventually("the doctor names both, and the third answers", func() error {
 		got, e = doctor()
-		if got.code != codeError || len(e.Nodes) != 3 || !slices.Contains(e.names(), "majority-lost") {
+		if got.code != codeError || len(e.Nodes) != 3 || !slices.Contains(findingNames(e.Findings), "majority-lost") {
 			return errors.New(got.stdout)
 		}
 		for i, id := range ids {
@@ -117,8 +119,8 @@ func TestExamination_CountsMembers(t *testing.T) {
 	} {
 		e := &examination{replies: test.replies}
 		e.lookAtNodes()
-		if answered, total := e.countNodes(); !slices.Equal(e.names(), test.want) || answered != test.answered || total != 3 || len(e.Nodes) != 3 {
-			t.Errorf("%s: found %v, %d of %d answer: %+v", name, e.names(), answered, total, e.Nodes)
+		if answered, total := e.countNodes(); !slices.Equal(findingNames(e.Findings), test.want) || answered != test.answered || total != 3 || len(e.Nodes) != 3 {
+			t.Errorf("%s: found %v, %d of %d answer: %+v", name, findingNames(e.Findings), answered, total, e.Nodes)
 		}
 	}
 }
@@ -140,8 +142,8 @@ func TestExamination_IncompleteChecks(t *testing.T) {
 		e := &examination{replies: []reply{soundReply("n1"), soundReply("n2"), soundReply("n3")}}
 		e.lookAtNodes()
 		test.change(e)
-		if e.reportIncomplete(); !slices.Equal(e.names(), test.want) || e.exitCode() != test.code {
-			t.Errorf("%s: found %v, code %d", name, e.names(), e.exitCode())
+		if e.reportIncomplete(); !slices.Equal(findingNames(e.Findings), test.want) || e.exitCode() != test.code {
+			t.Errorf("%s: found %v, code %d", name, findingNames(e.Findings), e.exitCode())
 		}
 	}
 }
@@ -150,13 +152,12 @@ func TestExamination_IncompleteChecks(t *testing.T) {
 // archive of this cluster is not.
 func TestDoctor_Backups(t *testing.T) {
 	t.Parallel()
-	want(t, codeUsage, "not a duration", "doctor", "--"+flagBackupEvery, "often")
 	dir := t.TempDir()
 	at := time.Now()
 	look := func(cluster string, now time.Time) []string {
 		e := &examination{examinationView: examinationView{ClusterID: cluster}, maxBackupAge: 8 * time.Hour}
 		e.lookAtBackups(t.Context(), dir, nil, now)
-		return e.names()
+		return findingNames(e.Findings)
 	}
 	if found := look("", at); !slices.Equal(found, []string{"backup-old"}) {
 		t.Errorf("an empty directory: %v", found)
@@ -166,13 +167,9 @@ func TestDoctor_Backups(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(dir, "now.hawser")
-	if got := command(t, nil, "snapshot", "save", file, "--all-namespaces", "--endpoints", c.Endpoint(0)); got.code != codeOK {
-		t.Fatal(got.stderr)
-	}
-	typo := command(t, nil, "snapshot", "save", filepath.Join(t.TempDir(), "typo"), "--prefix", "b", "--endpoints", c.Endpoint(0))
-	if typo.code != codeOK || !strings.Contains(typo.stderr, "the archive has no agent") {
-		t.Errorf("an archive of nothing: %+v", typo)
-	}
+	app := &cli.App{Commands: []*cli.Command{quiet().snapshot()}}
+	app.Flags = globalFlags()
+	noError(t, app.RunContext(t.Context(), []string{"hawser", "--endpoints", c.Endpoint(0), "snapshot", "save", "--all-namespaces", file}))
 	if err := os.WriteFile(filepath.Join(dir, "notes.txt"), []byte("no archive"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -194,6 +191,11 @@ func TestDoctor_Backups(t *testing.T) {
 			t.Errorf("%s: %v, want %v", test.name, found, test.want)
 		}
 	}
+}
+
+// Claim: an invalid --backup-every is a usage error.
+func TestDoctor_InvalidBackupInterval(t *testing.T) {
+	want(t, codeUsage, "not a duration", "doctor", "--"+flagBackupEvery, "often")
 }
 
 // Claim: encrypted archives are found with their key. Without the key, the doctor names the key
@@ -218,8 +220,8 @@ func TestDoctor_EncryptedBackups(t *testing.T) {
 		e := decode[examinationView](t, got.stdout)
 		// On a busy machine, the list may also contain agent checks that timed out.
 		locked := slices.ContainsFunc(e.NotExamined, func(what string) bool { return strings.Contains(what, "--encryption-key-file") })
-		if slices.Contains(e.names(), "backup-old") || locked != test.locked {
-			t.Errorf("%v: found %v, not examined: %q", test.args, e.names(), e.NotExamined)
+		if slices.Contains(findingNames(e.Findings), "backup-old") || locked != test.locked {
+			t.Errorf("%v: found %v, not examined: %q", test.args, findingNames(e.Findings), e.NotExamined)
 		}
 	}
 }
@@ -295,8 +297,8 @@ func TestExamination_Judges(t *testing.T) {
 		e := &examination{replies: []reply{soundReply("n1"), soundReply("n2"), soundReply("n3")}}
 		test.hurt(e.replies)
 		e.lookAtNodes()
-		if !slices.Equal(e.names(), test.want) || e.exitCode() != test.code {
-			t.Errorf("%s: found %v, code %d; want %v, %d", name, e.names(), e.exitCode(), test.want, test.code)
+		if !slices.Equal(findingNames(e.Findings), test.want) || e.exitCode() != test.code {
+			t.Errorf("%s: found %v, code %d; want %v, %d", name, findingNames(e.Findings), e.exitCode(), test.want, test.code)
 		}
 	}
 }

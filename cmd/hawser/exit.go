@@ -60,6 +60,10 @@ func hint(err error, format string, args ...any) error {
 	return hinted{err, fmt.Sprintf(format, args...)}
 }
 
+// markLocal marks err as a failure of this process instead of a call. An error that would
+// otherwise mean "unavailable", such as a port in use, then has the exit code [ExitFailure].
+func markLocal(err error) error { return own{err} }
+
 // own is the error type of [LocalError].
 type own struct{ error }
 

@@ -75,7 +75,6 @@ var (
 		flagEndpoints: true, flagCluster: true, flagNamespace: true, flagTimeout: true, flagOutput: true, flagTLSCA: true,
 		flagCert: true, flagKey: true, flagTokenFile: true, flagContext: true,
 	}
-	inServerEnvironment = serverSettings()
 	// inArchiveEnvironment contains the flags of commands that read or write archives.
 	inArchiveEnvironment = map[string]bool{flagEncryptionKeyFile: true, flagEncryptionKeyCommand: true, flagBackupTo: true}
 )
@@ -83,7 +82,7 @@ var (
 // environmentName returns the environment variable for one of a command's flags, or "" if the flag
 // has none. The name is HAWSER_ followed by the flag name in upper case.
 func environmentName(command *cli.Command, flag string) string {
-	ofServer := command.Name == "server" && inServerEnvironment[flag]
+	ofServer := command.Name == "server" && flag != flagStopWithStdin
 	if !inEnvironment[flag] && !inArchiveEnvironment[flag] && !ofServer {
 		return ""
 	}

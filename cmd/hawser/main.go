@@ -24,6 +24,8 @@ type program struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	getenv         func(string) string
+	// nodeVersion is the version that a server advertises to its peers.
+	nodeVersion string
 	// stale describes the source of a stale read. It is nil for other reads.
 	stale *staleness
 }
@@ -33,11 +35,11 @@ type program struct {
 // names.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) int {
 	if isTerminal(stdout) {
-		safe := &safeTerminal{out: stdout}
+		safe := newSafeTerminal(stdout)
 		defer safe.flush()
 		stdout = safe
 	}
-	p := &program{stdin: stdin, stdout: stdout, stderr: stderr, getenv: getenv}
+	p := &program{stdin: stdin, stdout: stdout, stderr: stderr, getenv: getenv, nodeVersion: thisBuild().short()}
 	return p.report(p.execute(ctx, args))
 }
 

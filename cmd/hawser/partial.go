@@ -34,6 +34,11 @@ func createPartial(path string, replace bool) (*partial, error) {
 	return f, nil
 }
 
+// checkOutputPath returns the error that [CreatePartialFile] would return for an unusable path.
+func checkOutputPath(path string, replace bool) error {
+	return (&partial{path: path, replace: replace}).check()
+}
+
 // check returns an error if the file cannot be written under its final name.
 func (f *partial) check() error {
 	switch f.path {

@@ -45,7 +45,7 @@ Examples:
 				return usageErrorf("--%s is missing: it names the data directory to read", flagDataDir)
 			}
 			file := c.Args().First()
-			if err := (&partial{path: file, replace: c.Bool(flagForce)}).check(); err != nil {
+			if err := checkOutputPath(file, c.Bool(flagForce)); err != nil {
 				return err
 			}
 			secrets, err := readSecrets(c)

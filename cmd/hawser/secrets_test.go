@@ -20,12 +20,20 @@ func TestSecrets_AreNotPrinted(t *testing.T) {
 	token := settingtest.Load(t).Tokens[0].Want
 	env := map[string]string{"XDG_CONFIG_HOME": t.TempDir()}
 	command(t, env, "context", "add", "c", "--url", "http://me:SECRET@a.test")
-	var log strings.Builder
-	logConfig(slog.New(slog.NewTextHandler(&log, nil)), cluster.Config{SecretFile: token, TLSKey: token, AdminTokenFile: token, EncryptionKeyFile: token})
-	for _, text := range []string{log.String(), command(t, env, "context", "list").stdout, command(t, env, "agent", "list", "--token="+token).stderr} {
+	for _, text := range []string{command(t, env, "context", "list").stdout, command(t, env, "agent", "list", "--token="+token).stderr} {
 		if strings.Contains(text, "SECRET") || !strings.Contains(text, "[hidden]") {
 			t.Errorf("the secret is not hidden: %s", text)
 		}
+	}
+}
+
+// Claim: a secret that was given in place of a file name does not appear in the logged configuration.
+func TestLogConfig_HidesSecrets(t *testing.T) {
+	token := settingtest.Load(t).Tokens[0].Want
+	var log strings.Builder
+	logConfig(slog.New(slog.NewTextHandler(&log, nil)), cluster.Config{SecretFile: token, TLSKey: token, AdminTokenFile: token, EncryptionKeyFile: token})
+	if text := log.String(); strings.Contains(text, "SECRET") || !strings.Contains(text, "[hidden]") {
+		t.Errorf("the secret is not hidden: %s", text)
 	}
 }
 

@@ -89,6 +89,7 @@ func (p *program) runServer(c *cli.Context) error {
 // level.
 func (p *program) readServerFlags(c *cli.Context, level *logLevel) (cfg cluster.Config, origins []string, faults []error) {
 	cfg = serverConfig(c)
+	cfg.Version = p.nodeVersion
 	var badFormat, badHold, badHost, badOrigin error
 	cfg.Logger, badFormat = newLogger(p.stderr, level, c.String(flagLogFormat))
 	cfg.HoldUpgrade, badHold = holdOf(c)
@@ -112,7 +113,7 @@ func serve(ctx context.Context, cfg cluster.Config, origins []string, level *log
 		if ctx.Err() != nil {
 			return nil
 		}
-		return own{err}
+		return markLocal(err)
 	}
 	closeAPI, err := serveAPI(node, cfg, cfg.HTTPHosts, origins)
 	if err != nil {
@@ -140,7 +141,7 @@ func serve(ctx context.Context, cfg cluster.Config, origins []string, level *log
 		return errors.Join(closeAPI(ctx), node.Close(ctx))
 	})
 	if err := node.Err(); err != nil {
-		return own{err}
+		return markLocal(err)
 	}
 	if closeErr != nil {
 		return fmt.Errorf("stop the node: %w", closeErr)

@@ -123,7 +123,6 @@ func serverConfig(c *cli.Context) cluster.Config {
 		AdminTokenFile: config.InHome(c.String(flagAdminTokenFile)),
 		OpenProbes:     c.Bool(flagOpenProbes),
 		WebhookFile:    config.InHome(c.String(flagWebhookFile)),
-		Version:        thisBuild().short(),
 	}
 }
 

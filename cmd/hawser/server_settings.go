@@ -15,6 +15,9 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
+// inServerEnvironment is the set of flags that readSettings reads from the environment.
+var inServerEnvironment = serverSettings()
+
 // serverSettings returns the server's flags that environment variables can set: all except the
 // hidden flag with which "hawser dev" controls its nodes.
 func serverSettings() map[string]bool {

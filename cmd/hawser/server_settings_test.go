@@ -24,18 +24,14 @@ import (
 func settingsOf(t *testing.T, env map[string]string, args ...string) (cfg cluster.Config, faults []error) {
 	t.Helper()
 	p := &program{stdin: strings.NewReader(""), stdout: io.Discard, stderr: io.Discard, getenv: func(name string) string { return env[name] }}
-	app := p.app()
-	server := app.Commands[slices.IndexFunc(app.Commands, func(c *cli.Command) bool { return c.Name == "server" })]
+	server := offline(p.server())
 	server.Action = func(c *cli.Context) error {
 		faults = p.readSettings(c)
 		cfg, _, _ = p.readServerFlags(c, &logLevel{given: "info"})
 		return nil
 	}
-	arranged, err := arrange(app, append([]string{"hawser", "server"}, args...), p.getenv)
-	if err == nil {
-		err = app.RunContext(t.Context(), arranged)
-	}
-	if err != nil {
+	app := &cli.App{Commands: []*cli.Command{server}, DisableSliceFlagSeparator: true}
+	if err := app.RunContext(t.Context(), append([]string{"hawser", "server"}, args...)); err != nil {
 		t.Fatal(err)
 	}
 	return cfg, faults

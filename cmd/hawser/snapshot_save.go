@@ -51,7 +51,7 @@ Examples:
 			&cli.BoolFlag{Name: flagForce, Usage: "replace FILE if it exists"},
 		}, encryptionFlags("encrypts the archive")...),
 		Action: func(c *cli.Context) error {
-			if err := (&partial{path: c.Args().First(), replace: c.Bool(flagForce)}).check(); err != nil {
+			if err := checkOutputPath(c.Args().First(), c.Bool(flagForce)); err != nil {
 				return err
 			}
 			job := saveJob{path: c.Args().First(), force: c.Bool(flagForce), stall: stallTimeout(c), bar: p.progress("saving")}

@@ -90,7 +90,13 @@ func TestSaveJob(t *testing.T) {
 		if names := filesIn(t, dir); !slices.Equal(names, []string{"a.hawser"}) {
 			t.Fatalf("files: %q", names)
 		}
-		want(t, codeOK, saved.SHA256, "snapshot", "verify", path)
+		a, closeFile, err := openArchive(t.Context(), path, nil)
+		noError(t, err)
+		report, err := quiet().verifyArchive(t.Context(), a)
+		closeFile()
+		if err != nil || !report.OK() || a.SHA256().String() != saved.SHA256 {
+			t.Fatalf("%+v, %v; SHA-256 %s, want %s", report, err, a.SHA256(), saved.SHA256)
+		}
 	}
 	job.force = false
 	if _, err := job.run(t.Context(), from); !errors.Is(err, os.ErrExist) {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/proc/freeport"
 	"github.com/hawserdb/hawser/snapshot"
@@ -303,5 +305,17 @@ func TestSnapshotDiff(t *testing.T) {
 	}](t, want(t, codeOK, "", "snapshot", "diff", from, to, "-o", "json").stdout)
 	if view.From != from || len(view.Changes) != 3 || view.Changes[0] != (changeView{Change: removed, Namespace: "default", Agent: "crew/writer", OldVersion: 1}) {
 		t.Errorf("%+v", view)
+	}
+}
+
+// Claim: a save warns if its prefix matches no agent.
+func TestSnapshotSave_WarnsOfEmptyArchive(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 1)
+	_, err := c.Client().Agent("a").Save(t.Context(), []byte("x"), client.Overwrite())
+	noError(t, err)
+	typo := command(t, nil, "snapshot", "save", filepath.Join(t.TempDir(), "typo"), "--prefix", "b", "--endpoints", c.Endpoint(0))
+	if typo.code != codeOK || !strings.Contains(typo.stderr, "the archive has no agent") {
+		t.Errorf("an archive of nothing: %+v", typo)
 	}
 }

@@ -21,6 +21,9 @@ type safeTerminal struct {
 	held string
 }
 
+// newSafeTerminal returns a writer that escapes its input and writes it to out.
+func newSafeTerminal(out io.Writer) *safeTerminal { return &safeTerminal{out: out} }
+
 // Write implements io.Writer.
 func (t *safeTerminal) Write(b []byte) (int, error) {
 	t.mu.Lock()
