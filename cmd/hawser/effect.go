@@ -105,11 +105,11 @@ func (p *program) printEffect(c *cli.Context, e hawser.Effect) error {
 		"begun", fmt.Sprintf("%s by %q, epoch %d, at version %d", clock(e.BegunAt), e.Instance, e.Epoch, e.Head),
 	}
 	if e.State.Finished() {
-		with := "on its own"
+		ended := clock(e.FinishedAt)
 		if e.Version != 0 {
-			with = fmt.Sprintf("with version %d", e.Version)
+			ended += fmt.Sprintf(" with version %d", e.Version)
 		}
-		pairs = append(pairs, "ended", clock(e.FinishedAt)+" "+with)
+		pairs = append(pairs, "ended", ended)
 	}
 	pairs = append(pairs, "reason", e.Reason)
 	if e.State == hawser.EffectDone && !e.ResultGone {

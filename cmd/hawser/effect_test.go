@@ -6,6 +6,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -49,6 +50,9 @@ func TestProcesses_Effects(t *testing.T) {
 	f.want(t, 1, "", "effect", "resolve", "buyer", "pay", "--retry", "--reason", "r")
 	if out := f.want(t, 0, "", "effect", "show", "buyer", "pay", "-f", "-").stdout; out != "receipt 1" {
 		t.Errorf("result: %q", out)
+	}
+	if out := f.want(t, 0, "", "effect", "show", "buyer", "pay").stdout; !regexp.MustCompile(`(?m)^ended +\S+Z$`).MatchString(out) {
+		t.Errorf("an effect that no save ended shows more than the time: %s", out)
 	}
 	f.want(t, 3, "", "effect", "show", "buyer", "nothing")
 	f.want(t, 3, "", "effect", "show", "buyer", "mail", "-f", "-")
