@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/authz"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/gateway"
 	"github.com/hawserdb/hawser/hawsertest"
 )
@@ -58,7 +59,7 @@ func TestAccess_EnableAsksForTheToken(t *testing.T) {
 	}
 	nothing := strings.NewReader("")
 	c.Eventually("the cluster knows tokens", func() error {
-		if r := with(nothing, "token", "create", "ci", "--expires", "90d"); r.code != codeOK || !strings.HasPrefix(r.stdout, "hwt_") {
+		if r := with(nothing, "token", "create", "ci", "--expires", "90d"); r.code != cmdutil.ExitOK || !strings.HasPrefix(r.stdout, "hwt_") {
 			return errors.New(r.stderr)
 		}
 		return nil
@@ -68,26 +69,26 @@ func TestAccess_EnableAsksForTheToken(t *testing.T) {
 		want string
 		args []string
 	}{
-		{codeOK, "", []string{"access", "grant", "ci", "write", "crew"}},
-		{codeOK, "yes: ci has the role write for default/crew", []string{"access", "explain", "--as", "ci", "save", "crew/a"}},
-		{codeError, "no: ci lacks the role write there; an administrator can grant it: hawser access grant ci write crew2", []string{"access", "explain", "--as", "ci", "save", "crew2"}},
-		{codeOK, "default/crew", []string{"access", "list"}},
-		{codeOK, "ci", []string{"token", "list"}},
-		{codeError, "hwt_", []string{"access", "enable"}}, // no token is typed back
-		{codeOK, "", []string{"state", "versions", "none", "--timeout", "5s"}},
+		{cmdutil.ExitOK, "", []string{"access", "grant", "ci", "write", "crew"}},
+		{cmdutil.ExitOK, "yes: ci has the role write for default/crew", []string{"access", "explain", "--as", "ci", "save", "crew/a"}},
+		{cmdutil.ExitFailure, "no: ci lacks the role write there; an administrator can grant it: hawser access grant ci write crew2", []string{"access", "explain", "--as", "ci", "save", "crew2"}},
+		{cmdutil.ExitOK, "default/crew", []string{"access", "list"}},
+		{cmdutil.ExitOK, "ci", []string{"token", "list"}},
+		{cmdutil.ExitFailure, "hwt_", []string{"access", "enable"}}, // no token is typed back
+		{cmdutil.ExitOK, "", []string{"state", "versions", "none", "--timeout", "5s"}},
 	} {
 		if r := with(nothing, step.args...); r.code != step.code && step.args[0] != "state" || !strings.Contains(r.stdout, step.want) {
 			t.Errorf("%v: %+v", step.args, r)
 		}
 	}
 	file := filepath.Join(t.TempDir(), "token")
-	if r := with(nothing, "access", "enable", "--save-token", file); r.code != codeOK {
+	if r := with(nothing, "access", "enable", "--save-token", file); r.code != cmdutil.ExitOK {
 		t.Fatalf("enable: %+v", r)
 	}
-	if r := with(nothing, "agent", "list"); r.code != codeError || !strings.Contains(r.stderr, "HAWSER_TOKEN_FILE") {
+	if r := with(nothing, "agent", "list"); r.code != cmdutil.ExitFailure || !strings.Contains(r.stderr, "HAWSER_TOKEN_FILE") {
 		t.Errorf("without a token: %+v", r)
 	}
-	if r := with(nothing, "doctor"); r.code != codeError || !strings.Contains(r.stdout, "rights-missing") {
+	if r := with(nothing, "doctor"); r.code != cmdutil.ExitFailure || !strings.Contains(r.stdout, "rights-missing") {
 		t.Errorf("a doctor who sees little: %+v", r)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
@@ -97,7 +98,7 @@ func TestAccess_EnableAsksForTheToken(t *testing.T) {
 	c.Configure(0, func(cfg *cluster.Config) { dir = cfg.DataDir })
 	c.Stop(0)
 	recovered := with(nothing, "recover", "token", "--data-dir", dir)
-	if recovered.code != codeOK {
+	if recovered.code != cmdutil.ExitOK {
 		t.Fatalf("recover: %+v", recovered)
 	}
 	c.Restart(0)

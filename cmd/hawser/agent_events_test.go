@@ -14,7 +14,7 @@ import (
 // both.
 func TestProcesses_Quarantine(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	f.inProcess = true
 	if out := f.want(t, 0, "", "agent", "events", "a", "-o", "json").stdout; strings.TrimSpace(out) != "[]" {
 		t.Errorf("events of one that nothing was decided about: %s", out)

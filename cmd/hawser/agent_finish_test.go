@@ -15,7 +15,7 @@ import (
 // wait for its agent. A process that starts later runs the command again, unless it has --once.
 func TestAgentRun_EndsForAll(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	dir := t.TempDir()
 	runs, end := filepath.Join(dir, "runs"), filepath.Join(dir, "end")
 	script := `echo run >> ` + runs + `; until [ -e ` + end + ` ]; do sleep 0.05; done`

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
@@ -20,7 +21,7 @@ import (
 // table and as JSON. A query without matches returns an empty list.
 func TestProcesses_Health(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	f.inProcess = true
 	for _, command := range []string{"health", "anomalies"} {
 		if out := f.want(t, 0, "", "agent", command, "-o", "json").stdout; strings.TrimSpace(out) != "[]" {
@@ -79,7 +80,7 @@ func TestProcesses_Health(t *testing.T) {
 		t.Errorf("results: %s", out)
 	}
 	detectors := map[string]string{}
-	for _, a := range decode[[]anomalyView](t, f.want(t, 0, "", "agent", "anomalies", "-o", "json").stdout) {
+	for _, a := range decode[[]cmdutil.AnomalyView](t, f.want(t, 0, "", "agent", "anomalies", "-o", "json").stdout) {
 		detectors[a.Detector] = a.What
 	}
 	if want := "12 of 100 vectors of metrics were odd of late, the last one: latency"; detectors["metrics"] != want || !strings.Contains(detectors["loop"], "the same 1 states over and over") {

@@ -4,8 +4,6 @@
 package main
 
 import (
-	"context"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -13,12 +11,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/urfave/cli/v2"
-
-	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/agentcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -52,7 +49,7 @@ func (o operator) wantAgents(names string) {
 	o.t.Helper()
 	var found []string
 	for a, err := range o.Client().Agents(o.t.Context(), "") {
-		noError(o.t, err)
+		cmdtest.NoError(o.t, err)
 		found = append(found, a.ID.Name)
 	}
 	if got := strings.Join(found, " "); got != names {
@@ -77,87 +74,55 @@ func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 	o := operator{t, startAtMaxLevel(t)}
 	const all = "crew crew/a crew/b crew/c crew/d crewman"
 	for name := range strings.FieldsSeq(all) {
-		o.types(codeOK, "state", "state save "+name)
+		o.types(cmdutil.ExitOK, "state", "state save "+name)
 	}
-	size := func() namespaceView {
-		return decode[[]namespaceView](t, o.types(codeOK, "", "namespace list -o json").stdout)[0]
+	size := func() agentcmd.NamespaceView {
+		return decode[[]agentcmd.NamespaceView](t, o.types(cmdutil.ExitOK, "", "namespace list -o json").stdout)[0]
 	}
 	full := size()
 	if full.Agents != 6 || full.Versions != 6 || full.StoredSize == 0 || full.DeletedSize != 0 {
-		t.Errorf("the size is %s", o.types(codeOK, "", "namespace list").stdout)
+		t.Errorf("the size is %s", o.types(cmdutil.ExitOK, "", "namespace list").stdout)
 	}
 	for _, line := range []string{"--prefix= --yes", "--prefix / --yes", "crew --prefix crew", "crew --dry-run", "--yes"} {
-		o.types(codeUsage, "yes", "agent delete "+line)
-		o.types(codeUsage, "yes", "agent undelete "+line)
+		o.types(cmdutil.ExitUsage, "yes", "agent delete "+line)
+		o.types(cmdutil.ExitUsage, "yes", "agent undelete "+line)
 	}
-	o.types(codeUsage, "yes", "agent delete --prefix crew --expect-version 1")
+	o.types(cmdutil.ExitUsage, "yes", "agent delete --prefix crew --expect-version 1")
 	claim := func(name string) {
-		_, err := o.Client().Agent(name).Claim(t.Context(), client.TTL(commandLimit))
-		noError(t, err)
+		_, err := o.Client().Agent(name).Claim(t.Context(), client.TTL(cmdtest.CommandTimeout))
+		cmdtest.NoError(t, err)
 	}
 	claim("crew/a")
-	o.types(codeOK, "yes", "agent delete --prefix crew --dry-run", "crew/d", "owns it", "would delete 4 agents")
-	o.types(codeError, "", "agent delete --prefix crew", "crew/d", "will delete 4 agents below default/crew", "--yes")
+	o.types(cmdutil.ExitOK, "yes", "agent delete --prefix crew --dry-run", "crew/d", "owns it", "would delete 4 agents")
+	o.types(cmdutil.ExitFailure, "", "agent delete --prefix crew", "crew/d", "will delete 4 agents below default/crew", "--yes")
 	o.wantAgents(all)
 
 	got := o.run(slowYes(func() {
 		claim("crew/b")
-		o.types(codeOK, "more", "state save crew/c")
-		o.types(codeOK, "new", "state save crew/new")
+		o.types(cmdutil.ExitOK, "more", "state save crew/c")
+		o.types(cmdutil.ExitOK, "new", "state save crew/new")
 	}), "agent", "delete", "--prefix", "crew")
-	if got.code != codeConflict || !strings.Contains(got.stderr, "left out crew/c: it was saved meanwhile") || !strings.Contains(got.stderr, "left out 3 agents") {
+	if got.code != cmdutil.ExitConflict || !strings.Contains(got.stderr, "left out crew/c: it was saved meanwhile") || !strings.Contains(got.stderr, "left out 3 agents") {
 		t.Errorf("%+v", got)
 	}
 	o.wantAgents("crew/a crew/b crew/c crew/new crewman")
-	o.types(codeOK, "", "agent delete --prefix crew/ --yes --force", "deleted 4 agents")
-	o.types(codeOK, "", "agent delete --prefix crew", "deleted 0 agents")
-	o.types(codeOK, "", "agent delete crewman")
+	o.types(cmdutil.ExitOK, "", "agent delete --prefix crew/ --yes --force", "deleted 4 agents")
+	o.types(cmdutil.ExitOK, "", "agent delete --prefix crew", "deleted 0 agents")
+	o.types(cmdutil.ExitOK, "", "agent delete crewman")
 	if s := size(); s.Agents != 0 || s.StoredSize != 0 || s.DeletedSize <= full.StoredSize {
-		t.Errorf("after the deletes the size is %s", o.types(codeOK, "", "namespace list").stdout)
+		t.Errorf("after the deletes the size is %s", o.types(cmdutil.ExitOK, "", "namespace list").stdout)
 	}
 
-	o.types(codeOK, "anew", "state save crew/d")
-	o.types(codeError, "no", "agent undelete --prefix crew", "will undelete 5 agents", "deleted from 20")
-	o.types(codeConflict, "yes", "agent undelete --prefix crew", "undeleted 5 agents", "left out crew/d: a new agent has the name")
-	o.types(codeOK, "", "agent undelete --prefix crew --yes --force -o json", `"agent": "crew/d"`, `"changed": true`)
+	o.types(cmdutil.ExitOK, "anew", "state save crew/d")
+	o.types(cmdutil.ExitFailure, "no", "agent undelete --prefix crew", "will undelete 5 agents", "deleted from 20")
+	o.types(cmdutil.ExitConflict, "yes", "agent undelete --prefix crew", "undeleted 5 agents", "left out crew/d: a new agent has the name")
+	o.types(cmdutil.ExitOK, "", "agent undelete --prefix crew --yes --force -o json", `"agent": "crew/d"`, `"changed": true`)
 	o.wantAgents("crew crew/a crew/b crew/c crew/d crew/new")
 
-	o.types(codeOK, "", "agent delete crew/new")
-	o.types(codeOK, "yes", "agent delete --prefix crew --purge", "Nobody can bring them back", "purged 6 agents", "archives")
-	o.types(codeOK, "", "agent undelete --prefix crew", "undeleted 0 agents")
-	o.types(codeOK, "", "agent undelete --prefix crewman --yes", "undeleted 1 agent")
-}
-
-// Claim: an interrupted batch advises repeating the command, and names no request ID.
-func TestChangeMany_Interrupted(t *testing.T) {
-	var stderr strings.Builder
-	p := &program{stdout: io.Discard, stderr: &stderr}
-	flags := flag.NewFlagSet("", flag.ContinueOnError)
-	flags.Bool(flagYes, true, "")
-	id := hawser.RequestID{Kind: hawser.RequestDelete, Agent: hawser.AgentID{Namespace: "default", Name: "crew/a"}}
-	m := many{verb: "delete", members: []member{{Agent: "crew/a"}}, change: func(context.Context, member) error {
-		return &hawser.UnknownOutcomeError{RequestID: id, Err: context.Canceled}
-	}}
-	_, err := p.changeMany(cli.NewContext(nil, flags, nil), func(call func(context.Context) error) error { return call(t.Context()) }, m)
-	const want = `hawser: stopped after 0 agents; repeat the command to delete the rest: delete "default/crew/a": outcome unknown: context canceled` + "\n"
-	if code := p.report(err); code != codeUnknown || stderr.String() != want {
-		t.Errorf("code %d, %s", code, &stderr)
-	}
-}
-
-// Claim: the namespace list explains missing sizes once, and only if some are missing.
-func TestNamespaceList_ExplainsMissingSizes(t *testing.T) {
-	counted, uncounted := client.NamespaceSize{CountedAt: time.Now()}, client.NamespaceSize{}
-	for notes, sizes := range [][]client.NamespaceSize{{counted}, {uncounted, uncounted, counted}} {
-		var stderr strings.Builder
-		listed := 0
-		for range (&program{stderr: &stderr}).explainSizes(found(nil, sizes...)) {
-			listed++
-		}
-		if listed != len(sizes) || strings.Count(stderr.String(), "older release") != notes {
-			t.Errorf("%d of %d namespaces, %q", listed, len(sizes), &stderr)
-		}
-	}
+	o.types(cmdutil.ExitOK, "", "agent delete crew/new")
+	o.types(cmdutil.ExitOK, "yes", "agent delete --prefix crew --purge", "Nobody can bring them back", "purged 6 agents", "archives")
+	o.types(cmdutil.ExitOK, "", "agent undelete --prefix crew", "undeleted 0 agents")
+	o.types(cmdutil.ExitOK, "", "agent undelete --prefix crewman --yes", "undeleted 1 agent")
 }
 
 // Claim: a restore can rename a prefix, can be repeated, and asks before it changes existing
@@ -167,23 +132,23 @@ func TestRestore_PrefixUnderAnotherName(t *testing.T) {
 	t.Parallel()
 	o := operator{t, startAtMaxLevel(t)}
 	for _, name := range []string{"crew", "crew/a", "crewman"} {
-		o.types(codeOK, "of "+name, "state save "+name)
+		o.types(cmdutil.ExitOK, "of "+name, "state save "+name)
 	}
 	archive := filepath.Join(t.TempDir(), "a.hawser")
-	o.types(codeOK, "", "snapshot save "+archive)
+	o.types(cmdutil.ExitOK, "", "snapshot save "+archive)
 	restore := "snapshot restore " + archive + " --prefix crew --as"
-	o.types(codeUsage, "", restore+"=")
-	o.types(codeUsage, "", restore+" a//b")
-	o.types(codeOK, "", restore+" old/ --dry-run", "default/old/a")
+	o.types(cmdutil.ExitUsage, "", restore+"=")
+	o.types(cmdutil.ExitUsage, "", restore+" a//b")
+	o.types(cmdutil.ExitOK, "", restore+" old/ --dry-run", "default/old/a")
 	o.wantAgents("crew crew/a crewman")
-	o.types(codeOK, "", restore+" old", actionCreate)
-	o.types(codeOK, "", restore+" old", actionNone)
+	o.types(cmdutil.ExitOK, "", restore+" old", "create")
+	o.types(cmdutil.ExitOK, "", restore+" old", "unchanged")
 	o.wantAgents("crew crew/a crewman old old/a")
-	o.types(codeOK, "newer", "state save old/a")
-	o.types(codeError, "", restore+" old", "a new head to 1 agent")
-	o.types(codeOK, "", "state restore old/a", "newer")
-	o.types(codeOK, "", restore+" old --yes", actionAppend)
-	o.types(codeOK, "", "state restore old/a", "of crew/a")
+	o.types(cmdutil.ExitOK, "newer", "state save old/a")
+	o.types(cmdutil.ExitFailure, "", restore+" old", "a new head to 1 agent")
+	o.types(cmdutil.ExitOK, "", "state restore old/a", "newer")
+	o.types(cmdutil.ExitOK, "", restore+" old --yes", "append")
+	o.types(cmdutil.ExitOK, "", "state restore old/a", "of crew/a")
 }
 
 // Claim: a drop first saves the message to a file, creates no version, appears in the audit log,
@@ -192,28 +157,28 @@ func TestMessage_Drop(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
 	o := operator{t, startAtMaxLevel(t)}
-	o.types(codeOK, "{}", "state save books")
+	o.types(cmdutil.ExitOK, "{}", "state save books")
 	for _, text := range []string{"1 pound", "three pounds", "5 pounds"} {
-		o.types(codeOK, text, "message send books --label kind=bill")
+		o.types(cmdutil.ExitOK, text, "message send books --label kind=bill")
 	}
 	file := filepath.Join(t.TempDir(), "kept")
 	drop := func(number int) string { return fmt.Sprintf("message drop books %d -f %s", number, file) }
-	o.types(codeUsage, "", drop(0))
-	o.types(codeUsage, "", "message drop books 2 -f -")
-	o.types(codeNotFound, "", drop(4))
-	o.types(codeError, "", drop(2)+"/missing/file", "nothing was dropped")
-	own, err := o.Client().Agent("books").Claim(t.Context(), client.TTL(commandLimit))
-	noError(t, err)
-	o.types(codeConflict, "", drop(2), "owns the agent")
-	o.types(codeOK, "", drop(2)+" --force --reason words", "dropped message 2", "kind=bill")
-	noError(t, own.Release(t.Context()))
-	o.types(codeNotFound, "", drop(2))
-	o.types(codeError, "", drop(1), "has other content")
-	wantFile(t, file, "three pounds", 0o600)
-	noError(t, os.Remove(file))
-	o.types(codeOK, "", drop(1))
-	o.types(codeOK, "", "message wait books", "5 pounds")
-	o.types(codeOK, "", "audit --agent books", "drop message", "message 2: words", "127.0.0.1")
+	o.types(cmdutil.ExitUsage, "", drop(0))
+	o.types(cmdutil.ExitUsage, "", "message drop books 2 -f -")
+	o.types(cmdutil.ExitNotFound, "", drop(4))
+	o.types(cmdutil.ExitFailure, "", drop(2)+"/missing/file", "nothing was dropped")
+	own, err := o.Client().Agent("books").Claim(t.Context(), client.TTL(cmdtest.CommandTimeout))
+	cmdtest.NoError(t, err)
+	o.types(cmdutil.ExitConflict, "", drop(2), "owns the agent")
+	o.types(cmdutil.ExitOK, "", drop(2)+" --force --reason words", "dropped message 2", "kind=bill")
+	cmdtest.NoError(t, own.Release(t.Context()))
+	o.types(cmdutil.ExitNotFound, "", drop(2))
+	o.types(cmdutil.ExitFailure, "", drop(1), "has other content")
+	cmdtest.WantFile(t, file, "three pounds", 0o600)
+	cmdtest.NoError(t, os.Remove(file))
+	o.types(cmdutil.ExitOK, "", drop(1))
+	o.types(cmdutil.ExitOK, "", "message wait books", "5 pounds")
+	o.types(cmdutil.ExitOK, "", "audit --agent books", "drop message", "message 2: words", "127.0.0.1")
 	if a, err := o.Client().Agent("books").Show(t.Context()); err != nil || a.Head != 1 {
 		t.Errorf("%+v, %v", a, err)
 	}
@@ -224,11 +189,11 @@ func TestAgents_DeleteByPrefixWithoutTheRole(t *testing.T) {
 	t.Parallel()
 	o := operator{t, startAtMaxLevel(t)}
 	reader := filepath.Join(t.TempDir(), "reader")
-	o.types(codeOK, "{}", "state save crew/a")
-	o.types(codeOK, "", "token create reader --expires 1d --save-token "+reader)
-	o.types(codeOK, "", "access grant reader read crew")
-	o.types(codeOK, "", "access enable --save-token "+filepath.Join(t.TempDir(), "admin"))
-	o.types(codeError, "", "agent delete --prefix crew --yes --token-file "+reader, "permission denied: left out 1 agent")
+	o.types(cmdutil.ExitOK, "{}", "state save crew/a")
+	o.types(cmdutil.ExitOK, "", "token create reader --expires 1d --save-token "+reader)
+	o.types(cmdutil.ExitOK, "", "access grant reader read crew")
+	o.types(cmdutil.ExitOK, "", "access enable --save-token "+filepath.Join(t.TempDir(), "admin"))
+	o.types(cmdutil.ExitFailure, "", "agent delete --prefix crew --yes --token-file "+reader, "permission denied: left out 1 agent")
 }
 
 // Claim: the command that a drop prints passes the original labels through a shell.
@@ -236,9 +201,9 @@ func TestMessage_DropSuggestsTheSameLabels(t *testing.T) {
 	t.Parallel()
 	o := operator{t, startAtMaxLevel(t)}
 	const label = "subject=Rück\u00adfrage '$(echo ran)' "
-	o.types(codeOK, "{}", "state save books")
+	o.types(cmdutil.ExitOK, "{}", "state save books")
 	o.run(strings.NewReader("hello"), "message", "send", "books", "--label", label)
-	got := o.types(codeOK, "", "message drop books 1 -f "+filepath.Join(t.TempDir(), "kept"))
+	got := o.types(cmdutil.ExitOK, "", "message drop books 1 -f "+filepath.Join(t.TempDir(), "kept"))
 	_, command, _ := strings.Cut(got.stderr, "sends it again:\n")
 	out, err := exec.CommandContext(t.Context(), "sh", "-c", `hawser() { printf '<%s>' "$@"; }; `+command).Output()
 	if err != nil || !strings.HasSuffix(string(out), "<--label><"+label+">") {

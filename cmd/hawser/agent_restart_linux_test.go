@@ -18,7 +18,7 @@ func TestRestart_DaemonKeepsStandardError(t *testing.T) {
 	const script = `setsid sh -c 'touch "$1"; while kill -0 $0 2>/dev/null; do sleep 0.1; done; echo late >&2' $PPID "$0" &
 		until [ -e "$0" ]; do sleep 0.1; done`
 	detached := filepath.Join(t.TempDir(), "detached")
-	got := startFleet(t, 1).want(t, 0, "", "agent", "run", "a", "--ttl", "1m", "--restart", "on-failure", "--", "sh", "-c", script, detached)
+	got := startCluster(t, 1).want(t, 0, "", "agent", "run", "a", "--ttl", "1m", "--restart", "on-failure", "--", "sh", "-c", script, detached)
 	if !strings.Contains(got.stderr, "late") {
 		t.Errorf("standard error: %q", got.stderr)
 	}

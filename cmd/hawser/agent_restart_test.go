@@ -14,9 +14,9 @@ import (
 
 // Claim: --restart classifies the failures of any program, and acts on them. Each script fails
 // twice and then succeeds.
-func TestRestart_TellsFailuresApart(t *testing.T) {
+func TestRestart_ClassifiesFailures(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	save := `echo 1 | ` + f.bin + ` state save "$HAWSER_AGENT" --overwrite; `
 	for name, c := range map[string]struct {
 		fails, ends, says string
@@ -44,9 +44,9 @@ func TestRestart_TellsFailuresApart(t *testing.T) {
 
 // Claim: "agent run" warns about a state that an older library saved under the value of
 // HAWSER_AGENT, still runs the command, and suggests commands that work.
-func TestRun_TellsOfNamesake(t *testing.T) {
+func TestRun_WarnsOfLegacyAgentName(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	in := func(stdin string, args ...string) result {
 		return f.want(t, 0, stdin, append([]string{"--namespace", "crew"}, args...)...)
 	}

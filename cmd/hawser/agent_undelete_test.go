@@ -14,6 +14,9 @@ import (
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/agentcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
@@ -24,20 +27,20 @@ func TestUndelete_NamesTheLastDeletes(t *testing.T) {
 	c := startAtMaxLevel(t)
 	agent := c.Client().Agent("a")
 	var saved []uint64
-	for i := range deletesShown + 2 {
+	for i := range agentcmd.MaxDeletesShown + 2 {
 		if i > 0 {
-			noError(t, agent.Delete(t.Context()))
+			cmdtest.NoError(t, agent.Delete(t.Context()))
 		}
 		v, err := agent.Save(t.Context(), []byte("x"), client.Overwrite())
-		noError(t, err)
+		cmdtest.NoError(t, err)
 		_, err = agent.Undelete(t.Context())
-		noError(t, err)
+		cmdtest.NoError(t, err)
 		saved = slices.Insert(saved, 0, v.Number)
 	}
 	got := decode[struct {
 		Before []uint64 `json:"before_deletes"`
-	}](t, want(t, codeOK, "", "agent", "undelete", "a", "-o", "json", "--timeout", "2m", "--endpoints", c.Endpoint(0)).stdout).Before
-	if wanted := saved[1 : deletesShown+1]; !slices.Equal(got, wanted) {
+	}](t, want(t, cmdutil.ExitOK, "", "agent", "undelete", "a", "-o", "json", "--timeout", "2m", "--endpoints", c.Endpoint(0)).stdout).Before
+	if wanted := saved[1 : agentcmd.MaxDeletesShown+1]; !slices.Equal(got, wanted) {
 		t.Errorf("it names %v, want %v", got, wanted)
 	}
 }
@@ -55,12 +58,12 @@ func (onlyUndeletes) Undelete(_ context.Context, r *hawserv1.UndeleteRequest) (*
 func TestUndelete_SucceedsWithoutTheList(t *testing.T) {
 	t.Parallel()
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	noError(t, err)
+	cmdtest.NoError(t, err)
 	server := grpc.NewServer()
 	hawserv1.RegisterStateServer(server, onlyUndeletes{})
 	go func() { _ = server.Serve(listener) }()
 	defer server.Stop()
-	got := want(t, codeOK, "", "agent", "undelete", "a", "--timeout", "2m", "--endpoints", listener.Addr().String())
+	got := want(t, cmdutil.ExitOK, "", "agent", "undelete", "a", "--timeout", "2m", "--endpoints", listener.Addr().String())
 	if !strings.Contains(got.stdout, "the newest version is 7") || !strings.Contains(got.stderr, "not all versions") {
 		t.Errorf("%+v", got)
 	}

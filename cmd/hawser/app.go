@@ -4,15 +4,30 @@
 package main
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/agentcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/authcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/benchcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/clustercmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/devcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/doctorcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/effectcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/messagecmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/servercmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/statecmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/txncmd"
 )
 
-// app returns the command tree. cli/v2 parses flags and prints help. It ignores flags after
+// newApp returns the command tree. cli/v2 parses flags and prints help. It ignores flags after
 // arguments, so normalizeArgs must reorder the command line first.
-func (p *program) app() *cli.App {
+func newApp(env *cmdutil.Env) *cli.App {
 	app := &cli.App{
 		Name:  "hawser",
 		Usage: "a replicated store for the state of AI agents",
@@ -22,74 +37,141 @@ func (p *program) app() *cli.App {
 		HideVersion:               true,
 		HideHelpCommand:           true,
 		DisableSliceFlagSeparator: true,
-		Reader:                    p.stdin,
-		Writer:                    p.stdout,
-		ErrWriter:                 p.stderr,
+		Reader:                    env.Stdin,
+		Writer:                    env.Stdout,
+		ErrWriter:                 env.Stderr,
 		// Env.ReportError prints errors and chooses the exit code, so cli must neither print nor
 		// exit.
 		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError:   func(_ *cli.Context, err error, _ bool) error { return err },
-		Commands: []*cli.Command{
-			offline(p.server()), parent(p.dev()), parent(p.demo()), parent(p.drill()),
-			group("state", "save, restore and list the states of agents",
-				p.stateSave(), p.stateRestore(), p.stateVersions(), p.stateShow(), p.stateDiff(), p.stateRollback(),
-				p.statePin(), p.stateRemove(), p.stateVerify(), p.stateImpact()),
-			group("agent", "list, show, own, fork and delete agents", p.agentList(), p.agentShow(), parent(p.agentRun()), p.agentClaims(),
-				p.agentHandover(), p.agentUnclaim(), p.agentHealth(), p.agentWaiting(), p.agentAnomalies(), p.agentEvents(), p.agentQuarantine(), p.agentRelease(), p.agentFork(), p.agentDelete(), p.agentUndelete()),
-			group("namespace", "list the namespaces of agents", p.namespaceList()),
-			parent(p.lock()), p.watchEvents(), p.txn(), p.message(), p.effect(), p.cut(),
-			group("retention", "say which versions are kept", p.retentionShow(), p.retentionSet()),
-			group("cluster", "show and change the set of nodes", offline(p.clusterPrepare()), p.clusterStatus(), p.clusterMembers(), p.clusterHistory(),
-				p.clusterTransfer(), p.clusterPromote(), p.clusterRemove(), p.clusterFinishUpgrade(), offline(p.clusterRecover()), p.clusterAudit()),
-			group("token", "make and revoke the tokens by which programs prove who they are", p.tokenCreate(), p.tokenList(), p.tokenShow(), p.tokenRevoke()),
-			group("access", "say who may do what", p.accessGrant(), p.accessRevoke(), p.accessList(), p.accessExplain(), p.accessEnable(), p.accessDisable()),
-			p.audit(),
-			group("limits", "limit what namespaces and identities use", p.limitsShow(), p.limitsSet(), p.limitsRemove()),
-			p.snapshot(), p.backup(), p.doctor(),
-			group("recover", "work with the data directory of a stopped node", offline(p.recoverArchive()), offline(p.recoverToken())),
-			group("bench", "measure a cluster", p.benchSave(), p.benchRestore(), p.benchTrace(), p.benchLarge(), p.benchFailover(),
-				p.benchLeases(), p.benchAgents(), p.benchWatch(), p.benchTxn()),
-			group("secret", "make cluster secrets", offline(p.secretGenerate())), p.cert(), p.context(),
-			offline(p.version()), offline(p.completion()),
-		},
+		Commands:       allCommands(env),
 	}
-	p.addStale(app.Commands, "")
+	cmdutil.AddStaleFlag(env, app.Commands, "")
 	for _, top := range app.Commands {
 		for _, leaf := range leaves([]*cli.Command{top}) {
-			p.finish(top.Name, leaf)
+			setUpLeaf(top.Name, leaf)
 		}
 	}
 	app.Setup() // runs only once; after setHelpNames it would add the program name to each name again
-	nameAll(app.Name, app.Commands)
+	setHelpNames(app.Name, app.Commands)
 	return app
 }
 
-// nameAll sets the full name of every command, such as "hawser state save".
-func nameAll(above string, commands []*cli.Command) {
+// allCommands returns the top-level commands, in the order of the help.
+func allCommands(env *cmdutil.Env) []*cli.Command {
+	return []*cli.Command{
+		cmdutil.Offline(servercmd.Command(env)),
+		cmdutil.SpawnsProcesses(devcmd.Command(env)),
+		cmdutil.SpawnsProcesses(devcmd.DemoCommand(env)),
+		cmdutil.SpawnsProcesses(devcmd.DrillCommand(env)),
+		cmdutil.Group("state", "save, restore and list the states of agents",
+			statecmd.SaveCommand(env),
+			statecmd.RestoreCommand(env),
+			statecmd.VersionsCommand(env),
+			statecmd.ShowCommand(env),
+			statecmd.DiffCommand(env),
+			statecmd.RollbackCommand(env),
+			statecmd.PinCommand(env),
+			statecmd.RemoveCommand(env),
+			statecmd.VerifyCommand(env),
+			statecmd.ImpactCommand(env),
+		),
+		cmdutil.Group("agent", "list, show, own, fork and delete agents",
+			agentcmd.ListCommand(env),
+			agentcmd.ShowCommand(env),
+			cmdutil.SpawnsProcesses(agentcmd.RunCommand(env)),
+			agentcmd.ClaimsCommand(env),
+			agentcmd.HandoverCommand(env),
+			agentcmd.UnclaimCommand(env),
+			agentcmd.HealthCommand(env),
+			agentcmd.WaitingCommand(env),
+			agentcmd.AnomaliesCommand(env),
+			agentcmd.EventsCommand(env),
+			agentcmd.QuarantineCommand(env),
+			agentcmd.ReleaseCommand(env),
+			agentcmd.ForkCommand(env),
+			agentcmd.DeleteCommand(env),
+			agentcmd.UndeleteCommand(env),
+		),
+		cmdutil.Group("namespace", "list the namespaces of agents",
+			agentcmd.NamespaceListCommand(env),
+		),
+		cmdutil.SpawnsProcesses(agentcmd.LockCommand(env)),
+		agentcmd.WatchCommand(env),
+		txncmd.Command(env),
+		messagecmd.Command(env),
+		effectcmd.Command(env),
+		txncmd.CutCommand(env),
+		cmdutil.Group("retention", "say which versions are kept",
+			statecmd.RetentionShowCommand(env),
+			statecmd.RetentionSetCommand(env),
+		),
+		cmdutil.Group("cluster", "show and change the set of nodes",
+			cmdutil.Offline(authcmd.ClusterPrepareCommand(env)),
+			clustercmd.StatusCommand(env),
+			clustercmd.MembersCommand(env),
+			clustercmd.HistoryCommand(env),
+			clustercmd.TransferCommand(env),
+			clustercmd.PromoteCommand(env),
+			clustercmd.RemoveCommand(env),
+			clustercmd.FinishUpgradeCommand(env),
+			cmdutil.Offline(clustercmd.RecoverCommand(env)),
+			authcmd.ClusterAuditCommand(env),
+		),
+		cmdutil.Group("token", "make and revoke the tokens by which programs prove who they are",
+			authcmd.TokenCreateCommand(env),
+			authcmd.TokenListCommand(env),
+			authcmd.TokenShowCommand(env),
+			authcmd.TokenRevokeCommand(),
+		),
+		cmdutil.Group("access", "say who may do what",
+			authcmd.AccessGrantCommand(),
+			authcmd.AccessRevokeCommand(),
+			authcmd.AccessListCommand(env),
+			authcmd.AccessExplainCommand(env),
+			authcmd.AccessEnableCommand(env),
+			authcmd.AccessDisableCommand(),
+		),
+		authcmd.AuditCommand(env),
+		cmdutil.Group("limits", "limit what namespaces and identities use",
+			clustercmd.LimitsShowCommand(env),
+			clustercmd.LimitsSetCommand(),
+			clustercmd.LimitsRemoveCommand(),
+		),
+		snapshotcmd.Command(env),
+		snapshotcmd.BackupCommand(env),
+		doctorcmd.Command(env),
+		cmdutil.Group("recover", "work with the data directory of a stopped node",
+			cmdutil.Offline(snapshotcmd.RecoverArchiveCommand(env)),
+			cmdutil.Offline(clustercmd.RecoverTokenCommand(env)),
+		),
+		cmdutil.Group("bench", "measure a cluster",
+			benchcmd.SaveCommand(env),
+			benchcmd.RestoreCommand(env),
+			benchcmd.TraceCommand(env),
+			benchcmd.LargeCommand(env),
+			benchcmd.FailoverCommand(env),
+			benchcmd.LeasesCommand(env),
+			benchcmd.AgentsCommand(env),
+			benchcmd.WatchCommand(env),
+			benchcmd.TxnCommand(env),
+		),
+		cmdutil.Group("secret", "make cluster secrets",
+			cmdutil.Offline(authcmd.SecretGenerateCommand(env)),
+		),
+		authcmd.CertCommand(env),
+		authcmd.ContextCommand(env),
+		cmdutil.Offline(versionCommand(env)),
+		cmdutil.Offline(completionCommand(env)),
+	}
+}
+
+// setHelpNames sets the full name of every command, such as "hawser state save".
+func setHelpNames(above string, commands []*cli.Command) {
 	for _, c := range commands {
 		c.HelpName = above + " " + c.Name
-		nameAll(c.HelpName, c.Subcommands)
+		setHelpNames(c.HelpName, c.Subcommands)
 	}
-}
-
-// group returns a command that consists only of subcommands.
-func group(name, usage string, commands ...*cli.Command) *cli.Command {
-	return &cli.Command{
-		Name: name, Usage: usage, Subcommands: commands, HideHelpCommand: true,
-		UsageText: "hawser " + name + " COMMAND [flags] [arguments]",
-	}
-}
-
-// offline marks a command that contacts no node. The command still accepts all global flags, but
-// its help shows only --output and the flags in used.
-func offline(command *cli.Command, used ...string) *cli.Command {
-	for _, f := range globalFlags() {
-		if !slices.Contains(append(used, flagOutput), f.Names()[0]) {
-			hide(f)
-		}
-		command.Flags = append(command.Flags, f)
-	}
-	return command
 }
 
 // leaves returns the commands that have no subcommands.
@@ -105,37 +187,39 @@ func leaves(commands []*cli.Command) []*cli.Command {
 	return found
 }
 
-// finish adds the global flags to a leaf command, adds the names of environment variables to its
+// setUpLeaf adds the global flags to a leaf command, adds the names of environment variables to its
 // help, and makes it check the number of arguments.
-func (p *program) finish(top string, leaf *cli.Command) {
-	if !slices.ContainsFunc(leaf.Flags, func(f cli.Flag) bool { return f.Names()[0] == flagOutput }) {
-		leaf.Flags = append(leaf.Flags, globalFlags()...)
+func setUpLeaf(top string, leaf *cli.Command) {
+	if !slices.ContainsFunc(leaf.Flags, func(f cli.Flag) bool { return f.Names()[0] == cmdutil.FlagOutput }) {
+		leaf.Flags = append(leaf.Flags, cmdutil.GlobalFlags()...)
 	}
 	for _, f := range leaf.Flags {
-		if top != "context" || f.Names()[0] == flagOutput { // a context stores only flags from the command line
-			document(leaf, f)
+		if top != "context" || f.Names()[0] == cmdutil.FlagOutput { // a context stores only flags from the command line
+			annotateFlag(leaf, f)
 		}
 	}
 	leaf.HideHelpCommand = true // otherwise an agent named "help" would print the help
-	leaf.OnUsageError = func(_ *cli.Context, err error, _ bool) error { return ofCommand(leaf.HelpName, badValue(leaf, err)) }
+	leaf.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
+		return cmdutil.WithCommand(leaf.HelpName, flagValueError(leaf, err))
+	}
 	action := leaf.Action
 	leaf.Action = func(c *cli.Context) error {
 		if err := checkArguments(leaf, c.Args().Slice()); err != nil {
-			return ofCommand(leaf.HelpName, err)
+			return cmdutil.WithCommand(leaf.HelpName, err)
 		}
-		return ofCommand(leaf.HelpName, action(c))
+		return cmdutil.WithCommand(leaf.HelpName, action(c))
 	}
 }
 
-// badValue rewrites cli's error for a malformed flag value as a usage error.
-func badValue(leaf *cli.Command, err error) error {
+// flagValueError rewrites cli's error for a malformed flag value as a usage error.
+func flagValueError(leaf *cli.Command, err error) error {
 	text := strings.TrimSuffix(strings.ReplaceAll(err.Error(), "for flag -", "for flag --"), ": parse error")
 	for _, f := range leaf.Flags {
 		if _, ok := f.(*cli.DurationFlag); ok && strings.HasSuffix(text, " --"+f.Names()[0]) {
 			text += ": a duration has a unit, such as 5s or 1m30s"
 		}
 	}
-	return usageError(text)
+	return cmdutil.UsageError(text)
 }
 
 // checkArguments checks the number of arguments against ArgsUsage, in which brackets mark optional
@@ -149,10 +233,24 @@ func checkArguments(leaf *cli.Command, arguments []string) error {
 		}
 	}
 	if len(arguments) < needed {
-		return usageErrorf("%s is missing", names[len(arguments)])
+		return cmdutil.UsageErrorf("%s is missing", names[len(arguments)])
 	}
 	if len(arguments) > len(names) && !strings.HasSuffix(leaf.ArgsUsage, "...]") {
-		return usageErrorf("surplus argument %q", arguments[len(names)])
+		return cmdutil.UsageErrorf("surplus argument %q", arguments[len(names)])
 	}
 	return nil
+}
+
+// annotateFlag adds the name of the environment variable to a flag's help, and removes "(default:
+// false)". The variables are not passed to cli as EnvVars, because cli would read the process
+// environment instead of the getenv function given to run.
+func annotateFlag(command *cli.Command, f cli.Flag) {
+	if b, ok := f.(*cli.BoolFlag); ok {
+		b.DisableDefaultText = true
+	}
+	name := cmdutil.EnvVarName(command, f.Names()[0])
+	usage := reflect.ValueOf(f).Elem().FieldByName("Usage")
+	if name != "" && !strings.Contains(usage.String(), name) {
+		usage.SetString(usage.String() + " [$" + name + "]")
+	}
 }

@@ -11,13 +11,15 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // spy returns the app with each leaf's action replaced by one that records the leaf, its arguments
 // and the flags that were set.
 func spy(seen *string) *cli.App {
-	app := (&program{getenv: noEnvironment}).app()
+	app := newApp(&cmdutil.Env{Getenv: cmdtest.NoEnv})
 	for _, leaf := range leaves(app.Commands) {
 		leaf.Action = func(c *cli.Context) error {
 			var b strings.Builder
@@ -41,7 +43,7 @@ func spy(seen *string) *cli.App {
 func runSpy(words []string, env func(string) string) (string, error) {
 	var seen string
 	app := spy(&seen)
-	arranged, err := arrange(app, append([]string{"hawser"}, words...), env)
+	arranged, err := normalizeArgs(app, append([]string{"hawser"}, words...), env)
 	if err != nil {
 		return "", err
 	}
@@ -67,9 +69,9 @@ func value(f cli.Flag) string {
 		return "k=v,w" // a comma is not a separator
 	}
 	switch f.Names()[0] {
-	case flagOutput:
-		return outputJSON
-	case flagSort:
+	case cmdutil.FlagOutput:
+		return "json"
+	case "sort":
 		return "size"
 	}
 	return "text"
@@ -78,10 +80,10 @@ func value(f cli.Flag) string {
 // Claim: every flag of every leaf has the same effect before, after and between the arguments, with
 // = or as two words, and under each of its names. Global flags also work before the command.
 // Method: compare the leaf's records.
-func TestArrange_EveryFlagOfEveryLeafAnywhere(t *testing.T) {
+func TestNormalizeArgs_FlagsInAnyPosition(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	for _, leaf := range leaves((&program{}).app().Commands) {
+	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
 		path := strings.Fields(leaf.HelpName)[1:]
 		arguments := slices.Repeat([]string{"arg"}, len(strings.Fields(leaf.ArgsUsage)))
 		for _, f := range leaf.Flags {
@@ -90,7 +92,7 @@ func TestArrange_EveryFlagOfEveryLeafAnywhere(t *testing.T) {
 			}
 			want := ""
 			for _, words := range placements(path, arguments, f) {
-				got, err := runSpy(words, noEnvironment)
+				got, err := runSpy(words, cmdtest.NoEnv)
 				if err != nil {
 					t.Errorf("hawser %s: %v", strings.Join(words, " "), err)
 					continue
@@ -116,7 +118,7 @@ func placements(path, arguments []string, f cli.Flag) [][]string {
 			dashed = "-" + name
 		}
 		forms := [][]string{{dashed, value(f)}, {dashed + "=" + value(f)}}
-		if isBoolean(f) {
+		if cmdutil.IsBoolFlag(f) {
 			forms = [][]string{{dashed}, {dashed + "=true"}}
 		}
 		for _, form := range forms {
@@ -134,21 +136,21 @@ func placements(path, arguments []string, f cli.Flag) [][]string {
 }
 
 func isGlobal(f cli.Flag) bool {
-	return slices.ContainsFunc(globalFlags(), func(g cli.Flag) bool { return g.Names()[0] == f.Names()[0] })
+	return slices.ContainsFunc(cmdutil.GlobalFlags(), func(g cli.Flag) bool { return g.Names()[0] == f.Names()[0] })
 }
 
 // Claim: for every leaf, an unknown flag, an extra argument, a missing argument and a flag without
 // its value are usage errors that name the word.
-func TestArrange_UsageErrorsOfEveryLeaf(t *testing.T) {
+func TestNormalizeArgs_UsageErrors(t *testing.T) {
 	t.Parallel()
-	for _, leaf := range leaves((&program{}).app().Commands) {
+	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
 		path := strings.Fields(leaf.HelpName)[1:]
 		names := strings.Fields(leaf.ArgsUsage)
 		arguments := slices.Repeat([]string{"arg"}, len(names))
 		check := func(wantText string, words ...string) {
 			t.Helper()
 			got := command(t, nil, words...)
-			if got.code != codeUsage || !strings.Contains(got.stderr, wantText) || !strings.HasPrefix(got.stderr, "hawser: ") || got.stdout != "" {
+			if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, wantText) || !strings.HasPrefix(got.stderr, "hawser: ") || got.stdout != "" {
 				t.Errorf("hawser %s: code %d, stdout %q, stderr %q; want %q", strings.Join(words, " "), got.code, got.stdout, got.stderr, wantText)
 			}
 		}
@@ -165,11 +167,11 @@ func TestArrange_UsageErrorsOfEveryLeaf(t *testing.T) {
 	}
 }
 
-func TestArrange_Table(t *testing.T) {
+func TestNormalizeArgs_Table(t *testing.T) {
 	env := func(name string) string {
 		return map[string]string{
 			"HAWSER_NAMESPACE": "crew", "HAWSER_TIMEOUT": "5s", "HAWSER_OUTPUT": "", "HAWSER_EXPECT_VERSION": "9",
-			envAgent: "crew/a/b", envFence: "7",
+			cmdutil.EnvAgent: "crew/a/b", cmdutil.EnvFence: "7",
 		}[name]
 	}
 	for _, test := range []struct {
@@ -210,7 +212,7 @@ func TestArrange_Table(t *testing.T) {
 
 // Claim: flags of hawser after the child command still apply to hawser and are reported on stderr,
 // with a suggested line that passes them to the child. The child keeps its own -h.
-func TestArrange_FlagsBehindCommand(t *testing.T) {
+func TestNormalizeArgs_FlagsAfterChildCommand(t *testing.T) {
 	const shown = "write: hawser "
 	for _, test := range []struct{ line, says, arguments string }{
 		{"lock job backup --timeout 5s -v=1", "unknown flag -v=1", ""},
@@ -224,8 +226,8 @@ func TestArrange_FlagsBehindCommand(t *testing.T) {
 		var stderr strings.Builder
 		parse := func(line string) (string, error) {
 			stderr.Reset()
-			app := (&program{stderr: &stderr}).app()
-			arranged, err := arrange(app, strings.Fields("hawser "+line), noEnvironment)
+			app := newApp(&cmdutil.Env{Stderr: &stderr})
+			arranged, err := normalizeArgs(app, strings.Fields("hawser "+line), cmdtest.NoEnv)
 			return strings.Join(arranged[slices.Index(arranged, "--")+1:], " "), err
 		}
 		got, err := parse(test.line)
@@ -257,10 +259,10 @@ func FuzzArrange(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, line string) {
 		words := strings.Split(line, " ")
-		app := (&program{getenv: noEnvironment}).app()
-		arranged, err := arrange(app, append([]string{"hawser"}, words...), noEnvironment)
+		app := newApp(&cmdutil.Env{Getenv: cmdtest.NoEnv})
+		arranged, err := normalizeArgs(app, append([]string{"hawser"}, words...), cmdtest.NoEnv)
 		if err != nil {
-			if exitCode(err) != codeUsage {
+			if cmdutil.ExitCode(err) != cmdutil.ExitUsage {
 				t.Errorf("not a usage error: %v", err)
 			}
 			return

@@ -18,7 +18,7 @@ import (
 // terminal, and the log contains no states.
 func TestProcesses_Audit(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	for range 4 {
 		f.want(t, 0, "a state that is nobody's business", "state", "save", "crew/a")
 	}

@@ -11,19 +11,21 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/snapshot"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
 )
 
 // Claim: a drill restores the newest encrypted archive into a temporary cluster, leaves no files
 // behind, and reports the outcome by exit code and metrics. The alert rules use these metrics.
 func TestBackup_Drill(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	dir, temp := t.TempDir(), t.TempDir()
 	key, metrics := filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "hawser.prom")
-	f.want(t, codeOK, "", "secret", "generate", "-f", key)
-	f.want(t, codeOK, "a plan", "state", "save", "crew/planner")
-	f.want(t, codeOK, "", "agent", "fork", "crew/planner", "crew/fork")
+	f.want(t, cmdutil.ExitOK, "", "secret", "generate", "-f", key)
+	f.want(t, cmdutil.ExitOK, "a plan", "state", "save", "crew/planner")
+	f.want(t, cmdutil.ExitOK, "", "agent", "fork", "crew/planner", "crew/fork")
 	drill := func() result {
 		env := []string{"HAWSER_BACKUP_TO=" + dir, "HAWSER_ENCRYPTION_KEY_FILE=" + key, "TMPDIR=" + temp}
 		return execute(t, f.bin, "", env, "backup", "drill", "--textfile", metrics, "-o", "json")
@@ -35,18 +37,18 @@ func TestBackup_Drill(t *testing.T) {
 			t.Errorf("%v: the metrics lack %s:\n%s", err, line, text)
 		}
 	}
-	if got := drill(); got.code != codeError || !strings.Contains(got.stderr, "has no archive") {
+	if got := drill(); got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "has no archive") {
 		t.Errorf("without an archive: %+v", got)
 	}
 	told("hawser_backup_drill_success 0")
 
-	f.want(t, codeOK, "", "backup", "now", "--backup-to", dir, "--encryption-key-file", key)
+	f.want(t, cmdutil.ExitOK, "", "backup", "now", "--backup-to", dir, "--encryption-key-file", key)
 	got := drill()
-	if view := decode[drillView](t, got.stdout); got.code != codeOK || !view.OK || view.Agents != 2 || view.Versions != 2 || view.Seconds <= 0 {
+	if view := decode[snapshotcmd.DrillView](t, got.stdout); got.code != cmdutil.ExitOK || !view.OK || view.Agents != 2 || view.Versions != 2 || view.Seconds <= 0 {
 		t.Errorf("%+v", got)
 	}
 	told("hawser_backup_drill_success 1")
-	if left := filesIn(t, temp); len(left) > 0 {
+	if left := cmdtest.FilesIn(t, temp); len(left) > 0 {
 		t.Errorf("it leaves %q", left)
 	}
 
@@ -65,28 +67,6 @@ func TestBackup_Drill(t *testing.T) {
 	for _, name := range slices.Compact(asked) {
 		if !strings.Contains(string(text), "\n"+name+" ") {
 			t.Errorf("an alert asks for %s, which a drill does not write", name)
-		}
-	}
-}
-
-// Claim: a drill detects missing messages, effects and cuts. It ignores transactions that were
-// finished when the archive was written, because the restored cluster removes them.
-func TestCompareWork(t *testing.T) {
-	t.Parallel()
-	was := snapshot.Summary{Versions: 4, Messages: 3, Effects: 2, Cuts: 1, Transactions: 5}
-	for name, tt := range map[string]struct {
-		change func(*snapshot.Summary)
-		fails  bool
-	}{
-		"the same":          {func(*snapshot.Summary) {}, false},
-		"less transactions": {func(s *snapshot.Summary) { s.Transactions = 1 }, false},
-		"less messages":     {func(s *snapshot.Summary) { s.Messages = 0 }, true},
-		"less effects":      {func(s *snapshot.Summary) { s.Effects-- }, true},
-		"another cut":       {func(s *snapshot.Summary) { s.Cuts++ }, true},
-	} {
-		is := was
-		if tt.change(&is); (compareWork(was, is) != nil) != tt.fails {
-			t.Errorf("%s: %v", name, compareWork(was, is))
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/backupstore"
 )
@@ -26,18 +28,18 @@ func TestBackup_NowAndList(t *testing.T) {
 	dir := t.TempDir()
 	env := map[string]string{"HAWSER_BACKUP_TO": dir, "HAWSER_ENDPOINTS": c.Endpoint(0)}
 	saved := command(t, env, "backup", "now", "-o", "json")
-	if saved.code != codeOK {
+	if saved.code != cmdutil.ExitOK {
 		t.Fatal(saved.stderr)
 	}
-	listed := decode[[]backupView](t, command(t, env, "backup", "list", "-o", "json").stdout)
-	file := decode[savedView](t, saved.stdout).File
+	listed := decode[[]snapshotcmd.BackupView](t, command(t, env, "backup", "list", "-o", "json").stdout)
+	file := decode[snapshotcmd.SavedView](t, saved.stdout).File
 	if len(listed) != 1 || filepath.Join(dir, listed[0].Name) != filepath.FromSlash(file) || !listed[0].Complete {
 		t.Fatalf("listed %+v, saved %s", listed, file)
 	}
 	if table := command(t, env, "backup", "list").stdout; !strings.Contains(table, listed[0].Name) {
 		t.Error(table)
 	}
-	if got := command(t, nil, "snapshot", "verify", file); got.code != codeOK || !strings.HasPrefix(got.stdout, "verified 1 agent with 1 version") {
+	if got := command(t, nil, "snapshot", "verify", file); got.code != cmdutil.ExitOK || !strings.HasPrefix(got.stdout, "verified 1 agent with 1 version") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -50,7 +52,7 @@ func TestBackup_PolicyOfALaterLevel(t *testing.T) {
 	for _, line := range [][]string{
 		{"retention", "set", "kept/", "--keep-all", "--expire-after", "7d"}, {"snapshot", "save", file, "--all-namespaces"}, {"snapshot", "verify", file},
 	} {
-		if got := command(t, env, line...); got.code != codeOK {
+		if got := command(t, env, line...); got.code != cmdutil.ExitOK {
 			t.Fatalf("%q: %+v", line, got)
 		}
 	}
@@ -77,7 +79,7 @@ func TestBackup_Purged(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := command(t, env, append([]string{"agent", "delete", name}, args...)...)
-		if got.code != codeOK || strings.Contains(got.stderr, "begins within 6h;") != (args != nil) {
+		if got.code != cmdutil.ExitOK || strings.Contains(got.stderr, "begins within 6h;") != (args != nil) {
 			t.Errorf("%s: %+v", name, got)
 		}
 		trail := command(t, env, "audit", "--agent", name)
@@ -87,21 +89,8 @@ func TestBackup_Purged(t *testing.T) {
 	}
 	for name, known := range map[string]bool{"kept": true, "nobody": false} { // one agent is already deleted, and the other never existed
 		got := command(t, env, "agent", "delete", name, "--purge")
-		if got.code != codeOK || strings.Contains(got.stderr, "does not know default/"+name) == known {
+		if got.code != cmdutil.ExitOK || strings.Contains(got.stderr, "does not know default/"+name) == known {
 			t.Errorf("%s: %+v", name, got)
-		}
-	}
-}
-
-// Claim: the notice after a purge depends on the backup schedule and the feature level.
-func TestArchiveNotice(t *testing.T) {
-	for words, status := range map[string]client.Status{
-		"still hold it; \"hawser snapshot purge\"": {FeatureLevel: 2},
-		"may hold it for another 30d6h,":           {FeatureLevel: 1, BackupEvery: 6 * time.Hour, BackupKeep: 30 * 24 * time.Hour},
-		"the cluster keeps all":                    {FeatureLevel: 1, BackupEvery: time.Hour},
-	} {
-		if got := archivedText(status); !strings.Contains(got, words) {
-			t.Errorf("%+v: %q lacks %q", status, got, words)
 		}
 	}
 }
@@ -120,7 +109,7 @@ func TestBackup_Refused(t *testing.T) {
 		"--backup-to: an address of a bucket holds no credentials": {"backup", "list", "--backup-to", "s3://id:secret@backups"},
 		`--backup-keep "soon": is not a duration`:                  append(server, t.TempDir(), "--backup-keep", "soon"),
 	} {
-		if got := command(t, nil, args...); got.code == codeOK || !strings.Contains(got.stderr, words) {
+		if got := command(t, nil, args...); got.code == cmdutil.ExitOK || !strings.Contains(got.stderr, words) {
 			t.Errorf("%v: code %d, %q lacks %q", args, got.code, got.stderr, words)
 		}
 	}

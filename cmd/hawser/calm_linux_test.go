@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/benchcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -83,9 +85,9 @@ func TestCalm(t *testing.T) {
 	}
 }
 
-func (f *fleet) term(t *testing.T) uint64 {
+func (f *testCluster) term(t *testing.T) uint64 {
 	t.Helper()
-	return decode[statusView](t, f.want(t, codeOK, "", "cluster", "status", "-o", "json").stdout).Term
+	return decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json").stdout).Term
 }
 
 func wait(t *testing.T, d time.Duration) {
@@ -97,7 +99,7 @@ func wait(t *testing.T, d time.Duration) {
 }
 
 // hawserFor runs a benchmark for the duration d, and fails the test if it had errors.
-func (f *fleet) hawserFor(t *testing.T, d time.Duration, args ...string) {
+func (f *testCluster) hawserFor(t *testing.T, d time.Duration, args ...string) {
 	t.Helper()
 	args = append(args, "--duration", d.String(), "-o", "json")
 	cmd := exec.CommandContext(t.Context(), f.bin, args...)
@@ -106,7 +108,7 @@ func (f *fleet) hawserFor(t *testing.T, d time.Duration, args ...string) {
 	if err != nil {
 		t.Fatalf("hawser %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
-	if r := decode[benchResult](t, string(out)); r.Ops == 0 || r.Errors != 0 {
+	if r := decode[benchcmd.Result](t, string(out)); r.Ops == 0 || r.Errors != 0 {
 		t.Errorf("%d operations, %d errors", r.Ops, r.Errors)
 	}
 }
@@ -135,7 +137,7 @@ func startHogs(t *testing.T, n int) (stop func()) {
 }
 
 // throttle lets a node run for only 50 ms of every 250 ms.
-func (f *fleet) throttle(t *testing.T, node int, d time.Duration) {
+func (f *testCluster) throttle(t *testing.T, node int, d time.Duration) {
 	t.Helper()
 	p := f.Process(node)
 	for end := time.Now().Add(d); time.Now().Before(end); {
@@ -151,7 +153,7 @@ func (f *fleet) throttle(t *testing.T, node int, d time.Duration) {
 // stall freezes a node's file system for a second under load. A leader transfers leadership if its
 // disk stalls for two seconds, so the trial is invalid and must be repeated if a busy machine
 // stretched the freeze that far.
-func (f *fleet) stall(t *testing.T, disks []string, node int) (fair bool) {
+func (f *testCluster) stall(t *testing.T, disks []string, node int) (fair bool) {
 	t.Helper()
 	if disks == nil {
 		t.Skip("SKIPPED: freezing a file system needs root, loop devices, mkfs.ext4 and fsfreeze")
@@ -167,18 +169,18 @@ func (f *fleet) stall(t *testing.T, disks []string, node int) (fair bool) {
 		frozen = time.Since(began)
 		done <- err
 	}()
-	got := f.want(t, codeOK, "", "bench", "failover", "--duration", "3s", "-o", "json")
+	got := f.want(t, cmdutil.ExitOK, "", "bench", "failover", "--duration", "3s", "-o", "json")
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	r := decode[failoverResult](t, got.stdout)
+	r := decode[benchcmd.FailoverResult](t, got.stdout)
 	t.Logf("frozen for %v, longest gap %.0f ms, longest save %.0f ms", frozen, r.LongestGap, r.Max)
 	return frozen < 1500*time.Millisecond
 }
 
 // startOnDisks starts a cluster with one file system per node. If this machine cannot create file
 // systems, the nodes share one, and disks is nil.
-func startOnDisks(t *testing.T, nodes int) (f *fleet, disks []string) {
+func startOnDisks(t *testing.T, nodes int) (f *testCluster, disks []string) {
 	t.Helper()
 	dir := t.TempDir()
 	plan, err := localcluster.PlanFree(dir, nodes)
@@ -189,7 +191,7 @@ func startOnDisks(t *testing.T, nodes int) (f *fleet, disks []string) {
 	for i := range disks {
 		plan[i].Dir = filepath.Join(disks[i], "data")
 	}
-	return startFleetOf(t, dir, plan, nil), disks
+	return startClusterWith(t, dir, plan, nil), disks
 }
 
 func mountDisks(t *testing.T, dir string, n int) (disks []string) {

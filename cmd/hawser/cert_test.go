@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/authcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
@@ -28,10 +30,10 @@ func TestCert_MakesACluster(t *testing.T) {
 		append([]string{"cert", "create-client", "team/ci@example"}, authority...),
 	}
 	for _, line := range lines {
-		if got := command(t, nil, line...); got.code != codeOK || got.stdout == "" {
+		if got := command(t, nil, line...); got.code != cmdutil.ExitOK || got.stdout == "" {
 			t.Fatalf("%q: %+v", line, got)
 		}
-		if got := command(t, nil, line...); got.code != codeError {
+		if got := command(t, nil, line...); got.code != cmdutil.ExitFailure {
 			t.Errorf("%q again: %+v", line, got)
 		}
 	}
@@ -71,9 +73,9 @@ func TestCert_MakesACluster(t *testing.T) {
 			t.Errorf("%s for host %q and usage %d: %v", test.file, test.host, test.usage, err)
 		}
 	}
-	shown := map[string]certificateView{}
+	shown := map[string]authcmd.CertificateView{}
 	for _, file := range []string{"ca", "n1", "team-ci@example"} {
-		shown[file] = decode[[]certificateView](t, command(t, nil, "cert", "show", in(file+".pem"), "-o", "json").stdout)[0]
+		shown[file] = decode[[]authcmd.CertificateView](t, command(t, nil, "cert", "show", in(file+".pem"), "-o", "json").stdout)[0]
 	}
 	if got := shown["team-ci@example"]; got.Kind != "client" || got.Name != "team/ci@example" || got.Issuer != "Hawser" {
 		t.Errorf("the client's is shown as %+v", got)
@@ -91,32 +93,32 @@ func TestCert_Refusals(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
-	if got := command(t, nil, "cert", "create-ca", "--dir", dir, "--valid-for", "2d"); got.code != codeOK {
+	if got := command(t, nil, "cert", "create-ca", "--dir", dir, "--valid-for", "2d"); got.code != cmdutil.ExitOK {
 		t.Fatal(got.stderr)
 	}
 	signed := func(words ...string) []string {
 		return append(append([]string{"cert"}, words...), "--dir", dir, "--ca", in("ca.pem"), "--ca-key", in("ca-key.pem"))
 	}
-	if got := command(t, nil, signed("create-client", "a")...); got.code != codeOK {
+	if got := command(t, nil, signed("create-client", "a")...); got.code != cmdutil.ExitOK {
 		t.Fatal(got.stderr)
 	}
-	made := decode[[]certificateView](t, command(t, nil, "cert", "show", in("a.pem"), "-o", "json").stdout)[0]
-	if ends, err := time.Parse(time.RFC3339, made.Ends); err != nil || time.Until(ends) > 2*day {
+	made := decode[[]authcmd.CertificateView](t, command(t, nil, "cert", "show", in("a.pem"), "-o", "json").stdout)[0]
+	if ends, err := time.Parse(time.RFC3339, made.Ends); err != nil || time.Until(ends) > 2*cmdutil.Day {
 		t.Errorf("it outlives its authority: it ends at %s, %v", made.Ends, err)
 	}
 	for _, test := range []struct {
 		line []string
 		code int
 	}{
-		{signed("create-client", "two words"), codeUsage},
-		{signed("create-client", ""), codeUsage},
-		{signed("create-node", "N 1"), codeUsage},
-		{signed("create-node", "n1", "--host", "n1:7420"), codeUsage},
-		{signed("create-client", "b", "--valid-for", "0s"), codeUsage},
-		{signed("create-client", "b", "--valid-for", "-1d"), codeUsage},
-		{[]string{"cert", "create-client", "b", "--dir", dir, "--ca", in("a.pem"), "--ca-key", in("a-key.pem")}, codeError},
-		{[]string{"cert", "create-client", "b", "--dir", dir, "--ca", in("none"), "--ca-key", in("none")}, codeError},
-		{[]string{"cert", "show", in("a-key.pem")}, codeError},
+		{signed("create-client", "two words"), cmdutil.ExitUsage},
+		{signed("create-client", ""), cmdutil.ExitUsage},
+		{signed("create-node", "N 1"), cmdutil.ExitUsage},
+		{signed("create-node", "n1", "--host", "n1:7420"), cmdutil.ExitUsage},
+		{signed("create-client", "b", "--valid-for", "0s"), cmdutil.ExitUsage},
+		{signed("create-client", "b", "--valid-for", "-1d"), cmdutil.ExitUsage},
+		{[]string{"cert", "create-client", "b", "--dir", dir, "--ca", in("a.pem"), "--ca-key", in("a-key.pem")}, cmdutil.ExitFailure},
+		{[]string{"cert", "create-client", "b", "--dir", dir, "--ca", in("none"), "--ca-key", in("none")}, cmdutil.ExitFailure},
+		{[]string{"cert", "show", in("a-key.pem")}, cmdutil.ExitFailure},
 	} {
 		if got := command(t, nil, test.line...); got.code != test.code || got.stderr == "" {
 			t.Errorf("%q: %+v, want code %d", test.line, got, test.code)

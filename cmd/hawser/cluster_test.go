@@ -20,6 +20,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
@@ -45,7 +47,7 @@ func randomState(seed uint64, size int) string {
 // graceful restart of all nodes.
 func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	states := []string{randomState(1, 100_000), "", `{"step":3}`, randomState(4, 1_000_000)}
 	save := func(i int, endpoints ...string) {
 		t.Helper()
@@ -53,8 +55,8 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 		if states[i] == "" {
 			args = append(args, "-f", os.DevNull) // empty input from a pipe is rejected
 		}
-		got := f.want(t, codeOK, states[i], args...)
-		v := decode[versionView](t, got.stdout)
+		got := f.want(t, cmdutil.ExitOK, states[i], args...)
+		v := decode[cmdutil.VersionView](t, got.stdout)
 		if sum := hawser.Hash(sha256.Sum256([]byte(states[i]))); v.Version != uint64(i+1) || v.SHA256 != sum.String() || v.Size != int64(len(states[i])) {
 			t.Fatalf("state %d saved as %+v", i, v)
 		}
@@ -62,7 +64,7 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 	check := func(until int, args ...string) {
 		t.Helper()
 		for i := range until {
-			got := f.want(t, codeOK, "", append([]string{"state", "restore", "crew/a", "--version", strconv.Itoa(i + 1), "--timeout", "30s"}, args...)...)
+			got := f.want(t, cmdutil.ExitOK, "", append([]string{"state", "restore", "crew/a", "--version", strconv.Itoa(i + 1), "--timeout", "30s"}, args...)...)
 			if got.stdout != states[i] {
 				t.Fatalf("version %d %v: restored %d bytes that are not the %d saved", i+1, args, len(got.stdout), len(states[i]))
 			}
@@ -88,13 +90,13 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 	f.waitReady(t)
 	check(4, "--endpoints", f.Nodes()[killed].Client)
 
-	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
 	if err := f.StopAll(ctx); err != nil {
 		t.Fatal(err)
 	}
 	for i, n := range f.Nodes() {
-		if code := f.Process(i).ExitCode(); code != codeOK {
+		if code := f.Process(i).ExitCode(); code != cmdutil.ExitOK {
 			t.Errorf("%s ended with %d after a graceful stop:\n%s", n.Name, code, f.Process(i).Tail(2000))
 		}
 	}
@@ -103,7 +105,7 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 	}
 	f.waitReady(t)
 	check(4)
-	if got := decode[[]versionView](t, f.want(t, codeOK, "", "state", "versions", "crew/a", "-o", "json").stdout); len(got) != 4 || got[0].Version != 4 {
+	if got := decode[[]cmdutil.VersionView](t, f.want(t, cmdutil.ExitOK, "", "state", "versions", "crew/a", "-o", "json").stdout); len(got) != 4 || got[0].Version != 4 {
 		t.Errorf("versions: %+v", got)
 	}
 }
@@ -112,37 +114,37 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 // command lines against one node.
 func TestProcesses_ConditionsAndExitCodes(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
-	f.want(t, codeNotFound, "", "state", "restore", "a")
-	f.want(t, codeNotFound, "", "agent", "show", "a")
-	f.want(t, codeOK, "one", "state", "save", "a")
-	f.want(t, codeOK, "two", "state", "save", "a", "--label", "step=2,b", "--content-type", "text/plain", "--schema", "s1")
-	f.want(t, codeConflict, "x", "state", "save", "a", "--expect-version", "1")
-	f.want(t, codeConflict, "x", "state", "save", "--expect-version=0", "a")
-	f.want(t, codeOK, "three", "state", "save", "a", "--expect-version", "2")
-	f.want(t, codeOK, "four", "state", "save", "--overwrite", "a")
-	f.want(t, codeNotFound, "", "state", "restore", "a", "--version", "9")
-	f.want(t, codeNotFound, "", "state", "show", "a", "--namespace", "other")
-	f.want(t, codeUsage, "x", "state", "save", "a//b")
-	f.want(t, codeUsage, "x", "state", "save", "a", "surplus")
+	f := startCluster(t, 1)
+	f.want(t, cmdutil.ExitNotFound, "", "state", "restore", "a")
+	f.want(t, cmdutil.ExitNotFound, "", "agent", "show", "a")
+	f.want(t, cmdutil.ExitOK, "one", "state", "save", "a")
+	f.want(t, cmdutil.ExitOK, "two", "state", "save", "a", "--label", "step=2,b", "--content-type", "text/plain", "--schema", "s1")
+	f.want(t, cmdutil.ExitConflict, "x", "state", "save", "a", "--expect-version", "1")
+	f.want(t, cmdutil.ExitConflict, "x", "state", "save", "--expect-version=0", "a")
+	f.want(t, cmdutil.ExitOK, "three", "state", "save", "a", "--expect-version", "2")
+	f.want(t, cmdutil.ExitOK, "four", "state", "save", "--overwrite", "a")
+	f.want(t, cmdutil.ExitNotFound, "", "state", "restore", "a", "--version", "9")
+	f.want(t, cmdutil.ExitNotFound, "", "state", "show", "a", "--namespace", "other")
+	f.want(t, cmdutil.ExitUsage, "x", "state", "save", "a//b")
+	f.want(t, cmdutil.ExitUsage, "x", "state", "save", "a", "surplus")
 
-	if got := f.want(t, codeOK, "", "state", "restore", "a", "--version", "2"); got.stdout != "two" || got.stderr != "" {
+	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "a", "--version", "2"); got.stdout != "two" || got.stderr != "" {
 		t.Errorf("restored %+v", got)
 	}
-	v := decode[versionView](t, f.want(t, codeOK, "", "state", "show", "a", "--version", "2", "-o", "json").stdout)
+	v := decode[cmdutil.VersionView](t, f.want(t, cmdutil.ExitOK, "", "state", "show", "a", "--version", "2", "-o", "json").stdout)
 	if v.Labels["step"] != "2,b" || v.ContentType != "text/plain" || v.Schema != "s1" || v.Parent != 1 {
 		t.Errorf("version 2: %+v", v)
 	}
 	path := filepath.Join(f.dir, "restored")
-	f.want(t, codeOK, "", "state", "restore", "a", "-f", path)
-	wantFile(t, path, "four", 0o600)
-	f.want(t, codeNotFound, "", "state", "restore", "none", "-f", path)
-	wantFile(t, path, "four", 0o600)
+	f.want(t, cmdutil.ExitOK, "", "state", "restore", "a", "-f", path)
+	cmdtest.WantFile(t, path, "four", 0o600)
+	f.want(t, cmdutil.ExitNotFound, "", "state", "restore", "none", "-f", path)
+	cmdtest.WantFile(t, path, "four", 0o600)
 
-	f.want(t, codeConflict, "", "agent", "delete", "a", "--expect-version", "2")
-	f.want(t, codeOK, "", "agent", "delete", "a")
-	f.want(t, codeNotFound, "", "state", "restore", "a")
-	again := decode[versionView](t, f.want(t, codeOK, "anew", "state", "save", "a", "-o", "json").stdout)
+	f.want(t, cmdutil.ExitConflict, "", "agent", "delete", "a", "--expect-version", "2")
+	f.want(t, cmdutil.ExitOK, "", "agent", "delete", "a")
+	f.want(t, cmdutil.ExitNotFound, "", "state", "restore", "a")
+	again := decode[cmdutil.VersionView](t, f.want(t, cmdutil.ExitOK, "anew", "state", "save", "a", "-o", "json").stdout)
 	if again.Version <= 4 {
 		t.Errorf("the agent made anew has version %d: a number was given twice", again.Version)
 	}
@@ -152,24 +154,24 @@ func TestProcesses_ConditionsAndExitCodes(t *testing.T) {
 // outcome. The same ID with other content is rejected.
 func TestProcesses_RequestIDRepeats(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	f.inProcess = true
-	status := decode[statusView](t, f.want(t, codeOK, "", "cluster", "status", "-o", "json").stdout)
+	status := decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json").stdout)
 	expect := uint64(0)
 	id := hawser.RequestID{
 		Nonce: hawser.NewNonce(), Kind: hawser.RequestSave, Agent: hawser.AgentID{Namespace: "default", Name: "a"},
 		Generation: hawser.Generation(status.Generation), Expect: &expect,
 	}.String()
-	first := f.want(t, codeOK, "one", "state", "save", "a", "--request-id", id, "-o", "json")
-	f.want(t, codeOK, "two", "state", "save", "a")
-	second := f.want(t, codeOK, "one", "state", "save", "a", "--request-id", id, "-o", "json")
-	if a, b := decode[versionView](t, first.stdout), decode[versionView](t, second.stdout); a.Version != 1 || a.Revision != b.Revision || a.SHA256 != b.SHA256 {
+	first := f.want(t, cmdutil.ExitOK, "one", "state", "save", "a", "--request-id", id, "-o", "json")
+	f.want(t, cmdutil.ExitOK, "two", "state", "save", "a")
+	second := f.want(t, cmdutil.ExitOK, "one", "state", "save", "a", "--request-id", id, "-o", "json")
+	if a, b := decode[cmdutil.VersionView](t, first.stdout), decode[cmdutil.VersionView](t, second.stdout); a.Version != 1 || a.Revision != b.Revision || a.SHA256 != b.SHA256 {
 		t.Errorf("first %+v, repeated %+v", a, b)
 	}
-	if got := decode[[]versionView](t, f.want(t, codeOK, "", "state", "versions", "a", "-o", "json").stdout); len(got) != 2 {
+	if got := decode[[]cmdutil.VersionView](t, f.want(t, cmdutil.ExitOK, "", "state", "versions", "a", "-o", "json").stdout); len(got) != 2 {
 		t.Errorf("%d versions after a repeat, want 2", len(got))
 	}
-	f.want(t, codeError, "other", "state", "save", "a", "--request-id", id)
+	f.want(t, cmdutil.ExitFailure, "other", "state", "save", "a", "--request-id", id)
 }
 
 // recoverArchive reads the directory of a stopped node, and has its own test.
@@ -183,12 +185,12 @@ const recoverArchive = "hawser recover archive"
 func TestProcesses_EveryExampleRuns(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "state.json"), []byte(`{"step":2}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, leaf := range leaves((&program{}).app().Commands) {
+	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
 		switch group := strings.Join(strings.Fields(leaf.HelpName)[:2], " "); group {
 		case "hawser access", "hawser token", "hawser backup", "hawser recover", "hawser doctor", "hawser cert", "hawser context":
 			continue
@@ -200,7 +202,7 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 			continue
 		case "hawser state remove":
 			for range 5 { // creates the versions that the examples name
-				f.want(t, codeOK, `{"step":1}`, "state", "save", "researcher-7")
+				f.want(t, cmdutil.ExitOK, `{"step":1}`, "state", "save", "researcher-7")
 			}
 		case "hawser txn show":
 			f.beginOrder(t)
@@ -209,7 +211,7 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 		case "hawser agent unclaim":
 			owner(t, f.dial(t, "test"), "researcher-7", "worker-a") // waits for the handover
 		case "hawser effect run": // after the earlier examples, only an owner can write to the agent
-			f.want(t, codeOK, "", "agent", "unclaim", "researcher-7", "--reason", "examples")
+			f.want(t, cmdutil.ExitOK, "", "agent", "unclaim", "researcher-7", "--reason", "examples")
 		case "hawser agent handover":
 			f.instance(t, "worker-a", "researcher-7", "sleep 60")
 			c := f.dial(t, "test")
@@ -231,12 +233,12 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 			f.runExample(t, dir, example)
 		}
 	}
-	wantFile(t, filepath.Join(dir, "state.json"), `{"step":1}`, 0o600)
+	cmdtest.WantFile(t, filepath.Join(dir, "state.json"), `{"step":1}`, 0o600)
 }
 
 // beginOrder begins the transaction that the examples name. Its agents have no owners, so it stays
 // undecided.
-func (f *fleet) beginOrder(t *testing.T) {
+func (f *testCluster) beginOrder(t *testing.T) {
 	t.Helper()
 	c := f.dial(t, "shop")
 	for _, name := range []string{"customer", "warehouse"} {
@@ -254,7 +256,7 @@ func (f *fleet) beginOrder(t *testing.T) {
 
 // makeExampleAgents creates the agents and the file that the examples of messages and cuts name,
 // regardless of earlier examples.
-func (f *fleet) makeExampleAgents(t *testing.T, dir string) {
+func (f *testCluster) makeExampleAgents(t *testing.T, dir string) {
 	t.Helper()
 	c := f.dial(t, "test")
 	for _, name := range []string{"researcher-7", "planner", "crew/a"} {
@@ -272,19 +274,19 @@ func (f *fleet) makeExampleAgents(t *testing.T, dir string) {
 func TestProcesses_EverySnapshotExampleRuns(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	source, target := startFleet(t, 1), startFleet(t, 1)
+	source, target := startCluster(t, 1), startCluster(t, 1)
 	dir := t.TempDir()
 	for i := range 12 {
-		source.want(t, codeOK, fmt.Sprint("step ", i), "state", "save", "researcher-7")
+		source.want(t, cmdutil.ExitOK, fmt.Sprint("step ", i), "state", "save", "researcher-7")
 	}
-	source.want(t, codeOK, "plan", "state", "save", "crew/planner")
-	source.want(t, codeOK, "notes", "state", "save", "reader", "--namespace", "research")
+	source.want(t, cmdutil.ExitOK, "plan", "state", "save", "crew/planner")
+	source.want(t, cmdutil.ExitOK, "notes", "state", "save", "reader", "--namespace", "research")
 	source.runExample(t, dir, "snapshot save monday.hawser")
-	source.want(t, codeOK, "a better plan", "state", "save", "crew/planner")
+	source.want(t, cmdutil.ExitOK, "a better plan", "state", "save", "crew/planner")
 	source.runExample(t, dir, "snapshot save tuesday.hawser")
 	source.runExample(t, dir, "secret generate -f backup.key")
 	ran := 0
-	for _, leaf := range leaves((&program{}).app().Commands) {
+	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
 		if leaf.HelpName == recoverArchive {
 			continue
 		}
@@ -303,43 +305,43 @@ func TestProcesses_EverySnapshotExampleRuns(t *testing.T) {
 	if ran < 12 {
 		t.Errorf("%d examples ran", ran)
 	}
-	wantFile(t, filepath.Join(dir, "state.json"), "step 11", 0o600)
-	if got := target.want(t, codeOK, "", "state", "restore", "researcher-7-old", "-f", "-").stdout; got != "step 11" {
+	cmdtest.WantFile(t, filepath.Join(dir, "state.json"), "step 11", 0o600)
+	if got := target.want(t, cmdutil.ExitOK, "", "state", "restore", "researcher-7-old", "-f", "-").stdout; got != "step 11" {
 		t.Errorf("restored under another name: %q", got)
 	}
 }
 
 // runExample runs one help example in dir.
-func (f *fleet) runExample(t *testing.T, dir, example string) {
+func (f *testCluster) runExample(t *testing.T, dir, example string) {
 	t.Helper()
 	env := []string{"HAWSER_ENDPOINTS=" + strings.Join(f.Endpoints(), ","), "HAWSER_TIMEOUT=30s"}
 	example, _, _ = strings.Cut(example, " >")
 	example = strings.ReplaceAll(example, client.DefaultEndpoint, f.Nodes()[0].Client)
 	got := executeIn(t, dir, f.bin, `{"step":1}`, env, shellWords(example)...)
-	for deadline := time.Now().Add(commandLimit); got.code == codeError && time.Now().Before(deadline) && strings.Contains(got.stderr, "refused"); {
+	for deadline := time.Now().Add(cmdtest.CommandTimeout); got.code == cmdutil.ExitFailure && time.Now().Before(deadline) && strings.Contains(got.stderr, "refused"); {
 		got = executeIn(t, dir, f.bin, "", env, shellWords(example)...) // a new leader does not know yet which nodes are alive
 	}
-	if got.code != codeOK {
+	if got.code != cmdutil.ExitOK {
 		t.Errorf("hawser %s: exit code %d\n%s", example, got.code, got.stderr)
 	}
 }
 
 // Claim: the status from any node includes each of the leader's notes about members once, and lists
 // the members in the same order.
-func TestProcesses_StatusTellsTheLeadersNotes(t *testing.T) {
+func TestProcesses_StatusIncludesLeaderNotes(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 2)
+	f := startCluster(t, 2)
 	f.leader(t)
 	// With two voters in a cluster that wants three, the leader first notes that it is new, and
 	// then that a voter is missing.
 	judged := func(note string) bool {
 		return strings.Contains(note, "the leader is new") || strings.Contains(note, "no standby is ready")
 	}
-	deadline := time.Now().Add(commandLimit)
+	deadline := time.Now().Add(cmdtest.CommandTimeout)
 	for i, n := range f.Nodes() {
-		status := statusView{}
+		status := cmdutil.StatusView{}
 		for !slices.ContainsFunc(status.Notes, judged) && time.Now().Before(deadline) { // the leader checks the members once per second
-			status = decode[statusView](t, f.want(t, codeOK, "", "cluster", "status", "-o", "json", "--endpoints", n.Client).stdout)
+			status = decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--endpoints", n.Client).stdout)
 		}
 		told := slices.DeleteFunc(slices.Clone(status.Notes), func(note string) bool { return !judged(note) })
 		if len(told) != 1 {

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 // completeCommand is the hidden first argument with which the shell scripts request completions.
@@ -43,7 +45,7 @@ end
 complete -c hawser -a '(__hawser_complete)'
 `
 
-func (p *program) completion() *cli.Command {
+func completionCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "completion", Usage: "print a script that completes commands and flags in a shell", ArgsUsage: "SHELL",
 		Description: "SHELL is bash, zsh or fish.\n\nExample:\n   source <(hawser completion bash)",
@@ -51,9 +53,9 @@ func (p *program) completion() *cli.Command {
 			scripts := map[string]string{"bash": bashCompletion, "zsh": zshCompletion, "fish": fishCompletion}
 			script, ok := scripts[c.Args().First()]
 			if !ok {
-				return usageErrorf("shell %q: bash, zsh or fish", c.Args().First())
+				return cmdutil.UsageErrorf("shell %q: bash, zsh or fish", c.Args().First())
 			}
-			_, err := io.WriteString(p.stdout, script)
+			_, err := io.WriteString(env.Stdout, script)
 			return err
 		},
 	}
@@ -64,7 +66,7 @@ func complete(app *cli.App, words []string, w io.Writer) error {
 	if len(words) == 0 {
 		words = []string{""}
 	}
-	commands, flags := app.Commands, globalFlags()
+	commands, flags := app.Commands, cmdutil.GlobalFlags()
 	for _, word := range words[:len(words)-1] {
 		i := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(word) })
 		if i < 0 {

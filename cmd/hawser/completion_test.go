@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 func TestComplete_Table(t *testing.T) {
@@ -23,7 +25,7 @@ func TestComplete_Table(t *testing.T) {
 		{[]string{"state", "save", "$(reboot)", "--over"}, "--overwrite"},
 	} {
 		got := command(t, nil, append([]string{completeCommand}, test.words...)...)
-		if strings.Join(strings.Fields(got.stdout), " ") != test.want || got.code != codeOK {
+		if strings.Join(strings.Fields(got.stdout), " ") != test.want || got.code != cmdutil.ExitOK {
 			t.Errorf("%q: %q, code %d, want %q", test.words, got.stdout, got.code, test.want)
 		}
 	}
@@ -37,7 +39,7 @@ func TestCompletion_Scripts(t *testing.T) {
 	t.Parallel()
 	for _, shell := range []string{"bash", "zsh", "fish"} {
 		got := command(t, nil, "completion", shell)
-		if got.code != codeOK || !strings.Contains(got.stdout, completeCommand) || strings.Contains(got.stdout, "eval") {
+		if got.code != cmdutil.ExitOK || !strings.Contains(got.stdout, completeCommand) || strings.Contains(got.stdout, "eval") {
 			t.Errorf("%s: %+v", shell, got)
 		}
 		path, err := exec.LookPath(shell)

@@ -4,16 +4,13 @@
 package main
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/inbox"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config"
 )
 
@@ -31,9 +28,9 @@ func TestClientConfig_RefusesAtOnce(t *testing.T) {
 		words, text string
 		code        int
 	}{
-		{"--endpoints 127.0.0.1:7420,127.0.0.1:999999", "port from 1 to 65535", codeUsage},
-		{"--endpoints 127.0.0.1:0", "port from 1 to 65535", codeUsage},
-		{"--tls-ca " + large, "no list of certificates", codeError},
+		{"--endpoints 127.0.0.1:7420,127.0.0.1:999999", "port from 1 to 65535", cmdutil.ExitUsage},
+		{"--endpoints 127.0.0.1:0", "port from 1 to 65535", cmdutil.ExitUsage},
+		{"--tls-ca " + large, "no list of certificates", cmdutil.ExitFailure},
 	} {
 		got := command(t, nil, append(strings.Fields("state show a --timeout 1h"), strings.Fields(test.words)...)...)
 		if got.code != test.code || !strings.Contains(got.stderr, test.text) {
@@ -50,21 +47,5 @@ func TestSplitAddresses(t *testing.T) {
 		if got := config.Addresses(list); !slices.Equal(got, want) {
 			t.Errorf("%q gives %q", list, got)
 		}
-	}
-}
-
-// Claim: a save that a limit rejected until --timeout gets no advice about missing nodes.
-func TestExplain_LeavesOverloadAlone(t *testing.T) {
-	err := &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Err: context.DeadlineExceeded}
-	if advice := adviceFor(explain(err, nil)); strings.Contains(advice, "nodes run") {
-		t.Errorf("the advice is %q", advice)
-	}
-}
-
-// Claim: a call that has to wait for an upgrade gets advice about versions, not about missing nodes.
-func TestExplain_PointsAtAnUnfinishedUpgrade(t *testing.T) {
-	err := fsm.CheckLevel(&inbox.DropMessage{}, 2)
-	if advice := adviceFor(explain(err, nil)); !strings.Contains(advice, "version of each node") {
-		t.Errorf("%v: the advice is %q", err, advice)
 	}
 }

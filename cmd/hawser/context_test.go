@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/authcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
@@ -35,12 +37,12 @@ func TestContext_Commands(t *testing.T) {
 	}
 	one, askedOne := countingListener(t)
 	other, askedOther := countingListener(t)
-	want(codeUsage, "--endpoints", "context", "add", "prod")
-	want(codeUsage, "must be", "context", "add", "../prod", "--endpoints", one)
-	want(codeUsage, "no-such", "context", "add", "prod", "--endpoints", one, "--tls-ca", filepath.Join(dir, "no-such"))
-	want(codeOK, "hawser context use prod", "context", "add", "prod", "--endpoints", one, "--url", "http://"+one, "--token-file", token)
-	want(codeUsage, "already", "context", "add", "prod", "--endpoints", one)
-	want(codeOK, "", "context", "add", "lab", "--endpoints", other)
+	want(cmdutil.ExitUsage, "--endpoints", "context", "add", "prod")
+	want(cmdutil.ExitUsage, "must be", "context", "add", "../prod", "--endpoints", one)
+	want(cmdutil.ExitUsage, "no-such", "context", "add", "prod", "--endpoints", one, "--tls-ca", filepath.Join(dir, "no-such"))
+	want(cmdutil.ExitOK, "hawser context use prod", "context", "add", "prod", "--endpoints", one, "--url", "http://"+one, "--token-file", token)
+	want(cmdutil.ExitUsage, "already", "context", "add", "prod", "--endpoints", one)
+	want(cmdutil.ExitOK, "", "context", "add", "lab", "--endpoints", other)
 	kept, err := os.ReadFile(contexts.Path(func(name string) string { return env[name] }))
 	if err != nil || strings.Contains(string(kept), "hwt_") || strings.Contains(string(kept), "not-kept") {
 		t.Errorf("the file has %s, %v", kept, err)
@@ -48,27 +50,27 @@ func TestContext_Commands(t *testing.T) {
 	asks := func(asked *atomic.Int64, more ...string) {
 		t.Helper()
 		before := asked.Load()
-		want(codeUnavailable, "", append([]string{"state", "versions", "a", "--timeout", "300ms"}, more...)...)
+		want(cmdutil.ExitUnavailable, "", append([]string{"state", "versions", "a", "--timeout", "300ms"}, more...)...)
 		if asked.Load() == before {
 			t.Errorf("%q has asked another cluster", more)
 		}
 	}
 	asks(askedOne, "--context", "prod")
-	want(codeUsage, "none of that name", "state", "versions", "a", "--context", "no")
-	want(codeOK, "", "context", "use", "prod")
-	want(codeUsage, "there are: lab, prod", "context", "use", "no")
+	want(cmdutil.ExitUsage, "none of that name", "state", "versions", "a", "--context", "no")
+	want(cmdutil.ExitOK, "", "context", "use", "prod")
+	want(cmdutil.ExitUsage, "there are: lab, prod", "context", "use", "no")
 	asks(askedOne)
 	asks(askedOther, "--endpoints", other)
 	env["HAWSER_CONTEXT"] = "lab"
 	asks(askedOther)
 	delete(env, "HAWSER_CONTEXT")
-	list := decode[[]contextView](t, want(codeOK, "", "context", "list", "-o", "json").stdout)
+	list := decode[[]authcmd.ContextView](t, want(cmdutil.ExitOK, "", "context", "list", "-o", "json").stdout)
 	if len(list) != 2 || list[0].InUse || !list[1].InUse || list[1].TokenFile != token || list[1].Endpoints != one {
 		t.Errorf("the list is %+v", list)
 	}
-	want(codeOK, "", "context", "remove", "prod")
-	want(codeUsage, "lab", "context", "remove", "prod")
-	if list := decode[[]contextView](t, want(codeOK, "", "context", "list", "-o", "json").stdout); len(list) != 1 || list[0].InUse {
+	want(cmdutil.ExitOK, "", "context", "remove", "prod")
+	want(cmdutil.ExitUsage, "lab", "context", "remove", "prod")
+	if list := decode[[]authcmd.ContextView](t, want(cmdutil.ExitOK, "", "context", "list", "-o", "json").stdout); len(list) != 1 || list[0].InUse {
 		t.Errorf("the list is %+v", list)
 	}
 }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
@@ -38,7 +40,7 @@ const (
 func TestCreations(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	c := &creations{failed: map[string]error{}, errors: map[string]int{}}
 	for range creationsClients {
 		conn, err := client.Dial(client.Config{Endpoints: f.Endpoints()})
@@ -80,20 +82,20 @@ func TestCreations(t *testing.T) {
 	if err := c.list(t.Context(), t); err != nil {
 		t.Fatal(err)
 	}
-	c.compare(t, f.want(t, codeOK, "", "agent", "list", creationsFolder, "--limit", "0", "-o", "json").stdout)
+	c.compare(t, f.want(t, cmdutil.ExitOK, "", "agent", "list", creationsFolder, "--limit", "0", "-o", "json").stdout)
 	t.Logf("%d rounds of faults, %d lists; %d agents acknowledged, %d failed; errors: %v", rounds, c.lists, len(c.saved), len(c.failed), c.errors)
 }
 
 // changeLeaders kills the leader, transfers the leadership, and stops a leader.
-func (f *fleet) changeLeaders(t *testing.T) {
+func (f *testCluster) changeLeaders(t *testing.T) {
 	t.Helper()
 	killed := f.leader(t)
 	if err := errors.Join(f.Process(killed).Kill(), f.Start(killed)); err != nil {
 		t.Fatal(err)
 	}
 	f.waitReady(t)
-	f.want(t, codeOK, "", "cluster", "transfer")
-	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+	f.want(t, cmdutil.ExitOK, "", "cluster", "transfer")
+	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
 	stopped := f.leader(t)
 	if err := errors.Join(f.Process(stopped).Stop(ctx), f.Start(stopped)); err != nil {
@@ -236,7 +238,7 @@ func (c *creations) checkListed(t *testing.T, before, names []string) {
 func (c *creations) compare(t *testing.T, output string) {
 	t.Helper()
 	var names []string
-	for _, a := range decode[[]agentView](t, output) {
+	for _, a := range decode[[]cmdutil.AgentView](t, output) {
 		names = append(names, a.Agent)
 	}
 	c.checkListed(t, c.saved, names)

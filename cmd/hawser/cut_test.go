@@ -7,13 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // Claim: the cut commands cover the life cycle of a cut, with the documented exit codes.
 func TestProcesses_Cuts(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	f.inProcess = true
 	f.want(t, 0, "plan 1", "state", "save", "crew/planner")
 	f.want(t, 0, "draft 1", "state", "save", "crew/writer")
@@ -35,7 +36,7 @@ func TestProcesses_Cuts(t *testing.T) {
 	}
 
 	f.want(t, 0, "draft 2", "state", "save", "crew/writer")
-	plan := decode[rollbackView](t, f.want(t, 0, "", "cut", "rollback", "friday", "--dry-run", "-o", "json").stdout)
+	plan := decode[cmdutil.RollbackView](t, f.want(t, 0, "", "cut", "rollback", "friday", "--dry-run", "-o", "json").stdout)
 	if !plan.DryRun || len(plan.Agents) != 2 || plan.Agents[1].Head != 2 || plan.Agents[1].Made != 0 {
 		t.Errorf("dry run: %+v", plan)
 	}

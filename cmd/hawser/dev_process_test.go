@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -81,7 +83,7 @@ func nodePIDs(t *testing.T, output string) []int {
 // init can reap them.
 func waitGone(t *testing.T, pids []int) {
 	t.Helper()
-	deadline := time.Now().Add(commandLimit)
+	deadline := time.Now().Add(cmdtest.CommandTimeout)
 	for _, pid := range pids {
 		for processRuns(pid) {
 			if time.Now().After(deadline) {
@@ -140,13 +142,13 @@ func TestDev_PastedCommandsAndInterrupt(t *testing.T) {
 	}
 	waitLog(t, p, "node n1 ended (signal: killed)")
 	env := []string{"HAWSER_ENDPOINTS=" + pastedEndpoints.FindStringSubmatch(output)[1], "HAWSER_TIMEOUT=30s"}
-	if got := execute(t, builtBinary(t), "two", env, "state", "save", "researcher-7"); got.code != codeOK {
+	if got := execute(t, builtBinary(t), "two", env, "state", "save", "researcher-7"); got.code != cmdutil.ExitOK {
 		t.Errorf("save with a node killed: %+v", got)
 	}
 	if err := p.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	if code := waitExit(t, p); code != codeOK {
+	if code := waitExit(t, p); code != cmdutil.ExitOK {
 		t.Errorf("exit code %d:\n%s", code, p.Tail(4000))
 	}
 	waitGone(t, pids)
@@ -164,7 +166,7 @@ func TestDev_KeepsItsDirectory(t *testing.T) {
 	env := []string{"HAWSER_ENDPOINTS=127.0.0.1:" + base}
 	first := devProcess(t, t.TempDir(), "--data-dir", dir, "--base-port", base)
 	pids := nodePIDs(t, first.Tail(1<<16))
-	if got := execute(t, builtBinary(t), "kept", env, "state", "save", "a"); got.code != codeOK || len(pids) != 1 {
+	if got := execute(t, builtBinary(t), "kept", env, "state", "save", "a"); got.code != cmdutil.ExitOK || len(pids) != 1 {
 		t.Fatalf("%+v, processes %v", got, pids)
 	}
 	if err := first.Kill(); err != nil {
@@ -178,7 +180,7 @@ func TestDev_KeepsItsDirectory(t *testing.T) {
 	if err := second.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if code := waitExit(t, second); code != codeOK {
+	if code := waitExit(t, second); code != cmdutil.ExitOK {
 		t.Errorf("exit code %d:\n%s", code, second.Tail(4000))
 	}
 }
@@ -210,7 +212,7 @@ func TestDev_LeavesANodeThatRunsItsFiles(t *testing.T) {
 	if err := dev.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if code := waitExit(t, dev); code != codeOK {
+	if code := waitExit(t, dev); code != cmdutil.ExitOK {
 		t.Errorf("exit code %d:\n%s", code, dev.Tail(4000))
 	}
 	if !strings.Contains(dev.Tail(4000), "still runs, so ") {
@@ -229,7 +231,7 @@ func TestDemo_Runs(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
 	got := execute(t, builtBinary(t), "", []string{"TMPDIR=" + tmp}, "demo", "--steps", "10")
-	if got.code != codeOK {
+	if got.code != cmdutil.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	for _, want := range []string{"kill -9 of the leader", "longest time between two acknowledged saves", "restored all 10 versions through the cluster", "through the restarted"} {

@@ -4,7 +4,6 @@
 package main
 
 import (
-	"errors"
 	"net"
 	"os"
 	"os/exec"
@@ -13,26 +12,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
-
-// Claim: the command that dev suggests can be pasted, however dev was started.
-func TestSelfCommand(t *testing.T) {
-	for _, test := range []struct {
-		self string
-		err  error
-		want string
-	}{
-		{"/somewhere/else/hawser", nil, "/somewhere/else/hawser"},
-		{filepath.FromSlash("/tmp/go-build123/b001/exe/hawser"), nil, "go run ./cmd/hawser"},
-		{"", errors.New("unknown"), "hawser-as-called"},
-	} {
-		if got := selfCommand("hawser-as-called", func() (string, error) { return test.self, test.err }); got != test.want {
-			t.Errorf("%q: %q, want %q", test.self, got, test.want)
-		}
-	}
-}
 
 // Claim: a shell parses a quoted word back to the original.
 func TestShellQuote(t *testing.T) {
@@ -63,7 +46,7 @@ func TestDev_PortTaken(t *testing.T) {
 		t.Skipf("port %d leaves no room above it", port)
 	}
 	got := command(t, nil, "dev", "--base-port", strconv.Itoa(port), "--data-dir", t.TempDir())
-	if got.code != codeError || !strings.Contains(got.stderr, l.Addr().String()) || !strings.Contains(got.stderr, "--base-port") {
+	if got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, l.Addr().String()) || !strings.Contains(got.stderr, "--base-port") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -80,15 +63,7 @@ func TestDev_OtherNumberOfNodes(t *testing.T) {
 		}
 	}
 	got := command(t, nil, "dev", "--nodes", "1", "--data-dir", dir)
-	if got.code != codeError || !strings.Contains(got.stderr, "holds a cluster of 3") || !strings.Contains(got.stderr, "--nodes 3") {
+	if got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "holds a cluster of 3") || !strings.Contains(got.stderr, "--nodes 3") {
 		t.Errorf("%+v", got)
-	}
-}
-
-// Claim: the nodes of a local cluster do not inherit Hawser's variables from their parent.
-func TestNodeEnvironment(t *testing.T) {
-	got := nodeEnvironment([]string{"PATH=/bin", "HAWSER_JOIN=x", "HAWSER_ENDPOINTS=y", "HOME=/"})
-	if strings.Join(got, " ") != "PATH=/bin HOME=/" {
-		t.Errorf("%q", got)
 	}
 }

@@ -12,6 +12,9 @@ import (
 	"testing"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 // documentedCommand matches an invocation of the program in a shell block.
@@ -41,8 +44,8 @@ func TestDocuments_CommandLinesParse(t *testing.T) {
 			}
 			checked++
 			words := append([]string{"hawser"}, documentedWords(match[1])...)
-			app := (&program{}).app()
-			arranged, err := arrange(app, words, noEnvironment)
+			app := newApp(&cmdutil.Env{})
+			arranged, err := normalizeArgs(app, words, cmdtest.NoEnv)
 			if err == nil {
 				err = checkDocumented(app.Commands, arranged[1:])
 			}

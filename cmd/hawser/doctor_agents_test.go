@@ -19,6 +19,9 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/doctorcmd"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/backupstore"
@@ -27,12 +30,12 @@ import (
 
 // awaitDoctor runs the doctor until it reports exactly the wanted findings. It ignores findings
 // about a busy machine.
-func awaitDoctor(t *testing.T, c *hawsertest.Cluster, want []string, args ...string) (e examinationView) {
+func awaitDoctor(t *testing.T, c *hawsertest.Cluster, want []string, args ...string) (e doctorcmd.ReportView) {
 	t.Helper()
 	c.Eventually(fmt.Sprint("the doctor finds ", want), func() error {
 		got := command(t, nil, append([]string{"doctor", "-o", "json", "--endpoints", c.Endpoint(0), "--patience", "10s"}, args...)...)
-		e = decode[examinationView](t, got.stdout)
-		e.Findings = slices.DeleteFunc(e.Findings, func(d diagnosis) bool {
+		e = decode[doctorcmd.ReportView](t, got.stdout)
+		e.Findings = slices.DeleteFunc(e.Findings, func(d doctorcmd.Finding) bool {
 			return slices.Contains([]string{"disk-slow", "disk-low", "voters-together"}, d.Name)
 		})
 		if !slices.Equal(slices.Sorted(slices.Values(findingNames(e.Findings))), want) {
@@ -43,13 +46,6 @@ func awaitDoctor(t *testing.T, c *hawsertest.Cluster, want []string, args ...str
 	return e
 }
 
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // Claim: a quarantine and an expiring token are reported with their commands, even to a caller with
 // few roles, until they are resolved.
 func TestDoctor_QuarantineAndTokens(t *testing.T) {
@@ -58,25 +54,25 @@ func TestDoctor_QuarantineAndTokens(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	ctx, conn, dir := t.Context(), c.Client(), t.TempDir()
 	for _, name := range []string{"crew/it's", "other"} {
-		noError(t, agent.Quarantine(ctx, conn, name, "me", "spends too much"))
+		cmdtest.NoError(t, agent.Quarantine(ctx, conn, name, "me", "spends too much"))
 	}
 	_, err := agent.WriteRecord(ctx, conn, "other", agent.Record{Last: agent.Decision{Action: "restart"}}) // the quarantine continues
-	noError(t, err)
+	cmdtest.NoError(t, err)
 	secret, _, err := conn.Access().CreateToken(ctx, "worker", time.Hour)
-	noError(t, err)
-	noError(t, conn.Access().Grant(ctx, client.AccessRule{Identity: "worker", Role: "read", Namespace: "default", Prefix: "crew"}))
+	cmdtest.NoError(t, err)
+	cmdtest.NoError(t, conn.Access().Grant(ctx, client.AccessRule{Identity: "worker", Role: "read", Namespace: "default", Prefix: "crew"}))
 	worker, admin := filepath.Join(dir, "worker"), filepath.Join(dir, "admin")
-	noError(t, os.WriteFile(worker, []byte(secret), 0o600))
+	cmdtest.NoError(t, os.WriteFile(worker, []byte(secret), 0o600))
 	as := func(args ...string) {
 		t.Helper()
-		if got := command(t, nil, append(args, "--endpoints", c.Endpoint(0), "--timeout", "1m")...); got.code != codeOK {
+		if got := command(t, nil, append(args, "--endpoints", c.Endpoint(0), "--timeout", "1m")...); got.code != cmdutil.ExitOK {
 			t.Fatalf("%v: %+v", args, got)
 		}
 	}
 	as("access", "enable", "--save-token", admin)
 
 	e := awaitDoctor(t, c, []string{"agent-quarantined default/crew/it's", "agent-quarantined default/other", "token-ends worker"}, "--token-file", admin)
-	if d := e.Findings[0]; d.Severity != isWarning || !strings.Contains(d.Problem, "spends too much") || d.Do[0] != `hawser agent decisions 'crew/it'\''s'` {
+	if d := e.Findings[0]; d.Severity != "warning" || !strings.Contains(d.Problem, "spends too much") || d.Do[0] != `hawser agent decisions 'crew/it'\''s'` {
 		t.Errorf("the quarantine: %+v", d)
 	}
 	e = awaitDoctor(t, c, []string{"agent-quarantined default/crew/it's", "rights-missing", "token-ends worker"}, "--token-file", worker)
@@ -101,7 +97,7 @@ func TestDoctor_UnknownEffectWithoutVersion(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
 	claim, err := c.Client().Agent("buyer").Claim(t.Context(), client.TTL(time.Minute))
-	noError(t, err)
+	cmdtest.NoError(t, err)
 	_, err = claim.Effect(t.Context(), "pay", hawser.OnUnknownAsk, func(context.Context, string) ([]byte, error) {
 		awaitDoctor(t, c, nil) // the effect is in flight
 		return nil, errors.New("connection lost")
@@ -109,114 +105,14 @@ func TestDoctor_UnknownEffectWithoutVersion(t *testing.T) {
 	if err == nil {
 		t.Fatal("the effect has succeeded")
 	}
-	noError(t, claim.Release(t.Context()))
-	if e := awaitDoctor(t, c, []string{"effect-unknown default/buyer"}); e.Findings[0].Severity != isWarning {
+	cmdtest.NoError(t, claim.Release(t.Context()))
+	if e := awaitDoctor(t, c, []string{"effect-unknown default/buyer"}); e.Findings[0].Severity != "warning" {
 		t.Errorf("%+v", e.Findings[0])
 	}
-	if got := command(t, nil, "effect", "resolve", "buyer", "pay", "--done", "--reason", "paid", "--endpoints", c.Endpoint(0)); got.code != codeOK {
+	if got := command(t, nil, "effect", "resolve", "buyer", "pay", "--done", "--reason", "paid", "--endpoints", c.Endpoint(0)); got.code != cmdutil.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	awaitDoctor(t, c, nil)
-}
-
-// Claim: an owner that the log records as unhealthy is reported while the leader has no report from
-// it.
-func TestSurvey_RecordedHealth(t *testing.T) {
-	t.Parallel()
-	conn := hawsertest.StartCluster(t, 1).Client()
-	s := &survey{counts: map[[2]string]int{}}
-	for _, state := range []hawser.HealthState{hawser.HealthHealthy, hawser.HealthUnhealthy} {
-		hasReport, err := s.checkRecordedHealth(t.Context(), conn, hawser.AgentID{Namespace: "default", Name: state.String()}, hawser.Holder{Health: state})
-		if hasReport || err != nil {
-			t.Errorf("%v: %v, %v", state, hasReport, err)
-		}
-	}
-	if found := s.findings(); len(found) != 1 || found[0].About != "default/unhealthy" {
-		t.Errorf("%+v", found)
-	}
-}
-
-// Claim: stalled runs and agents are reported after enough time, and finished ones are not. Method:
-// give the checks a later time.
-func TestSurvey_Standstill(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 1)
-	ctx, conn := t.Context(), c.Client()
-	for name, a := range map[string]struct {
-		run     string
-		saves   int
-		isOwned bool
-	}{
-		"runs/hangs": {"open", 1, true}, "runs/left": {"open", 1, false}, "runs/done": {"done", 1, false},
-		"silent": {"none", habitSaves, true}, "server": {"none", 1, true}, "ended": {"none", habitSaves, false},
-	} {
-		options := []client.SaveOption{client.Overwrite(), client.Label("run", a.run)}
-		if a.isOwned {
-			claim, err := conn.Agent(name).Claim(ctx, client.TTL(time.Minute))
-			noError(t, err)
-			options = append(options, client.WithFence(claim.Fence().Token))
-		}
-		for range a.saves {
-			_, err := conn.Agent(name).Save(ctx, []byte(`{"steps":{"pay":{"result":1},"ask":{"began":"ab"}}}`), options...)
-			noError(t, err)
-		}
-	}
-	for name, workflow := range map[string]string{"runs/new-1": "jobs:gone", "runs/new-2": "jobs:gone", "runs/queued": "jobs:known"} {
-		_, err := conn.Agent(name).Save(ctx, []byte("{}"), client.Overwrite(), client.Label("run", "open"), client.Label("workflow", workflow))
-		noError(t, err)
-	}
-	_, err := conn.Lock(ctx, "runs/workflows/jobs:known", client.TTL(time.Minute))
-	noError(t, err)
-	first, err := conn.Agent("runs/hangs").ShowVersion(ctx, 0)
-	noError(t, err)
-	look := func(now time.Time) (found []string) {
-		s := &survey{now: now, counts: map[[2]string]int{}}
-		noError(t, s.lookAtOwners(ctx, conn))
-		noError(t, s.lookAtWorkers(ctx, conn))
-		noError(t, s.lookAtRuns(ctx, conn))
-		for _, d := range s.findings() {
-			_, steps, _ := strings.Cut(d.Problem, ";")
-			found = append(found, d.Severity+" "+d.Name+" "+d.About+steps)
-		}
-		return found
-	}
-	if found := look(first.CreatedAt.Add(-time.Hour)); len(found) > 0 {
-		t.Errorf("before any time has passed: %q", found)
-	}
-	want := []string{
-		"hint agent-stalled default/silent", `warning run-stalled default/runs/hangs step "ask" has not ended`,
-		"hint run-stalled default/runs/left", "hint run-stalled default/runs/queued", "warning worker-missing default/runs/new-1",
-	}
-	if found := look(first.CreatedAt.Add(time.Hour)); !slices.Equal(found, want) {
-		t.Errorf("after an hour: %q, want %q", found, want)
-	}
-}
-
-// Claim: the doctor names a few agents of each kind, in commands for their namespace, and counts
-// the rest.
-func TestSurvey_IsBounded(t *testing.T) {
-	s := &survey{counts: map[[2]string]int{}}
-	for i := range 1000 {
-		s.tell(s.about("agent-quarantined", hawser.AgentID{Namespace: "shop", Name: fmt.Sprint("-", i)}, "it is"))
-	}
-	found := s.findings()
-	if last := found[len(found)-1]; len(found) != doctorAgents || !strings.Contains(last.Problem, "995 more") ||
-		!strings.HasPrefix(last.Do[1], "hawser agent unquarantine --reason TEXT --namespace shop -- -4   # ") {
-		t.Errorf("%d findings, the last is %+v", len(found), last)
-	}
-}
-
-// Claim: when the timeout expires, each check reports that it is incomplete.
-func TestSurvey_SaysWhatItHadNoTimeFor(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 1)
-	c.Freeze(0)
-	defer c.Mend()
-	s := &survey{cfg: client.Config{Endpoints: []string{c.Endpoint(0)}}, patience: 10 * time.Millisecond}
-	s.lookAtAgents(t.Context(), []string{"a", "b"})
-	if n := strings.Count(strings.Join(s.missed, "\n"), "no time for all"); n != len(agentChecks) || s.incomplete != isWarning {
-		t.Errorf("not examined: %q", s.missed)
-	}
 }
 
 // Claim: an agent that saves continuously is reported. Method: many writers, so that even a slow
@@ -267,7 +163,7 @@ func TestDoctor_SecretDiffers(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	id, right, wrong := c.Node(2).ID(), c.Config(2).SecretFile, filepath.Join(t.TempDir(), "secret")
-	noError(t, os.WriteFile(wrong, []byte(peer.NewSecret()), 0o600))
+	cmdtest.NoError(t, os.WriteFile(wrong, []byte(peer.NewSecret()), 0o600))
 	c.Stop(2)
 	c.Configure(2, func(cfg *cluster.Config) { cfg.SecretFile = wrong })
 	c.StartNode(2)

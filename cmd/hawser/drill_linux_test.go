@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/devcmd"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -21,7 +24,7 @@ import (
 const writer = `while :; do date +%N | "$0" state save "${HAWSER_AGENT#*/}" --overwrite >&2; sleep 0.1; done`
 
 // runWriter runs a writer for an agent until the test ends, and waits until it has saved.
-func (f *fleet) runWriter(t *testing.T, name string) {
+func (f *testCluster) runWriter(t *testing.T, name string) {
 	t.Helper()
 	p, err := localcluster.Start(localcluster.Command{
 		Path: f.bin, Args: []string{"agent", "run", name, "--ttl", "1s", "--restart", "always", "--", "sh", "-c", writer, f.bin},
@@ -39,7 +42,7 @@ func (f *fleet) runWriter(t *testing.T, name string) {
 		}
 		<-p.Done()
 	})
-	for deadline := time.Now().Add(commandLimit); f.hawser(t, "", "state", "show", name).code != codeOK; {
+	for deadline := time.Now().Add(cmdtest.CommandTimeout); f.hawser(t, "", "state", "show", name).code != cmdutil.ExitOK; {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s saves nothing: %s", name, p.Tail(2000))
 		}
@@ -52,13 +55,13 @@ func (f *fleet) runWriter(t *testing.T, name string) {
 func TestDrill_StrikesTheCrewAlone(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	f.runWriter(t, "crew/a")
 	f.runWriter(t, "other/b")
 	others := f.commands(t, "other")
 	// A process that resembles a command of the crew, but is not named with --pid.
 	bystander := exec.Command("sleep", "1000")
-	bystander.Env = []string{envAgent + "=default/crew/a", envInstance + "=" + f.owner(t, "crew/a")}
+	bystander.Env = []string{cmdutil.EnvAgent + "=default/crew/a", cmdutil.EnvInstance + "=" + f.owner(t, "crew/a")}
 	if err := bystander.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -66,11 +69,11 @@ func TestDrill_StrikesTheCrewAlone(t *testing.T) {
 	defer func() { _ = bystander.Process.Kill() }()
 
 	before := f.commands(t, "crew")
-	if got := f.want(t, codeError, "no\n", "drill", "crew", "--kill"); !strings.Contains(got.stderr, "crew/a") || f.commands(t, "crew") != before {
+	if got := f.want(t, cmdutil.ExitFailure, "no\n", "drill", "crew", "--kill"); !strings.Contains(got.stderr, "crew/a") || f.commands(t, "crew") != before {
 		t.Errorf("without a yes: %s", got.stderr)
 	}
-	wounds := decode[[]woundView](t, f.want(t, codeOK, "", "drill", "crew", "--kill", "--freeze", "--for", "500ms", "--yes", "-o", "json").stdout)
-	if len(wounds) != 2 || wounds[0].Fault != faultKill || wounds[1].Fault != faultFreeze {
+	wounds := decode[[]devcmd.FaultView](t, f.want(t, cmdutil.ExitOK, "", "drill", "crew", "--kill", "--freeze", "--for", "500ms", "--yes", "-o", "json").stdout)
+	if len(wounds) != 2 || wounds[0].Fault != "killed" || wounds[1].Fault != "frozen" {
 		t.Fatalf("%+v", wounds)
 	}
 	for _, w := range wounds {
@@ -90,7 +93,7 @@ func TestDrill_StrikesTheCrewAlone(t *testing.T) {
 func TestDrill_Interrupted(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	f.runWriter(t, "crew/a")
 	p, err := localcluster.Start(localcluster.Command{
 		Path: f.bin, Args: []string{"drill", "crew", "--freeze", "--for", "10m", "--yes"}, Log: filepath.Join(t.TempDir(), "log"),
@@ -104,7 +107,7 @@ func TestDrill_Interrupted(t *testing.T) {
 	if err := p.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	if code := waitExit(t, p); code == codeOK {
+	if code := waitExit(t, p); code == cmdutil.ExitOK {
 		t.Errorf("exit code %d: %s", code, p.Tail(2000))
 	}
 	for found := range procfs.Processes() { // other tests also freeze processes
@@ -115,9 +118,9 @@ func TestDrill_Interrupted(t *testing.T) {
 }
 
 // owner returns the instance that owns an agent.
-func (f *fleet) owner(t *testing.T, name string) string {
+func (f *testCluster) owner(t *testing.T, name string) string {
 	t.Helper()
-	holdings := decode[[]holdingView](t, f.want(t, codeOK, "", "agent", "claims", name, "-o", "json").stdout)
+	holdings := decode[[]cmdutil.HoldingView](t, f.want(t, cmdutil.ExitOK, "", "agent", "claims", name, "-o", "json").stdout)
 	if len(holdings) != 1 || len(holdings[0].Holders) != 1 {
 		t.Fatalf("claims of %s: %+v", name, holdings)
 	}
@@ -125,7 +128,7 @@ func (f *fleet) owner(t *testing.T, name string) string {
 }
 
 // commands names the processes that a drill finds below a prefix.
-func (f *fleet) commands(t *testing.T, prefix string) string {
+func (f *testCluster) commands(t *testing.T, prefix string) string {
 	t.Helper()
 	table, _, _ := strings.Cut(f.hawser(t, "", "drill", prefix, "--kill").stderr, "Each process")
 	return table

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
@@ -21,7 +23,7 @@ import (
 // reports that nothing happened never runs again.
 func TestProcesses_EffectRun(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	f.want(t, 0, "state", "state", "save", "buyer")
 	calls := filepath.Join(t.TempDir(), "calls")
 	// run calls a service that responds with a text and an exit code, and returns the number of
@@ -53,10 +55,10 @@ func TestProcesses_EffectRun(t *testing.T) {
 	}{
 		{"done", "receipt", "0", nil, 0, 0, "receipt", 1},
 		{"silent", "", "0", nil, 0, 0, "", 1},
-		{"ask", "half", "7", nil, 7, codeConflict, "", 1},
+		{"ask", "half", "7", nil, 7, cmdutil.ExitConflict, "", 1},
 		{"retry", "half", "7", []string{"--on-unknown", "retry"}, 7, 7, "half", 2},
 		{"skip", "half", "7", []string{"--on-unknown", "skip"}, 7, 0, "", 1},
-		{"failed", "no", "3", []string{"--failed-code", "3", "--on-unknown", "retry"}, 3, codeConflict, "", 1},
+		{"failed", "no", "3", []string{"--failed-code", "3", "--on-unknown", "retry"}, 3, cmdutil.ExitConflict, "", 1},
 		{"long", long, "0", nil, 0, 0, long, 1},
 	} {
 		if got, _ := run(tt.code, tt.id, tt.answer, tt.exit, tt.flags...); got.stdout != tt.answer {
@@ -76,7 +78,7 @@ func TestProcesses_EffectRun(t *testing.T) {
 	if got := f.want(t, 0, "", flood...); len(got.stdout) != hawser.MaxLongEffectResult+1 || !strings.Contains(got.stderr, "is not kept") {
 		t.Errorf("%d bytes, and %q", len(got.stdout), got.stderr)
 	}
-	if got := f.want(t, codeConflict, "", flood...); got.stdout != "" || !strings.Contains(got.stderr, "effect resolve buyer flood --done -f FILE --reason TEXT") {
+	if got := f.want(t, cmdutil.ExitConflict, "", flood...); got.stdout != "" || !strings.Contains(got.stderr, "effect resolve buyer flood --done -f FILE --reason TEXT") {
 		t.Errorf("%d bytes, and %q", len(got.stdout), got.stderr)
 	}
 	f.want(t, 0, "short", "effect", "resolve", "buyer", "flood", "--done", "-f", "-", "--reason", "from the log")
@@ -99,12 +101,12 @@ func TestProcesses_EffectRun(t *testing.T) {
 		t.Errorf("recorded %q", got.stdout)
 	}
 
-	f.want(t, codeUsage, "", "effect", "run", "buyer", "x", "--", "no-such-command")
-	f.want(t, codeUsage, "", "effect", "run", "buyer", "x", "--on-unknown", "never", "--", "true")
-	f.want(t, codeNotFound, "", "effect", "show", "buyer", "x") // neither call has begun the effect
+	f.want(t, cmdutil.ExitUsage, "", "effect", "run", "buyer", "x", "--", "no-such-command")
+	f.want(t, cmdutil.ExitUsage, "", "effect", "run", "buyer", "x", "--on-unknown", "never", "--", "true")
+	f.want(t, cmdutil.ExitNotFound, "", "effect", "show", "buyer", "x") // neither call has begun the effect
 	// The owner's fence is passed on. Without it, a claimed agent cannot begin an effect.
 	f.want(t, 0, "", "agent", "run", "buyer", "--", f.bin, "effect", "run", "buyer", "owned", "--", "true")
-	f.want(t, codeConflict, "", "effect", "run", "buyer", "late", "--", "true")
+	f.want(t, cmdutil.ExitConflict, "", "effect", "run", "buyer", "late", "--", "true")
 	f.want(t, 0, "", "effect", "forget", "buyer", "--through", "1") // an operator needs no fence to forget effects
 }
 
@@ -114,7 +116,7 @@ func TestProcesses_EffectRun(t *testing.T) {
 func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	f.want(t, 0, "state", "state", "save", "buyer")
 	start := func(id string, args ...string) (cmd *exec.Cmd, stdout, stderr *bufio.Reader) {
 		cmd = exec.CommandContext(t.Context(), f.bin, append([]string{"effect", "run", "buyer", id}, args...)...)
@@ -122,7 +124,7 @@ func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 		_, inErr := cmd.StdinPipe() // open until Wait
 		out, outErr := cmd.StdoutPipe()
 		said, saidErr := cmd.StderrPipe()
-		noError(t, errors.Join(inErr, outErr, saidErr, cmd.Start()))
+		cmdtest.NoError(t, errors.Join(inErr, outErr, saidErr, cmd.Start()))
 		t.Cleanup(func() { _ = cmd.Wait() })
 		return cmd, bufio.NewReader(out), bufio.NewReader(said)
 	}
@@ -142,14 +144,14 @@ func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 		wantLine(out, "begun")
 		first = append(first, cmd)
 	}
-	for policy, code := range map[string]int{"ask": codeConflict, "skip": codeOK} {
+	for policy, code := range map[string]int{"ask": cmdutil.ExitConflict, "skip": cmdutil.ExitOK} {
 		eventually(t, func() bool { return strings.Contains(second(code, "pay", policy), "it is running at") })
 	}
 	_, retried, said := start("mail", "--on-unknown", "retry", "--", "echo", "again")
 	wantLine(said, "waiting for its end")
-	noError(t, errors.Join(first[0].Process.Kill(), first[1].Process.Kill()))
-	eventually(t, func() bool { return strings.Contains(second(codeConflict, "pay", "ask"), "effect resolve") })
-	if said := second(codeConflict, "pay", "ask"); strings.Count(said, "find out by its key") != 1 {
+	cmdtest.NoError(t, errors.Join(first[0].Process.Kill(), first[1].Process.Kill()))
+	eventually(t, func() bool { return strings.Contains(second(cmdutil.ExitConflict, "pay", "ask"), "effect resolve") })
+	if said := second(cmdutil.ExitConflict, "pay", "ask"); strings.Count(said, "find out by its key") != 1 {
 		t.Errorf("want the advice once:\n%s", said)
 	}
 	wantLine(retried, "again")

@@ -12,13 +12,14 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 // Claim: the effect commands show open effects, resolve an unknown outcome with a reason, and
 // reject invalid requests, with the documented exit codes.
 func TestProcesses_Effects(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	f.inProcess = true
 	f.want(t, 0, "state", "state", "save", "buyer")
 	c, err := client.Dial(client.Config{Endpoints: f.Endpoints()})
@@ -43,7 +44,7 @@ func TestProcesses_Effects(t *testing.T) {
 	f.want(t, 2, "", "effect", "resolve", "buyer", "pay", "--done", "--retry", "--reason", "r")
 	f.want(t, 2, "", "effect", "resolve", "buyer", "pay", "--retry", "-f", receipt, "--reason", "r")
 	f.want(t, 3, "", "effect", "resolve", "buyer", "nothing", "--retry", "--reason", "r")
-	e := decode[effectView](t, f.want(t, 0, "", "effect", "resolve", "buyer", "pay", "--done", "-f", receipt, "--reason", "found at the bank", "-o", "json").stdout)
+	e := decode[cmdutil.EffectView](t, f.want(t, 0, "", "effect", "resolve", "buyer", "pay", "--done", "-f", receipt, "--reason", "found at the bank", "-o", "json").stdout)
 	if e.State != "done" || !e.Resolved || e.ResultSize != 9 || e.Reason != "found at the bank" || e.Key == "" {
 		t.Errorf("resolved: %+v", e)
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
@@ -23,26 +24,26 @@ func TestEncryption_NodeAndArchives(t *testing.T) {
 	const planted = "what-nobody-may-read"
 	dir := t.TempDir()
 	key := filepath.Join(dir, "encryption.key")
-	if got := command(t, nil, "secret", "generate", "-f", key); got.code != codeOK {
+	if got := command(t, nil, "secret", "generate", "-f", key); got.code != cmdutil.ExitOK {
 		t.Fatal(got.stderr)
 	}
 	plan, err := localcluster.PlanFree(dir, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := startFleetOf(t, dir, plan, nil, "--encryption-key-file", key)
+	f := startClusterWith(t, dir, plan, nil, "--encryption-key-file", key)
 	for range 5 {
-		f.want(t, codeOK, strings.Repeat(planted, 1000), "state", "save", planted)
+		f.want(t, cmdutil.ExitOK, strings.Repeat(planted, 1000), "state", "save", planted)
 	}
 	archive, rescued := filepath.Join(dir, "all.hawser"), filepath.Join(dir, "rescued.hawser")
-	saved := f.want(t, codeOK, "", "snapshot", "save", archive, "--encryption-key-file", key)
+	saved := f.want(t, cmdutil.ExitOK, "", "snapshot", "save", archive, "--encryption-key-file", key)
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
 	}
 	data := f.Nodes()[0].Dir
-	f.want(t, codeOK, "", "recover", "archive", rescued, "--data-dir", data, "--encryption-key-command", "cat '"+key+"'")
+	f.want(t, cmdutil.ExitOK, "", "recover", "archive", rescued, "--data-dir", data, "--encryption-key-command", "cat '"+key+"'")
 	again := "hawser cluster recover " + data + " --encryption-key-file " + config.ShellQuote(key) + " --into NEW-DIR\n"
-	if got := f.want(t, codeOK, "", "cluster", "recover", data, "--encryption-key-file", key); !strings.Contains(got.stdout, again) {
+	if got := f.want(t, cmdutil.ExitOK, "", "cluster", "recover", data, "--encryption-key-file", key); !strings.Contains(got.stdout, again) {
 		t.Errorf("the next command would fail: %s", got.stdout)
 	}
 	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
@@ -71,13 +72,13 @@ func TestEncryption_NodeAndArchives(t *testing.T) {
 		{"snapshot", "restore", archive, "--dry-run"},
 		{"recover", "archive", filepath.Join(dir, "more.hawser"), "--data-dir", data},
 	} {
-		if got := f.hawser(t, "", args...); got.code == codeOK || !strings.Contains(got.stderr, id) {
+		if got := f.hawser(t, "", args...); got.code == cmdutil.ExitOK || !strings.Contains(got.stderr, id) {
 			t.Errorf("hawser %s: code %d, %q does not name key %s", strings.Join(args, " "), got.code, got.stderr, id)
 		}
 	}
 	env := []string{"HAWSER_ENCRYPTION_KEY_FILE=" + key}
 	for _, file := range []string{archive, rescued} {
-		if got := execute(t, f.bin, "", env, "snapshot", "verify", file); got.code != codeOK || !strings.HasPrefix(got.stdout, "verified 1 agent with 5 versions") {
+		if got := execute(t, f.bin, "", env, "snapshot", "verify", file); got.code != cmdutil.ExitOK || !strings.HasPrefix(got.stdout, "verified 1 agent with 5 versions") {
 			t.Errorf("%+v", got)
 		}
 	}
@@ -91,7 +92,7 @@ func TestEncryption_NodeAndArchives(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.waitReady(t)
-	if got := f.want(t, codeOK, "", "state", "restore", planted); got.stdout != strings.Repeat(planted, 1000) {
+	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", planted); got.stdout != strings.Repeat(planted, 1000) {
 		t.Errorf("restored %d bytes", len(got.stdout))
 	}
 }

@@ -4,10 +4,6 @@
 package main
 
 import (
-	"bytes"
-	"context"
-	"errors"
-	"fmt"
 	"os"
 	"strings"
 	"syscall"
@@ -15,65 +11,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
-
-// Claim: every error code maps to the exit code that the help documents, whether or not the error
-// is wrapped.
-func TestExitCode_EveryCode(t *testing.T) {
-	want := map[hawser.Code]int{
-		hawser.CodeInternal: 1, hawser.CodeInvalid: 2, hawser.CodeNotFound: 3, hawser.CodeVersionGone: 3,
-		hawser.CodeConflict: 4, hawser.CodeFenced: 4, hawser.CodeTooLarge: 1, hawser.CodeOverloaded: 5,
-		hawser.CodeStorageFull: 5, hawser.CodeUnavailable: 5, hawser.CodeNotLeader: 5, hawser.CodeOutcomeUnknown: 6,
-		hawser.CodeRequestExpired: 1, hawser.CodeRequestMismatch: 1, hawser.CodeWrongGeneration: 4, hawser.CodeCorrupt: 1,
-		hawser.CodeUnauthenticated: 1, hawser.CodePermissionDenied: 1, hawser.CodeUnimplemented: 1, hawser.CodeDeadline: 5,
-		hawser.CodeCanceled: 1, hawser.CodeRefused: 1, hawser.CodeKeyframeNeeded: 1, hawser.CodeCompacted: 3, hawser.CodeBusy: 4,
-		hawser.CodeTxnLocked: 4, hawser.CodeTxnAborted: 4,
-		hawser.CodeLeaseExpired: 4, hawser.CodeOwnershipLost: 4, hawser.CodeMessageGone: 4,
-		hawser.CodeEffectUnknown: 4, hawser.CodeEffectSkipped: 4, hawser.CodeEffectFailed: 4, hawser.CodeEffectResultGone: 4, hawser.CodeWrongCluster: 5,
-	}
-	for _, code := range hawser.Codes() {
-		wanted, known := want[code]
-		if !known {
-			t.Errorf("code %q has no expected exit code: add it here and to exit.go", code)
-		}
-		if got := exitCode(fmt.Errorf("outer: %w", &hawser.Error{Code: code})); got != wanted {
-			t.Errorf("%s: exit code %d, want %d", code, got, wanted)
-		}
-	}
-}
-
-func TestExitCode_OtherErrors(t *testing.T) {
-	expect := uint64(1)
-	id := hawser.RequestID{Kind: hawser.RequestSave, Agent: hawser.AgentID{Namespace: "default", Name: "a"}, Expect: &expect}
-	for _, test := range []struct {
-		err  error
-		code int
-		text string // on stderr
-	}{
-		{nil, 0, ""},
-		{errors.New("odd"), 1, "hawser: odd\n"},
-		{usageError("bad words"), 2, "hawser: bad words\nrun \"hawser help\""},
-		{&hawser.ConflictError{Agent: id.Agent, Head: hawser.Version{Number: 7}}, 4, "head is version 7"},
-		{&hawser.UnknownOutcomeError{RequestID: id, Err: context.DeadlineExceeded}, 6, "\nrepeat with --request-id " + id.String() + "\n"},
-		{&hawser.FencedError{Agent: id.Agent, Epoch: 1, Owner: "one"}, 4, `run "hawser agent unclaim a --namespace default"`},
-		{context.DeadlineExceeded, 5, "hawser: context deadline exceeded\n"},
-		{context.Canceled, 130, "hawser: interrupted\n"},
-		{&halt.Error{Reason: halt.Damaged, Where: "wal/1"}, halt.Damaged.ExitCode(), "wal/1"},
-		{own{&hawser.Error{Code: hawser.CodeUnavailable}}, 1, "unavailable"},
-		{own{&hawser.Error{Code: hawser.CodeInvalid}}, 2, "invalid"},
-		{own{&halt.Error{Reason: halt.Log}}, halt.Log.ExitCode(), "log"},
-		{&hawser.Error{Code: hawser.CodeUnimplemented, Msg: "unknown method DropMessage for service hawser.v1.Messages"}, 1, "\na node runs a release that is too old"},
-		{hint(errors.New("no"), "do %s", "this"), 1, "hawser: no\ndo this\n"},
-		{errors.New("from \x1b[31m elsewhere"), 1, `\x1b[31m`},
-	} {
-		var stderr bytes.Buffer
-		p := &program{stderr: &stderr}
-		if got := p.report(test.err); got != test.code || !strings.Contains(stderr.String(), test.text) {
-			t.Errorf("%v: exit code %d, want %d; stderr %q, want %q", test.err, got, test.code, stderr.String(), test.text)
-		}
-	}
-}
 
 // Claim: the error for unreachable endpoints names them, suggests what to check, and has exit code
 // 5.
@@ -81,7 +20,7 @@ func TestUnavailable_NamesTheEndpoints(t *testing.T) {
 	for _, words := range []string{"state show a", "cluster status", "agent list", "state save a -f -"} {
 		args := append(strings.Fields(words), "--endpoints", "127.0.0.1:1,127.0.0.1:2", "--timeout", "200ms")
 		got := command(t, nil, args...)
-		if got.code != codeUnavailable || !strings.Contains(got.stderr, "127.0.0.1:1, 127.0.0.1:2") || !strings.Contains(got.stderr, "HAWSER_ENDPOINTS") {
+		if got.code != cmdutil.ExitUnavailable || !strings.Contains(got.stderr, "127.0.0.1:1, 127.0.0.1:2") || !strings.Contains(got.stderr, "HAWSER_ENDPOINTS") {
 			t.Errorf("%s: code %d, stderr %q", words, got.code, got.stderr)
 		}
 	}
@@ -117,7 +56,7 @@ func TestInvalidArguments(t *testing.T) {
 		{"server --log-format xml", "--log-format"},
 	} {
 		got := command(t, nil, strings.Fields(test.words)...)
-		if got.code != codeUsage || !strings.Contains(got.stderr, test.text) {
+		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, test.text) {
 			t.Errorf("hawser %s: code %d, stderr %q; want %q", test.words, got.code, got.stderr, test.text)
 		}
 	}
@@ -150,7 +89,7 @@ func TestInterruptible_SecondSignalExits(t *testing.T) {
 	}
 	select {
 	case code := <-exits:
-		if code != codeInterrupted {
+		if code != cmdutil.ExitInterrupted {
 			t.Errorf("exit code %d", code)
 		}
 	case <-time.After(30 * time.Second):

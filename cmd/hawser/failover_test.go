@@ -18,6 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/benchcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/jepsen/faultnet"
@@ -34,7 +37,7 @@ func TestFailover_Trials(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("a process cannot be frozen here")
 	}
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	for _, fault := range []struct {
 		name             string
 		once             time.Duration // limit for a single trial on a busy machine
@@ -54,7 +57,7 @@ func TestFailover_Trials(t *testing.T) {
 		{
 			"stopped gracefully", 1500 * time.Millisecond, 100 * time.Millisecond, 100 * time.Millisecond,
 			func(i int) error {
-				ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+				ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 				defer cancel()
 				return f.Process(i).Stop(ctx)
 			},
@@ -62,7 +65,7 @@ func TestFailover_Trials(t *testing.T) {
 		},
 	} {
 		t.Run(fault.name, func(t *testing.T) {
-			f.judgeFailover(t, fault.once, fault.middle, fault.longest, fault.strike, fault.recovery)
+			f.checkFailover(t, fault.once, fault.middle, fault.longest, fault.strike, fault.recovery)
 		})
 	}
 }
@@ -97,13 +100,13 @@ func TestFailover_Cut(t *testing.T) {
 		return nil
 	}
 	dir := t.TempDir()
-	f := startFleetOf(t, dir, localcluster.PlanHosts(dir, hosts), network.Within, "--insecure")
-	f.judgeFailover(t, 4500*time.Millisecond, 1300*time.Millisecond, 2500*time.Millisecond, cut, func(int) error { mend(); return nil })
+	f := startClusterWith(t, dir, localcluster.PlanHosts(dir, hosts), network.Within, "--insecure")
+	f.checkFailover(t, 4500*time.Millisecond, 1300*time.Millisecond, 2500*time.Millisecond, cut, func(int) error { mend(); return nil })
 }
 
-// judgeFailover runs the trials of one fault and compares the gaps with the limits. once applies to
+// checkFailover runs the trials of one fault and compares the gaps with the limits. once applies to
 // a single trial on a busy machine, and the other limits to many trials on an idle one.
-func (f *fleet) judgeFailover(t *testing.T, once, middle, longest time.Duration, strike, recovery func(int) error) {
+func (f *testCluster) checkFailover(t *testing.T, once, middle, longest time.Duration, strike, recovery func(int) error) {
 	t.Helper()
 	var gaps []time.Duration
 	for range *failoverTrials {
@@ -122,17 +125,17 @@ func (f *fleet) judgeFailover(t *testing.T, once, middle, longest time.Duration,
 
 // failover measures the longest time without an acknowledged write around one
 // fault of the leader.
-func (f *fleet) failover(t *testing.T, strike, recovery func(int) error) time.Duration {
+func (f *testCluster) failover(t *testing.T, strike, recovery func(int) error) time.Duration {
 	t.Helper()
 	leader := f.leader(t)
 	struck := make(chan error, 1)
 	timer := time.AfterFunc(1500*time.Millisecond+rand.N(500*time.Millisecond), func() { struck <- strike(leader) })
 	defer timer.Stop()
-	got := f.want(t, codeOK, "", "bench", "failover", "--duration", "4s", "-o", "json")
+	got := f.want(t, cmdutil.ExitOK, "", "bench", "failover", "--duration", "4s", "-o", "json")
 	if err := errors.Join(<-struck, recovery(leader)); err != nil {
 		t.Fatal(err)
 	}
-	var r failoverResult
+	var r benchcmd.FailoverResult
 	if err := json.Unmarshal([]byte(got.stdout), &r); err != nil {
 		t.Fatal(err)
 	}
@@ -146,10 +149,10 @@ func (f *fleet) failover(t *testing.T, strike, recovery func(int) error) time.Du
 // Claim: nodes that were suspended for longer than the disk timeout, as on a paused or migrated
 // machine, keep running, because their disks did not hang. Method: stop them under write load, when
 // some are waiting for their disk.
-func TestServer_MachineStoodStill(t *testing.T) {
+func TestServer_MachineSuspended(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	load := exec.CommandContext(t.Context(), f.bin, "bench", "save", "--clients", "32", "--duration", "15s")
 	load.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","))
 	if err := load.Start(); err != nil {

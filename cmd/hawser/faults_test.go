@@ -13,13 +13,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// alone returns the arguments for a single-node cluster on free ports.
-func alone(dir string, more ...string) []string {
+// singleNodeArgs returns the arguments for a single-node cluster on free ports.
+func singleNodeArgs(dir string, more ...string) []string {
 	return append([]string{
 		"server", "--name", "n1", "--data-dir", dir, "--bootstrap-expect", "1", "--client-addr", "127.0.0.1:0",
 		"--peer-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
@@ -42,7 +44,7 @@ func waitExit(t *testing.T, p *localcluster.Process) int {
 	t.Helper()
 	select {
 	case <-p.Done():
-	case <-time.After(commandLimit):
+	case <-time.After(cmdtest.CommandTimeout):
 		t.Fatalf("still runs; its log:\n%s", p.Tail(4000))
 	}
 	return p.ExitCode()
@@ -51,7 +53,7 @@ func waitExit(t *testing.T, p *localcluster.Process) int {
 // waitLog waits until the log of a process contains text.
 func waitLog(t *testing.T, p *localcluster.Process, text string) {
 	t.Helper()
-	deadline := time.After(commandLimit)
+	deadline := time.After(cmdtest.CommandTimeout)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for !strings.Contains(p.Tail(1<<20), text) {
@@ -68,13 +70,13 @@ func waitLog(t *testing.T, p *localcluster.Process, text string) {
 // Claim: a node whose port is taken exits with code 1 and names the address.
 func TestServer_PortTaken(t *testing.T) {
 	t.Parallel()
-	for _, which := range []string{flagClientAddr, flagPeerAddr, flagGossipAddr, flagHTTPAddr} {
+	for _, which := range []string{"client-addr", "peer-addr", "gossip-addr", "http-addr"} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := startNode(t, alone(t.TempDir(), "--"+which, l.Addr().String())...)
-		if code := waitExit(t, p); code != codeError || !strings.Contains(p.Tail(4000), l.Addr().String()) {
+		p := startNode(t, singleNodeArgs(t.TempDir(), "--"+which, l.Addr().String())...)
+		if code := waitExit(t, p); code != cmdutil.ExitFailure || !strings.Contains(p.Tail(4000), l.Addr().String()) {
 			t.Errorf("--%s: exit code %d\n%s", which, code, p.Tail(4000))
 		}
 		_ = l.Close()
@@ -86,20 +88,20 @@ func TestServer_PortTaken(t *testing.T) {
 // running.
 func TestServer_DirectoryInUseAndOfAnotherNode(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	dir := f.Nodes()[0].Dir
-	f.want(t, codeOK, "one", "state", "save", "a")
-	second := startNode(t, alone(dir)...)
+	f.want(t, cmdutil.ExitOK, "one", "state", "save", "a")
+	second := startNode(t, singleNodeArgs(dir)...)
 	if code := waitExit(t, second); code != halt.Directory.ExitCode() || !strings.Contains(second.Tail(4000), dir) {
 		t.Errorf("directory in use: exit code %d\n%s", code, second.Tail(4000))
 	}
-	f.want(t, codeOK, "two", "state", "save", "a")
-	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+	f.want(t, cmdutil.ExitOK, "two", "state", "save", "a")
+	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
 	if err := f.StopAll(ctx); err != nil {
 		t.Fatal(err)
 	}
-	other := startNode(t, alone(dir, "--name", "n9", "--cluster-secret-file", f.secret)...)
+	other := startNode(t, singleNodeArgs(dir, "--name", "n9", "--cluster-secret-file", f.secret)...)
 	if code := waitExit(t, other); code != halt.Directory.ExitCode() || !strings.Contains(other.Tail(4000), "n9") {
 		t.Errorf("directory of another node: exit code %d\n%s", code, other.Tail(4000))
 	}
@@ -107,7 +109,7 @@ func TestServer_DirectoryInUseAndOfAnotherNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.waitReady(t)
-	if got := f.want(t, codeOK, "", "state", "restore", "a"); got.stdout != "two" {
+	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "a"); got.stdout != "two" {
 		t.Errorf("restored %q", got.stdout)
 	}
 }
@@ -116,24 +118,24 @@ func TestServer_DirectoryInUseAndOfAnotherNode(t *testing.T) {
 // cluster.
 func TestServer_WrongSecret(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	wrong := filepath.Join(t.TempDir(), "wrong")
-	if got := command(t, nil, "secret", "generate", "-f", wrong); got.code != codeOK {
+	if got := command(t, nil, "secret", "generate", "-f", wrong); got.code != cmdutil.ExitOK {
 		t.Fatal(got.stderr)
 	}
 	stranger := startNode(t, "server", "--name", "n2", "--data-dir", t.TempDir(), "--client-addr", "127.0.0.1:0",
 		"--peer-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
 		"--cluster-secret-file", wrong, "--join", f.Nodes()[0].Peer)
 	waitLog(t, stranger, "secret")
-	members := decode[[]jsonview.Member](t, f.want(t, codeOK, "", "cluster", "members", "-o", "json").stdout)
+	members := decode[[]jsonview.Member](t, f.want(t, cmdutil.ExitOK, "", "cluster", "members", "-o", "json").stdout)
 	if len(members) != 1 {
 		t.Errorf("members: %+v", members)
 	}
-	f.want(t, codeOK, "one", "state", "save", "a")
+	f.want(t, cmdutil.ExitOK, "one", "state", "save", "a")
 }
 
 // Claim: invalid flags make the server exit with a usage error that names the field.
-func TestServer_StartLine(t *testing.T) {
+func TestServer_InvalidFlags(t *testing.T) {
 	t.Parallel()
 	bin := builtBinary(t)
 	for _, test := range []struct {
@@ -141,17 +143,17 @@ func TestServer_StartLine(t *testing.T) {
 		text string
 	}{
 		{[]string{"server"}, "data directory"},
-		{alone(""), "data directory"},
-		{alone(t.TempDir(), "--name", "Not A Name"), "Not A Name"},
-		{alone(t.TempDir(), "--client-addr", "nowhere"), "nowhere"},
-		{alone(t.TempDir(), "--client-addr", "0.0.0.0:0"), "TLS"},
-		{alone(t.TempDir(), "--peer-addr", "0.0.0.0:0"), "secret"},
-		{alone(t.TempDir(), "--log-store", "paper"), "paper"},
-		{alone(t.TempDir(), "--bootstrap-expect", "3"), "secret"},
-		{alone(t.TempDir(), "--bootstrap-expect", "0"), "join"},
+		{singleNodeArgs(""), "data directory"},
+		{singleNodeArgs(t.TempDir(), "--name", "Not A Name"), "Not A Name"},
+		{singleNodeArgs(t.TempDir(), "--client-addr", "nowhere"), "nowhere"},
+		{singleNodeArgs(t.TempDir(), "--client-addr", "0.0.0.0:0"), "TLS"},
+		{singleNodeArgs(t.TempDir(), "--peer-addr", "0.0.0.0:0"), "secret"},
+		{singleNodeArgs(t.TempDir(), "--log-store", "paper"), "paper"},
+		{singleNodeArgs(t.TempDir(), "--bootstrap-expect", "3"), "secret"},
+		{singleNodeArgs(t.TempDir(), "--bootstrap-expect", "0"), "join"},
 	} {
 		got := execute(t, bin, "", nil, test.args...)
-		if got.code != codeUsage || !strings.Contains(got.stderr, test.text) {
+		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, test.text) {
 			t.Errorf("%v: exit code %d, stderr %q; want %q", test.args, got.code, got.stderr, test.text)
 		}
 	}
@@ -163,7 +165,7 @@ func TestServer_EnvironmentAndSignal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	secret := filepath.Join(t.TempDir(), "secret")
-	if got := command(t, nil, "secret", "generate", "-f", secret); got.code != codeOK {
+	if got := command(t, nil, "secret", "generate", "-f", secret); got.code != cmdutil.ExitOK {
 		t.Fatal(got.stderr)
 	}
 	p, err := localcluster.Start(localcluster.Command{
@@ -186,7 +188,7 @@ func TestServer_EnvironmentAndSignal(t *testing.T) {
 	if err := p.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if code := waitExit(t, p); code != codeOK {
+	if code := waitExit(t, p); code != cmdutil.ExitOK {
 		t.Errorf("exit code %d:\n%s", code, p.Tail(4000))
 	}
 	value, err := os.ReadFile(secret)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
@@ -16,18 +17,18 @@ import (
 func TestLabels_SecondValueIsRejected(t *testing.T) {
 	o := operator{t, hawsertest.StartCluster(t, 1)}
 	for _, name := range []string{"state save", "state versions", "message send"} {
-		o.types(codeUsage, "{}", name+" a --label step=1 --label step=2", `the key "step" is given twice`)
+		o.types(cmdutil.ExitUsage, "{}", name+" a --label step=1 --label step=2", `the key "step" is given twice`)
 	}
 }
 
 // Claim: a label is not split at commas, and may be repeated with the same value. A trailing
 // newline is dropped.
 func TestLabels_KeepCommas(t *testing.T) {
-	p := &program{getenv: func(string) string { return "" }}
-	app := p.app()
+	env := &cmdutil.Env{Getenv: func(string) string { return "" }}
+	app := newApp(env)
 	var got map[string]string
 	app.Command("state").Command("save").Action = func(c *cli.Context) (err error) {
-		got, err = labelsOf(c)
+		got, err = cmdutil.LabelsFromFlag(c)
 		return err
 	}
 	err := app.RunContext(t.Context(), []string{"hawser", "state", "save", "--label", "to=a,to=b", "--label", "to=a,to=b\r\n", "a"})

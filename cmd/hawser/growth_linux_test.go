@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 	"github.com/hawserdb/hawser/internal/telemetry/histogram"
@@ -43,7 +44,7 @@ var (
 
 // growing is a cluster with many agents.
 type growing struct {
-	*fleet
+	*testCluster
 	conns []*client.Client
 	// heads holds the newest version number of each agent. Only one client saves each agent.
 	heads []uint64
@@ -80,9 +81,9 @@ func TestGrowth(t *testing.T) {
 			restores := g.measure(t, *growthTime/10, g.restore)
 			t.Logf("%.0f restores/s, p99 %v; %d MiB of memory, %d MiB on disk",
 				float64(restores.Count())/(*growthTime/10).Seconds(), restores.Quantile(0.99), memory, disk)
-			noError(t, g.KillAll())
+			cmdtest.NoError(t, g.KillAll())
 			begin := time.Now()
-			noError(t, g.StartAll())
+			cmdtest.NoError(t, g.StartAll())
 			g.waitReady(t)
 			t.Logf("killed, and all ready again after %v", time.Since(begin).Round(time.Millisecond))
 			g.verify(t)
@@ -95,11 +96,11 @@ func TestGrowth(t *testing.T) {
 func startGrowing(t *testing.T, agents int) *growing {
 	t.Helper()
 	store := grownStore(t, agents)
-	g := &growing{fleet: startFleet(t, 3), heads: slices.Repeat([]uint64{uint64(*growthVersions)}, agents)} //nolint:gosec // a count
-	noError(t, g.StopAll(t.Context()))
+	g := &growing{testCluster: startCluster(t, 3), heads: slices.Repeat([]uint64{uint64(*growthVersions)}, agents)} //nolint:gosec // a count
+	cmdtest.NoError(t, g.StopAll(t.Context()))
 	g.adopt(t, store)
 	begin := time.Now()
-	noError(t, g.StartAll())
+	cmdtest.NoError(t, g.StartAll())
 	g.waitReady(t)
 	for range 4 {
 		cfg := client.Config{Endpoints: g.Endpoints(), Instance: "growth"}
@@ -107,7 +108,7 @@ func startGrowing(t *testing.T, agents int) *growing {
 			cfg.MaxCachedBytes = math.MaxInt64 // without the cached state, an agent would save whole states
 		}
 		c, err := client.Dial(cfg)
-		noError(t, err)
+		cmdtest.NoError(t, err)
 		t.Cleanup(func() { _ = c.Close() })
 		g.conns = append(g.conns, c)
 	}
@@ -116,7 +117,7 @@ func startGrowing(t *testing.T, agents int) *growing {
 	}
 	for i := range g.Nodes() {
 		for !strings.Contains(g.Process(i).Tail(1<<20), "agents were read into memory") {
-			if time.Since(begin) > 5*commandLimit {
+			if time.Since(begin) > 5*cmdtest.CommandTimeout {
 				t.Fatalf("node %d has not read its agents into memory", i)
 			}
 			time.Sleep(100 * time.Millisecond)
@@ -301,7 +302,7 @@ func (g *growing) size(t *testing.T) (memory, disk int64) {
 func procNumber(t *testing.T, pid int, file, name string) (number int64) {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
-	noError(t, err)
+	cmdtest.NoError(t, err)
 	_, value, found := strings.Cut(string(text), "\n"+name+":")
 	if _, err := fmt.Sscan(value, &number); !found || err != nil {
 		t.Fatalf("no %s in %s", name, text)
@@ -314,7 +315,7 @@ func (g *growing) verify(t *testing.T) {
 	t.Helper()
 	for n := 0; n < len(g.heads); n += max(1, len(g.heads)/1000) {
 		checkpoint, err := g.agent(n).Restore(t.Context())
-		noError(t, err)
+		cmdtest.NoError(t, err)
 		if checkpoint.Version.Number != g.heads[n] {
 			t.Errorf("%s has version %d, want %d", growthName(n), checkpoint.Version.Number, g.heads[n])
 		}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/internal/codec/record"
@@ -34,11 +35,11 @@ func grownStore(t *testing.T, agents int) string {
 		return dir
 	}
 	begin, unfinished := time.Now(), dir+".new"
-	noError(t, os.RemoveAll(unfinished))
+	cmdtest.NoError(t, os.RemoveAll(unfinished))
 	m, err := fsm.Open(unfinished, fsm.Options{})
-	noError(t, err)
+	cmdtest.NoError(t, err)
 	newFiller(t, m).fill(agents)
-	noError(t, errors.Join(m.Close(), os.Rename(unfinished, dir)))
+	cmdtest.NoError(t, errors.Join(m.Close(), os.Rename(unfinished, dir)))
 	t.Logf("the store was filled in %v", time.Since(begin).Round(time.Second))
 	return dir
 }
@@ -89,10 +90,10 @@ func (f *filler) fill(agents int) {
 	}
 	f.now = f.now.Add(time.Hour) // otherwise the nodes would verify all heads as new versions
 	f.apply(&fsm.TrimEvents{Before: f.m.Info().Revision + 1})
-	noError(f.t, f.m.Flush())
+	cmdtest.NoError(f.t, f.m.Flush())
 	for merges := int64(-1); ; time.Sleep(time.Duration(f.saves) * time.Microsecond) {
 		m, err := f.m.Metrics()
-		noError(f.t, err)
+		cmdtest.NoError(f.t, err)
 		if m.Compactions == merges {
 			return
 		}
@@ -120,7 +121,7 @@ func (f *filler) apply(last fsm.Command) {
 	f.index++
 	data := fsm.AppendBatch(nil, fsm.BatchID{}, f.now.UnixNano(), f.waiting)
 	out, err := f.m.Apply([]fsm.Entry{{Index: f.index, Term: 1, Kind: fsm.EntryCommand, Data: data}})
-	noError(f.t, err)
+	cmdtest.NoError(f.t, err)
 	for i := range out[0].Results {
 		if err := out[0].Results[i].Err; err != nil {
 			f.t.Fatal(err)
@@ -134,28 +135,28 @@ func (f *filler) apply(last fsm.Command) {
 func (g *growing) adopt(t *testing.T, store string) {
 	t.Helper()
 	source, err := fsm.Open(store, fsm.Options{})
-	noError(t, err)
+	cmdtest.NoError(t, err)
 	var founded fsm.Meta
 	for i, node := range g.Nodes() {
 		m, err := fsm.Open(filepath.Join(node.Dir, "state"), fsm.Options{})
-		noError(t, err)
+		cmdtest.NoError(t, err)
 		if i == 0 {
 			founded, err = m.Meta()
-			noError(t, err)
+			cmdtest.NoError(t, err)
 		}
 		checkpoint := filepath.Join(node.Dir, "grown")
 		meta, err := source.Checkpoint(checkpoint)
-		noError(t, err)
+		cmdtest.NoError(t, err)
 		founded.Index = meta.Index
 		err = consensus.Adopt(consensus.Config{Dir: node.Dir, Machine: m, Logger: slog.New(slog.DiscardHandler)}, checkpoint, founded)
-		noError(t, errors.Join(err, m.Close()))
+		cmdtest.NoError(t, errors.Join(err, m.Close()))
 	}
-	noError(t, source.Close())
+	cmdtest.NoError(t, source.Close())
 	tables, err := filepath.Glob(filepath.Join(store, "*", "*.sst"))
-	noError(t, err)
+	cmdtest.NoError(t, err)
 	for _, name := range tables {
 		f, err := os.Open(name)
-		noError(t, err)
-		noError(t, errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())) //nolint:gosec // a descriptor
+		cmdtest.NoError(t, err)
+		cmdtest.NoError(t, errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())) //nolint:gosec // a descriptor
 	}
 }

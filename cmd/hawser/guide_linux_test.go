@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
@@ -134,12 +135,12 @@ func onFreePorts(t *testing.T, script string) string {
 // runBash runs a script in dir, with the built program, and returns what it wrote to stdout.
 func runBash(t *testing.T, dir, script string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*commandLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*cmdtest.CommandTimeout)
 	defer cancel()
 	script = "set -e\ntrap 'kill $(jobs -p) 2>/dev/null; wait' EXIT\n" + script
 	cmd := exec.CommandContext(ctx, "bash", "-c", script)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "HAWSER_TIMEOUT="+commandLimit.String(),
+	cmd.Env = append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "HAWSER_TIMEOUT="+cmdtest.CommandTimeout.String(),
 		"PATH="+filepath.Dir(builtBinary(t))+string(os.PathListSeparator)+os.Getenv("PATH"))
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets the script stop its nodes
 	cmd.WaitDelay = 30 * time.Second

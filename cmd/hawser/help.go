@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 // Help text is wrapped at helpWidth columns. The left column of a list is helpLeft wide, and a
@@ -22,18 +24,18 @@ const (
 // addHelp sets the help templates of the program and of the command that words select. A command's
 // help shows its usage, its description and its flags.
 func addHelp(app *cli.App, words []string) {
-	app.CustomAppHelpTemplate = literal(fmt.Sprintf("%s - %s\n\nUSAGE:\n   %s\n%s\nRun \"hawser help COMMAND\" for one of them.\n\n%s\n",
+	app.CustomAppHelpTemplate = escapeTemplate(fmt.Sprintf("%s - %s\n\nUSAGE:\n   %s\n%s\nRun \"hawser help COMMAND\" for one of them.\n\n%s\n",
 		app.Name, app.Usage, app.UsageText, commandList(app.Commands), app.Description))
 	commands := app.Commands
 	for _, word := range words {
 		i := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(word) })
-		commands[i].CustomHelpTemplate = literal(helpOf(commands[i]))
+		commands[i].CustomHelpTemplate = escapeTemplate(helpText(commands[i]))
 		commands = commands[i].Subcommands
 	}
 }
 
-func helpOf(c *cli.Command) string {
-	text := prose(c.HelpName+" - "+c.Usage) + "\nUSAGE:\n   "
+func helpText(c *cli.Command) string {
+	text := wrapParagraphs(c.HelpName+" - "+c.Usage) + "\nUSAGE:\n   "
 	if len(c.Subcommands) > 0 {
 		return text + c.UsageText + "\n" + commandList(c.Subcommands)
 	}
@@ -42,18 +44,18 @@ func helpOf(c *cli.Command) string {
 		text += fmt.Sprintf("   %s%s is the same\n", strings.TrimSuffix(c.HelpName, c.Name), strings.Join(c.Aliases, ", "))
 	}
 	if c.Description != "" {
-		text += "\n" + prose(c.Description)
+		text += "\n" + wrapParagraphs(c.Description)
 	}
 	return text + flagLists(c.Flags)
 }
 
-// literal returns a template that prints text literally.
-func literal(text string) string { return strings.ReplaceAll(text, "{{", `{{"{{"}}`) }
+// escapeTemplate returns a template that prints text literally.
+func escapeTemplate(text string) string { return strings.ReplaceAll(text, "{{", `{{"{{"}}`) }
 
 func commandList(commands []*cli.Command) string {
 	var list strings.Builder
 	for _, c := range commands {
-		list.WriteString(entry(strings.Join(c.Names(), ", "), c.Usage, 12))
+		list.WriteString(helpEntry(strings.Join(c.Names(), ", "), c.Usage, 12))
 	}
 	return "\nCOMMANDS:\n" + list.String()
 }
@@ -68,7 +70,7 @@ func flagLists(flags []cli.Flag) string {
 			continue
 		}
 		usage := about.GetUsage()
-		if text := about.GetDefaultText(); text != "" && !isBoolean(f) {
+		if text := about.GetDefaultText(); text != "" && !cmdutil.IsBoolFlag(f) {
 			usage += " (default: " + text + ")"
 		}
 		value := ""
@@ -79,8 +81,8 @@ func flagLists(flags []cli.Flag) string {
 		for _, name := range f.Names() {
 			names = append(names, "-"+strings.Repeat("-", min(len(name)-1, 1))+name+value)
 		}
-		text := entry(strings.Join(names, ", "), usage, helpLeft)
-		if category, ok := f.(cli.CategorizableFlag); ok && category.GetCategory() == globalCategory {
+		text := helpEntry(strings.Join(names, ", "), usage, helpLeft)
+		if category, ok := f.(cli.CategorizableFlag); ok && category.GetCategory() == cmdutil.GlobalCategory {
 			global += text
 		} else {
 			own += text
@@ -89,11 +91,11 @@ func flagLists(flags []cli.Flag) string {
 	if own != "" {
 		own = "\nFLAGS:\n" + own
 	}
-	return own + "\n" + globalCategory + ":\n" + global
+	return own + "\n" + cmdutil.GlobalCategory + ":\n" + global
 }
 
-// entry formats one entry of a two-column list, and wraps the right column.
-func entry(left, right string, width int) string {
+// helpEntry formats one entry of a two-column list, and wraps the right column.
+func helpEntry(left, right string, width int) string {
 	left, indent := "   "+left, 3+width+2
 	if utf8.RuneCountInString(left)+2 > indent {
 		return left + "\n" + wrap(strings.Repeat(" ", indent), right, indent)
@@ -101,8 +103,8 @@ func entry(left, right string, width int) string {
 	return wrap(fmt.Sprintf("%-*s", indent, left), right, indent)
 }
 
-// prose wraps the paragraphs of text. Lines that begin with a space are left unchanged.
-func prose(text string) string {
+// wrapParagraphs wraps the paragraphs of text. Lines that begin with a space are left unchanged.
+func wrapParagraphs(text string) string {
 	var wrapped, paragraph string
 	for line := range strings.Lines(text + "\n") {
 		if isText := line != "\n" && line[0] != ' '; isText {

@@ -9,6 +9,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 // Claim: the help of every command matches testdata and fits in 80 columns. "help X" and "X --help"
@@ -16,13 +19,13 @@ import (
 func TestHelp_Golden(t *testing.T) {
 	t.Parallel()
 	var all strings.Builder
-	for _, path := range append([][]string{{}}, commandPaths((&program{}).app().Commands, nil)...) {
+	for _, path := range append([][]string{{}}, commandPaths(newApp(&cmdutil.Env{}).Commands, nil)...) {
 		asked := command(t, nil, append([]string{"help"}, path...)...)
 		flagged := command(t, nil, append(path, "--help")...)
 		if asked != flagged {
 			t.Errorf("hawser help %s and hawser %s --help differ", strings.Join(path, " "), strings.Join(path, " "))
 		}
-		if asked.code != codeOK || asked.stderr != "" {
+		if asked.code != cmdutil.ExitOK || asked.stderr != "" {
 			t.Errorf("help %v: code %d, stderr %q", path, asked.code, asked.stderr)
 		}
 		for line := range strings.Lines(asked.stdout) {
@@ -51,14 +54,14 @@ func commandPaths(commands []*cli.Command, above []string) [][]string {
 // Claim: every leaf has at least one example, and each example is a valid command line.
 func TestHelp_ExamplesParse(t *testing.T) {
 	t.Parallel()
-	for _, leaf := range leaves((&program{}).app().Commands) {
+	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
 		examples := examplesOf(leaf)
 		if len(examples) == 0 {
 			t.Errorf("%s has no example", leaf.HelpName)
 		}
 		for _, example := range examples {
 			words := append([]string{"hawser"}, shellWords(example)...)
-			if _, err := arrange((&program{}).app(), words, noEnvironment); err != nil {
+			if _, err := normalizeArgs(newApp(&cmdutil.Env{}), words, cmdtest.NoEnv); err != nil {
 				t.Errorf("example %q: %v", example, err)
 			}
 		}
@@ -105,5 +108,3 @@ func shellWords(line string) (words []string) {
 	}
 	return words
 }
-
-func noEnvironment(string) string { return "" }

@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/statecmd"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
@@ -15,20 +18,20 @@ import (
 // documented exit codes.
 func TestProcesses_History(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	f.inProcess = true
 	f.want(t, 0, `{"step":1,"plan":["a"]}`, "state", "save", "planner")
 	f.want(t, 0, `{"step":2,"plan":["a","b"]}`, "state", "save", "planner")
 	f.want(t, 0, "binary\x00one", "state", "save", "worker", "--derived-from", "planner@1")
 	f.want(t, 0, "two", "state", "save", "labelled", "--namespace", "labels", "--label", "step=1", "--label", "model=small")
 	f.want(t, 0, "three", "state", "save", "labelled", "--namespace", "labels", "--label", "step=2")
-	found := decode[[]versionView](t, f.want(t, 0, "", "state", "versions", "labelled", "--namespace", "labels", "--label", "step=1", "--label", "model=small", "-o", "json").stdout)
+	found := decode[[]cmdutil.VersionView](t, f.want(t, 0, "", "state", "versions", "labelled", "--namespace", "labels", "--label", "step=1", "--label", "model=small", "-o", "json").stdout)
 	if len(found) != 1 || found[0].Version != 1 {
 		t.Errorf("versions with two labels: %+v", found)
 	}
 	f.want(t, 2, "", "state", "versions", "labelled", "--namespace", "labels", "--label", "step")
 
-	d := decode[stateDiffView](t, f.want(t, 0, "", "state", "diff", "planner", "1", "2", "-o", "json").stdout)
+	d := decode[cmdutil.StateDiffView](t, f.want(t, 0, "", "state", "diff", "planner", "1", "2", "-o", "json").stdout)
 	if d.Kind != "json" || len(d.Changes) != 2 || d.Changes[0].Path != "/step" && d.Changes[1].Path != "/step" {
 		t.Errorf("diff: %+v", d)
 	}
@@ -39,7 +42,7 @@ func TestProcesses_History(t *testing.T) {
 		agent := "saved-as-" + want.Kind
 		f.want(t, 0, `{"step":1,"plan":["a"]}`, "state", "save", agent, "--namespace", "forms")
 		f.want(t, 0, state, "state", "save", agent, "--namespace", "forms")
-		d := decode[stateDiffView](t, f.want(t, 0, "", "state", "diff", agent, "1", "2", "--namespace", "forms", "-o", "json").stdout)
+		d := decode[cmdutil.StateDiffView](t, f.want(t, 0, "", "state", "diff", agent, "1", "2", "--namespace", "forms", "-o", "json").stdout)
 		if d.Kind != want.Kind || d.NotJSON != want.NotJSON || d.Kind == "json" && len(d.Changes) > 0 {
 			t.Errorf("diff with %q: %+v", state, d)
 		}
@@ -49,7 +52,7 @@ func TestProcesses_History(t *testing.T) {
 	f.want(t, 3, "", "state", "diff", "planner", "1", "9")
 	f.want(t, 2, "", "state", "diff", "planner", "1", "x")
 
-	v := decode[versionView](t, f.want(t, 0, "", "state", "rollback", "planner", "1", "-o", "json").stdout)
+	v := decode[cmdutil.VersionView](t, f.want(t, 0, "", "state", "rollback", "planner", "1", "-o", "json").stdout)
 	if v.Version != 3 || v.Origin != "default/planner@1" || v.StoredSize != 0 {
 		t.Errorf("rollback: %+v", v)
 	}
@@ -58,7 +61,7 @@ func TestProcesses_History(t *testing.T) {
 	}
 	f.want(t, 4, "", "state", "rollback", "planner", "1", "--expect-version", "2")
 
-	v = decode[versionView](t, f.want(t, 0, "", "agent", "fork", "planner@2", "planner-b", "-o", "json").stdout)
+	v = decode[cmdutil.VersionView](t, f.want(t, 0, "", "agent", "fork", "planner@2", "planner-b", "-o", "json").stdout)
 	if v.Version != 1 || v.Origin != "default/planner@2" {
 		t.Errorf("fork: %+v", v)
 	}
@@ -73,12 +76,12 @@ func TestProcesses_History(t *testing.T) {
 		t.Errorf("a version by AGENT@VERSION: %q", out)
 	}
 	f.want(t, 0, "an agent of that name", "state", "save", "planner@2")
-	if v = decode[versionView](t, f.want(t, 0, "", "state", "show", "planner@2", "-o", "json").stdout); v.Agent != "planner@2" {
+	if v = decode[cmdutil.VersionView](t, f.want(t, 0, "", "state", "show", "planner@2", "-o", "json").stdout); v.Agent != "planner@2" {
 		t.Errorf("an agent whose name ends like a version is shown as %+v", v)
 	}
 	f.want(t, 3, "", "state", "show", "planner@99")
 	f.want(t, 0, strings.Repeat("no repetition: 0123456789", 9), "state", "save", "large")
-	bySize := decode[[]agentView](t, f.want(t, 0, "", "agent", "list", "--sort", "size", "--limit", "2", "-o", "json").stdout)
+	bySize := decode[[]cmdutil.AgentView](t, f.want(t, 0, "", "agent", "list", "--sort", "size", "--limit", "2", "-o", "json").stdout)
 	if len(bySize) != 2 || bySize[0].StoredSize < bySize[1].StoredSize {
 		t.Errorf("the largest agents: %+v", bySize)
 	}
@@ -95,7 +98,7 @@ func TestProcesses_History(t *testing.T) {
 		t.Errorf("lock list, while nobody holds one: %q", out)
 	}
 
-	if v = decode[versionView](t, f.want(t, 0, "", "state", "pin", "planner", "2", "-o", "json").stdout); !v.Pinned {
+	if v = decode[cmdutil.VersionView](t, f.want(t, 0, "", "state", "pin", "planner", "2", "-o", "json").stdout); !v.Pinned {
 		t.Errorf("pin: %+v", v)
 	}
 	f.want(t, 3, "", "state", "pin", "planner", "9")
@@ -107,7 +110,7 @@ func TestProcesses_History(t *testing.T) {
 	}
 	f.want(t, 0, "", "state", "pin", "planner", "2", "--remove")
 
-	impact := decode[impactView](t, f.want(t, 0, "", "state", "impact", "planner@1", "-o", "json").stdout)
+	impact := decode[statecmd.ImpactView](t, f.want(t, 0, "", "state", "impact", "planner@1", "-o", "json").stdout)
 	agents := make([]string, 0, len(impact.Affected))
 	for _, a := range impact.Affected {
 		agents = append(agents, a.Agent)
@@ -117,7 +120,7 @@ func TestProcesses_History(t *testing.T) {
 	}
 	f.want(t, 2, "", "state", "impact", "planner")
 
-	verified := decode[verifyView](t, f.want(t, 0, "", "state", "verify", "-o", "json").stdout)
+	verified := decode[statecmd.VerifyView](t, f.want(t, 0, "", "state", "verify", "-o", "json").stdout)
 	if verified.Agents != 5 || verified.Versions != 8 || len(verified.Bad) != 0 {
 		t.Errorf("verify: %+v", verified)
 	}
@@ -133,7 +136,7 @@ func TestProcesses_History(t *testing.T) {
 // stays, and a removed version is reported as gone instead of unknown.
 func TestProcesses_Retention(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	f.inProcess = true
 	for i := range 5 {
 		f.want(t, 0, strings.Repeat("x", i+1), "state", "save", "crew/a")
@@ -149,7 +152,7 @@ func TestProcesses_Retention(t *testing.T) {
 		t.Errorf("show: %q", out)
 	}
 	eventually(t, func() bool {
-		return len(decode[[]versionView](t, f.want(t, 0, "", "state", "versions", "crew/a", "-o", "json").stdout)) == 3
+		return len(decode[[]cmdutil.VersionView](t, f.want(t, 0, "", "state", "versions", "crew/a", "-o", "json").stdout)) == 3
 	})
 	if out := f.want(t, 0, "", "state", "restore", "crew/a", "--version", "1").stdout; out != "x" {
 		t.Errorf("the pinned version: %q", out)
@@ -168,7 +171,7 @@ func TestProcesses_Retention(t *testing.T) {
 	}
 	f.want(t, 0, "", "retention", "set", "threads", "--keep-all", "--expire-after", "1ms")
 	eventually(t, func() bool {
-		return len(decode[[]agentView](t, f.want(t, 0, "", "agent", "list", "threads", "-o", "json").stdout)) == 0
+		return len(decode[[]cmdutil.AgentView](t, f.want(t, 0, "", "agent", "list", "threads", "-o", "json").stdout)) == 0
 	})
 	f.want(t, 0, "", "retention", "set", "threads", "--remove")
 	if out := f.want(t, 0, "", "retention", "show", "crew/a").stdout; out != "kept: last 1000, within 30d, by the default\n" {
@@ -179,7 +182,7 @@ func TestProcesses_Retention(t *testing.T) {
 // eventually waits until done returns true, for at most the timeout of one command.
 func eventually(t *testing.T, done func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(commandLimit); !done(); {
+	for deadline := time.Now().Add(cmdtest.CommandTimeout); !done(); {
 		if time.Now().After(deadline) {
 			t.Fatal("it did not happen")
 		}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
@@ -23,7 +25,7 @@ import (
 func TestIdentity_TwoClustersInOneList(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	own, other, drill := startFleet(t, 3), startFleet(t, 1), startFleet(t, 1)
+	own, other, drill := startCluster(t, 3), startCluster(t, 1), startCluster(t, 1)
 	var log bytes.Buffer
 	endpoints := append(append(own.Endpoints(), other.Endpoints()...), drill.Endpoints()...)
 	c, err := client.Dial(client.Config{Endpoints: endpoints, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))})
@@ -36,7 +38,7 @@ func TestIdentity_TwoClustersInOneList(t *testing.T) {
 		t.Fatal(err)
 	}
 	archive := filepath.Join(t.TempDir(), "all.hawser")
-	own.want(t, codeOK, "", "snapshot", "save", archive, "--all-namespaces")
+	own.want(t, cmdutil.ExitOK, "", "snapshot", "save", archive, "--all-namespaces")
 	if err := own.KillAll(); err != nil {
 		t.Fatal(err)
 	}
@@ -56,14 +58,14 @@ func TestIdentity_TwoClustersInOneList(t *testing.T) {
 		}
 	}
 	awaitRefusal()
-	if got := drill.want(t, codeOK, "", "snapshot", "restore", archive); !strings.Contains(got.stderr, "--continues archive") {
+	if got := drill.want(t, cmdutil.ExitOK, "", "snapshot", "restore", archive); !strings.Contains(got.stderr, "--continues archive") {
 		t.Errorf("nothing is said of the clients: %q", got.stderr)
 	}
 	awaitRefusal()
-	other.want(t, codeUsage, "", "snapshot", "restore", archive, "--continues", "planner")
-	other.want(t, codeOK, "", "snapshot", "restore", archive, "--continues", "archive") // the other cluster is still unused
-	other.want(t, codeOK, "", "snapshot", "restore", archive, "--continues", "archive")
-	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+	other.want(t, cmdutil.ExitUsage, "", "snapshot", "restore", archive, "--continues", "planner")
+	other.want(t, cmdutil.ExitOK, "", "snapshot", "restore", archive, "--continues", "archive") // the other cluster is still unused
+	other.want(t, cmdutil.ExitOK, "", "snapshot", "restore", archive, "--continues", "archive")
+	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
 	cp, err := a.Restore(ctx)
 	if err != nil || string(cp.State) != "step 41" {

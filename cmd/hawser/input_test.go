@@ -5,65 +5,18 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
-
-// Claim: input comes from stdin or a file. Input above the limit is rejected without being read
-// completely, or without being read at all if its size is known.
-func TestReadInput(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "state")
-	if err := os.WriteFile(path, []byte("from file"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	p := &program{stdin: strings.NewReader("from stdin")}
-	for _, test := range []struct{ path, want string }{{path, "from file"}, {"-", "from stdin"}} {
-		if got, err := p.readInput(test.path, "state", 100); err != nil || string(got) != test.want {
-			t.Errorf("readInput(%q) = %q, %v", test.path, got, err)
-		}
-	}
-	p.stdin = endless{}
-	if _, err := p.readInput("", "state", 100); !errors.Is(err, hawser.ErrTooLarge) {
-		t.Errorf("an endless state: %v", err)
-	}
-	p.stdin = bytes.NewReader(make([]byte, 100))
-	if got, err := p.readInput("", "state", 100); err != nil || len(got) != 100 {
-		t.Errorf("the largest state: %d bytes, %v", len(got), err)
-	}
-	if _, err := p.openInput(path+"none", "state", 100); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a file that is not there: %v", err)
-	}
-	if _, err := p.openInput(path, "state", len("from file")-1); !errors.Is(err, hawser.ErrTooLarge) {
-		t.Errorf("a file that is too large: %v", err)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = f.Close() }()
-	if _, err := f.Seek(int64(len("from ")), io.SeekStart); err != nil {
-		t.Fatal(err)
-	}
-	p.stdin = f
-	if got, err := p.readInput("", "state", len("file")); err != nil || string(got) != "file" {
-		t.Errorf("the rest of a file on stdin: %q, %v", got, err)
-	}
-}
-
-type endless struct{}
-
-func (endless) Read(b []byte) (int, error) { return len(b), nil }
 
 // duringInput is a reader that calls a function before it returns the first byte.
 type duringInput struct {
@@ -100,14 +53,14 @@ func TestStateSave_NoticesWhoSavedWhileItRead(t *testing.T) {
 				t.Error(err)
 			}
 		}, strings.NewReader("mine")}, "state", "save", "a")
-		if got.code != codeConflict || !strings.Contains(got.stderr, "--overwrite") {
+		if got.code != cmdutil.ExitConflict || !strings.Contains(got.stderr, "--overwrite") {
 			t.Errorf("%+v", got)
 		}
 		if restored, err := agent.Restore(t.Context()); err != nil || string(restored.State) != theirs {
 			t.Errorf("the head is %q, %v; want %q", restored.State, err, theirs)
 		}
 	}
-	if got := piped(t, cluster, strings.NewReader("mine"), "state", "save", "a"); got.code != codeOK {
+	if got := piped(t, cluster, strings.NewReader("mine"), "state", "save", "a"); got.code != cmdutil.ExitOK {
 		t.Errorf("%+v", got)
 	}
 }
@@ -125,7 +78,7 @@ func TestStateSave_StoresWhatIsNew(t *testing.T) {
 		}
 		for _, how := range [][]string{{}, {"--overwrite"}} {
 			state.WriteString(strings.Join(how, ""))
-			if got := piped(t, cluster, strings.NewReader(state.String()), append([]string{"state", "save", "a"}, how...)...); got.code != codeOK {
+			if got := piped(t, cluster, strings.NewReader(state.String()), append([]string{"state", "save", "a"}, how...)...); got.code != cmdutil.ExitOK {
 				t.Fatalf("%+v", got)
 			}
 		}
@@ -151,7 +104,7 @@ func TestEmptyInput(t *testing.T) {
 		"state save a", "state save a -f -", "state save a --overwrite", "message send a", "effect resolve a e --done --reason r -f -",
 	} {
 		got := piped(t, cluster, strings.NewReader(""), strings.Fields(words)...)
-		if got.code != codeUsage || !strings.Contains(got.stderr, "-f "+os.DevNull) {
+		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "-f "+os.DevNull) {
 			t.Errorf("%s: %+v", words, got)
 		}
 	}
@@ -159,7 +112,7 @@ func TestEmptyInput(t *testing.T) {
 		t.Errorf("restored %+v, %v", restored, err)
 	}
 	for _, words := range []string{"message send a --label wake=yes", "message send a -f " + os.DevNull, "state save a -f " + os.DevNull} {
-		if got := piped(t, cluster, strings.NewReader(""), strings.Fields(words)...); got.code != codeOK {
+		if got := piped(t, cluster, strings.NewReader(""), strings.Fields(words)...); got.code != cmdutil.ExitOK {
 			t.Errorf("%s: %+v", words, got)
 		}
 	}

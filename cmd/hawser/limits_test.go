@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
@@ -15,38 +16,38 @@ import (
 // are unaffected. The error names the limit. Saves succeed again once the limit is removed.
 func TestProcesses_Limits(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	f.inProcess = true
 	research := []string{"--namespace", "research"}
 	save := func(code int, namespace ...string) string {
 		t.Helper()
 		return f.want(t, code, "state", append([]string{"state", "save", "a"}, namespace...)...).stderr
 	}
-	save(codeOK, research...) // before anything was counted
-	f.want(t, codeOK, "", append([]string{"limits", "set", "--versions", "2", "--requests", "1000000"}, research...)...)
-	save(codeOK, research...)
-	if text := save(codeUnavailable, research...); !strings.Contains(text, `"research" has 2 versions of the 2`) {
+	save(cmdutil.ExitOK, research...) // before anything was counted
+	f.want(t, cmdutil.ExitOK, "", append([]string{"limits", "set", "--versions", "2", "--requests", "1000000"}, research...)...)
+	save(cmdutil.ExitOK, research...)
+	if text := save(cmdutil.ExitUnavailable, research...); !strings.Contains(text, `"research" has 2 versions of the 2`) {
 		t.Errorf("the refusal: %s", text)
 	}
 	killed := f.leader(t)
 	if err := errors.Join(f.Process(killed).Kill(), f.Start(killed)); err != nil {
 		t.Fatal(err)
 	}
-	save(codeUnavailable, research...)
-	save(codeOK)
-	f.want(t, codeOK, "", append([]string{"limits", "set", "--versions", "0", "--bytes", "1KiB"}, research...)...)
-	shown := decode[[]limitedView](t, f.want(t, codeOK, "", "limits", "show", "-o", "json").stdout)
+	save(cmdutil.ExitUnavailable, research...)
+	save(cmdutil.ExitOK)
+	f.want(t, cmdutil.ExitOK, "", append([]string{"limits", "set", "--versions", "0", "--bytes", "1KiB"}, research...)...)
+	shown := decode[[]cmdutil.LimitedView](t, f.want(t, cmdutil.ExitOK, "", "limits", "show", "-o", "json").stdout)
 	if len(shown) != 1 || shown[0].Namespace != "research" || shown[0].Limits != (jsonview.LimitValues{Bytes: 1024, Requests: 1_000_000}) || shown[0].Used.Versions != 2 {
 		t.Errorf("limits: %+v", shown)
 	}
-	save(codeOK, research...)
-	f.want(t, codeOK, "", append([]string{"limits", "remove"}, research...)...)
-	if shown := f.want(t, codeOK, "", "limits", "show", "-o", "json").stdout; strings.TrimSpace(shown) != "[]" {
+	save(cmdutil.ExitOK, research...)
+	f.want(t, cmdutil.ExitOK, "", append([]string{"limits", "remove"}, research...)...)
+	if shown := f.want(t, cmdutil.ExitOK, "", "limits", "show", "-o", "json").stdout; strings.TrimSpace(shown) != "[]" {
 		t.Errorf("limits that were removed: %s", shown)
 	}
-	f.want(t, codeUsage, "", "limits", "set")
-	f.want(t, codeUsage, "", "limits", "set", "--bytes", "10GB")
+	f.want(t, cmdutil.ExitUsage, "", "limits", "set")
+	f.want(t, cmdutil.ExitUsage, "", "limits", "set", "--bytes", "10GB")
 	for _, verb := range [][]string{{"set", "--requests", "5"}, {"remove"}} { // an empty --identity must not select the namespace
-		f.want(t, codeUsage, "", append([]string{"limits", "--identity", ""}, verb...)...)
+		f.want(t, cmdutil.ExitUsage, "", append([]string{"limits", "--identity", ""}, verb...)...)
 	}
 }

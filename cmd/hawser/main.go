@@ -7,11 +7,15 @@ import (
 	"context"
 	"io"
 	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 func main() {
-	for _, line := range misspelt(os.Environ()) {
-		say(os.Stderr, "hawser: %s\n", line)
+	for _, line := range envWarnings(os.Environ()) {
+		cmdutil.Notef(os.Stderr, "hawser: %s\n", line)
 	}
 	ctx, stop := interruptible(context.Background(), os.Exit)
 	code := run(ctx, os.Args, os.Stdin, os.Stdout, os.Stderr, os.Getenv)
@@ -19,38 +23,54 @@ func main() {
 	os.Exit(code)
 }
 
-// program is a command's access to its process: the standard streams and the environment variables.
-type program struct {
-	stdin          io.Reader
-	stdout, stderr io.Writer
-	getenv         func(string) string
-	// nodeVersion is the version that a server advertises to its peers.
-	nodeVersion string
-	// stale describes the source of a stale read. It is nil for other reads.
-	stale *staleness
-}
-
 // run executes one command line and returns the exit code. args[0] is the program name. run uses
 // only the given streams and environment, and the files, ports and processes that the command
 // names.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) int {
-	if isTerminal(stdout) {
-		safe := newSafeTerminal(stdout)
-		defer safe.flush()
+	if cmdutil.IsTerminal(stdout) {
+		safe := cmdutil.NewSafeTerminal(stdout)
+		defer safe.Flush()
 		stdout = safe
 	}
-	p := &program{stdin: stdin, stdout: stdout, stderr: stderr, getenv: getenv, nodeVersion: thisBuild().short()}
-	return p.report(p.execute(ctx, args))
+	env := &cmdutil.Env{Stdin: stdin, Stdout: stdout, Stderr: stderr, Getenv: getenv, NodeVersion: currentBuild().short()}
+	return env.ReportError(dispatch(ctx, env, args))
 }
 
-func (p *program) execute(ctx context.Context, args []string) error {
-	app := p.app()
+func dispatch(ctx context.Context, env *cmdutil.Env, args []string) error {
+	app := newApp(env)
 	if len(args) > 1 && args[1] == completeCommand {
-		return complete(app, args[2:], p.stdout)
+		return complete(app, args[2:], env.Stdout)
 	}
-	arranged, err := arrange(app, args, p.getenv)
+	arranged, err := normalizeArgs(app, args, env.Getenv)
 	if err != nil {
 		return err
 	}
 	return app.RunContext(ctx, arranged)
+}
+
+// interruptible returns a context that is canceled by the first SIGINT or SIGTERM. A second signal
+// calls exit. The returned function cancels the context and stops the signal handling.
+func interruptible(ctx context.Context, exit func(int)) (context.Context, func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	stopped := make(chan struct{})
+	go func() {
+		select {
+		case <-signals:
+			cancel()
+		case <-stopped:
+			return
+		}
+		select {
+		case <-signals:
+			exit(cmdutil.ExitInterrupted)
+		case <-stopped:
+		}
+	}()
+	return ctx, func() {
+		signal.Stop(signals)
+		close(stopped)
+		cancel()
+	}
 }

@@ -13,13 +13,14 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 // Claim: "message ask" prints the agent's answer unchanged. The exit code reports a timeout, and an
 // agent that cannot be asked.
 func TestProcesses_MessageAsk(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	c := f.dial(t, "researcher")
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -39,18 +40,18 @@ func TestProcesses_MessageAsk(t *testing.T) {
 		}
 	})
 	owner(t, c, "researcher-7", "")
-	if got := f.want(t, codeOK, "why?", "message", "ask", "researcher-7"); got.stdout != "re: why?" {
+	if got := f.want(t, cmdutil.ExitOK, "why?", "message", "ask", "researcher-7"); got.stdout != "re: why?" {
 		t.Errorf("answered %q", got.stdout)
 	}
-	if got := f.want(t, codeUnavailable, "hush", "message", "ask", "researcher-7", "--wait", "500ms"); !strings.Contains(got.stderr, "not answered in time") {
+	if got := f.want(t, cmdutil.ExitUnavailable, "hush", "message", "ask", "researcher-7", "--wait", "500ms"); !strings.Contains(got.stderr, "not answered in time") {
 		t.Errorf("said %q", got.stderr)
 	}
-	f.want(t, codeNotFound, "why?", "message", "ask", "nobody")
+	f.want(t, cmdutil.ExitNotFound, "why?", "message", "ask", "nobody")
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "question.json"), []byte(`{"why":1}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, leaf := range leaves((&program{}).app().Commands) {
+	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
 		if leaf.HelpName == "hawser message ask" {
 			for _, example := range examplesOf(leaf) {
 				f.runExample(t, dir, example)
@@ -63,18 +64,18 @@ func TestProcesses_MessageAsk(t *testing.T) {
 // timeout by its exit code.
 func TestProcesses_MessageWait(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
-	f.want(t, codeOK, "state", "state", "save", "poet")
-	f.want(t, codeUnavailable, "", "message", "wait", "poet", "--wait", "100ms")
+	f := startCluster(t, 1)
+	f.want(t, cmdutil.ExitOK, "state", "state", "save", "poet")
+	f.want(t, cmdutil.ExitUnavailable, "", "message", "wait", "poet", "--wait", "100ms")
 	came := make(chan result)
 	go func() { came <- f.hawser(t, "", "message", "wait", "poet") }()
-	f.want(t, codeOK, "a poem", "message", "send", "poet")
-	if got := <-came; got.code != codeOK || got.stdout != "a poem" {
+	f.want(t, cmdutil.ExitOK, "a poem", "message", "send", "poet")
+	if got := <-came; got.code != cmdutil.ExitOK || got.stdout != "a poem" {
 		t.Errorf("waited and got %+v", got)
 	}
-	f.want(t, codeOK, "another", "message", "send", "poet")
-	if m := decode[messageView](t, f.want(t, codeOK, "", "message", "wait", "poet", "--after", "1", "-o", "json").stdout); m.Message != 2 || m.Text != "another" {
+	f.want(t, cmdutil.ExitOK, "another", "message", "send", "poet")
+	if m := decode[cmdutil.MessageView](t, f.want(t, cmdutil.ExitOK, "", "message", "wait", "poet", "--after", "1", "-o", "json").stdout); m.Message != 2 || m.Text != "another" {
 		t.Errorf("after the first: %+v", m)
 	}
-	f.want(t, codeUsage, "", "message", "wait", "poet", "--wait", "0s")
+	f.want(t, cmdutil.ExitUsage, "", "message", "wait", "poet", "--wait", "0s")
 }

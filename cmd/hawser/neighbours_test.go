@@ -18,6 +18,9 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/benchcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/loadgen"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -35,7 +38,7 @@ var (
 
 // neighbourhood is a cluster in which small saves are measured concurrently with other work.
 type neighbourhood struct {
-	*fleet
+	*testCluster
 	conns []*client.Client
 	// large is a file with a large, random state.
 	large string
@@ -68,7 +71,7 @@ var works = []work{
 	}},
 	{"versions are verified", nil, func(_ context.Context, t *testing.T, n *neighbourhood) {
 		t.Helper()
-		n.want(t, codeOK, "", "state", "verify", "large")
+		n.want(t, cmdutil.ExitOK, "", "state", "verify", "large")
 	}},
 	{"a node catches up", nil, catchUp},
 	{"retention removes versions", makeOld, removeOld},
@@ -118,14 +121,14 @@ func startNeighbourhood(t *testing.T) *neighbourhood {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &neighbourhood{fleet: startFleetOf(t, dir, plan[:3], nil)}
+	n := &neighbourhood{testCluster: startClusterWith(t, dir, plan[:3], nil)}
 	n.joining = localcluster.NewCluster(localcluster.Config{Path: n.bin, Nodes: plan, Founders: 3, SecretFile: n.secret})
 	t.Cleanup(func() {
 		if err := n.joining.KillAll(); err != nil {
 			t.Error(err)
 		}
 	})
-	for range connectionsFor(*neighboursClients) {
+	for range benchcmd.ConnectionsFor(*neighboursClients) {
 		n.conns = append(n.conns, n.dial(t, "neighbours"))
 	}
 	n.large = filepath.Join(n.dir, "large")
@@ -151,15 +154,15 @@ func (n *neighbourhood) hawser(t *testing.T, args ...string) {
 // measure records in latencies the latency of small saves while w runs.
 func (n *neighbourhood) measure(t *testing.T, w work, latencies *loadgen.Tally) {
 	t.Helper()
-	plan := benchPlan{clients: *neighboursClients, agents: *neighboursClients, size: 1024}
+	plan := benchcmd.Plan{Clients: *neighboursClients, Agents: *neighboursClients, Size: 1024}
 	before := latencies.Count()
-	latencies.Run(t.Context(), plan.clients, newWorkers(plan, n.conns).save, min(*neighboursTime, benchWarmUp), func() {
+	latencies.Run(t.Context(), plan.Clients, benchcmd.NewWorkers(plan, n.conns).Save, min(*neighboursTime, benchcmd.WarmUp), func() {
 		working, end := context.WithTimeout(t.Context(), *neighboursTime)
 		defer end()
 		for working.Err() == nil {
 			w.run(working, t, n)
 		}
-		for late := time.Now().Add(commandLimit); latencies.Count() == before && time.Now().Before(late); {
+		for late := time.Now().Add(cmdtest.CommandTimeout); latencies.Count() == before && time.Now().Before(late); {
 			time.Sleep(time.Millisecond)
 		}
 	})
@@ -181,9 +184,9 @@ func makeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 	var group sync.WaitGroup
 	for i := range max(1, *neighboursOld/oldVersions) {
 		group.Go(func() {
-			w := workers{{agents: []*client.Agent{n.conns[0].Agent(fmt.Sprintf("old-%d/%d", n.old, i))}, state: make([]byte, 1024)}}
+			w := benchcmd.Workers{{Agents: []*client.Agent{n.conns[0].Agent(fmt.Sprintf("old-%d/%d", n.old, i))}, State: make([]byte, 1024)}}
 			for v := range oldVersions {
-				if err := w.save(ctx, 0, v); err != nil {
+				if err := w.Save(ctx, 0, v); err != nil {
 					t.Error(err)
 					return
 				}
@@ -196,7 +199,7 @@ func makeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 // removeOld makes retention remove the versions from makeOld. The stores are compacted soon after.
 func removeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 	t.Helper()
-	n.want(t, codeOK, "", "retention", "set", fmt.Sprintf("old-%d", n.old), "--keep-last", "1") //nolint:contextcheck // commands have their own timeout
+	n.want(t, cmdutil.ExitOK, "", "retention", "set", fmt.Sprintf("old-%d", n.old), "--keep-last", "1") //nolint:contextcheck // commands have their own timeout
 	<-ctx.Done()
 }
 
@@ -208,10 +211,10 @@ func catchUp(ctx context.Context, t *testing.T, n *neighbourhood) {
 	if err := errors.Join(os.RemoveAll(node.Dir), n.joining.Start(joiner)); err != nil {
 		t.Fatal(err)
 	}
-	ready, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandLimit)
+	ready, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmdtest.CommandTimeout)
 	defer cancel()
 	if err := errors.Join(n.joining.Ready(ready, joiner), n.joining.KillAll()); err != nil {
 		t.Fatal(err)
 	}
-	n.want(t, codeOK, "", "cluster", "remove", node.Name) //nolint:contextcheck // commands have their own timeout
+	n.want(t, cmdutil.ExitOK, "", "cluster", "remove", node.Name) //nolint:contextcheck // commands have their own timeout
 }

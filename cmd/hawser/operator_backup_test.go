@@ -12,20 +12,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // startArchiving starts nodes that write archives to a backup store.
-func startArchiving(t *testing.T, nodes int, place string, args ...string) *fleet {
+func startArchiving(t *testing.T, nodes int, place string, args ...string) *testCluster {
 	t.Helper()
 	dir := t.TempDir()
 	plan, err := localcluster.PlanFree(dir, nodes)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return startFleetOf(t, dir, plan, nil, append(args, "--backup-to", place)...)
+	return startClusterWith(t, dir, plan, nil, append(args, "--backup-to", place)...)
 }
 
 // archivesIn returns the complete archives of a directory, the newest first.
@@ -38,9 +41,9 @@ func archivesIn(t *testing.T, dir string) []backupstore.File {
 	return complete
 }
 
-func (*fleet) await(t *testing.T, what string, ok func() bool) {
+func (*testCluster) await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(commandLimit); !ok(); time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(cmdtest.CommandTimeout); !ok(); time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("in vain: " + what)
 		}
@@ -48,11 +51,11 @@ func (*fleet) await(t *testing.T, what string, ok func() bool) {
 }
 
 // archiveChanges repeatedly saves a change and waits until the newest archive contains it.
-func (f *fleet) archiveChanges(t *testing.T, dir string, times int) {
+func (f *testCluster) archiveChanges(t *testing.T, dir string, times int) {
 	t.Helper()
 	for range times {
 		state := time.Now().String()
-		f.await(t, "a save succeeds", func() bool { return f.hawser(t, state, "state", "save", "a").code == codeOK })
+		f.await(t, "a save succeeds", func() bool { return f.hawser(t, state, "state", "save", "a").code == cmdutil.ExitOK })
 		f.await(t, "an archive has the save", func() bool {
 			all := archivesIn(t, dir)
 			return len(all) > 0 && command(t, nil, "snapshot", "extract", filepath.Join(dir, all[0].Name), "a", "-f", "-").stdout == state
@@ -61,10 +64,10 @@ func (f *fleet) archiveChanges(t *testing.T, dir string, times int) {
 }
 
 // awaitLevel waits for the feature level at which archives contain tokens and rules.
-func (f *fleet) awaitLevel(t *testing.T) {
+func (f *testCluster) awaitLevel(t *testing.T) {
 	t.Helper()
 	f.await(t, "the new cluster has the newest feature level", func() bool {
-		return decode[statusView](t, f.hawser(t, "", "cluster", "status", "-o", "json").stdout).FeatureLevel >= clockLevel
+		return decode[cmdutil.StatusView](t, f.hawser(t, "", "cluster", "status", "-o", "json").stdout).FeatureLevel >= snapshotcmd.ClockLevel
 	})
 }
 
@@ -94,7 +97,7 @@ func TestOperator_Unchanged(t *testing.T) {
 			return false
 		}
 		got := f.hawser(t, "", "cluster", "status", "-o", "json")
-		return got.code == codeOK && !strings.Contains(got.stdout, "backup-")
+		return got.code == cmdutil.ExitOK && !strings.Contains(got.stdout, "backup-")
 	})
 	if all := archivesIn(t, place); !slices.Equal(all, last) {
 		t.Errorf("the archives were %v, and are %v", last, all)
@@ -114,7 +117,7 @@ func TestOperator_DrillAfterRecovery(t *testing.T) {
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
 	}
-	if made := f.want(t, codeOK, "", "cluster", "recover", dir, "--into", dir+".new", "--yes").stdout; !strings.Contains(made, "--bootstrap-expect 1") {
+	if made := f.want(t, cmdutil.ExitOK, "", "cluster", "recover", dir, "--into", dir+".new", "--yes").stdout; !strings.Contains(made, "--bootstrap-expect 1") {
 		t.Errorf("the new node would not start as it says: %s", made)
 	}
 	for _, move := range [][2]string{{dir, dir + ".lost"}, {dir + ".new", dir}} {
@@ -139,12 +142,12 @@ func TestOperator_DrillAfterRecovery(t *testing.T) {
 		}
 	}
 	link(earlier, earlier.Cluster, time.Now().AddDate(1, 0, 0))
-	got := f.want(t, codeOK, "", "backup", "drill", "--backup-to", place, "-o", "json")
-	if view := decode[drillView](t, got.stdout); view.Archive != newest.Name || newest.Cluster == old.Cluster {
+	got := f.want(t, cmdutil.ExitOK, "", "backup", "drill", "--backup-to", place, "-o", "json")
+	if view := decode[snapshotcmd.DrillView](t, got.stdout); view.Archive != newest.Name || newest.Cluster == old.Cluster {
 		t.Errorf("the drill took %s, want %s", view.Archive, newest.Name)
 	}
 	link(old, "00000000", old.At)
-	if got := command(t, nil, "backup", "drill", "--backup-to", place); got.code != codeUsage || !strings.Contains(got.stderr, "several clusters") {
+	if got := command(t, nil, "backup", "drill", "--backup-to", place); got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "several clusters") {
 		t.Errorf("beside another cluster: %+v", got)
 	}
 }
@@ -156,59 +159,59 @@ func TestOperator_AccessInArchives(t *testing.T) {
 	testutil.Long(t)
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
-	as := func(f *fleet, who string, code int, args ...string) result {
+	as := func(f *testCluster, who string, code int, args ...string) result {
 		t.Helper()
 		return f.want(t, code, "state", append(args, "--token-file", file(who))...)
 	}
-	old := startFleet(t, 1)
+	old := startCluster(t, 1)
 	old.awaitLevel(t)
 	for who, role := range map[string][]string{"alice": {"admin"}, "bob": {"operate", "--everywhere"}, "ci": {"write", "crew"}} {
-		old.want(t, codeOK, "", "token", "create", who, "--expires", "1d", "--save-token", file(who))
-		old.want(t, codeOK, "", append([]string{"access", "grant", who}, role...)...)
+		old.want(t, cmdutil.ExitOK, "", "token", "create", who, "--expires", "1d", "--save-token", file(who))
+		old.want(t, cmdutil.ExitOK, "", append([]string{"access", "grant", who}, role...)...)
 	}
-	as(old, "alice", codeOK, "access", "enable")
-	as(old, "ci", codeOK, "state", "save", "crew/a")
-	if got := as(old, "bob", codeOK, "snapshot", "save", file("bob.hawser"), "--all-namespaces"); strings.Contains(got.stdout, "3 tokens") || !strings.Contains(got.stderr, "lacks tokens") {
+	as(old, "alice", cmdutil.ExitOK, "access", "enable")
+	as(old, "ci", cmdutil.ExitOK, "state", "save", "crew/a")
+	if got := as(old, "bob", cmdutil.ExitOK, "snapshot", "save", file("bob.hawser"), "--all-namespaces"); strings.Contains(got.stdout, "3 tokens") || !strings.Contains(got.stderr, "lacks tokens") {
 		t.Errorf("by the role operate: %+v", got)
 	}
-	if got := as(old, "alice", codeOK, "snapshot", "save", file("part.hawser")); strings.Contains(got.stdout, "3 tokens") {
+	if got := as(old, "alice", cmdutil.ExitOK, "snapshot", "save", file("part.hawser")); strings.Contains(got.stdout, "3 tokens") {
 		t.Errorf("of one namespace: %+v", got)
 	}
-	saved := decode[savedView](t, as(old, "alice", codeOK, "backup", "now", "--backup-to", dir, "-o", "json").stdout)
+	saved := decode[snapshotcmd.SavedView](t, as(old, "alice", cmdutil.ExitOK, "backup", "now", "--backup-to", dir, "-o", "json").stdout)
 	archive, err := os.ReadFile(saved.File)
 	if err != nil || saved.Tokens != 3 || saved.Rules != 3 || bytes.Contains(archive, []byte("hwt_")) {
 		t.Fatalf("%+v, %v", saved, err)
 	}
-	old.want(t, codeOK, "", "backup", "drill", "--backup-to", dir)
+	old.want(t, cmdutil.ExitOK, "", "backup", "drill", "--backup-to", dir)
 
-	copied := startFleet(t, 1)
-	copied.want(t, codeOK, "", "snapshot", "restore", saved.File, "--without-access")
-	if got := copied.want(t, codeOK, "", "access", "list"); strings.Contains(got.stdout, "alice") {
+	copied := startCluster(t, 1)
+	copied.want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--without-access")
+	if got := copied.want(t, cmdutil.ExitOK, "", "access", "list"); strings.Contains(got.stdout, "alice") {
 		t.Errorf("--without-access: %s", got.stdout)
 	}
 
-	next := startFleet(t, 1)
+	next := startCluster(t, 1)
 	next.awaitLevel(t)
-	next.want(t, codeOK, "", "token", "create", "admin", "--save-token", file("admin"))
-	next.want(t, codeOK, "", "access", "grant", "admin", "admin")
-	if got := next.want(t, codeOK, "", "snapshot", "restore", saved.File, "--dry-run"); !strings.Contains(got.stderr, "would switch access control on") {
+	next.want(t, cmdutil.ExitOK, "", "token", "create", "admin", "--save-token", file("admin"))
+	next.want(t, cmdutil.ExitOK, "", "access", "grant", "admin", "admin")
+	if got := next.want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--dry-run"); !strings.Contains(got.stderr, "would switch access control on") {
 		t.Errorf("a dry run: %+v", got)
 	}
-	next.want(t, codeOK, "", "snapshot", "restore", saved.File, "--continues", "archive")
+	next.want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--continues", "archive")
 	if got := next.hawser(t, "", "snapshot", "restore", saved.File); !strings.Contains(got.stderr, "a repeat needs an administrator's token") {
 		t.Errorf("a repeat without a token: %+v", got)
 	}
 	refused := func(what string, got result) {
 		t.Helper()
-		if got.code == codeOK {
+		if got.code == cmdutil.ExitOK {
 			t.Errorf("%s: %+v", what, got)
 		}
 	}
 	refused("without a token", next.hawser(t, "", "state", "restore", "crew/a"))
 	refused("outside its prefix", next.hawser(t, "x", "state", "save", "other", "--token-file", file("ci")))
-	as(next, "ci", codeOK, "state", "restore", "crew/a")
-	revoked := strings.Fields(strings.Split(as(next, "admin", codeOK, "token", "list", "ci").stdout, "\n")[1])[0]
-	as(next, "alice", codeOK, "token", "revoke", revoked)
-	as(next, "admin", codeOK, "snapshot", "restore", saved.File)
+	as(next, "ci", cmdutil.ExitOK, "state", "restore", "crew/a")
+	revoked := strings.Fields(strings.Split(as(next, "admin", cmdutil.ExitOK, "token", "list", "ci").stdout, "\n")[1])[0]
+	as(next, "alice", cmdutil.ExitOK, "token", "revoke", revoked)
+	as(next, "admin", cmdutil.ExitOK, "snapshot", "restore", saved.File)
 	refused("revoked before a repeat", next.hawser(t, "", "state", "restore", "crew/a", "--token-file", file("ci")))
 }

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -87,12 +89,12 @@ func TestOperator_Bucket(t *testing.T) {
 	}
 	query := "?endpoint=" + server.URL + "&credentials=" + keys
 	f := startArchiving(t, 3, "s3://backups/hawser"+query, "--backup-every", "2s")
-	var listed []backupView
+	var listed []snapshotcmd.BackupView
 	archived := func(state string) {
 		t.Helper()
-		f.want(t, codeOK, state, "state", "save", "a")
+		f.want(t, cmdutil.ExitOK, state, "state", "save", "a")
 		f.await(t, "an archive has "+state, func() bool {
-			listed = decode[[]backupView](t, f.want(t, codeOK, "", "backup", "list", "--backup-to", "s3://backups/hawser"+query, "-o", "json").stdout)
+			listed = decode[[]snapshotcmd.BackupView](t, f.want(t, cmdutil.ExitOK, "", "backup", "list", "--backup-to", "s3://backups/hawser"+query, "-o", "json").stdout)
 			for _, v := range listed {
 				if v.Complete {
 					return f.hawser(t, "", "snapshot", "extract", "s3://backups/hawser/"+v.Name+query, "a", "-f", "-").stdout == state
@@ -108,7 +110,7 @@ func TestOperator_Bucket(t *testing.T) {
 	bucket.uploads["hawser/"+leftover], bucket.begun["hawser/"+leftover] = nil, died
 	bucket.mu.Unlock()
 	archived("the second save")
-	if got := f.want(t, codeOK, "", "backup", "list", "--backup-to", "s3://backups/hawser"+query); !strings.Contains(got.stdout, leftover+" (unfinished)") {
+	if got := f.want(t, cmdutil.ExitOK, "", "backup", "list", "--backup-to", "s3://backups/hawser"+query); !strings.Contains(got.stdout, leftover+" (unfinished)") {
 		t.Errorf("the upload is not seen:\n%s", got.stdout)
 	}
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
@@ -27,20 +29,20 @@ import (
 )
 
 // featureLevel asks a node for the feature level of its cluster.
-func (f *fleet) featureLevel(t *testing.T) uint32 {
+func (f *testCluster) featureLevel(t *testing.T) uint32 {
 	t.Helper()
-	return decode[statusView](t, f.want(t, codeOK, "", "cluster", "status", "-o", "json", "--wait", "2m").stdout).FeatureLevel
+	return decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--wait", "2m").stdout).FeatureLevel
 }
 
 // statusContains reports whether the cluster status contains text.
-func (f *fleet) tells(t *testing.T, text string) bool {
+func (f *testCluster) statusContains(t *testing.T, text string) bool {
 	t.Helper()
 	return strings.Contains(f.hawser(t, "", "cluster", "status", "-o", "json").stdout, text)
 }
 
-func (f *fleet) wantState(t *testing.T, agent, state string) {
+func (f *testCluster) wantState(t *testing.T, agent, state string) {
 	t.Helper()
-	if got := f.want(t, codeOK, "", "state", "restore", agent).stdout; got != state {
+	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", agent).stdout; got != state {
 		t.Errorf("%s has the state %q, want %q", agent, got, state)
 	}
 }
@@ -49,11 +51,11 @@ func (f *fleet) wantState(t *testing.T, agent, state string) {
 // has recreated it, and the suggested commands continue from the deleted state.
 func TestOperator_UndeleteARunningAgent(t *testing.T) {
 	testutil.Long(t)
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	eventually(t, func() bool { return f.featureLevel(t) == fsm.MaxLevel })
 	conn := f.dial(t, "crew")
 	run := func(state string) {
-		claim, err := conn.Agent("crew/a").Claim(t.Context(), client.TTL(commandLimit))
+		claim, err := conn.Agent("crew/a").Claim(t.Context(), client.TTL(cmdtest.CommandTimeout))
 		for i := 0; i < 117 && err == nil; i++ {
 			_, err = claim.Save(t.Context(), fmt.Append(nil, state, i+1))
 		}
@@ -61,17 +63,17 @@ func TestOperator_UndeleteARunningAgent(t *testing.T) {
 			t.Fatal(err)
 		}
 		if state == "old " {
-			f.want(t, codeOK, "", "agent", "delete", "crew/a")
+			f.want(t, cmdutil.ExitOK, "", "agent", "delete", "crew/a")
 			_ = claim.Release(t.Context()) // the delete has already ended the claim
 		}
 	}
 	run("old ")
 	run("new ")
-	printed := f.want(t, codeOK, "", "agent", "undelete", "crew/a").stdout
+	printed := f.want(t, cmdutil.ExitOK, "", "agent", "undelete", "crew/a").stdout
 	f.wantState(t, "crew/a", "new 117")
 	for line := range strings.Lines(printed) {
 		if words := strings.Fields(line); words[0] == "hawser" {
-			f.want(t, codeOK, "", words[1:]...)
+			f.want(t, cmdutil.ExitOK, "", words[1:]...)
 		}
 	}
 	f.wantState(t, "crew/a", "old 117")
@@ -92,20 +94,20 @@ func TestOperator_OwnMarksOfDisks(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			f := startFleetOf(t, dir, plan, func(i int) []string {
+			f := startClusterWith(t, dir, plan, func(i int) []string {
 				if i < strict {
 					return []string{"env", "HAWSER_MIN_FREE_DISK=" + strconv.FormatInt(1<<60, 10)}
 				}
 				return []string{"env", "HAWSER_MIN_FREE_DISK=1"}
 			})
 			leader := plan[2*(strict-1)].Name // the leader's threshold is in the minority
-			eventually(t, func() bool { return f.hawser(t, "", "cluster", "transfer", leader).code == codeOK })
+			eventually(t, func() bool { return f.hawser(t, "", "cluster", "transfer", leader).code == cmdutil.ExitOK })
 			if strict == 2 {
 				eventually(t, func() bool { return strings.Contains(f.hawser(t, "x", "state", "save", "a").stderr, "full") })
 				return
 			}
 			for range 4 { // the leader checks the disks once per second
-				f.want(t, codeOK, "x", "state", "save", "a", "--timeout", "2m")
+				f.want(t, cmdutil.ExitOK, "x", "state", "save", "a", "--timeout", "2m")
 				time.Sleep(time.Second)
 			}
 		})
@@ -115,7 +117,7 @@ func TestOperator_OwnMarksOfDisks(t *testing.T) {
 // Claim: a node that missed both steps of a rotation adopts the new secret without a restart.
 func TestOperator_MissedRotation(t *testing.T) {
 	testutil.Long(t)
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	old, err := os.ReadFile(f.secret)
 	if err = errors.Join(err, f.Process(2).Signal(syscall.SIGSTOP)); err != nil {
 		t.Fatal(err)
@@ -135,18 +137,18 @@ func TestOperator_MissedRotation(t *testing.T) {
 	if err := errors.Join(f.Process(2).Signal(syscall.SIGCONT), f.Process(0).Kill()); err != nil { // n2 needs n3 for a majority
 		t.Fatal(err)
 	}
-	f.want(t, codeOK, "x", "state", "save", "a", "--timeout", "2m")
+	f.want(t, cmdutil.ExitOK, "x", "state", "save", "a", "--timeout", "2m")
 }
 
 // Claim: agents that were owned can be restored. If a restore is rejected, its dry run is rejected
 // in the same way, and no agent changes.
 func TestOperator_RestoreOwnedAgents(t *testing.T) {
 	testutil.Long(t)
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	eventually(t, func() bool { return f.featureLevel(t) == fsm.MaxLevel })
 	conn, names := f.dial(t, "worker"), []string{"crew/a", "crew/b", "crew/c"}
 	own := func(name, state string) *client.Claim {
-		claim, err := conn.Agent(name).Claim(t.Context(), client.TTL(commandLimit))
+		claim, err := conn.Agent(name).Claim(t.Context(), client.TTL(cmdtest.CommandTimeout))
 		if err == nil {
 			_, err = claim.Save(t.Context(), []byte(state))
 		}
@@ -173,14 +175,14 @@ func TestOperator_RestoreOwnedAgents(t *testing.T) {
 		}
 	}
 	run("good")
-	f.want(t, codeOK, "", "snapshot", "save", archive, "--prefix", "crew")
+	f.want(t, cmdutil.ExitOK, "", "snapshot", "save", archive, "--prefix", "crew")
 	run("broken")
-	f.want(t, codeOK, "", "agent", "delete", "crew/b")
-	restore(codeOK, "good")
+	f.want(t, cmdutil.ExitOK, "", "agent", "delete", "crew/b")
+	restore(cmdutil.ExitOK, "good")
 
 	run("broken")
 	own("crew/c", "broken")
-	restore(exitCode(&hawser.FencedError{}), "broken")
+	restore(cmdutil.ExitCode(&hawser.FencedError{}), "broken")
 	if err := conn.Cluster().LimitNamespace(t.Context(), hawser.DefaultNamespace, hawser.Limits{Versions: 13}); err != nil { // there are 11
 		t.Fatal(err)
 	}
@@ -188,9 +190,9 @@ func TestOperator_RestoreOwnedAgents(t *testing.T) {
 		limits, err := conn.Cluster().Limits(t.Context())
 		return err == nil && !limits[0].Counting
 	})
-	restore(exitCode(&hawser.Error{Code: hawser.CodeStorageFull}), "broken", "--force")
-	f.want(t, codeOK, "", "limits", "remove", "--namespace", hawser.DefaultNamespace)
-	restore(codeOK, "good", "--force")
+	restore(cmdutil.ExitCode(&hawser.Error{Code: hawser.CodeStorageFull}), "broken", "--force")
+	f.want(t, cmdutil.ExitOK, "", "limits", "remove", "--namespace", hawser.DefaultNamespace)
+	restore(cmdutil.ExitOK, "good", "--force")
 }
 
 // Claim: while an upgrade is held, the nodes run the new version and can be downgraded to the
@@ -214,8 +216,8 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	key := filepath.Join(dir, "key")
-	want(t, codeOK, "", "secret", "generate", "-f", key)
-	s := &shift{fleet: startFleetOf(t, dir, plan, func(i int) []string {
+	want(t, cmdutil.ExitOK, "", "secret", "generate", "-f", key)
+	s := &operatorRun{testCluster: startClusterWith(t, dir, plan, func(i int) []string {
 		if i == nodes-1 { // one node is enough
 			return []string{"env", "HAWSER_HOLD_UPGRADE=manual"}
 		}
@@ -227,18 +229,18 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 	if previous != "" {
 		s.upgradeAndGoBack(t, previous)
 	}
-	eventually(t, func() bool { return s.tells(t, "upgrade-held") })
+	eventually(t, func() bool { return s.statusContains(t, "upgrade-held") })
 	s.work(t, "held")
 	if level := s.featureLevel(t); level >= fsm.MaxLevel {
 		t.Fatalf("the level has risen to %d", level)
 	}
-	s.want(t, codeOK, "", "cluster", "finish-upgrade", "--timeout", "2m")
+	s.want(t, cmdutil.ExitOK, "", "cluster", "finish-upgrade", "--timeout", "2m")
 	eventually(t, func() bool { return s.featureLevel(t) == fsm.MaxLevel })
 	if previous == "" {
 		return
 	}
 	s.Use(0, previous)
-	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
 	if err := errors.Join(s.Process(0).Stop(ctx), s.Start(0)); err != nil {
 		t.Fatal(err)
@@ -254,7 +256,7 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 
 // upgradeAndGoBack bootstraps a new cluster with the released binary, upgrades it, downgrades every
 // node, and upgrades it again.
-func (s *shift) upgradeAndGoBack(t *testing.T, previous string) {
+func (s *operatorRun) upgradeAndGoBack(t *testing.T, previous string) {
 	t.Helper()
 	current := s.bin
 	use := func(program string) {
@@ -277,9 +279,9 @@ func (s *shift) upgradeAndGoBack(t *testing.T, previous string) {
 
 	use(current)
 	s.restartAll(t)
-	eventually(t, func() bool { return s.tells(t, "upgrade-held") })
+	eventually(t, func() bool { return s.statusContains(t, "upgrade-held") })
 	s.work(t, "new")
-	old := decode[statusView](t, s.want(t, codeOK, "", "cluster", "status", "-o", "json", "--endpoints", s.Nodes()[0].Client).stdout).Node
+	old := decode[cmdutil.StatusView](t, s.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--endpoints", s.Nodes()[0].Client).stdout).Node
 	if err := errors.Join(s.Process(0).Kill(), os.RemoveAll(s.Nodes()[0].Dir), s.Start(0)); err != nil { // the new version creates all files of n1
 		t.Fatal(err)
 	}
@@ -299,8 +301,8 @@ func (s *shift) upgradeAndGoBack(t *testing.T, previous string) {
 		t.Fatal(err)
 	}
 	s.waitReady(t)
-	eventually(t, func() bool { return !s.tells(t, "upgrade-held") })
-	if got := s.hawser(t, "", "cluster", "finish-upgrade", "--timeout", "2m"); got.code == codeOK || !strings.Contains(got.stderr, "earlier version") {
+	eventually(t, func() bool { return !s.statusContains(t, "upgrade-held") })
+	if got := s.hawser(t, "", "cluster", "finish-upgrade", "--timeout", "2m"); got.code == cmdutil.ExitOK || !strings.Contains(got.stderr, "earlier version") {
 		t.Fatalf("finished with a node that has gone back: %+v", got)
 	}
 	use(previous)
@@ -308,18 +310,18 @@ func (s *shift) upgradeAndGoBack(t *testing.T, previous string) {
 	s.work(t, "back")
 	for _, name := range []string{"before", "new", "replaced"} {
 		s.wantState(t, name+"/a", name)
-		s.want(t, codeOK, "", "agent", "undelete", name+"/deleted")
-		s.want(t, codeOK, "", "snapshot", "verify", filepath.Join(s.dir, name+".hawser"))
+		s.want(t, cmdutil.ExitOK, "", "agent", "undelete", name+"/deleted")
+		s.want(t, cmdutil.ExitOK, "", "snapshot", "verify", filepath.Join(s.dir, name+".hawser"))
 	}
-	s.want(t, codeOK, "", "state", "verify")
-	s.want(t, codeOK, "", "backup", "list", "--backup-to", filepath.Join(s.dir, "backups"))
+	s.want(t, cmdutil.ExitOK, "", "state", "verify")
+	s.want(t, cmdutil.ExitOK, "", "backup", "list", "--backup-to", filepath.Join(s.dir, "backups"))
 
 	use(current)
 	s.restartAll(t)
 }
 
 // work writes data of many kinds below the prefix name, and an archive with that name.
-func (f *fleet) work(t *testing.T, name string) {
+func (f *testCluster) work(t *testing.T, name string) {
 	t.Helper()
 	a := name + "/a"
 	for _, args := range [][]string{
@@ -334,6 +336,6 @@ func (f *fleet) work(t *testing.T, name string) {
 		{"snapshot", "save", filepath.Join(f.dir, name+".hawser")},
 		{"backup", "now", "--backup-to", filepath.Join(f.dir, "backups")},
 	} {
-		f.want(t, codeOK, name, slices.Concat(args[:2], []string{"--timeout", "2m"}, args[2:])...)
+		f.want(t, cmdutil.ExitOK, name, slices.Concat(args[:2], []string{"--timeout", "2m"}, args[2:])...)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/jepsen/faultclock"
@@ -68,16 +70,16 @@ func TestOperator_AllClocksAhead(t *testing.T) {
 	var walls []*faultclock.Clock
 	for i := range f.Nodes() {
 		wall, err := faultclock.Take(f.Process(i).PID())
-		noError(t, err)
-		noError(t, wall.Set(32*24*time.Hour))
+		cmdtest.NoError(t, err)
+		cmdtest.NoError(t, wall.Set(32*24*time.Hour))
 		walls = append(walls, wall)
 	}
-	isAhead := func(f *fleet) bool {
+	isAhead := func(f *testCluster) bool {
 		got := f.hawser(t, "", "cluster", "status", "-o", "json")
-		if got.code != codeOK {
+		if got.code != cmdutil.ExitOK {
 			return false
 		}
-		at, err := time.Parse(time.RFC3339Nano, decode[statusView](t, got.stdout).MachineTime)
+		at, err := time.Parse(time.RFC3339Nano, decode[cmdutil.StatusView](t, got.stdout).MachineTime)
 		return err == nil && time.Until(at) > time.Hour
 	}
 	f.await(t, "a new leader moves the cluster's time", func() bool {
@@ -86,7 +88,7 @@ func TestOperator_AllClocksAhead(t *testing.T) {
 	})
 	f.archiveChanges(t, place, 4)
 	for _, wall := range walls {
-		noError(t, wall.Set(0))
+		cmdtest.NoError(t, wall.Set(0))
 	}
 	all := archivesIn(t, place)
 	_, before := backupstore.SplitAt(all, time.Now().Add(time.Hour))
@@ -94,10 +96,10 @@ func TestOperator_AllClocksAhead(t *testing.T) {
 		t.Fatalf("no archive from before the jump is left: %v", all)
 	}
 
-	next := startFleet(t, 1)
-	next.want(t, codeOK, "", "snapshot", "restore", filepath.Join(place, before[0].Name))
-	next.want(t, codeOK, "", "snapshot", "restore", filepath.Join(place, all[0].Name), "--prefix", "a")
-	got, want := next.want(t, codeOK, "", "state", "restore", "a"), f.want(t, codeOK, "", "state", "restore", "a")
+	next := startCluster(t, 1)
+	next.want(t, cmdutil.ExitOK, "", "snapshot", "restore", filepath.Join(place, before[0].Name))
+	next.want(t, cmdutil.ExitOK, "", "snapshot", "restore", filepath.Join(place, all[0].Name), "--prefix", "a")
+	got, want := next.want(t, cmdutil.ExitOK, "", "state", "restore", "a"), f.want(t, cmdutil.ExitOK, "", "state", "restore", "a")
 	if got.stdout != want.stdout || isAhead(next) {
 		t.Errorf("the new cluster has %q, want %q; is its time ahead? %v", got.stdout, want.stdout, isAhead(next))
 	}

@@ -12,12 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// slowLine returns the address of a proxy to node that carries rate bytes per second in each
+// slowLink returns the address of a proxy to node that carries rate bytes per second in each
 // direction.
-func slowLine(t *testing.T, node string, rate int) string {
+func slowLink(t *testing.T, node string, rate int) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -56,18 +58,18 @@ func slowLine(t *testing.T, node string, rate int) string {
 // timeout, and an explicit --timeout is enforced. Method: 8 MB at 500 KB/s, to one node.
 func TestOperator_SlowLine(t *testing.T) {
 	testutil.Long(t)
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	state := randomState(1, 8_000_000)
-	f.want(t, codeOK, state, "state", "save", "there", "--timeout", "2m")
-	line := slowLine(t, f.Endpoints()[0], 500_000) + "," + slowLine(t, f.Endpoints()[0], 500_000) // gives the client a second endpoint to fail over to
+	f.want(t, cmdutil.ExitOK, state, "state", "save", "there", "--timeout", "2m")
+	line := slowLink(t, f.Endpoints()[0], 500_000) + "," + slowLink(t, f.Endpoints()[0], 500_000) // gives the client a second endpoint to fail over to
 	over := func(stdin string, args ...string) result {
 		var stdout, stderr bytes.Buffer
-		code := run(t.Context(), append([]string{"hawser", "--endpoints", line}, args...), strings.NewReader(stdin), &stdout, &stderr, noEnvironment)
+		code := run(t.Context(), append([]string{"hawser", "--endpoints", line}, args...), strings.NewReader(stdin), &stdout, &stderr, cmdtest.NoEnv)
 		return result{code, stdout.String(), stderr.String()}
 	}
 	var commands sync.WaitGroup
 	commands.Go(func() {
-		if got := over(state, "state", "save", "new"); got.code != codeOK {
+		if got := over(state, "state", "save", "new"); got.code != cmdutil.ExitOK {
 			t.Errorf("save: %s", got.stderr)
 		}
 	})
@@ -77,11 +79,11 @@ func TestOperator_SlowLine(t *testing.T) {
 		}
 	})
 	commands.Go(func() {
-		if got := over("", "snapshot", "save", filepath.Join(t.TempDir(), "all.hawser"), "--prefix", "there"); got.code != codeOK {
+		if got := over("", "snapshot", "save", filepath.Join(t.TempDir(), "all.hawser"), "--prefix", "there"); got.code != cmdutil.ExitOK {
 			t.Errorf("snapshot: %s", got.stderr)
 		}
 	})
-	if got := over(state, "state", "save", "late", "--timeout", "2s"); got.code == codeOK {
+	if got := over(state, "state", "save", "late", "--timeout", "2s"); got.code == cmdutil.ExitOK {
 		t.Error("a save outlasted its --timeout")
 	}
 	commands.Wait()

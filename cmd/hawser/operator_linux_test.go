@@ -19,6 +19,8 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -29,24 +31,24 @@ var (
 	operatorWriters  = flag.Int("operator.writers", 8, "agents that are saved all the time")
 )
 
-// shift is a cluster under load on which an operator performs tasks.
-type shift struct {
-	*fleet
+// operatorRun is a cluster under load on which an operator performs tasks.
+type operatorRun struct {
+	*testCluster
 	*savers
 	round int
 }
 
-// chores lists the tasks from docs/operations.md and docs/backup.md, in the order in which they
+// operatorTasks lists the tasks from docs/operations.md and docs/backup.md, in the order in which they
 // run.
-var chores = []struct {
+var operatorTasks = []struct {
 	name string
-	do   func(*shift, *testing.T)
+	do   func(*operatorRun, *testing.T)
 }{
-	{"restart each node", (*shift).restartAll},
-	{"replace a node whose disk is gone", (*shift).replaceNode},
-	{"back up, and restore one agent", (*shift).restoreAgent},
-	{"change the cluster secret", (*shift).changeSecret},
-	{"recover from one directory of three", (*shift).recover},
+	{"restart each node", (*operatorRun).restartAll},
+	{"replace a node whose disk is gone", (*operatorRun).replaceNode},
+	{"back up, and restore one agent", (*operatorRun).restoreAgent},
+	{"change the cluster secret", (*operatorRun).changeSecret},
+	{"recover from one directory of three", (*operatorRun).recover},
 }
 
 // Claim: a cluster keeps serving during operator tasks, and loses only the data that a recovery
@@ -64,7 +66,7 @@ func TestOperator(t *testing.T) {
 	if *operatorPrevious != "" {
 		build = func() (string, error) { return *operatorPrevious, nil }
 	}
-	s := &shift{fleet: startFleetOf(t, dir, plan, nil)}
+	s := &operatorRun{testCluster: startClusterWith(t, dir, plan, nil)}
 	build = func() (string, error) { return current, nil }
 	s.bin = current
 	conn, err := client.Dial(client.Config{Endpoints: s.Endpoints(), Instance: "load", RequestTimeout: time.Minute})
@@ -77,11 +79,11 @@ func TestOperator(t *testing.T) {
 		for i := range plan {
 			s.Use(i, current)
 		}
-		s.chore(t, "upgrade each node", (*shift).restartAll)
+		s.runTask(t, "upgrade each node", (*operatorRun).restartAll)
 	}
 	for begin := time.Now(); s.round == 0 || time.Since(begin) < *operatorTime; s.round++ {
-		for _, c := range chores {
-			s.chore(t, c.name, c.do)
+		for _, c := range operatorTasks {
+			s.runTask(t, c.name, c.do)
 		}
 	}
 	s.stop()
@@ -92,19 +94,19 @@ func TestOperator(t *testing.T) {
 	}
 }
 
-// chore performs one task. Only the last task, the recovery, may lose saves.
-func (s *shift) chore(t *testing.T, name string, do func(*shift, *testing.T)) {
+// runTask performs one task. Only the last task, the recovery, may lose saves.
+func (s *operatorRun) runTask(t *testing.T, name string, do func(*operatorRun, *testing.T)) {
 	t.Helper()
-	if _, lost := s.through(t, name, func() { do(s, t) }); lost > 0 && name != chores[len(chores)-1].name {
+	if _, lost := s.through(t, name, func() { do(s, t) }); lost > 0 && name != operatorTasks[len(operatorTasks)-1].name {
 		t.Errorf("%s: %d acknowledged saves were lost", name, lost)
 	}
 }
 
 // restartAll restarts the nodes one at a time, as for an upgrade.
-func (s *shift) restartAll(t *testing.T) {
+func (s *operatorRun) restartAll(t *testing.T) {
 	t.Helper()
 	for i := range s.Nodes() {
-		ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+		ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 		if err := errors.Join(s.Process(i).Stop(ctx), s.Start(i), s.Ready(ctx, i)); err != nil {
 			t.Fatal(err)
 		}
@@ -114,7 +116,7 @@ func (s *shift) restartAll(t *testing.T) {
 
 // replaceNode starts a node without its data. The other nodes promote it to a voter, and remove the
 // old member.
-func (s *shift) replaceNode(t *testing.T) {
+func (s *operatorRun) replaceNode(t *testing.T) {
 	t.Helper()
 	i := s.round % len(s.Nodes())
 	n := s.Nodes()[i]
@@ -130,14 +132,14 @@ func (s *shift) replaceNode(t *testing.T) {
 	s.awaitVoters(t, old)
 }
 
-func (s *shift) status(t *testing.T) statusView {
+func (s *operatorRun) status(t *testing.T) cmdutil.StatusView {
 	t.Helper()
-	return decode[statusView](t, s.want(t, codeOK, "", "cluster", "status", "-o", "json", "--timeout", "30s").stdout)
+	return decode[cmdutil.StatusView](t, s.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--timeout", "30s").stdout)
 }
 
 // awaitVoters waits until the cluster consists of exactly three voters, none of which is the member
 // gone.
-func (s *shift) awaitVoters(t *testing.T, gone string) {
+func (s *operatorRun) awaitVoters(t *testing.T, gone string) {
 	t.Helper()
 	voters := func() (voters []string) {
 		members := s.status(t).Members
@@ -159,21 +161,21 @@ func (s *shift) awaitVoters(t *testing.T, gone string) {
 }
 
 // restoreAgent saves an archive, overwrites an agent, and restores that agent.
-func (s *shift) restoreAgent(t *testing.T) {
+func (s *operatorRun) restoreAgent(t *testing.T) {
 	t.Helper()
 	file := filepath.Join(s.dir, fmt.Sprintf("backup-%d.hawser", s.round))
-	s.want(t, codeOK, "well", "state", "save", "patient")
-	s.want(t, codeOK, "", "snapshot", "save", file, "--all-namespaces")
-	s.want(t, codeOK, "spoilt", "state", "save", "patient")
-	s.want(t, codeOK, "", "snapshot", "verify", file)
-	s.want(t, codeOK, "", "snapshot", "restore", file, "--agent", "patient")
-	if got := s.want(t, codeOK, "", "state", "restore", "patient").stdout; got != "well" {
+	s.want(t, cmdutil.ExitOK, "well", "state", "save", "patient")
+	s.want(t, cmdutil.ExitOK, "", "snapshot", "save", file, "--all-namespaces")
+	s.want(t, cmdutil.ExitOK, "spoilt", "state", "save", "patient")
+	s.want(t, cmdutil.ExitOK, "", "snapshot", "verify", file)
+	s.want(t, cmdutil.ExitOK, "", "snapshot", "restore", file, "--agent", "patient")
+	if got := s.want(t, cmdutil.ExitOK, "", "state", "restore", "patient").stdout; got != "well" {
 		t.Errorf("the agent came back as %q", got)
 	}
 }
 
 // changeSecret rotates the secret on all nodes, through a file that contains both secrets.
-func (s *shift) changeSecret(t *testing.T) {
+func (s *operatorRun) changeSecret(t *testing.T) {
 	t.Helper()
 	first, err := os.ReadFile(s.secret)
 	if err != nil {
@@ -184,7 +186,7 @@ func (s *shift) changeSecret(t *testing.T) {
 		{string(first) + next, "has a second secret"},
 		{next, "the cluster secret has changed"},
 	} {
-		before := s.said(t, step.said)
+		before := s.countLogged(t, step.said)
 		if err := os.WriteFile(s.secret, []byte(step.secrets), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -194,14 +196,14 @@ func (s *shift) changeSecret(t *testing.T) {
 			}
 		}
 		changed := func() bool {
-			for i, now := range s.said(t, step.said) {
+			for i, now := range s.countLogged(t, step.said) {
 				if now == before[i] {
 					return false
 				}
 			}
 			return true
 		}
-		for late := time.Now().Add(commandLimit); !changed(); time.Sleep(20 * time.Millisecond) {
+		for late := time.Now().Add(cmdtest.CommandTimeout); !changed(); time.Sleep(20 * time.Millisecond) {
 			if time.Now().After(late) {
 				t.Fatalf("not all nodes say %q", step.said)
 			}
@@ -210,7 +212,7 @@ func (s *shift) changeSecret(t *testing.T) {
 }
 
 // countLogged counts the occurrences of text in each node's log.
-func (s *shift) said(t *testing.T, text string) []int {
+func (s *operatorRun) countLogged(t *testing.T, text string) []int {
 	t.Helper()
 	counts := make([]int, len(s.Nodes()))
 	for i, n := range s.Nodes() {
@@ -225,7 +227,7 @@ func (s *shift) said(t *testing.T, text string) []int {
 
 // recover stops all nodes at once, and recovers the cluster from one node's directory. That node's
 // data must survive.
-func (s *shift) recover(t *testing.T) {
+func (s *operatorRun) recover(t *testing.T) {
 	t.Helper()
 	i := (s.round + 1) % len(s.Nodes())
 	for _, old := range slices.Concat([]string{filepath.Join(s.dir, "lost")}, s.oldDirs()) {
@@ -236,18 +238,18 @@ func (s *shift) recover(t *testing.T) {
 	s.followManual(t, i)
 	s.awaitVoters(t, "")
 	file := filepath.Join(s.dir, fmt.Sprintf("lost-%d.hawser", s.round))
-	s.want(t, codeOK, "", "recover", "archive", file, "--data-dir", filepath.Join(s.dir, "lost"))
+	s.want(t, cmdutil.ExitOK, "", "recover", "archive", file, "--data-dir", filepath.Join(s.dir, "lost"))
 	for _, w := range s.writers {
 		name := w.agent.ID().Name
-		had := s.want(t, codeOK, "", "snapshot", "extract", file, name, "-f", "-").stdout
-		has := s.want(t, codeOK, "", "state", "restore", name, "-f", "-").stdout
+		had := s.want(t, cmdutil.ExitOK, "", "snapshot", "extract", file, name, "-f", "-").stdout
+		has := s.want(t, cmdutil.ExitOK, "", "state", "restore", name, "-f", "-").stdout
 		if count(t, has) < count(t, had) {
 			t.Errorf("%s has %s: the directory had %s", name, has, had)
 		}
 	}
 }
 
-func (s *shift) oldDirs() (dirs []string) {
+func (s *operatorRun) oldDirs() (dirs []string) {
 	for _, n := range s.Nodes() {
 		dirs = append(dirs, n.Dir+".old")
 	}

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/jepsen/faultclock"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
@@ -39,8 +41,8 @@ type badWeek struct {
 	known    []string
 }
 
-// mishaps lists the faults of the week. Each repairs its damage as the manual describes.
-var mishaps = []struct {
+// weekFaults lists the faults of the week. Each repairs its damage as the manual describes.
+var weekFaults = []struct {
 	name string
 	// outage is true if the manual states that calls fail during the fault.
 	outage bool
@@ -48,9 +50,9 @@ var mishaps = []struct {
 }{
 	{"the leader freezes", false, freezeLeader},
 	{"all links are slow", false, slowLinks},
-	{"the leader's clock is 32 days ahead", false, wrongClock{offset: 32 * day}.happen},
-	{"another clock is 32 days ahead", false, wrongClock{offset: 32 * day, follower: true}.happen},
-	{"the leader's clock is 32 days behind", false, wrongClock{offset: -32 * day}.happen},
+	{"the leader's clock is 32 days ahead", false, wrongClock{offset: 32 * cmdutil.Day}.happen},
+	{"another clock is 32 days ahead", false, wrongClock{offset: 32 * cmdutil.Day, follower: true}.happen},
+	{"the leader's clock is 32 days behind", false, wrongClock{offset: -32 * cmdutil.Day}.happen},
 	{"the leader's disk is full", false, fillLeadersDisk},
 	{"all disks are full", true, fillAllDisks},
 	{"two nodes are away", true, loseMajority},
@@ -75,7 +77,7 @@ func TestOperator_BadWeek(t *testing.T) {
 	w.must(t, "", "access", "grant", "reader", "read", "kept")
 	w.awaitArchive(t)
 
-	for _, m := range mishaps {
+	for _, m := range weekFaults {
 		failed, lost := w.through(t, m.name, func() {
 			m.happen(t, w)
 			w.awaitWhole(t)
@@ -121,7 +123,7 @@ func beginBadWeek(t *testing.T) *badWeek {
 	if w.Network == nil || w.Disks == nil || w.WithoutClocks != "" {
 		t.Skipf("SKIPPED: it needs links, disks and clocks that can fail: joined by %s; %s; %s", w.Joined, w.WithoutDisks, w.WithoutClocks)
 	}
-	w.cluster = decode[statusView](t, w.must(t, "", "cluster", "status", "-o", "json")).ClusterID
+	w.cluster = decode[cmdutil.StatusView](t, w.must(t, "", "cluster", "status", "-o", "json")).ClusterID
 	w.archives = filepath.Join(backups, "*-"+w.cluster[:8]+".hawser")
 	conn, err := w.Dial(client.Config{Instance: "load", RequestTimeout: time.Minute})
 	if err != nil {
@@ -143,7 +145,7 @@ func (w *badWeek) hawser(t *testing.T, stdin string, args ...string) result {
 func (w *badWeek) must(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
 	got := w.hawser(t, stdin, args...)
-	if got.code != codeOK {
+	if got.code != cmdutil.ExitOK {
 		t.Fatalf("hawser %s: %+v", strings.Join(args, " "), got)
 	}
 	return got.stdout
@@ -151,9 +153,9 @@ func (w *badWeek) must(t *testing.T, stdin string, args ...string) string {
 
 func (*badWeek) until(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	for late := time.Now().Add(commandLimit); !is(); wait(t, 200*time.Millisecond) {
+	for late := time.Now().Add(cmdtest.CommandTimeout); !is(); wait(t, 200*time.Millisecond) {
 		if time.Now().After(late) {
-			t.Fatalf("not so within %v: %s", commandLimit, what)
+			t.Fatalf("not so within %v: %s", cmdtest.CommandTimeout, what)
 		}
 	}
 }
@@ -293,7 +295,7 @@ func loseMajority(t *testing.T, w *badWeek) {
 	if err := errors.Join(w.Kill(i), w.Kill((i+1)%3)); err != nil {
 		t.Fatal(err)
 	}
-	if got := w.hawser(t, "alone", "state", "save", "minority", "--timeout", "3s"); got.code == codeOK {
+	if got := w.hawser(t, "alone", "state", "save", "minority", "--timeout", "3s"); got.code == cmdutil.ExitOK {
 		t.Errorf("one node of three has taken a save: %+v", got)
 	}
 }
@@ -331,12 +333,12 @@ func endCertificates(t *testing.T, w *badWeek) {
 	renew("10s")
 	w.until(t, "the doctor says that the certificate has ended", func() bool {
 		got := w.hawser(t, "", "doctor")
-		return got.code != codeOK && strings.Contains(got.stdout+got.stderr, "expired")
+		return got.code != cmdutil.ExitOK && strings.Contains(got.stdout+got.stderr, "expired")
 	})
 	renew("1y")
 	for _, address := range w.Endpoints() {
 		w.until(t, fmt.Sprintf("%s has the new certificate", address), func() bool {
-			return w.hawser(t, "", "cluster", "status", "--endpoints", address, "--wait", "2s").code == codeOK
+			return w.hawser(t, "", "cluster", "status", "--endpoints", address, "--wait", "2s").code == cmdutil.ExitOK
 		})
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 // trouble is a period in which a fault blocks agents.
@@ -30,7 +32,7 @@ type waits struct {
 }
 
 // waits evaluates the gaps between responses. An agent counts as waiting while no fault blocks it.
-func (o *ordeal) waits(began, ended time.Time) waits {
+func (o *outageRun) waits(began, ended time.Time) waits {
 	w := waits{after: map[string][]time.Duration{}, times: map[string]int{}}
 	slices.SortFunc(o.troubles, func(a, b trouble) int { return a.from.Compare(b.from) })
 	for _, tr := range o.troubles {
@@ -98,7 +100,7 @@ func (w *waits) table() string {
 func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
 
 // page returns the report as a page for the manual.
-func (o *ordeal) page(w waits, took time.Duration) string {
+func (o *outageRun) page(w waits, took time.Duration) string {
 	orders, repeats := 0, 0
 	for i, name := range o.callers {
 		orders += o.shopOf(i).ordered(name)
@@ -115,11 +117,11 @@ func (w *waits) verdict() string {
 	if len(w.late) == 0 {
 		return fmt.Sprintf("Every agent went on within %.0f s of its service.", soonAfter.Seconds())
 	}
-	return fmt.Sprintf("Agents went on within %.0f s of their services, except %s: %s at most.", soonAfter.Seconds(), plural(len(w.late), "time"), seconds(w.longest))
+	return fmt.Sprintf("Agents went on within %.0f s of their services, except %s: %s at most.", soonAfter.Seconds(), cmdutil.Plural(len(w.late), "time"), seconds(w.longest))
 }
 
 // busy describes the machine's load, or returns "" if the machine was not busy.
-func (o *ordeal) busy() string {
+func (o *outageRun) busy() string {
 	load := 0.0
 	for _, l := range o.loads {
 		load += l / float64(len(o.loads))

@@ -106,8 +106,8 @@ var shopTroubles = []struct {
 	{"answers lost after the call was carried out", hawsertest.Broken},
 }
 
-// suffer applies a fault to the service until wait returns.
-func (s *shop) suffer(t hawsertest.Trouble, wait func()) {
+// inject applies a fault to the service until wait returns.
+func (s *shop) inject(t hawsertest.Trouble, wait func()) {
 	if t == hawsertest.Away {
 		s.close()
 		wait()

@@ -43,14 +43,14 @@ const (
 	crewProcesses = 3
 	// soonAfter is the time within which an agent must resume after a fault ends.
 	soonAfter = 5 * time.Second
-	// crewPatience limits the wait for an event that must happen, even on a busy machine.
-	crewPatience = 2 * time.Minute
+	// crewTimeout limits the wait for an event that must happen, even on a busy machine.
+	crewTimeout = 2 * time.Minute
 )
 
-// ordeal is a crew of agents and the faults that are applied to it.
-type ordeal struct {
+// outageRun is a crew of agents and the faults that are applied to it.
+type outageRun struct {
 	t     *testing.T
-	store *fleet
+	store *testCluster
 	conn  *client.Client
 	shops []*shop
 	lots  *rand.Rand
@@ -81,27 +81,27 @@ type crewProcess struct {
 
 func (p *crewProcess) signal(s syscall.Signal) error { return syscall.Kill(p.pid(), s) }
 
-func (o *ordeal) object(format string, args ...any) {
+func (o *outageRun) failf(format string, args ...any) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.odd = append(o.odd, fmt.Sprintf(format, args...))
 }
 
 // Write receives the output of crew processes, which reports that an agent has ended.
-func (o *ordeal) Write(line []byte) (int, error) {
-	o.object("%s", strings.TrimSpace(string(line)))
+func (o *outageRun) Write(line []byte) (int, error) {
+	o.failf("%s", strings.TrimSpace(string(line)))
 	return len(line), nil
 }
 
-func (o *ordeal) shopOf(caller int) *shop    { return o.shops[caller%crewShops] }
-func (o *ordeal) scribeOf(caller int) string { return o.scribes[caller%len(o.scribes)] }
-func (o *ordeal) lineOf(caller int) string {
+func (o *outageRun) shopOf(caller int) *shop    { return o.shops[caller%crewShops] }
+func (o *outageRun) scribeOf(caller int) string { return o.scribes[caller%len(o.scribes)] }
+func (o *outageRun) lineOf(caller int) string {
 	return o.callers[caller] + " " + o.shopOf(caller).url() + " " + o.scribeOf(caller)
 }
 
 // during records a fault of the given agents while f runs. If atOnce is true, other processes take
 // over immediately, so the fault has no duration.
-func (o *ordeal) during(kind string, agents []string, atOnce bool, f func()) {
+func (o *outageRun) during(kind string, agents []string, atOnce bool, f func()) {
 	tr := trouble{kind: kind, agents: agents, from: time.Now()}
 	f()
 	if tr.to = time.Now(); atOnce {
@@ -113,7 +113,7 @@ func (o *ordeal) during(kind string, agents []string, atOnce bool, f func()) {
 }
 
 // startShared starts a process that runs all agents without a dedicated process.
-func (o *ordeal) startShared(name string) error {
+func (o *outageRun) startShared(name string) error {
 	lines := slices.Clone(o.scribes)
 	for i := o.alone; i < len(o.callers); i++ {
 		lines = append(lines, o.lineOf(i))
@@ -131,7 +131,7 @@ func (o *ordeal) startShared(name string) error {
 		select {
 		case <-current.Done():
 			return current.Err()
-		case <-time.After(crewPatience):
+		case <-time.After(crewTimeout):
 			return fmt.Errorf("%s does not end", name)
 		}
 	}
@@ -144,7 +144,7 @@ func (o *ordeal) startShared(name string) error {
 }
 
 // startAlone starts an agent in a dedicated process, which is supervised until ctx is done.
-func (o *ordeal) startAlone(ctx context.Context, caller int, running *sync.WaitGroup) error {
+func (o *outageRun) startAlone(ctx context.Context, caller int, running *sync.WaitGroup) error {
 	name := o.callers[caller]
 	log, err := os.Create(filepath.Join(o.logs, strings.ReplaceAll(name, "/", "-")))
 	if err != nil {
@@ -161,10 +161,10 @@ func (o *ordeal) startAlone(ctx context.Context, caller int, running *sync.WaitG
 		defer func() { _ = log.Close() }()
 		err := recovery.Supervise(ctx, recovery.Config{Agent: name, Client: o.conn, Subject: child, Logger: slog.New(slog.NewTextHandler(log, nil))})
 		if ctx.Err() == nil || err != nil {
-			o.object("the supervisor of %s has ended: %v", name, err)
+			o.failf("the supervisor of %s has ended: %v", name, err)
 		}
 		if err := child.Close(); err != nil { //nolint:contextcheck // it outlives ctx
-			o.object("%s: %v", name, err)
+			o.failf("%s: %v", name, err)
 		}
 	})
 	o.crew = append(o.crew, &crewProcess{name: name, agent: name, pid: child.PID})
@@ -172,7 +172,7 @@ func (o *ordeal) startAlone(ctx context.Context, caller int, running *sync.WaitG
 }
 
 // held returns the agents that a process owns, and the agents whose scribe it owns.
-func (o *ordeal) held(ctx context.Context, p *crewProcess) []string {
+func (o *outageRun) held(ctx context.Context, p *crewProcess) []string {
 	if p.agent != "" {
 		return []string{p.agent}
 	}
@@ -209,7 +209,7 @@ func again(ctx context.Context, lots *rand.Rand, least, most time.Duration, f fu
 }
 
 // troubleShop applies one kind of fault after another to a service, until ctx is done.
-func (o *ordeal) troubleShop(ctx context.Context, i int, lots *rand.Rand, longest time.Duration) {
+func (o *outageRun) troubleShop(ctx context.Context, i int, lots *rand.Rand, longest time.Duration) {
 	var agents []string
 	for n, name := range o.callers {
 		if n%crewShops == i {
@@ -220,13 +220,13 @@ func (o *ordeal) troubleShop(ctx context.Context, i int, lots *rand.Rand, longes
 	again(ctx, lots, longest/8+time.Second, longest/3+2*time.Second, func() {
 		kind := shopTroubles[next()]
 		o.during(kind.name, agents, false, func() {
-			o.shops[i].suffer(kind.trouble, func() { async.Sleep(ctx, between(lots, time.Second, longest)) })
+			o.shops[i].inject(kind.trouble, func() { async.Sleep(ctx, between(lots, time.Second, longest)) })
 		})
 	})
 }
 
 // troubleCrew kills and freezes processes of the crew, one at a time, until ctx ends.
-func (o *ordeal) troubleCrew(ctx context.Context, lots *rand.Rand, longest time.Duration) {
+func (o *outageRun) troubleCrew(ctx context.Context, lots *rand.Rand, longest time.Duration) {
 	next, who := shuffled(lots, 2), shuffled(lots, len(o.crew))
 	again(ctx, lots, longest/8+2*time.Second, longest/4+3*time.Second, func() {
 		p := o.crew[who()]
@@ -253,7 +253,7 @@ func (o *ordeal) troubleCrew(ctx context.Context, lots *rand.Rand, longest time.
 }
 
 // troubleStore kills and freezes nodes, one at a time, until ctx ends.
-func (o *ordeal) troubleStore(ctx context.Context, lots *rand.Rand, longest time.Duration) {
+func (o *outageRun) troubleStore(ctx context.Context, lots *rand.Rand, longest time.Duration) {
 	next, who := shuffled(lots, 2), shuffled(lots, len(o.store.Nodes()))
 	all := slices.Concat(o.callers, o.scribes)
 	again(ctx, lots, longest/4+3*time.Second, longest/2+5*time.Second, func() {
@@ -265,20 +265,20 @@ func (o *ordeal) troubleStore(ctx context.Context, lots *rand.Rand, longest time
 			o.during("node frozen", all, true, func() { o.must(o.store.Process(i).Signal(syscall.SIGSTOP)); wait() })
 			o.must(o.store.Process(i).Signal(syscall.SIGCONT))
 		}
-		ready, cancel := context.WithTimeout(context.WithoutCancel(ctx), crewPatience)
+		ready, cancel := context.WithTimeout(context.WithoutCancel(ctx), crewTimeout)
 		defer cancel()
 		o.must(o.store.Ready(ready, i))
 	})
 }
 
-func (o *ordeal) must(err error) {
+func (o *outageRun) must(err error) {
 	if err != nil {
-		o.object("the test itself: %v", err)
+		o.failf("the test itself: %v", err)
 	}
 }
 
 // start starts the crew, and returns a function that stops it.
-func (o *ordeal) start(ctx context.Context) (stop func()) {
+func (o *outageRun) start(ctx context.Context) (stop func()) {
 	var running sync.WaitGroup
 	supervised, cancel := context.WithCancel(ctx)
 	for i := range o.alone {
@@ -297,7 +297,7 @@ func (o *ordeal) start(ctx context.Context) (stop func()) {
 			if p.agent == "" {
 				o.must(p.signal(syscall.SIGTERM))
 				if err := p.await(); err != nil {
-					o.object("%s was told to end: %v", p.name, err)
+					o.failf("%s was told to end: %v", p.name, err)
 				}
 			}
 		}
@@ -306,12 +306,12 @@ func (o *ordeal) start(ctx context.Context) (stop func()) {
 }
 
 // awaitAll waits until every agent has received a response since the given time.
-func (o *ordeal) awaitAll(ctx context.Context, what string, then time.Time) {
-	limit := time.Now().Add(crewPatience)
+func (o *outageRun) awaitAll(ctx context.Context, what string, then time.Time) {
+	limit := time.Now().Add(crewTimeout)
 	for i, name := range o.callers {
 		for !o.shopOf(i).answeredSince(name, then) {
 			if time.Now().After(limit) || !async.Sleep(ctx, 20*time.Millisecond) {
-				o.object("%s stands still %s", name, what)
+				o.failf("%s stands still %s", name, what)
 				break
 			}
 		}
@@ -330,7 +330,7 @@ func TestOutages(t *testing.T) {
 	}
 	t.Logf("seed %d", seed)
 	started := time.Now()
-	o := &ordeal{t: t, store: startFleet(t, 3), lots: rand.New(rand.NewPCG(seed, 1)), logs: t.TempDir()}
+	o := &outageRun{t: t, store: startCluster(t, 3), lots: rand.New(rand.NewPCG(seed, 1)), logs: t.TempDir()}
 	for i := range *outagesAgents {
 		if name := fmt.Sprintf("crew/%d", i+1); i%5 == 4 {
 			o.scribes = append(o.scribes, name)
@@ -382,7 +382,7 @@ func TestOutages(t *testing.T) {
 }
 
 // trouble applies all faults for outagesDuration.
-func (o *ordeal) trouble(ctx context.Context) {
+func (o *outageRun) trouble(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, *outagesDuration)
 	defer cancel()
 	longest := max(min(*outagesDuration/5, 2*time.Minute), 2*time.Second)
@@ -395,12 +395,12 @@ func (o *ordeal) trouble(ctx context.Context) {
 	crew, store := fresh(), fresh()
 	troubling.Go(func() { o.troubleCrew(ctx, crew, longest) })
 	troubling.Go(func() { o.troubleStore(ctx, store, longest) })
-	troubling.Go(func() { o.weigh(ctx) })
+	troubling.Go(func() { o.sampleLoad(ctx) })
 	troubling.Wait()
 }
 
-// weigh samples the machine's load on Linux, until ctx is done.
-func (o *ordeal) weigh(ctx context.Context) {
+// sampleLoad samples the machine's load on Linux, until ctx is done.
+func (o *outageRun) sampleLoad(ctx context.Context) {
 	for async.Sleep(ctx, time.Second) {
 		text, err := os.ReadFile("/proc/loadavg")
 		if err != nil {
@@ -416,43 +416,43 @@ func (o *ordeal) weigh(ctx context.Context) {
 }
 
 // check compares the saved states with the calls that services and scribes received.
-func (o *ordeal) check(ctx context.Context) {
+func (o *outageRun) check(ctx context.Context) {
 	noted := map[string]map[string]int{}
 	for _, name := range slices.Concat(o.scribes, o.callers) {
 		s, err := client.RestoreJSON[crewState](ctx, o.conn.Agent(name))
 		if err != nil {
-			o.object("%s: %v", name, err)
+			o.failf("%s: %v", name, err)
 			continue
 		}
 		for _, odd := range s.Odd {
-			o.object("%s: %s", name, odd)
+			o.failf("%s: %s", name, odd)
 		}
 		noted[name] = s.Noted
 		if i := slices.Index(o.callers, name); i >= 0 {
 			// The last order may have been executed without its step being saved.
 			if got := o.shopOf(i).ordered(name); got != s.Ordered && got != s.Ordered+1 {
-				o.object("%s has ordered %d times, and its service has got %d", name, s.Ordered, got)
+				o.failf("%s has ordered %d times, and its service has got %d", name, s.Ordered, got)
 			}
 			// The scribe may not have read the last order.
 			if got := noted[o.scribeOf(i)][name]; got != s.Ordered && got != s.Ordered-1 {
-				o.object("%s has ordered %d times, and its scribe has noted %d", name, s.Ordered, got)
+				o.failf("%s has ordered %d times, and its scribe has noted %d", name, s.Ordered, got)
 			}
 		}
 		if err := agent.Allowed(ctx, o.conn, name); err != nil {
-			o.object("%s: %v", name, err)
+			o.failf("%s: %v", name, err)
 		}
 	}
 	for _, s := range o.shops {
 		s.mu.Lock()
 		for _, odd := range s.odd {
-			o.object("%s", odd)
+			o.failf("%s", odd)
 		}
 		s.mu.Unlock()
 	}
 }
 
 // showLogs logs the end of each process's output.
-func (o *ordeal) showLogs() {
+func (o *outageRun) showLogs() {
 	files, _ := filepath.Glob(filepath.Join(o.logs, "*"))
 	for _, file := range files {
 		f, err := os.Open(file)

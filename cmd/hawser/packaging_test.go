@@ -12,6 +12,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/clustercmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/servercmd"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -52,7 +56,7 @@ func TestPackages_UnitFitsTheServer(t *testing.T) {
 	if start == nil {
 		t.Fatal("the unit starts no hawser with a file of settings")
 	}
-	if _, err := arrange((&program{}).app(), strings.Fields(start[1]), noEnvironment); err != nil {
+	if _, err := normalizeArgs(newApp(&cmdutil.Env{}), strings.Fields(start[1]), cmdtest.NoEnv); err != nil {
 		t.Errorf("%s: %v", start[1], err)
 	}
 	if !strings.Contains(packaged(t, "nfpm.yaml"), "dst: "+start[2]+"\n") {
@@ -63,11 +67,11 @@ func TestPackages_UnitFitsTheServer(t *testing.T) {
 // Claim: every variable that a deployment sets is a setting of the server or of clients.
 func TestDeployments_NameSettings(t *testing.T) {
 	known := map[string]bool{"HAWSER_IMAGE": true, "HAWSER_SUPPORT_IMAGE": true, "HAWSER_ENDPOINTS": true}
-	for flag := range inServerEnvironment {
-		known[environmentName((&program{}).server(), flag)] = true
+	for flag := range servercmd.Settings {
+		known[cmdutil.EnvVarName(servercmd.Command(&cmdutil.Env{}), flag)] = true
 	}
-	for flag := range inEnvironment {
-		known[environmentName((&program{}).clusterStatus(), flag)] = true
+	for flag := range cmdutil.GlobalEnvFlags {
+		known[cmdutil.EnvVarName(clustercmd.StatusCommand(&cmdutil.Env{}), flag)] = true
 	}
 	for _, file := range []string{"compose.yaml", "agents.yaml", "hawser/values.yaml", "hawser/templates/nodes.yaml"} {
 		variables := regexp.MustCompile(`\bHAWSER_[A-Z_]+`).FindAllString(packaged(t, "../"+file), -1)
@@ -85,7 +89,7 @@ func TestDeployments_NameSettings(t *testing.T) {
 // Claim: systemd restarts a node only after the exit codes that a restart may fix.
 func TestPackages_RestartsThatHelp(t *testing.T) {
 	curable := []halt.Reason{halt.Log, halt.Stable, halt.Engine, halt.Hung}
-	final := []string{fmt.Sprint(codeUsage)}
+	final := []string{fmt.Sprint(cmdutil.ExitUsage)}
 	for reason := halt.Directory; reason.String() != fmt.Sprintf("reason %d", reason); reason++ {
 		if !slices.Contains(curable, reason) {
 			final = append(final, fmt.Sprint(reason.ExitCode()))

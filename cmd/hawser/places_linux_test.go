@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 // Claim: a non-root node starts and restarts on a volume that it accesses through a group, with
@@ -41,14 +43,14 @@ func TestServer_VolumeOfAGroup(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := command(t, nil, "secret", "generate", "-f", secret); got.code != codeOK {
+	if got := command(t, nil, "secret", "generate", "-f", secret); got.code != cmdutil.ExitOK {
 		t.Fatal(got.stderr)
 	}
 	if err := errOr(os.Chown(secret, 0, group), os.Chmod(secret, 0o440)); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
-		node := exec.Command(bin, alone(volume, "--cluster-secret-file", secret)...)
+		node := exec.Command(bin, singleNodeArgs(volume, "--cluster-secret-file", secret)...)
 		node.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user, Groups: []uint32{group}}}
 		said := readUntil(t, node, "node belongs to the cluster")
 		if !strings.Contains(said, "the group of the cluster secret file may access it") {
@@ -158,7 +160,7 @@ func inNetwork(t *testing.T, script string) {
 		t.Skipf("NOT TESTED: no namespaces here: %v: %s", err, out)
 	}
 	dir, bin := t.TempDir(), builtBinary(t)
-	if got := command(t, nil, "secret", "generate", "-f", filepath.Join(dir, "secret")); got.code != codeOK {
+	if got := command(t, nil, "secret", "generate", "-f", filepath.Join(dir, "secret")); got.code != cmdutil.ExitOK {
 		t.Fatal(got.stderr)
 	}
 	out, err := exec.Command("unshare", append(namespace, "sh", "-c", script, "sh", dir, bin)...).CombinedOutput()
@@ -175,7 +177,7 @@ func inNetwork(t *testing.T, script string) {
 // Claim: "crew/" lists the agents that a retention policy for "crew/" covers.
 func TestAgentList_AsRetentionTakesIt(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	for _, agent := range []string{"crew", "crew/a", "crewman"} {
 		f.want(t, 0, "1", "state", "save", agent)
 	}
@@ -184,5 +186,5 @@ func TestAgentList_AsRetentionTakesIt(t *testing.T) {
 			t.Errorf("%s: %s", prefix, got)
 		}
 	}
-	f.want(t, codeUsage, "", "agent", "list", "/")
+	f.want(t, cmdutil.ExitUsage, "", "agent", "list", "/")
 }

@@ -17,12 +17,11 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client/recovery"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
-
-// commandLimit limits one command line in the tests with real processes.
-const commandLimit = 3 * time.Minute
 
 // build builds the binary once for all tests. TestMain removes it.
 var build = sync.OnceValues(func() (string, error) {
@@ -70,8 +69,8 @@ func builtBinary(t *testing.T) string {
 	return path
 }
 
-// fleet is a cluster of real processes.
-type fleet struct {
+// testCluster is a cluster of real processes.
+type testCluster struct {
 	*localcluster.Cluster
 	bin, dir, secret string
 	// inProcess runs command lines in the test process, at a fifth of the cost. It does not suit
@@ -79,24 +78,24 @@ type fleet struct {
 	inProcess bool
 }
 
-// startFleet starts a cluster and waits until every node is ready. The cluster is killed when the
+// startCluster starts a cluster and waits until every node is ready. The cluster is killed when the
 // test ends, and its logs are shown if the test failed.
-func startFleet(t *testing.T, nodes int) *fleet {
+func startCluster(t *testing.T, nodes int) *testCluster {
 	t.Helper()
 	dir := t.TempDir()
 	plan, err := localcluster.PlanFree(dir, nodes)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return startFleetOf(t, dir, plan, nil)
+	return startClusterWith(t, dir, plan, nil)
 }
 
-// startFleetOf starts the nodes of a plan, each with args. See localcluster.Config for within.
-func startFleetOf(t *testing.T, dir string, plan []localcluster.Node, within func(int) []string, args ...string) *fleet {
+// startClusterWith starts the nodes of a plan, each with args. See localcluster.Config for within.
+func startClusterWith(t *testing.T, dir string, plan []localcluster.Node, within func(int) []string, args ...string) *testCluster {
 	t.Helper()
-	f := &fleet{bin: builtBinary(t), dir: dir}
+	f := &testCluster{bin: builtBinary(t), dir: dir}
 	f.secret = filepath.Join(f.dir, "secret")
-	if got := command(t, nil, "secret", "generate", "-f", f.secret); got.code != codeOK {
+	if got := command(t, nil, "secret", "generate", "-f", f.secret); got.code != cmdutil.ExitOK {
 		t.Fatal(got.stderr)
 	}
 	f.Cluster = localcluster.NewCluster(localcluster.Config{Path: f.bin, Nodes: plan, SecretFile: f.secret, Within: within, Args: args})
@@ -117,9 +116,9 @@ func startFleetOf(t *testing.T, dir string, plan []localcluster.Node, within fun
 	return f
 }
 
-func (f *fleet) waitReady(t *testing.T) {
+func (f *testCluster) waitReady(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
 	if err := f.ReadyAll(ctx); err != nil {
 		t.Fatal(err)
@@ -127,7 +126,7 @@ func (f *fleet) waitReady(t *testing.T) {
 }
 
 // hawser runs a command line against all nodes.
-func (f *fleet) hawser(t *testing.T, stdin string, args ...string) result {
+func (f *testCluster) hawser(t *testing.T, stdin string, args ...string) result {
 	t.Helper()
 	endpoints := strings.Join(f.Endpoints(), ",")
 	if f.inProcess {
@@ -137,7 +136,7 @@ func (f *fleet) hawser(t *testing.T, stdin string, args ...string) result {
 }
 
 // want runs a command line and fails the test unless it exits with code.
-func (f *fleet) want(t *testing.T, code int, stdin string, args ...string) result {
+func (f *testCluster) want(t *testing.T, code int, stdin string, args ...string) result {
 	t.Helper()
 	got := f.hawser(t, stdin, args...)
 	if got.code != code {
@@ -147,14 +146,14 @@ func (f *fleet) want(t *testing.T, code int, stdin string, args ...string) resul
 }
 
 // leader returns the index of the leader, waiting until there is one.
-func (f *fleet) leader(t *testing.T) int {
+func (f *testCluster) leader(t *testing.T) int {
 	t.Helper()
-	deadline := time.Now().Add(commandLimit)
+	deadline := time.Now().Add(cmdtest.CommandTimeout)
 	for {
 		got := f.hawser(t, "", "cluster", "status", "-o", "json")
-		status := decode[statusView](t, got.stdout)
+		status := decode[cmdutil.StatusView](t, got.stdout)
 		for i, n := range f.Nodes() {
-			if got.code == codeOK && n.Client == status.LeaderAddress {
+			if got.code == cmdutil.ExitOK && n.Client == status.LeaderAddress {
 				return i
 			}
 		}
@@ -172,7 +171,7 @@ func execute(t *testing.T, bin, stdin string, env []string, args ...string) resu
 
 func executeIn(t *testing.T, dir, bin, stdin string, env []string, args ...string) result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, bin, args...)
 	cmd.Dir = dir

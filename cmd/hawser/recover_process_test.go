@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -21,10 +23,10 @@ import (
 func TestRecover_WhatAnOldCopyLost(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	nodes, kept := f.Nodes(), filepath.Join(f.dir, "copy")
 	stop := func(i int) {
-		ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+		ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 		defer cancel()
 		if err := f.Process(i).Stop(ctx); err != nil {
 			t.Fatal(err)
@@ -36,19 +38,19 @@ func TestRecover_WhatAnOldCopyLost(t *testing.T) {
 		}
 	}
 	ready := func(i int) {
-		ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+		ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 		defer cancel()
 		if err := f.Ready(ctx, i); err != nil {
 			t.Fatal(err)
 		}
 	}
-	f.want(t, codeOK, "before", "state", "save", "scout")
+	f.want(t, cmdutil.ExitOK, "before", "state", "save", "scout")
 	stop(1)
 	copyPrivately(t, nodes[1].Dir, kept)
 	start(1)
 	ready(1)
 	stop(2)
-	f.want(t, codeOK, "acknowledged", "state", "save", "scout")
+	f.want(t, cmdutil.ExitOK, "acknowledged", "state", "save", "scout")
 	if err := f.Process(0).Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -63,14 +65,14 @@ func TestRecover_WhatAnOldCopyLost(t *testing.T) {
 	start(2)
 	ready(1)
 	ready(2)
-	if got := f.want(t, codeOK, "", "state", "restore", "scout"); got.stdout != "before" {
+	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "scout"); got.stdout != "before" {
 		t.Fatalf("the cluster has %q: nothing was lost, and this test shows nothing", got.stdout)
 	}
 
 	start(0)
 	select {
 	case <-f.Process(0).Done():
-	case <-time.After(commandLimit):
+	case <-time.After(cmdtest.CommandTimeout):
 		t.Fatal("n1 goes on")
 	}
 	if code := f.Process(0).ExitCode(); code != halt.Contradicted.ExitCode() {
@@ -80,14 +82,14 @@ func TestRecover_WhatAnOldCopyLost(t *testing.T) {
 		t.Errorf("n1 does not say what to do:\n%s", text)
 	}
 	lost, now := filepath.Join(f.dir, "lost.hawser"), filepath.Join(f.dir, "now.hawser")
-	f.want(t, codeOK, "", "recover", "archive", lost, "--data-dir", nodes[0].Dir)
-	f.want(t, codeOK, "", "snapshot", "verify", lost)
-	f.want(t, codeOK, "", "snapshot", "save", now, "--all-namespaces")
-	if got := f.want(t, codeOK, "", "snapshot", "diff", now, lost); !strings.Contains(got.stdout, "1 changed") {
+	f.want(t, cmdutil.ExitOK, "", "recover", "archive", lost, "--data-dir", nodes[0].Dir)
+	f.want(t, cmdutil.ExitOK, "", "snapshot", "verify", lost)
+	f.want(t, cmdutil.ExitOK, "", "snapshot", "save", now, "--all-namespaces")
+	if got := f.want(t, cmdutil.ExitOK, "", "snapshot", "diff", now, lost); !strings.Contains(got.stdout, "1 changed") {
 		t.Errorf("the archives differ by\n%s", got.stdout)
 	}
-	f.want(t, codeOK, "", "snapshot", "restore", lost, "--agent", "scout")
-	if got := f.want(t, codeOK, "", "state", "restore", "scout"); got.stdout != "acknowledged" {
+	f.want(t, cmdutil.ExitOK, "", "snapshot", "restore", lost, "--agent", "scout")
+	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "scout"); got.stdout != "acknowledged" {
 		t.Errorf("it came back as %q", got.stdout)
 	}
 	if left, err := filepath.Glob(filepath.Join(f.dir, ".hawser-recover-*")); err != nil || len(left) > 0 {
@@ -118,20 +120,20 @@ func copyPrivately(t *testing.T, from, to string) {
 // Claim: a directory that is in use or is not a data directory is rejected by name.
 func TestRecoverArchive_Refuses(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	file := filepath.Join(f.dir, "a.hawser")
 	if got := f.want(t, halt.Directory.ExitCode(), "", "recover", "archive", file, "--data-dir", f.Nodes()[0].Dir); !strings.Contains(got.stderr, "in use") {
 		t.Error(got.stderr)
 	}
 	f.want(t, halt.Directory.ExitCode(), "", "recover", "archive", file, "--data-dir", t.TempDir())
-	f.want(t, codeUsage, "", "recover", "archive", file)
+	f.want(t, cmdutil.ExitUsage, "", "recover", "archive", file)
 }
 
 // Claim: a directory that is listed twice is reported as such, not as locked by this process.
 func TestClusterRecover_NamedTwice(t *testing.T) {
 	dir := t.TempDir()
 	got := command(t, nil, "cluster", "recover", dir, dir+string(filepath.Separator)+".")
-	if got.code != codeUsage || !strings.Contains(got.stderr, "is named twice") {
+	if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "is named twice") {
 		t.Errorf("%+v", got)
 	}
 }

@@ -16,6 +16,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/doctorcmd"
 )
 
 var writeReference = flag.Bool("reference.write", false, "write the generated parts of docs/cli.md, docs/access.md and docs/alerts.md")
@@ -25,10 +27,10 @@ func TestReference_CommandLine(t *testing.T) {
 	t.Parallel()
 	var list, texts strings.Builder
 	global := ""
-	for _, leaf := range leaves((&program{}).app().Commands) {
+	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
 		path := strings.Fields(leaf.HelpName)[1:]
 		help := command(t, nil, append([]string{"help"}, path...)...).stdout
-		help, flags, _ := strings.Cut(help, "\n"+globalCategory+":\n")
+		help, flags, _ := strings.Cut(help, "\n"+cmdutil.GlobalCategory+":\n")
 		if len(flags) > len(global) { // some commands have fewer
 			global = flags
 		}
@@ -49,7 +51,7 @@ func errorTable(t *testing.T) string {
 		if !found || !strings.HasPrefix(name, "Code") {
 			t.Fatalf("the comment of code %d does not begin with its name and \"is\": %q", code, comments[i+1])
 		}
-		table += fmt.Sprintf("| `Err%s` | **%s**: %s | %s | %d |\n", strings.TrimPrefix(name, "Code"), code, about, code.Retry(), exitCode(&hawser.Error{Code: code}))
+		table += fmt.Sprintf("| `Err%s` | **%s**: %s | %s | %d |\n", strings.TrimPrefix(name, "Code"), code, about, code.Retry(), cmdutil.ExitCode(&hawser.Error{Code: code}))
 	}
 	return table
 }
@@ -58,7 +60,7 @@ func errorTable(t *testing.T) string {
 func TestReference_Runbooks(t *testing.T) {
 	t.Parallel()
 	var text strings.Builder
-	for _, k := range slices.Concat(cluster.Conditions(), ailments, hints) {
+	for _, k := range slices.Concat(cluster.Conditions(), doctorcmd.ProblemKinds, doctorcmd.HintKinds) {
 		fmt.Fprintf(&text, "### %s\n\n%s %s\n\n```sh\n%s\n```\n\n[More](%s)\n\n", k.Name, k.Help, k.Follows, k.Do, k.More)
 	}
 	compareReference(t, "../../docs/alerts.md", strings.TrimSuffix(text.String(), "\n"))

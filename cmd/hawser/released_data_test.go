@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
@@ -85,7 +86,7 @@ func printed(t *testing.T, c *hawsertest.Cluster, line string) any {
 	t.Helper()
 	env := map[string]string{"HAWSER_ENDPOINTS": c.Endpoint(0), "HAWSER_OUTPUT": "json", "HAWSER_TIMEOUT": "2m"}
 	got := command(t, env, strings.Fields(line)...)
-	if got.code != codeOK {
+	if got.code != cmdutil.ExitOK {
 		t.Fatalf("hawser %s: %+v", line, got)
 	}
 	values := []any{}

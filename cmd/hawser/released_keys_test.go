@@ -7,30 +7,55 @@ import (
 	"go/ast"
 	"go/types"
 	"maps"
+	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// listKeys returns the keys of all that the commands write as JSON, each after the file
-// that writes it. Method: the types that are given to the functions that write JSON.
+// listKeys returns the keys of all JSON that the commands write, each with the label of the
+// function that writes it. It inspects the argument types of the calls that write JSON.
 func listKeys(t *testing.T) []string {
 	t.Helper()
-	source := compat.Load(t, ".")
+	dirs, err := filepath.Glob("internal/*")
+	if err != nil {
+		t.Fatal(err)
+	}
 	var lines []string
-	for i, f := range source.Files {
-		ast.Inspect(f, func(n ast.Node) bool {
-			if call, ok := n.(*ast.CallExpr); ok && jsonArgument(call) != nil {
-				keys(source.Types[jsonArgument(call)].Type, "", func(key string) {
-					lines = append(lines, "json "+strings.TrimSuffix(source.Names[i], ".go")+": "+key)
+	for _, dir := range append(dirs, ".") {
+		source := compat.Load(t, "./"+filepath.ToSlash(dir))
+		for _, f := range source.Files {
+			for _, decl := range f.Decls {
+				label := labelOf(f, decl)
+				ast.Inspect(decl, func(n ast.Node) bool {
+					if call, ok := n.(*ast.CallExpr); ok && jsonArgument(call) != nil {
+						keys(source.Types[jsonArgument(call)].Type, "", func(key string) {
+							lines = append(lines, "json "+label+": "+key)
+						})
+					}
+					return true
 				})
 			}
-			return true
-		})
+		}
 	}
 	return lines
+}
+
+// labelOf returns the label under which the JSON keys of a declaration are recorded.
+func labelOf(f *ast.File, decl ast.Decl) string {
+	name := f.Name.Name
+	if fn, ok := decl.(*ast.FuncDecl); ok {
+		name += "." + fn.Name.Name
+	}
+	for label, names := range releasedLabels {
+		if slices.Contains(names, name) {
+			return label
+		}
+	}
+	return name
 }
 
 // jsonArgument returns the argument that a call writes as JSON, nil for none.
@@ -42,7 +67,7 @@ func jsonArgument(call *ast.CallExpr) ast.Expr {
 	case *ast.SelectorExpr:
 		name = f.Sel.Name
 	}
-	place, writes := map[string]int{"writeJSON": 0, "writeLine": 0, "safeJSON": 0, "Marshal": 0, "Encode": 0, "result": 1, "resultTable": 1}[name]
+	place, writes := map[string]int{"WriteJSON": 0, "WriteLine": 0, "safeJSON": 0, "Marshal": 0, "Encode": 0, "Result": 1, "ResultTable": 1}[name]
 	if !writes || place >= len(call.Args) {
 		return nil
 	}
@@ -50,20 +75,20 @@ func jsonArgument(call *ast.CallExpr) ast.Expr {
 }
 
 // keys calls visit with the path of each JSON key below a type.
-func keys(t types.Type, path string, tell func(string)) {
+func keys(t types.Type, path string, visit func(string)) {
 	if name := types.Unalias(t).String(); name == "time.Time" || strings.HasSuffix(name, "/view.Fence") {
 		t = types.Typ[types.String]
 	}
 	switch t := t.Underlying().(type) {
 	case *types.Pointer:
-		keys(t.Elem(), path, tell)
+		keys(t.Elem(), path, visit)
 	case *types.Slice:
-		keys(t.Elem(), path+"[]", tell)
+		keys(t.Elem(), path+"[]", visit)
 	case *types.Map:
-		keys(t.Elem(), path+"{}", tell)
+		keys(t.Elem(), path+"{}", visit)
 	case *types.Struct:
 		for name, field := range jsonFields(t) {
-			keys(field, path+"."+name, tell)
+			keys(field, path+"."+name, visit)
 		}
 	case *types.Basic:
 		kind := "number"
@@ -72,7 +97,7 @@ func keys(t types.Type, path string, tell func(string)) {
 		} else if t.Info()&types.IsBoolean != 0 {
 			kind = "true or false"
 		}
-		tell(strings.TrimSpace(path + " " + kind))
+		visit(strings.TrimSpace(path + " " + kind))
 	}
 }
 

@@ -10,8 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
@@ -19,19 +18,7 @@ import (
 // command, flag name, environment variable and JSON key.
 func TestReleased_CommandLine(t *testing.T) {
 	t.Parallel()
-	compat.Keep(t, "cli.txt", append(listCommands((&program{}).app().Commands), listKeys(t)...))
-}
-
-// Claim: each error code, and each reason for which a node halts, keeps its exit code.
-func TestReleased_ExitCodes(t *testing.T) {
-	var lines []string
-	for _, code := range hawser.Codes() {
-		lines = append(lines, fmt.Sprintf("error %d ends with %d", code, exitCode(&hawser.Error{Code: code})))
-	}
-	for reason := halt.Directory; !strings.HasPrefix(reason.String(), "reason "); reason++ {
-		lines = append(lines, fmt.Sprintf("stop %q ends with %d", reason, exitCode(&halt.Error{Reason: reason})))
-	}
-	compat.Keep(t, "exit-codes.txt", lines)
+	compat.Keep(t, "cli.txt", append(listCommands(newApp(&cmdutil.Env{}).Commands), listKeys(t)...))
 }
 
 func listCommands(commands []*cli.Command) []string {
@@ -46,7 +33,7 @@ func listCommands(commands []*cli.Command) []string {
 			for _, name := range f.Names() {
 				lines = append(lines, fmt.Sprintf("flag %s --%s %s", c.HelpName, name, kind))
 			}
-			if variable := environmentName(c, f.Names()[0]); variable != "" {
+			if variable := cmdutil.EnvVarName(c, f.Names()[0]); variable != "" {
 				lines = append(lines, fmt.Sprintf("environment %s --%s %s", c.HelpName, f.Names()[0], variable))
 			}
 		}

@@ -17,6 +17,8 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
@@ -29,7 +31,7 @@ func TestRotation_LosesNoCall(t *testing.T) {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	want := func(args ...string) {
 		t.Helper()
-		if got := command(t, nil, args...); got.code != codeOK {
+		if got := command(t, nil, args...); got.code != cmdutil.ExitOK {
 			t.Fatalf("%q: %s", args, got.stderr)
 		}
 	}
@@ -67,7 +69,7 @@ func TestRotation_LosesNoCall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := startFleetOf(t, dir, plan, nil, "--tls-cert", in("node"), "--tls-key", in("node"), "--tls-client-ca", in("ca"), "--tls-client-required")
+	f := startClusterWith(t, dir, plan, nil, "--tls-cert", in("node"), "--tls-key", in("node"), "--tls-client-ca", in("ca"), "--tls-client-required")
 	conns, saves := make([]*client.Client, len(plan)), make([]atomic.Int64, len(plan))
 	ended, end := make(chan error, len(plan)), make(chan struct{})
 	for i, node := range f.Endpoints() {
@@ -111,7 +113,7 @@ func TestRotation_LosesNoCall(t *testing.T) {
 		for i := range plan {
 			after[i] = saves[i].Load() + 10
 		}
-		for deadline := time.Now().Add(commandLimit); ; time.Sleep(20 * time.Millisecond) {
+		for deadline := time.Now().Add(cmdtest.CommandTimeout); ; time.Sleep(20 * time.Millisecond) {
 			done := true
 			for i := range plan {
 				done = done && saves[i].Load() >= after[i] && strings.Count(f.Process(i).Tail(1<<20), text) >= said[text]
@@ -155,7 +157,7 @@ func TestRotation_LosesNoCall(t *testing.T) {
 	}
 	f.waitReady(t)
 	for i, conn := range conns {
-		for deadline := time.Now().Add(commandLimit); ; time.Sleep(20 * time.Millisecond) {
+		for deadline := time.Now().Add(cmdtest.CommandTimeout); ; time.Sleep(20 * time.Millisecond) {
 			status, err := conn.Cluster().Status(t.Context())
 			if err == nil && !slices.ContainsFunc(status.Members, func(m client.Member) bool { return m.Liveness != client.LivenessAlive }) {
 				break

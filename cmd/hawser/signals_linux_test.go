@@ -101,7 +101,7 @@ func TestHolding_AdoptsOrphans(t *testing.T) {
 	if out, err := exec.Command("unshare", append(namespace, "true")...).CombinedOutput(); err != nil {
 		t.Skipf("NOT TESTED: no namespaces of processes here: %v: %s", err, out)
 	}
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	for _, holding := range [][]string{{"agent", "run", "a"}, {"lock", "a"}} {
 		script := `[ $PPID = 1 ] || exit 3
 			for i in 1 2 3 4 5 6 7 8; do (sh -c 'sleep 0.01' &); done
@@ -140,7 +140,7 @@ func TestServer_ReloadsAndOutlivesItsReader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := exec.Command(builtBinary(t), alone(t.TempDir(), "--log-level", level, "--cluster-secret-file", secret)...)
+	node := exec.Command(builtBinary(t), singleNodeArgs(t.TempDir(), "--log-level", level, "--cluster-secret-file", secret)...)
 	node.Stderr = writer
 	if err := node.Start(); err != nil {
 		t.Fatal(err)

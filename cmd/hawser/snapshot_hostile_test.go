@@ -11,44 +11,46 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
 // hostileAgents has names that no cluster accepts.
-var hostileAgents = []archived{
-	{"../../evil", []string{"one"}},
-	{"/etc/evil", []string{"two"}},
-	{"a/../../evil", []string{"three"}},
-	{"crew/planner", []string{"plan one", "plan two"}},
-	{"x\u009b31m\u202e", []string{"four"}},
-	{"x\xff\x7f", []string{"five"}},
+var hostileAgents = []cmdtest.Agent{
+	{Name: "../../evil", States: []string{"one"}},
+	{Name: "/etc/evil", States: []string{"two"}},
+	{Name: "a/../../evil", States: []string{"three"}},
+	{Name: "crew/planner", States: []string{"plan one", "plan two"}},
+	{Name: "x\u009b31m\u202e", States: []string{"four"}},
+	{Name: "x\xff\x7f", States: []string{"five"}},
 }
 
 // Claim: no agent name in an archive makes extract write outside the directory, makes restore save
 // under an invalid name, or sends control sequences to the terminal.
 func TestSnapshot_HostileNames(t *testing.T) {
 	t.Parallel()
-	path := archiveFile(t, hostileAgents...)
+	path := cmdtest.ArchiveFile(t, hostileAgents...)
 	dir := t.TempDir()
 	out := filepath.Join(dir, "a", "b")
 	for _, agent := range hostileAgents {
-		if agent.name == "crew/planner" {
+		if agent.Name == "crew/planner" {
 			continue
 		}
-		want(t, codeUsage, "agent name", "snapshot", "extract", path, agent.name, "--all", "-d", out)
-		want(t, codeUsage, "agent name", "snapshot", "restore", path, "--agent", agent.name, "--endpoints", "127.0.0.1:1")
+		want(t, cmdutil.ExitUsage, "agent name", "snapshot", "extract", path, agent.Name, "--all", "-d", out)
+		want(t, cmdutil.ExitUsage, "agent name", "snapshot", "restore", path, "--agent", agent.Name, "--endpoints", "127.0.0.1:1")
 	}
-	if names := filesIn(t, dir); len(names) != 0 {
+	if names := cmdtest.FilesIn(t, dir); len(names) != 0 {
 		t.Errorf("files: %q", names)
 	}
-	for _, args := range [][]string{{"inspect", path}, {"diff", path, archiveFile(t, crew...)}} {
-		got := want(t, codeOK, "evil", append([]string{"snapshot"}, args...)...)
+	for _, args := range [][]string{{"inspect", path}, {"diff", path, cmdtest.ArchiveFile(t, cmdtest.Crew...)}} {
+		got := want(t, cmdutil.ExitOK, "evil", append([]string{"snapshot"}, args...)...)
 		if strings.ContainsAny(got.stdout+got.stderr, "\u009b\u202e\x7f\x1b") || strings.Contains(got.stdout, "\xff") {
 			t.Errorf("%q", got.stdout)
 		}
 	}
-	want(t, codeError, "no cluster takes it", "snapshot", "verify", path)
+	want(t, cmdutil.ExitFailure, "no cluster takes it", "snapshot", "verify", path)
 }
 
 // Claim: an intact archive that a cluster would reject fails verification, and a restore rejects it
@@ -68,7 +70,7 @@ func TestSnapshotVerify_ByTheRulesOfTheRestore(t *testing.T) {
 			}
 		},
 	} {
-		items := itemsOf(crew...)
+		items := cmdtest.Items(cmdtest.Crew...)
 		for i, encoded := range items {
 			item, err := snapshot.ParseItem(encoded)
 			if err != nil {
@@ -77,15 +79,15 @@ func TestSnapshotVerify_ByTheRulesOfTheRestore(t *testing.T) {
 			change(item)
 			items[i] = snapshot.AppendItem(nil, item)
 		}
-		path := archiveOf(t, items)
+		path := cmdtest.ArchiveOf(t, items)
 		for _, command := range []string{"verify", "restore"} {
 			got := piped(t, cluster, strings.NewReader(""), "snapshot", command, path)
-			if got.code != codeError || !strings.Contains(got.stderr, "a cluster would refuse item") || !strings.Contains(got.stderr, what) {
+			if got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "a cluster would refuse item") || !strings.Contains(got.stderr, what) {
 				t.Errorf("%s: %+v", command, got)
 			}
 		}
 	}
-	if got := piped(t, cluster, strings.NewReader("state"), "state", "save", "a"); got.code != codeOK {
+	if got := piped(t, cluster, strings.NewReader("state"), "state", "save", "a"); got.code != cmdutil.ExitOK {
 		t.Errorf("%+v", got)
 	}
 }
@@ -93,7 +95,7 @@ func TestSnapshotVerify_ByTheRulesOfTheRestore(t *testing.T) {
 // Claim: extract does not follow symbolic links at its output paths. It stops without --force, and
 // replaces the links with it. Their targets are unchanged.
 func TestSnapshotExtract_FollowsNoLinks(t *testing.T) {
-	path := archiveFile(t, crew...)
+	path := cmdtest.ArchiveFile(t, cmdtest.Crew...)
 	dir := t.TempDir()
 	out, victim, fresh := filepath.Join(dir, "out"), filepath.Join(dir, "victim"), filepath.Join(dir, "fresh")
 	if err := os.Mkdir(out, 0o700); err != nil {
@@ -110,15 +112,15 @@ func TestSnapshotExtract_FollowsNoLinks(t *testing.T) {
 		}
 	}
 	extract := []string{"snapshot", "extract", path, "crew/planner", "--all", "-d", out}
-	want(t, codeError, "--force", extract...)
-	want(t, codeOK, "crew%2Fplanner@2", append(extract, "--force")...)
-	wantFile(t, victim, "precious", 0o600)
-	wantFile(t, filepath.Join(out, "crew%2Fplanner@1"), "plan one", 0o600)
-	wantFile(t, filepath.Join(out, "crew%2Fplanner@2"), "plan two", 0o600)
-	if names := filesIn(t, dir); !slices.Equal(names, []string{"out", "victim"}) {
+	want(t, cmdutil.ExitFailure, "--force", extract...)
+	want(t, cmdutil.ExitOK, "crew%2Fplanner@2", append(extract, "--force")...)
+	cmdtest.WantFile(t, victim, "precious", 0o600)
+	cmdtest.WantFile(t, filepath.Join(out, "crew%2Fplanner@1"), "plan one", 0o600)
+	cmdtest.WantFile(t, filepath.Join(out, "crew%2Fplanner@2"), "plan two", 0o600)
+	if names := cmdtest.FilesIn(t, dir); !slices.Equal(names, []string{"out", "victim"}) {
 		t.Errorf("files: %q", names)
 	}
-	for _, name := range filesIn(t, out) {
+	for _, name := range cmdtest.FilesIn(t, out) {
 		if info, err := os.Lstat(filepath.Join(out, name)); err != nil || !info.Mode().IsRegular() {
 			t.Errorf("%s: %v, %v", name, info.Mode(), err)
 		}
@@ -127,6 +129,6 @@ func TestSnapshotExtract_FollowsNoLinks(t *testing.T) {
 	if err := os.Symlink(victim, link); err != nil {
 		t.Fatal(err)
 	}
-	want(t, codeError, "not a regular file", "snapshot", "extract", path, "crew/writer", "-f", link, "--force")
-	wantFile(t, victim, "precious", 0o600)
+	want(t, cmdutil.ExitFailure, "not a regular file", "snapshot", "extract", path, "crew/writer", "-f", link, "--force")
+	cmdtest.WantFile(t, victim, "precious", 0o600)
 }

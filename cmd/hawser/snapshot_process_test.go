@@ -16,6 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
@@ -25,70 +28,70 @@ import (
 func TestSnapshot_BetweenClusters(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	dir := t.TempDir()
 	for i := range 5 {
 		state := strings.Repeat(fmt.Sprintf("line %d of the plan\n", i), 50*(i+1))
-		f.want(t, codeOK, state, "state", "save", "crew/planner", "--label", fmt.Sprintf("step=%d", i))
+		f.want(t, cmdutil.ExitOK, state, "state", "save", "crew/planner", "--label", fmt.Sprintf("step=%d", i))
 	}
-	f.want(t, codeOK, string(noise(400<<10)), "state", "save", "large")
-	f.want(t, codeOK, "", "agent", "fork", "crew/planner@3", "crew/fork")
-	f.want(t, codeOK, "a change", "state", "save", "crew/fork")
-	f.want(t, codeOK, "other", "state", "save", "crew/planner", "--namespace", "research")
-	f.want(t, codeOK, "soon gone", "state", "save", "gone")
-	f.want(t, codeOK, "", "agent", "delete", "gone")
+	f.want(t, cmdutil.ExitOK, string(noise(400<<10)), "state", "save", "large")
+	f.want(t, cmdutil.ExitOK, "", "agent", "fork", "crew/planner@3", "crew/fork")
+	f.want(t, cmdutil.ExitOK, "a change", "state", "save", "crew/fork")
+	f.want(t, cmdutil.ExitOK, "other", "state", "save", "crew/planner", "--namespace", "research")
+	f.want(t, cmdutil.ExitOK, "soon gone", "state", "save", "gone")
+	f.want(t, cmdutil.ExitOK, "", "agent", "delete", "gone")
 
 	all := filepath.Join(dir, "all.hawser")
 	for _, n := range f.Nodes() {
 		const counts = "4 agents (and 1 deleted) with 9 versions"
-		saved := f.want(t, codeOK, "", "snapshot", "save", all, "--all-namespaces", "--force", "--endpoints", n.Client)
-		verified := f.want(t, codeOK, "", "snapshot", "verify", all)
+		saved := f.want(t, cmdutil.ExitOK, "", "snapshot", "save", all, "--all-namespaces", "--force", "--endpoints", n.Client)
+		verified := f.want(t, cmdutil.ExitOK, "", "snapshot", "verify", all)
 		if !strings.HasPrefix(saved.stdout, "saved "+counts) || !strings.HasPrefix(verified.stdout, "verified "+counts) {
 			t.Fatalf("from %s: %s%s", n.Name, saved.stdout, verified.stdout)
 		}
 	}
 
-	f.want(t, codeOK, "wrong turn", "state", "save", "crew/planner")
-	f.want(t, codeOK, "", "agent", "delete", "large")
-	dry := decode[[]restored](t, f.want(t, codeOK, "", "snapshot", "restore", all, "--prefix", "crew", "--dry-run", "-o", "json").stdout)
-	if len(dry) != 2 || dry[0].Action != actionNone || dry[1].Action != actionAppend {
+	f.want(t, cmdutil.ExitOK, "wrong turn", "state", "save", "crew/planner")
+	f.want(t, cmdutil.ExitOK, "", "agent", "delete", "large")
+	dry := decode[[]snapshotcmd.RestoredView](t, f.want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--prefix", "crew", "--dry-run", "-o", "json").stdout)
+	if len(dry) != 2 || dry[0].Action != "unchanged" || dry[1].Action != "append" {
 		t.Errorf("%+v", dry)
 	}
-	if got := f.want(t, codeOK, "", "state", "restore", "crew/planner"); got.stdout != "wrong turn" {
+	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "crew/planner"); got.stdout != "wrong turn" {
 		t.Error("a dry run changed something")
 	}
-	f.want(t, codeOK, "", "snapshot", "restore", all, "--prefix", "crew")
-	f.want(t, codeOK, "", "snapshot", "restore", all, "--agent", "large")
-	f.want(t, codeOK, "", "snapshot", "restore", all, "--agent", "crew/planner", "--version", "2", "--as", "crew/second")
-	if got := f.want(t, codeOK, "", "state", "restore", "crew/second"); got.stdout != strings.Repeat("line 1 of the plan\n", 100) {
+	f.want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--prefix", "crew")
+	f.want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--agent", "large")
+	f.want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--agent", "crew/planner", "--version", "2", "--as", "crew/second")
+	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "crew/second"); got.stdout != strings.Repeat("line 1 of the plan\n", 100) {
 		t.Errorf("%q", got.stdout)
 	}
-	shown := decode[versionView](t, f.want(t, codeOK, "", "state", "show", "crew/planner", "-o", "json").stdout)
-	if shown.Version != 7 || shown.Labels["step"] != "4" || !strings.HasSuffix(shown.Labels[labelArchive], " default/crew/planner@5") {
+	shown := decode[cmdutil.VersionView](t, f.want(t, cmdutil.ExitOK, "", "state", "show", "crew/planner", "-o", "json").stdout)
+	if shown.Version != 7 || shown.Labels["step"] != "4" || !strings.HasSuffix(shown.Labels["hawser.archive"], " default/crew/planner@5") {
 		t.Errorf("%+v", shown)
 	}
-	if got := f.want(t, codeOK, "", "state", "restore", "large"); got.stdout != string(noise(400<<10)) {
+	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "large"); got.stdout != string(noise(400<<10)) {
 		t.Error("the large state came back as another")
 	}
-	f.want(t, codeError, "", "snapshot", "restore", all) // the cluster is not empty
+	f.want(t, cmdutil.ExitFailure, "", "snapshot", "restore", all) // the cluster is not empty
 
-	fresh := startFleet(t, 1)
-	fresh.want(t, codeOK, "", "snapshot", "restore", all, "--dry-run")
-	if got := fresh.want(t, codeOK, "", "snapshot", "restore", all); !strings.HasPrefix(got.stdout, "restored 4 agents (and 1 deleted) with 9 versions") {
+	fresh := startCluster(t, 1)
+	fresh.want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--dry-run")
+	if got := fresh.want(t, cmdutil.ExitOK, "", "snapshot", "restore", all); !strings.HasPrefix(got.stdout, "restored 4 agents (and 1 deleted) with 9 versions") {
 		t.Error(got.stdout)
 	}
 	again := filepath.Join(dir, "again.hawser")
-	fresh.want(t, codeOK, "", "snapshot", "save", again, "--all-namespaces")
-	fresh.want(t, codeOK, "", "snapshot", "verify", again)
-	if got := fresh.want(t, codeOK, "", "snapshot", "diff", all, again); !strings.HasPrefix(got.stdout, "0 added, 0 removed, 0 changed") {
+	fresh.want(t, cmdutil.ExitOK, "", "snapshot", "save", again, "--all-namespaces")
+	fresh.want(t, cmdutil.ExitOK, "", "snapshot", "verify", again)
+	if got := fresh.want(t, cmdutil.ExitOK, "", "snapshot", "diff", all, again); !strings.HasPrefix(got.stdout, "0 added, 0 removed, 0 changed") {
 		t.Error(got.stdout)
 	}
-	before := decode[archiveView](t, fresh.want(t, codeOK, "", "snapshot", "inspect", all, "-o", "json").stdout)
-	after := decode[archiveView](t, fresh.want(t, codeOK, "", "snapshot", "inspect", again, "-o", "json").stdout)
+	before := decode[snapshotcmd.ArchiveView](t, fresh.want(t, cmdutil.ExitOK, "", "snapshot", "inspect", all, "-o", "json").stdout)
+	after := decode[snapshotcmd.ArchiveView](t, fresh.want(t, cmdutil.ExitOK, "", "snapshot", "inspect", again, "-o", "json").stdout)
 	if before.Totals != after.Totals || after.Generation <= before.Generation || after.Revision <= before.Revision {
 		t.Errorf("before %+v\nafter  %+v", before, after)
 	}
-	if got := fresh.want(t, codeOK, "more", "state", "save", "crew/planner", "--overwrite"); !strings.Contains(got.stdout, "version 6 ") {
+	if got := fresh.want(t, cmdutil.ExitOK, "more", "state", "save", "crew/planner", "--overwrite"); !strings.Contains(got.stdout, "version 6 ") {
 		t.Errorf("the chain does not go on: %s", got.stdout)
 	}
 }
@@ -99,10 +102,10 @@ func TestSnapshot_BetweenClusters(t *testing.T) {
 func TestSnapshotSave_EndedInBetween(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	dir := t.TempDir()
 	for i := range 6 {
-		f.want(t, codeOK, string(noise(8<<20)), "state", "save", fmt.Sprintf("large/%d", i))
+		f.want(t, cmdutil.ExitOK, string(noise(8<<20)), "state", "save", fmt.Sprintf("large/%d", i))
 	}
 	for _, end := range []struct {
 		name    string
@@ -117,7 +120,7 @@ func TestSnapshotSave_EndedInBetween(t *testing.T) {
 		interrupted := false
 		for attempt := 0; attempt < 10 && !interrupted; attempt++ {
 			interrupted = endSave(t, f, path, end.stop)
-			names := slices.DeleteFunc(filesIn(t, dir), func(name string) bool { return name == filepath.Base(path) })
+			names := slices.DeleteFunc(cmdtest.FilesIn(t, dir), func(name string) bool { return name == filepath.Base(path) })
 			for _, name := range names {
 				if !end.partial || !strings.HasPrefix(name, filepath.Base(path)+".partial-") {
 					t.Errorf("%s: %s stays", end.name, name)
@@ -127,7 +130,7 @@ func TestSnapshotSave_EndedInBetween(t *testing.T) {
 				}
 			}
 			if _, err := os.Stat(path); err == nil { // the save finished before it was stopped
-				want(t, codeOK, "verified", "snapshot", "verify", path)
+				want(t, cmdutil.ExitOK, "verified", "snapshot", "verify", path)
 				if err := os.Remove(path); err != nil {
 					t.Fatal(err)
 				}
@@ -144,7 +147,7 @@ func TestSnapshotSave_EndedInBetween(t *testing.T) {
 }
 
 // endSave begins a save, stops it after a megabyte is written, and reports whether it failed.
-func endSave(t *testing.T, f *fleet, path string, stop func(*os.Process) error) bool {
+func endSave(t *testing.T, f *testCluster, path string, stop func(*os.Process) error) bool {
 	t.Helper()
 	save := exec.CommandContext(t.Context(), f.bin, "snapshot", "save", path, "--endpoints", strings.Join(f.Endpoints(), ","))
 	var stderr bytes.Buffer
@@ -156,7 +159,7 @@ func endSave(t *testing.T, f *fleet, path string, stop func(*os.Process) error) 
 	go func() { done <- save.Wait() }()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(commandLimit); ; {
+	for deadline := time.Now().Add(cmdtest.CommandTimeout); ; {
 		select {
 		case err := <-done:
 			if _, failed := errors.AsType[*exec.ExitError](err); failed {

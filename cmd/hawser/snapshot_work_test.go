@@ -13,6 +13,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -23,10 +25,10 @@ import (
 // interrupted among the messages, and repeated.
 func TestSnapshot_Work(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	conn := f.dial(t, "test")
 	for _, name := range []string{"a", "b", "c"} {
-		f.want(t, codeOK, "one", "state", "save", name)
+		f.want(t, cmdutil.ExitOK, "one", "state", "save", name)
 	}
 	session := hawser.NewSessionID()
 	if err := conn.OpenSession(t.Context(), session); err != nil {
@@ -36,13 +38,13 @@ func TestSnapshot_Work(t *testing.T) {
 	if _, err := conn.Sender().Send(t.Context(), "a", []byte("first"), sent); err != nil {
 		t.Fatal(err)
 	}
-	f.want(t, codeOK, "second", "message", "send", "a", "--label", "kind=task")
-	f.want(t, codeOK, "", "cut", "create", "before", "a", "b")
-	f.want(t, codeOK, "two", "state", "save", "a")
+	f.want(t, cmdutil.ExitOK, "second", "message", "send", "a", "--label", "kind=task")
+	f.want(t, cmdutil.ExitOK, "", "cut", "create", "before", "a", "b")
+	f.want(t, cmdutil.ExitOK, "two", "state", "save", "a")
 
-	f.want(t, codeOK, "", "effect", "run", "a", "pay", "--", "echo", "paid")
-	f.want(t, codeError, "", "effect", "run", "a", "mail", "--", "false")
-	f.want(t, codeOK, "", "agent", "fork", "a", "fork")
+	f.want(t, cmdutil.ExitOK, "", "effect", "run", "a", "pay", "--", "echo", "paid")
+	f.want(t, cmdutil.ExitFailure, "", "effect", "run", "a", "mail", "--", "false")
+	f.want(t, cmdutil.ExitOK, "", "agent", "fork", "a", "fork")
 
 	transact := func(id string, timeout time.Duration, agents ...string) {
 		t.Helper()
@@ -68,14 +70,14 @@ func TestSnapshot_Work(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "all.hawser")
 	eventually(t, func() bool { // a new cluster raises its feature level after a short delay
-		saved := f.want(t, codeOK, "", "snapshot", "save", file, "--all-namespaces", "--force")
+		saved := f.want(t, cmdutil.ExitOK, "", "snapshot", "save", file, "--all-namespaces", "--force")
 		return strings.HasPrefix(saved.stdout, "saved 4 agents with 6 versions, 2 messages, 2 effects, 2 transactions and 1 cut")
 	})
-	f.want(t, codeOK, "", "snapshot", "verify", file)
+	f.want(t, cmdutil.ExitOK, "", "snapshot", "verify", file)
 
-	fresh := startFleet(t, 1)
+	fresh := startCluster(t, 1)
 	breakOff(t, fresh.dial(t, "test"), file)
-	fresh.want(t, codeOK, "", "snapshot", "restore", file)
+	fresh.want(t, cmdutil.ExitOK, "", "snapshot", "restore", file)
 	conn = fresh.dial(t, "test")
 
 	var texts []string
@@ -93,16 +95,16 @@ func TestSnapshot_Work(t *testing.T) {
 		t.Errorf("the first message again: %+v, %v", again, err)
 	}
 	for _, name := range []string{"a", "fork"} {
-		if got := fresh.want(t, codeOK, "", "effect", "run", name, "pay", "--", "echo", "paid twice"); got.stdout != "paid\n" {
+		if got := fresh.want(t, cmdutil.ExitOK, "", "effect", "run", name, "pay", "--", "echo", "paid twice"); got.stdout != "paid\n" {
 			t.Errorf("%s pays again: %q", name, got.stdout)
 		}
-		fresh.want(t, codeConflict, "", "effect", "run", name, "mail", "--", "echo", "sent")
+		fresh.want(t, cmdutil.ExitConflict, "", "effect", "run", name, "mail", "--", "echo", "sent")
 	}
-	fresh.want(t, codeOK, "", "cut", "rollback", "before")
-	if got := fresh.want(t, codeOK, "", "state", "restore", "a"); got.stdout != "one" {
+	fresh.want(t, cmdutil.ExitOK, "", "cut", "rollback", "before")
+	if got := fresh.want(t, cmdutil.ExitOK, "", "state", "restore", "a"); got.stdout != "one" {
 		t.Errorf("after the rollback: %q", got.stdout)
 	}
-	if got := fresh.want(t, codeOK, "", "state", "restore", "c"); got.stdout != "decided" {
+	if got := fresh.want(t, cmdutil.ExitOK, "", "state", "restore", "c"); got.stdout != "decided" {
 		t.Errorf("the transaction that was committed left %q", got.stdout)
 	}
 	if info, err := conn.Txn(t.Context(), "decided"); err != nil || info.State != hawser.TxnCommitted {
@@ -117,7 +119,7 @@ func TestSnapshot_Work(t *testing.T) {
 func breakOff(t *testing.T, conn *client.Client, file string) {
 	t.Helper()
 	errEnough := errors.New("enough")
-	a, closeFile, err := openArchive(t.Context(), file, nil)
+	a, closeFile, err := snapshotcmd.OpenArchive(t.Context(), file, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -48,7 +50,7 @@ func keepJournal(t *testing.T, c *client.Client) *journal {
 // more waits until n more numbers are acknowledged.
 func (j *journal) more(t *testing.T, n int) {
 	t.Helper()
-	late := time.After(commandLimit)
+	late := time.After(cmdtest.CommandTimeout)
 	for range n {
 		select {
 		case j.last = <-j.saved:
@@ -73,7 +75,7 @@ func (j *journal) stop() {
 func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	c, err := client.Dial(client.Config{Endpoints: f.Endpoints()})
 	if err != nil {
 		t.Fatal(err)
@@ -87,9 +89,9 @@ func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f.want(t, codeOK, "", "agent", "fork", "crew/3", "fork")
+	f.want(t, cmdutil.ExitOK, "", "agent", "fork", "crew/3", "fork")
 	want["fork"] = want["crew/3"]
-	f.want(t, codeOK, "", "agent", "delete", "crew/9")
+	f.want(t, cmdutil.ExitOK, "", "agent", "delete", "crew/9")
 	delete(want, "crew/9")
 
 	j := keepJournal(t, c)
@@ -106,7 +108,7 @@ func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 
 	f.followManual(t, (leader+2)%3)
 
-	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
 	cp, err := c.Agent("journal").Restore(ctx)
 	if err != nil {
@@ -130,11 +132,11 @@ func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 func TestStale_AllMachinesArePutBack(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	nodes := f.Nodes()
 	for i, state := range []string{"first", "second"} {
-		f.want(t, codeOK, state, "state", "save", "planner")
-		ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+		f.want(t, cmdutil.ExitOK, state, "state", "save", "planner")
+		ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 		defer cancel()
 		if err := f.Process(i).Stop(ctx); err != nil {
 			t.Fatal(err)
@@ -145,7 +147,7 @@ func TestStale_AllMachinesArePutBack(t *testing.T) {
 		}
 		f.waitReady(t)
 	}
-	f.want(t, codeOK, "newest", "state", "save", "planner")
+	f.want(t, cmdutil.ExitOK, "newest", "state", "save", "planner")
 	f.awaitMarks(t, 2)
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
@@ -161,7 +163,7 @@ func TestStale_AllMachinesArePutBack(t *testing.T) {
 	for i := range 2 {
 		select {
 		case <-f.Process(i).Done():
-		case <-time.After(commandLimit):
+		case <-time.After(cmdtest.CommandTimeout):
 			t.Fatalf("%s goes on", nodes[i].Name)
 		}
 		if code, said := f.Process(i).ExitCode(), f.Process(i).Tail(4000); code != halt.RolledBack.ExitCode() || !strings.Contains(said, "hawser cluster recover DIR") {
@@ -169,16 +171,16 @@ func TestStale_AllMachinesArePutBack(t *testing.T) {
 		}
 	}
 	f = f.renewFromArchive(t)
-	if got := f.want(t, codeOK, "", "state", "restore", "planner"); got.stdout != "newest" {
+	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "planner"); got.stdout != "newest" {
 		t.Errorf("%q came back", got.stdout)
 	}
 }
 
 // awaitMarks waits until a node has recorded that its peers have all committed entries.
-func (f *fleet) awaitMarks(t *testing.T, i int) {
+func (f *testCluster) awaitMarks(t *testing.T, i int) {
 	t.Helper()
-	committed := decode[statusView](t, f.want(t, codeOK, "", "cluster", "status", "-o", "json").stdout).CommitIndex
-	for late := time.Now().Add(commandLimit); ; time.Sleep(50 * time.Millisecond) {
+	committed := decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json").stdout).CommitIndex
+	for late := time.Now().Add(cmdtest.CommandTimeout); ; time.Sleep(50 * time.Millisecond) {
 		text, err := os.ReadFile(filepath.Join(f.Nodes()[i].Dir, "marks"))
 		if err != nil {
 			t.Fatal(err)
@@ -199,7 +201,7 @@ func (f *fleet) awaitMarks(t *testing.T, i int) {
 
 // followManual runs the commands of "Losing a majority" in docs/troubleshooting.md for node i, the
 // last one left, and follows the instructions below them.
-func (f *fleet) followManual(t *testing.T, i int) {
+func (f *testCluster) followManual(t *testing.T, i int) {
 	t.Helper()
 	manual, err := os.ReadFile("../../docs/troubleshooting.md")
 	if err != nil {
@@ -218,7 +220,7 @@ func (f *fleet) followManual(t *testing.T, i int) {
 		given++
 		switch words[0] {
 		case "hawser":
-			got := f.want(t, codeOK, "", words[1:]...)
+			got := f.want(t, cmdutil.ExitOK, "", words[1:]...)
 			if !strings.Contains(got.stdout, "lost: ") {
 				t.Errorf("it does not say what may be lost:\n%s", got.stdout)
 			}
@@ -238,12 +240,12 @@ func (f *fleet) followManual(t *testing.T, i int) {
 	if err := f.Start(i); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
 	if err := f.Ready(ctx, i); err != nil {
 		t.Fatal(err)
 	}
-	f.want(t, codeOK, "begins now", "state", "save", "newcomer", "--cluster", cluster) // before the others are back
+	f.want(t, cmdutil.ExitOK, "begins now", "state", "save", "newcomer", "--cluster", cluster) // before the others are back
 	for j, n := range f.Nodes() {
 		if j == i {
 			continue
@@ -257,23 +259,23 @@ func (f *fleet) followManual(t *testing.T, i int) {
 
 // renewFromArchive saves an archive from the newest node, restores it into a new cluster, and
 // returns that cluster.
-func (f *fleet) renewFromArchive(t *testing.T) *fleet {
+func (f *testCluster) renewFromArchive(t *testing.T) *testCluster {
 	t.Helper()
 	rescue := filepath.Join(f.dir, "rescue.hawser")
-	if got := f.want(t, codeOK, "", "snapshot", "save", rescue, "--all-namespaces", "--stale"); !strings.Contains(got.stderr, "stale: ") {
+	if got := f.want(t, cmdutil.ExitOK, "", "snapshot", "save", rescue, "--all-namespaces", "--stale"); !strings.Contains(got.stderr, "stale: ") {
 		t.Errorf("it does not say that it is stale: %s", got.stderr)
 	}
 	f = f.renew(t)
-	if got := f.want(t, codeUnavailable, "begins anew", "state", "save", "newcomer", "--timeout", "1s"); !strings.Contains(got.stderr, "waits for its archive") {
+	if got := f.want(t, cmdutil.ExitUnavailable, "begins anew", "state", "save", "newcomer", "--timeout", "1s"); !strings.Contains(got.stderr, "waits for its archive") {
 		t.Errorf("a program that comes too early is told %q", got.stderr)
 	}
-	f.want(t, codeOK, "", "snapshot", "restore", rescue, "--continues", "archive")
+	f.want(t, cmdutil.ExitOK, "", "snapshot", "restore", rescue, "--continues", "archive")
 	return f
 }
 
 // renew stops all nodes, moves their data directories aside, and starts them as a new cluster that
 // waits for an archive.
-func (f *fleet) renew(t *testing.T) *fleet {
+func (f *testCluster) renew(t *testing.T) *testCluster {
 	t.Helper()
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
@@ -283,7 +285,7 @@ func (f *fleet) renew(t *testing.T) *fleet {
 			t.Fatal(err)
 		}
 	}
-	next := startFleetOf(t, t.TempDir(), f.Nodes(), nil, "--await-archive")
+	next := startClusterWith(t, t.TempDir(), f.Nodes(), nil, "--await-archive")
 	next.dir = f.dir
 	return next
 }

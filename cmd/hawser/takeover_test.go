@@ -21,6 +21,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
@@ -35,12 +37,12 @@ type instance struct {
 	done  chan struct{}
 }
 
-func (f *fleet) instance(t *testing.T, name, agent, script string) *instance {
+func (f *testCluster) instance(t *testing.T, name, agent, script string) *instance {
 	t.Helper()
 	return f.instanceWithTTL(t, name, agent, "1s", script)
 }
 
-func (f *fleet) instanceWithTTL(t *testing.T, name, agent, ttl, script string) *instance {
+func (f *testCluster) instanceWithTTL(t *testing.T, name, agent, ttl, script string) *instance {
 	t.Helper()
 	i := &instance{name: name, group: filepath.Join(t.TempDir(), "group"), done: make(chan struct{})}
 	i.cmd = exec.Command(f.bin, "agent", "run", agent, "--instance", name, "--ttl", ttl, "--", "sh", "-c", "echo $$ > "+i.group+"; "+script)
@@ -53,12 +55,12 @@ func (f *fleet) instanceWithTTL(t *testing.T, name, agent, ttl, script string) *
 		defer close(i.done)
 		_ = i.cmd.Wait() // usually killed
 	}()
-	t.Cleanup(func() { i.strike(syscall.SIGKILL); <-i.done })
+	t.Cleanup(func() { i.signal(syscall.SIGKILL); <-i.done })
 	return i
 }
 
-// strike sends a signal to all processes of the instance.
-func (i *instance) strike(s syscall.Signal) {
+// signal sends a signal to all processes of the instance.
+func (i *instance) signal(s syscall.Signal) {
 	_ = syscall.Kill(-i.cmd.Process.Pid, s) // it may have exited
 	text, _ := os.ReadFile(i.group)
 	if group, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
@@ -66,7 +68,7 @@ func (i *instance) strike(s syscall.Signal) {
 	}
 }
 
-func (f *fleet) dial(t *testing.T, instance string) *client.Client {
+func (f *testCluster) dial(t *testing.T, instance string) *client.Client {
 	t.Helper()
 	c, err := client.Dial(client.Config{Endpoints: f.Endpoints(), Instance: instance})
 	if err != nil {
@@ -97,7 +99,7 @@ func owner(t *testing.T, c *client.Client, agent, not string) string {
 // takeover).
 func TestTakeover_Trials(t *testing.T) {
 	testutil.Long(t)
-	f := startFleet(t, 3)
+	f := startCluster(t, 3)
 	passive := f.dial(t, "passive")
 	var took []time.Duration
 	for range *takeoverTrials {
@@ -105,7 +107,7 @@ func TestTakeover_Trials(t *testing.T) {
 		owner(t, passive, "a", "passive")
 		time.Sleep(300*time.Millisecond + rand.N(300*time.Millisecond)) // anywhere between two renewals
 		var killed time.Time
-		time.AfterFunc(200*time.Millisecond, func() { killed = time.Now(); i.strike(syscall.SIGKILL) })
+		time.AfterFunc(200*time.Millisecond, func() { killed = time.Now(); i.signal(syscall.SIGKILL) })
 		claim, err := passive.Agent("a").Claim(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -122,7 +124,7 @@ func TestTakeover_Trials(t *testing.T) {
 	slices.Sort(took)
 	middle, late := took[len(took)/2], took[(len(took)*99-1)/100]
 	t.Logf("owner killed, %d trials: first save of the successor p50 %v, p99 %v; all: %v", len(took), middle, late, took)
-	if late > commandLimit || len(took) >= 50 && (middle > 1100*time.Millisecond || late > 1300*time.Millisecond) {
+	if late > cmdtest.CommandTimeout || len(took) >= 50 && (middle > 1100*time.Millisecond || late > 1300*time.Millisecond) {
 		t.Errorf("p50 %v and p99 %v, wanted are 1.1 s and 1.3 s", middle, late)
 	}
 }
@@ -131,7 +133,7 @@ func TestTakeover_Trials(t *testing.T) {
 // resumes, and stops its command.
 func TestHolding_PausedOwner(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	c := f.dial(t, "test")
 	file := filepath.Join(t.TempDir(), "pid")
 	i := f.instance(t, "paused", "a", `echo $$ > `+file+`; exec sleep 600`)
@@ -151,19 +153,19 @@ func TestHolding_PausedOwner(t *testing.T) {
 	}
 	select {
 	case <-i.done:
-	case <-time.After(commandLimit):
+	case <-time.After(cmdtest.CommandTimeout):
 		t.Fatal("the owner goes on beside the next one")
 	}
-	if code, err := i.cmd.ProcessState.ExitCode(), syscall.Kill(command, 0); code != codeConflict || err == nil {
+	if code, err := i.cmd.ProcessState.ExitCode(), syscall.Kill(command, 0); code != cmdutil.ExitConflict || err == nil {
 		t.Errorf("the owner has ended with %d, and a signal to its command gives %v", code, err)
 	}
 }
 
 // Claim: a command gets SIGTERM for a lost claim before it is killed. It has a tenth of the TTL to
 // exit, so this test uses a long TTL.
-func TestHolding_ToldWhenLost(t *testing.T) {
+func TestHolding_TerminatedWhenLost(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	file := filepath.Join(t.TempDir(), "state")
 	f.instanceWithTTL(t, "lost", "a", "20s", `trap 'echo told > `+file+`; exit 0' TERM; echo runs > `+file+`; sleep 600 & wait`)
 	waitForFile(t, file, func(text string) bool { return text == "runs\n" })
@@ -178,7 +180,7 @@ func TestHolding_LeavesNothingBehind(t *testing.T) {
 	heard := make(chan os.Signal, 1) // so that commands receive SIGHUP even if the test runs under nohup
 	signal.Notify(heard, syscall.SIGHUP)
 	defer signal.Stop(heard)
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	c := f.dial(t, "next")
 	for name, test := range map[string]struct {
 		left, then string
@@ -216,7 +218,7 @@ func TestHolding_LeavesNothingBehind(t *testing.T) {
 // claim was lost. A successful command restarts only with "always".
 func TestHolding_Restarts(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	counter := filepath.Join(t.TempDir(), "runs")
 	script := `echo "$HAWSER_FENCE" >> ` + counter + `; [ $(wc -l < ` + counter + `) -ge 3 ]`
 	got := f.want(t, 0, "", "agent", "run", "a", "--restart", "on-failure", "--", "sh", "-c", script)
@@ -241,7 +243,7 @@ func TestHolding_Restarts(t *testing.T) {
 
 // keep runs an agent indefinitely with a command that appends its fence to file. It returns the
 // path of the file with hawser's output.
-func (f *fleet) keep(t *testing.T, agent, file string, flags ...string) (said string) {
+func (f *testCluster) keep(t *testing.T, agent, file string, flags ...string) (said string) {
 	t.Helper()
 	out, err := os.Create(filepath.Join(t.TempDir(), "said"))
 	if err != nil {
@@ -284,7 +286,7 @@ func waitForFile(t *testing.T, file string, is func(text string) bool) {
 func TestHolding_Outage(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	dir := t.TempDir()
 	file := func(agent string) string { return filepath.Join(dir, agent) }
 	impatient := f.keep(t, "a", file("a"), "--ttl", "1s", "--timeout", "1s")
@@ -310,7 +312,7 @@ func TestHolding_Outage(t *testing.T) {
 // form of "agent run" starts it until it is released.
 func TestHolding_Quarantine(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	file := filepath.Join(t.TempDir(), "fences")
 	run := func(code int, flags ...string) result {
 		t.Helper()
@@ -337,7 +339,7 @@ func TestHolding_Quarantine(t *testing.T) {
 // accepts one.
 func TestHolding_RollsBack(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	f.want(t, 0, "good", "state", "save", "a")
 	f.want(t, 0, "bad", "state", "save", "a")
 	f.want(t, 0, "worse", "state", "save", "a")
@@ -351,12 +353,12 @@ func TestHolding_RollsBack(t *testing.T) {
 // saves as the owner. Method: a save without any flags.
 func TestHolding_HandsFlagsOn(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	got := execute(t, f.bin, "", nil, "agent", "run", "planner", "--instance", "w", "--namespace", "team", "--endpoints", f.Endpoints()[0], "--", "sh", "-c", `echo one | `+f.bin+` state save planner`)
-	if got.code != codeOK {
+	if got.code != cmdutil.ExitOK {
 		t.Fatalf("%d: %s", got.code, got.stderr)
 	}
-	if v := decode[[]versionView](t, f.want(t, 0, "", "state", "versions", "planner", "--namespace", "team", "-o", "json").stdout); len(v) != 1 || v[0].Epoch == 0 || v[0].Instance != "w" {
+	if v := decode[[]cmdutil.VersionView](t, f.want(t, 0, "", "state", "versions", "planner", "--namespace", "team", "-o", "json").stdout); len(v) != 1 || v[0].Epoch == 0 || v[0].Instance != "w" {
 		t.Errorf("saved under the claim: %+v", v)
 	}
 }
@@ -365,13 +367,13 @@ func TestHolding_HandsFlagsOn(t *testing.T) {
 // The test also covers waiters, a lost claim and a killed parent.
 func TestHolding_Commands(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 1)
+	f := startCluster(t, 1)
 	got := f.want(t, 7, "", "agent", "run", "planner", "--instance", "w", "--", "sh", "-c",
 		`echo "$HAWSER_AGENT $HAWSER_INSTANCE"; echo one | `+f.bin+` state save planner >/dev/null && exit 7`)
 	if got.stdout != "default/planner w\n" {
 		t.Errorf("the command found %q", got.stdout)
 	}
-	if v := decode[[]versionView](t, f.want(t, 0, "", "state", "versions", "planner", "-o", "json").stdout); len(v) != 1 || v[0].Epoch == 0 {
+	if v := decode[[]cmdutil.VersionView](t, f.want(t, 0, "", "state", "versions", "planner", "-o", "json").stdout); len(v) != 1 || v[0].Epoch == 0 {
 		t.Errorf("saved under the claim: %+v", v)
 	}
 	f.want(t, 4, "two", "state", "save", "planner") // a claimed agent requires a fence
@@ -387,7 +389,7 @@ func TestHolding_Commands(t *testing.T) {
 	begin := time.Now()
 	f.want(t, 0, "", "agent", "unclaim", "b")
 	<-i.done
-	if code := i.cmd.ProcessState.ExitCode(); code != codeConflict || time.Since(begin) > commandLimit { // the command would sleep for longer
+	if code := i.cmd.ProcessState.ExitCode(); code != cmdutil.ExitConflict || time.Since(begin) > cmdtest.CommandTimeout { // the command would sleep for longer
 		t.Errorf("the command under a claim that was taken away ended with code %d after %v", code, time.Since(begin))
 	}
 	f.want(t, 5, "", "lock", "l", "--", "sh", "-c", "exit 5")
@@ -411,14 +413,14 @@ func TestHolding_Commands(t *testing.T) {
 		break
 	}
 	told := strings.Split(strings.TrimSpace(f.want(t, 0, "", "watch", "--after", past.String(), "--count", "3", "-o", "json").stdout), "\n")
-	if first := decode[eventView](t, told[0]); len(told) != 3 || first.Kind != "CLAIM_GRANTED" || first.Instance != "w" || first.Cursor == "" {
+	if first := decode[cmdutil.EventView](t, told[0]); len(told) != 3 || first.Kind != "CLAIM_GRANTED" || first.Instance != "w" || first.Cursor == "" {
 		t.Errorf("watch: %v", told)
 	}
 	if lines := f.want(t, 0, "", "watch", "planner", "--kind", "version_saved", "--after", past.String(), "--count", "1").stdout; !strings.Contains(lines, " VERSION_SAVED planner@1 bytes=4 ") {
 		t.Errorf("watch: %s", lines)
 	}
 	out := f.want(t, 0, "", "agent", "claims", "-o", "json").stdout
-	if holdings := decode[[]holdingView](t, out); len(holdings) != 0 {
+	if holdings := decode[[]cmdutil.HoldingView](t, out); len(holdings) != 0 {
 		t.Errorf("held at the end: %+v", holdings)
 	}
 }

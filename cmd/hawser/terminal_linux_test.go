@@ -65,7 +65,7 @@ func TestTerminal_StoredBytesAreEscaped(t *testing.T) {
 
 // Claim: a command's last stderr output is recorded even if it was started from a terminal, and the
 // command still sees a terminal.
-func TestTerminal_LastWordsAreHeard(t *testing.T) {
+func TestTerminal_StderrIsRecorded(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)

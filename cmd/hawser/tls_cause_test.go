@@ -14,6 +14,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 // Claim: an error begins with its TLS cause, and keeps its exit code. A permanent TLS error is
@@ -39,7 +41,7 @@ func TestTLSCause_IsNamedFirst(t *testing.T) {
 		{plain.Listener.Addr().String(), trusted, "hawser: the node does not use TLS", "1m"},
 	} {
 		got := command(t, nil, "state", "versions", "a", "--timeout", test.timeout, "--endpoints", test.endpoint, "--tls-ca", test.ca)
-		if got.code != codeUnavailable || !strings.HasPrefix(got.stderr, test.says) || strings.Contains(got.stderr, "check that nodes run") {
+		if got.code != cmdutil.ExitUnavailable || !strings.HasPrefix(got.stderr, test.says) || strings.Contains(got.stderr, "check that nodes run") {
 			t.Errorf("exit code %d, %s\nwant %s", got.code, got.stderr, test.says)
 		}
 	}
@@ -67,19 +69,19 @@ func TestServer_CertificateAsSaved(t *testing.T) {
 		return path
 	}
 	both := save("both", "\ufeff"+strings.ReplaceAll(key+certificate, "\n", "\r\n"))
-	node := startNode(t, alone(t.TempDir(), "--tls-cert", both, "--tls-key", both)...)
+	node := startNode(t, singleNodeArgs(t.TempDir(), "--tls-cert", both, "--tls-key", both)...)
 	waitLog(t, node, "node belongs to the cluster")
 	address := regexp.MustCompile(`msg="node started".* client=(\S+)`).FindStringSubmatch(node.Tail(1 << 20))
 	if address == nil {
 		t.Fatal(node.Tail(4000))
 	}
 	got := command(t, nil, "state", "save", "a", "-f", both, "--endpoints", address[1], "--tls-ca", save("line", strings.ReplaceAll(certificate, "\n", " ")))
-	if got.code != codeOK {
+	if got.code != cmdutil.ExitOK {
 		t.Error(got.stderr)
 	}
 	encrypted := save("encrypted", strings.ReplaceAll(key, "PRIVATE", "ENCRYPTED PRIVATE"))
-	node = startNode(t, alone(t.TempDir(), "--tls-cert", both, "--tls-key", encrypted)...)
-	if code := waitExit(t, node); code == codeOK || !strings.Contains(node.Tail(4000), "the key in "+encrypted+" is encrypted") {
+	node = startNode(t, singleNodeArgs(t.TempDir(), "--tls-cert", both, "--tls-key", encrypted)...)
+	if code := waitExit(t, node); code == cmdutil.ExitOK || !strings.Contains(node.Tail(4000), "the key in "+encrypted+" is encrypted") {
 		t.Errorf("exit code %d\n%s", code, node.Tail(4000))
 	}
 }

@@ -4,9 +4,10 @@
 package main
 
 import (
-	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 // Claim: a usage error names the command whose help applies. A malformed value is reported with its
@@ -28,7 +29,7 @@ func TestUsage_NamesTheHelp(t *testing.T) {
 		{[]string{"agent", "list", "--limit", "x"}, "\"x\" for flag --limit\n"},
 	} {
 		got := command(t, nil, c.words...)
-		if got.code != codeUsage || !strings.Contains(got.stderr, c.want) {
+		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, c.want) {
 			t.Errorf("hawser %s: code %d, stderr %q; want %q", strings.Join(c.words, " "), got.code, got.stderr, c.want)
 		}
 	}
@@ -36,23 +37,7 @@ func TestUsage_NamesTheHelp(t *testing.T) {
 
 // Claim: --version alone runs the version command.
 func TestUsage_Version(t *testing.T) {
-	if flag, word := command(t, nil, "--version"), command(t, nil, "version"); flag != word || flag.code != codeOK {
+	if flag, word := command(t, nil, "--version"), command(t, nil, "version"); flag != word || flag.code != cmdutil.ExitOK {
 		t.Errorf("hawser --version: %+v; hawser version: %+v", flag, word)
-	}
-}
-
-// Claim: a truncated list prints a notice to stderr, and a complete list does not.
-func TestAtMost_SaysWhatIsCut(t *testing.T) {
-	for _, c := range []struct{ items, limit, want int }{{5, 0, 5}, {5, 5, 5}, {5, 6, 5}, {5, 4, 4}} {
-		var told bytes.Buffer
-		got := 0
-		for _, err := range atMost(&program{stderr: &told}, c.limit, found(nil, make([]int, c.items)...)) {
-			if got++; err != nil {
-				t.Fatal(err)
-			}
-		}
-		if got != c.want || (told.Len() > 0) != (c.want < c.items) {
-			t.Errorf("%d of %d: %d items, told %q", c.limit, c.items, got, told.String())
-		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"runtime/debug"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
 // releaseVersion is the version of the program and of all packages. After a change, run
@@ -21,12 +23,12 @@ const releaseVersion = "0.3.0"
 // information.
 var stampedCommit, stampedDate string
 
-func (p *program) version() *cli.Command {
+func versionCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "version", Usage: "print the version of this program",
 		Description: "Example:\n   hawser version",
 		Action: func(c *cli.Context) error {
-			b := thisBuild()
+			b := currentBuild()
 			view := struct {
 				Version string `json:"version"`
 				Go      string `json:"go"`
@@ -35,35 +37,35 @@ func (p *program) version() *cli.Command {
 				Commit  string `json:"commit,omitempty"`
 				Date    string `json:"date,omitempty"`
 			}{b.version, runtime.Version(), runtime.GOOS, runtime.GOARCH, b.commit, b.date}
-			if wantsJSON(c) {
-				return p.writeJSON(view)
+			if cmdutil.WantsJSON(c) {
+				return env.WriteJSON(view)
 			}
 			text := fmt.Sprintf("hawser %s %s %s/%s", view.Version, view.Go, view.OS, view.Arch)
 			if b.commit != "" {
 				text += fmt.Sprintf(" commit %s of %s", b.commit, b.date)
 			}
-			return p.printf("%s\n", text)
+			return env.Printf("%s\n", text)
 		},
 	}
 }
 
-// sources identifies the sources of a build. commit and date are empty if they are unknown.
-type sources struct{ version, commit, date string }
+// buildInfo identifies the sources of a build. commit and date are empty if they are unknown.
+type buildInfo struct{ version, commit, date string }
 
-func thisBuild() sources {
+func currentBuild() buildInfo {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		info = &debug.BuildInfo{}
 	}
-	return buildOf(info, stampedCommit, stampedDate)
+	return newBuildInfo(info, stampedCommit, stampedDate)
 }
 
 // pseudoVersion matches the version that the go command gives to an untagged commit. It ends with
 // the commit's time and hash.
 var pseudoVersion = regexp.MustCompile(`[-.](\d{4})(\d\d)(\d\d)\d{6}-([0-9a-f]{12})(\+dirty)?$`)
 
-func buildOf(info *debug.BuildInfo, commit, date string) sources {
-	b := sources{version: releaseVersion, commit: commit, date: date}
+func newBuildInfo(info *debug.BuildInfo, commit, date string) buildInfo {
+	b := buildInfo{version: releaseVersion, commit: commit, date: date}
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":
@@ -79,7 +81,7 @@ func buildOf(info *debug.BuildInfo, commit, date string) sources {
 }
 
 // short returns the version that a node advertises to its peers, in at most 32 bytes.
-func (b sources) short() string {
+func (b buildInfo) short() string {
 	if b.commit == "" {
 		return b.version
 	}

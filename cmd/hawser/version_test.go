@@ -21,16 +21,16 @@ func TestVersion_KnowsCommitAndDate(t *testing.T) {
 	for name, tc := range map[string]struct {
 		info         *debug.BuildInfo
 		commit, date string
-		want         sources
+		want         buildInfo
 		short        string
 	}{
-		"make build":           {module("(devel)"), "4d792ae0-dirty", "2026-12-19", sources{v, "4d792ae0-dirty", "2026-12-19"}, v + "+4d792ae0-dirty.2026-12-19"},
-		"go build":             {module("", git...), "", "", sources{v, "4d792ae0", "2026-12-19"}, v + "+4d792ae0.2026-12-19"},
-		"go install, commit":   {module("v0.0.0-20261219210000-4d792ae08a09"), "", "", sources{v, "4d792ae0", "2026-12-19"}, v + "+4d792ae0.2026-12-19"},
-		"go install, tag":      {module("v" + v), "", "", sources{v, "", ""}, v},
-		"go build without git": {module("(devel)"), "", "", sources{v, "", ""}, v},
+		"make build":           {module("(devel)"), "4d792ae0-dirty", "2026-12-19", buildInfo{v, "4d792ae0-dirty", "2026-12-19"}, v + "+4d792ae0-dirty.2026-12-19"},
+		"go build":             {module("", git...), "", "", buildInfo{v, "4d792ae0", "2026-12-19"}, v + "+4d792ae0.2026-12-19"},
+		"go install, commit":   {module("v0.0.0-20261219210000-4d792ae08a09"), "", "", buildInfo{v, "4d792ae0", "2026-12-19"}, v + "+4d792ae0.2026-12-19"},
+		"go install, tag":      {module("v" + v), "", "", buildInfo{v, "", ""}, v},
+		"go build without git": {module("(devel)"), "", "", buildInfo{v, "", ""}, v},
 	} {
-		got := buildOf(tc.info, tc.commit, tc.date)
+		got := newBuildInfo(tc.info, tc.commit, tc.date)
 		if got != tc.want || got.short() != tc.short || len(got.short()) > gossip.MaxVersion {
 			t.Errorf("%s: %+v, short %q", name, got, got.short())
 		}

@@ -10,6 +10,11 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/agentcmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/clustercmd"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/statecmd"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
@@ -37,8 +42,8 @@ func TestViews_Golden(t *testing.T) {
 		Conditions: []client.Condition{{Name: "disk-slow", Node: standby.ID, Text: "its disk is slow", Since: at}},
 	}
 	var out bytes.Buffer
-	p := &program{stdout: &out}
-	for name, show := range orderedPrints(p, v, a, s) {
+	env := &cmdutil.Env{Stdout: &out}
+	for name, show := range orderedPrints(env, v, a, s) {
 		out.WriteString("# " + name + "\n")
 		if err := show(); err != nil {
 			t.Fatal(err)
@@ -48,17 +53,17 @@ func TestViews_Golden(t *testing.T) {
 	golden(t, "views.txt", out.String())
 }
 
-func orderedPrints(p *program, v hawser.Version, a hawser.Agent, s client.Status) func(func(string, func() error) bool) {
+func orderedPrints(env *cmdutil.Env, v hawser.Version, a hawser.Agent, s client.Status) func(func(string, func() error) bool) {
 	return func(yield func(string, func() error) bool) {
-		_ = yield("version, json", func() error { return p.printVersion(true, v) }) &&
-			yield("version", func() error { return p.printVersion(false, v) }) &&
-			yield("version without labels, json", func() error { return p.writeJSON(viewVersion(hawser.Version{})) }) &&
-			yield("versions", func() error { return streamTable(p, found(nil, v), versionColumns) }) &&
-			yield("agent, json", func() error { return p.writeJSON(viewAgent(a)) }) &&
-			yield("agent", func() error { return p.printAgent(a) }) &&
-			yield("status, json", func() error { return p.writeJSON(viewStatus(s)) }) &&
-			yield("status", func() error { return p.printStatus(s, false) }) &&
-			yield("status before there is a cluster", func() error { return p.printStatus(client.Status{Reason: "no leader"}, false) }) &&
-			yield("members, json", func() error { return p.writeJSON(jsonview.All(s.Members, jsonview.OfMember)) })
+		_ = yield("version, json", func() error { return cmdutil.PrintVersion(env, true, v) }) &&
+			yield("version", func() error { return cmdutil.PrintVersion(env, false, v) }) &&
+			yield("version without labels, json", func() error { return env.WriteJSON(cmdutil.NewVersionView(hawser.Version{})) }) &&
+			yield("versions", func() error { return cmdutil.StreamTable(env, cmdtest.Seq(nil, v), statecmd.VersionColumns) }) &&
+			yield("agent, json", func() error { return env.WriteJSON(cmdutil.NewAgentView(a)) }) &&
+			yield("agent", func() error { return agentcmd.PrintAgent(env, a) }) &&
+			yield("status, json", func() error { return env.WriteJSON(cmdutil.NewStatusView(s)) }) &&
+			yield("status", func() error { return clustercmd.PrintStatus(env, s, false) }) &&
+			yield("status before there is a cluster", func() error { return clustercmd.PrintStatus(env, client.Status{Reason: "no leader"}, false) }) &&
+			yield("members, json", func() error { return env.WriteJSON(jsonview.All(s.Members, jsonview.OfMember)) })
 	}
 }

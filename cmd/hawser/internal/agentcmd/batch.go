@@ -1,0 +1,225 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agentcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/urfave/cli/v2"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+)
+
+// batchConcurrency is the number of agents that a command with --prefix changes concurrently.
+const batchConcurrency = 32
+
+// prefixFlags returns the flags of a command that takes either an agent or --prefix.
+func prefixFlags(force string) []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: cmdutil.FlagPrefix, Usage: "in place of AGENT: all agents whose names start with the segments of `PREFIX`"},
+		&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "with --prefix: change nothing, list all agents"},
+		&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "with --prefix: do not ask"},
+		&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "with --prefix: " + force},
+	}
+}
+
+// checkPrefixFlags validates the flags of prefixFlags. The flags in forOne are valid only with a
+// single agent.
+func checkPrefixFlags(c *cli.Context, forOne ...string) error {
+	other, needs := []string{cmdutil.FlagDryRun, cmdutil.FlagYes, cmdutil.FlagForce}, "--"+cmdutil.FlagPrefix
+	switch {
+	case !c.IsSet(cmdutil.FlagPrefix) && c.NArg() == 0:
+		return cmdutil.UsageErrorf("AGENT is missing")
+	case !c.IsSet(cmdutil.FlagPrefix):
+	case c.NArg() > 0:
+		return cmdutil.UsageErrorf("AGENT and --%s exclude each other", cmdutil.FlagPrefix)
+	case c.String(cmdutil.FlagPrefix) == "":
+		return cmdutil.UsageErrorf("--%s is empty, which would select every agent of the namespace", cmdutil.FlagPrefix)
+	default:
+		other, needs = forOne, "AGENT"
+	}
+	for _, flag := range other {
+		if c.IsSet(flag) {
+			return cmdutil.UsageErrorf("--%s needs %s", flag, needs)
+		}
+	}
+	return nil
+}
+
+// batch is a change to all agents below a prefix.
+type batch struct {
+	// verb and done name the change, such as "delete" and "deleted". The confirmation prompt ends
+	// with warning.
+	verb, done, warning string
+	items               []batchItem
+	change              func(context.Context, batchItem) error
+}
+
+// batchItem is one agent of a batch, and also its JSON form.
+type batchItem struct {
+	Agent      string `json:"agent"`
+	Versions   uint64 `json:"versions"`
+	StoredSize int64  `json:"stored_size"`
+	DeletedAt  string `json:"deleted_at,omitempty"`
+	Changed    bool   `json:"changed"`
+	// LeftOut is the reason why the agent is skipped.
+	LeftOut string `json:"left_out,omitempty"`
+	head    uint64
+	// isDenied is true if the caller lacks the role to change the agent.
+	isDenied bool
+}
+
+func deletedItem(d hawser.DeletedAgent) batchItem {
+	return batchItem{Agent: d.ID.Name, Versions: d.Versions, StoredSize: d.StoredSize, DeletedAt: cmdutil.FormatTime(d.DeletedAt)}
+}
+
+// skipError is the reason why one agent of a batch is skipped.
+type skipError string
+
+func (e skipError) Error() string { return string(e) }
+
+// isPerAgentError reports whether err affects only one agent, so that the batch can continue.
+func isPerAgentError(err error) bool {
+	_, isLeftOut := errors.AsType[skipError](err)
+	return isLeftOut || slices.Contains(
+		[]hawser.Code{hawser.CodeTxnLocked, hawser.CodeRefused, hawser.CodeNotFound, hawser.CodePermissionDenied}, hawser.CodeOf(err))
+}
+
+// executeBatch asks for confirmation, applies the change and prints the outcome. It returns the
+// number of changed agents.
+func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, m batch) (changed int, err error) {
+	if !c.Bool(cmdutil.FlagDryRun) {
+		if err := confirmBatch(env, c, m); err != nil {
+			return 0, err
+		}
+		changed, err = runBatch(env, call, m)
+	}
+	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok { // its text suggests --request-id, which --prefix does not accept
+		err = &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: m.verb, Key: unknown.RequestID.Agent.String(), Err: unknown.Err}
+	}
+	if err != nil {
+		err = fmt.Errorf("stopped after %s; repeat the command to %s the rest: %w", cmdutil.Plural(changed, "agent"), m.verb, err)
+	}
+	if err = errors.Join(err, printBatch(env, c, m, changed)); err != nil {
+		return changed, err
+	}
+	if left := m.filter(true); len(left) > 0 && !c.Bool(cmdutil.FlagDryRun) {
+		code := hawser.CodeConflict
+		if slices.ContainsFunc(left, func(one batchItem) bool { return one.isDenied }) {
+			code = hawser.CodePermissionDenied // repeating the command cannot succeed
+		}
+		return changed, &hawser.Error{Code: code, Op: m.verb, Key: prefixKey(c), Msg: "left out " + cmdutil.Plural(len(left), "agent")}
+	}
+	return changed, nil
+}
+
+func prefixKey(c *cli.Context) string {
+	return c.String(cmdutil.FlagNamespace) + "/" + c.String(cmdutil.FlagPrefix)
+}
+
+// filter returns the skipped items if leftOut is true, and the other items otherwise.
+func (m batch) filter(leftOut bool) []batchItem {
+	return slices.DeleteFunc(slices.Clone(m.items), func(one batchItem) bool { return (one.LeftOut != "") != leftOut })
+}
+
+// summary describes the agents that the change affects.
+func (m batch) summary(c *cli.Context) string {
+	var sum batchItem
+	var deleted []string
+	chosen := m.filter(false)
+	for _, one := range chosen {
+		sum.Versions, sum.StoredSize = sum.Versions+one.Versions, sum.StoredSize+one.StoredSize
+		if one.DeletedAt != "" {
+			deleted = append(deleted, one.DeletedAt)
+		}
+	}
+	text := fmt.Sprintf("%s below %s, with %s (%s)", cmdutil.Plural(len(chosen), "agent"), cmdutil.Escape(prefixKey(c)), cmdutil.Plural(sum.Versions, "version"), cmdutil.FormatBytes(sum.StoredSize))
+	if len(deleted) > 0 {
+		text += fmt.Sprintf("; %d deleted from %s to %s", len(deleted), slices.Min(deleted), slices.Max(deleted))
+	}
+	if n := len(m.items) - len(chosen); n > 0 {
+		text += fmt.Sprintf("; %d more left out", n)
+	}
+	return text
+}
+
+// confirmBatch lists the first agents of the batch and asks for confirmation.
+func confirmBatch(env *cmdutil.Env, c *cli.Context, m batch) error {
+	chosen := m.filter(false)
+	if c.Bool(cmdutil.FlagYes) || len(chosen) == 0 {
+		return nil
+	}
+	for _, one := range chosen[:min(len(chosen), cmdutil.MaxNamesShown)] {
+		cmdutil.Notef(env.Stderr, "   %s\n", cmdutil.Escape(one.Agent))
+	}
+	if len(chosen) > cmdutil.MaxNamesShown {
+		cmdutil.Notef(env.Stderr, "   and %d more (--%s lists all)\n", len(chosen)-cmdutil.MaxNamesShown, cmdutil.FlagDryRun)
+	}
+	return env.Confirm(fmt.Sprintf("This will %s %s.\n%s", m.verb, m.summary(c), m.warning))
+}
+
+// runBatch applies the change to each item, and stores the outcome in the item. It stops at an error
+// that is not specific to one agent.
+func runBatch(env *cmdutil.Env, call cmdutil.Caller, m batch) (changed int, err error) {
+	bar := env.NewProgressBar(m.done)
+	defer bar.Clear()
+	var mu sync.Mutex // guards changed and bar
+	group, failed := errgroup.WithContext(context.Background())
+	group.SetLimit(batchConcurrency)
+	for i := 0; i < len(m.items) && failed.Err() == nil; i++ {
+		one := &m.items[i]
+		if one.LeftOut != "" {
+			continue
+		}
+		group.Go(func() error {
+			err := call(func(ctx context.Context) error { return m.change(ctx, *one) })
+			if isPerAgentError(err) {
+				one.LeftOut, one.isDenied = err.Error(), hawser.CodeOf(err) == hawser.CodePermissionDenied
+				return nil
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if one.Changed = err == nil; one.Changed {
+				changed++
+			}
+			bar.Show(int64(changed), int64(len(m.items)), cmdutil.Plural(changed, "agent"))
+			return err
+		})
+	}
+	err = group.Wait()
+	return changed, err
+}
+
+func printBatch(env *cmdutil.Env, c *cli.Context, m batch, changed int) error {
+	if cmdutil.WantsJSON(c) {
+		return env.WriteJSON(struct {
+			Namespace string      `json:"namespace"`
+			Prefix    string      `json:"prefix"`
+			DryRun    bool        `json:"dry_run"`
+			Agents    []batchItem `json:"agents"`
+		}{c.String(cmdutil.FlagNamespace), c.String(cmdutil.FlagPrefix), c.Bool(cmdutil.FlagDryRun), append([]batchItem{}, m.items...)})
+	}
+	if c.Bool(cmdutil.FlagDryRun) {
+		t := cmdutil.NewTable("AGENT", "VERSIONS", "STORED", "DELETED", "LEFT OUT")
+		for _, one := range m.items {
+			t.Add(one.Agent, cmdutil.FormatUint(one.Versions), cmdutil.FormatBytes(one.StoredSize), one.DeletedAt, one.LeftOut)
+		}
+		defer cmdutil.Notef(env.Stderr, "hawser: a dry run: the command would %s %s\n", m.verb, m.summary(c))
+		return t.Write(env.Stdout)
+	}
+	left := m.filter(true)
+	for _, one := range left[:min(len(left), cmdutil.MaxNamesShown)] {
+		cmdutil.Notef(env.Stderr, "hawser: left out %s: %s\n", cmdutil.Escape(one.Agent), cmdutil.Escape(one.LeftOut))
+	}
+	if len(left) > cmdutil.MaxNamesShown {
+		cmdutil.Notef(env.Stderr, "hawser: left out %d more (-o json lists all)\n", len(left)-cmdutil.MaxNamesShown)
+	}
+	return env.Printf("%s %s below %s\n", m.done, cmdutil.Plural(changed, "agent"), cmdutil.Escape(prefixKey(c)))
+}

@@ -1,0 +1,93 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agentcmd
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+)
+
+// ClaimsCommand returns the "hawser agent claims" command.
+func ClaimsCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "claims", Usage: "list who owns agents and who waits for them", ArgsUsage: "[PREFIX]",
+		Description: "PREFIX is whole segments of a name: \"crew\" lists crew and crew/a, not crewman.\n\n" +
+			"Examples:\n   hawser agent claims\n   hawser agent claims crew --locks -o json",
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "locks", Usage: "list locks instead"}},
+		Action: cmdutil.OnlineStreaming(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			kind := hawser.ResourceClaim
+			if c.Bool("locks") {
+				kind = hawser.ResourceLock
+			}
+			holdings, err := cmdutil.Collect(conn.Holdings(ctx, kind, c.Args().First()))
+			if err != nil {
+				return err
+			}
+			return env.ResultTable(c, jsonview.All(holdings, cmdutil.NewHoldingView), holdingsTable(holdings))
+		}),
+	}
+}
+
+func holdingsTable(holdings []hawser.Holding) *cmdutil.Table {
+	t := cmdutil.NewTable("NAME", "HOLDER", "FENCE", "SINCE", "TTL", "STATE", "WAITING")
+	for _, h := range holdings {
+		name, waiting := h.Resource.Name.Name, strconv.Itoa(h.Waiting)
+		for _, holder := range h.Holders {
+			state := "holds"
+			if holder.Health != hawser.HealthUnknown {
+				state += ", " + holder.Health.String()
+			}
+			if holder.Ending {
+				state = "ending: " + holder.Reason
+			}
+			t.Add(name, holder.Instance, cmdutil.FormatUint(holder.Token), cmdutil.FormatTime(holder.Since), holder.TTL.String(), state, waiting)
+		}
+		for _, w := range h.Waiters {
+			t.Add(name, w.Instance, "", cmdutil.FormatTime(w.Since), "", fmt.Sprintf("waits, priority %d", w.Priority), "")
+		}
+	}
+	return t
+}
+
+// HandoverCommand returns the "hawser agent handover" command.
+func HandoverCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "handover", Usage: "give an agent to another instance that waits for it", ArgsUsage: "AGENT INSTANCE",
+		Description: "The owner's writes are refused at once; INSTANCE gets the agent when the owner has\n" +
+			"stopped, or its time to live is over.\n\nExamples:\n   hawser agent handover researcher-7 worker-b --reason drained",
+		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell the owner why: `TEXT`"}},
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			agent, to := conn.Agent(c.Args().First()), c.Args().Get(1)
+			if err := agent.Handover(ctx, to, c.String(cmdutil.FlagReason)); err != nil {
+				return err
+			}
+			return env.Printf("%s goes to %s\n", cmdutil.Escape(agent.ID().String()), cmdutil.Escape(to))
+		}),
+	}
+}
+
+// UnclaimCommand returns the "hawser agent unclaim" command.
+func UnclaimCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "unclaim", Usage: "open an agent to writes without a claim", ArgsUsage: "AGENT",
+		Description: "Ends the current claim, if any. A waiting process still gets the agent, and\n" +
+			"closes it again.\n\nExamples:\n   hawser agent unclaim researcher-7 --reason mended",
+		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell the owner why: `TEXT`"}},
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			agent := conn.Agent(c.Args().First())
+			if err := agent.Unclaim(ctx, c.String(cmdutil.FlagReason)); err != nil {
+				return err
+			}
+			return env.Printf("%s takes writes without a claim\n", cmdutil.Escape(agent.ID().String()))
+		}),
+	}
+}

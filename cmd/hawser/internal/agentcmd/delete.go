@@ -1,0 +1,313 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agentcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+)
+
+const flagPurge = "purge"
+
+// purgeLevel is the first feature level at which a cluster removes purged agents from its archives.
+const purgeLevel = 2
+
+// DeleteCommand returns the "hawser agent delete" command.
+func DeleteCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "delete", Usage: "delete an agent and all its versions", ArgsUsage: "[AGENT]",
+		Description: `The command deletes the agent only if the head has not changed since the command
+started, or is the version in --expect-version. Version numbers are never reused: a new
+agent with the same name continues the numbering. "hawser agent undelete" brings the agent
+back for 7 days, unless the disks need the space.
+
+Older archives still contain the agent, and restoring one of them brings the agent back.
+With --purge the cluster also removes the agent from its own archives, and the command
+says when. --purge also works on an agent that is already deleted. For your own copies of
+archives, use "hawser snapshot purge".
+
+With --prefix, the command shows which agents it would delete, and asks. It leaves out
+an agent that has an owner or that was saved since, unless you add --force. It names the
+agents that it left out, and then exits with code 4, or with 1 if you lack the role for one
+of them. To resume after an interruption, repeat the command.
+
+Examples:
+   hawser agent delete researcher-7
+   hawser agent delete researcher-8 --expect-version 1
+   hawser agent delete --prefix crew --dry-run`,
+		Flags: append([]cli.Flag{
+			&cli.Uint64Flag{Name: cmdutil.FlagExpectVersion, Usage: "delete only if the head is version `N`", DefaultText: "the head found at the start"},
+			&cli.BoolFlag{Name: flagPurge, Usage: "delete it for good: nobody can bring it back"},
+			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "repeat the delete that printed this `ID`, unchanged"},
+		}, prefixFlags("also delete agents that have an owner or that were saved meanwhile")...),
+		Action: func(c *cli.Context) error {
+			if err := checkPrefixFlags(c, cmdutil.FlagExpectVersion, cmdutil.FlagRequestID); err != nil {
+				return err
+			}
+			if c.IsSet(cmdutil.FlagPrefix) {
+				return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error { return deleteBatch(env, c, conn, call) })
+			}
+			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
+				agent := conn.Agent(c.Args().First())
+				if !c.Bool(flagPurge) {
+					return deleteAgent(ctx, env, c, agent)
+				}
+				_, unknown := agent.Show(ctx)
+				if err := deleteAgent(ctx, env, c, agent); err != nil {
+					return err
+				}
+				if errors.Is(unknown, hawser.ErrNotFound) {
+					cmdutil.Notef(env.Stderr, "hawser: the cluster does not know %s: if the name is right, only archives may still have it\n", cmdutil.Escape(agent.ID().String()))
+				}
+				printArchiveNotice(ctx, env, conn)
+				return nil
+			})
+		},
+	}
+}
+
+func deleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, agent *client.Agent) error {
+	options, err := deleteOptions(c)
+	if err != nil {
+		return err
+	}
+	if c.Bool(flagPurge) {
+		options = append(options, client.Purge())
+	}
+	if err := agent.Delete(ctx, options...); err != nil {
+		return err
+	}
+	return env.Result(c, struct {
+		Namespace string `json:"namespace"`
+		Agent     string `json:"agent"`
+		Deleted   bool   `json:"deleted"`
+	}{agent.ID().Namespace, agent.ID().Name, true}, "deleted %s\n", cmdutil.Escape(agent.ID().String()))
+}
+
+// deleteBatch deletes the agents below --prefix. With --purge it includes deleted agents that can
+// still be undeleted.
+func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
+	m := batch{verb: "delete", done: "deleted", warning: `"hawser agent undelete" brings them back for 7 days, but not their waiting messages.`}
+	var options []client.DeleteOption
+	live := map[string]bool{}
+	for a, err := range conn.Agents(c.Context, c.String(cmdutil.FlagPrefix)) {
+		if err != nil {
+			return cmdutil.Explain(err, cmdutil.Endpoints(c))
+		}
+		one := batchItem{Agent: a.ID.Name, Versions: a.Versions, StoredSize: a.StoredSize, head: a.Version.Number}
+		if a.Owner != "" && !c.Bool(cmdutil.FlagForce) {
+			one.LeftOut = ownedBy(a.Owner).Error()
+		}
+		m.items, live[a.ID.Name] = append(m.items, one), true
+	}
+	if c.Bool(flagPurge) {
+		m.verb, m.done, m.warning, options = "purge", "purged", "Nobody can bring them back.", append(options, client.Purge())
+		for d, err := range conn.DeletedAgents(c.Context, c.String(cmdutil.FlagPrefix)) {
+			if err != nil {
+				return cmdutil.Explain(err, cmdutil.Endpoints(c))
+			}
+			if !live[d.ID.Name] {
+				m.items = append(m.items, deletedItem(d))
+			}
+		}
+	}
+	m.change = func(ctx context.Context, one batchItem) error {
+		return deleteItem(ctx, conn.Agent(one.Agent), one.head, c.Bool(cmdutil.FlagForce), options)
+	}
+	changed, err := executeBatch(env, c, call, m)
+	if changed > 0 && c.Bool(flagPurge) {
+		_ = call(func(ctx context.Context) error { printArchiveNotice(ctx, env, conn); return nil })
+	}
+	return err
+}
+
+// deleteItem deletes an agent if it still has no owner and its head is still the one that was
+// shown to the user (0 for none). force skips both checks.
+func deleteItem(ctx context.Context, agent *client.Agent, head uint64, force bool, options []client.DeleteOption) error {
+	if !force { // the confirmation prompt may have been open for minutes
+		now, err := agent.Show(ctx)
+		switch {
+		case errors.Is(err, hawser.ErrNotFound):
+		case err != nil:
+			return err
+		case now.Owner != "":
+			return ownedBy(now.Owner)
+		case now.Version != nil && now.Version.Number != head:
+			return errSavedMeanwhile
+		case now.Version != nil:
+			options = append(slices.Clip(options), client.ExpectVersion(head))
+		}
+	}
+	switch err := agent.Delete(ctx, options...); {
+	case errors.Is(err, hawser.ErrConflict):
+		return errSavedMeanwhile
+	case errors.Is(err, hawser.ErrNotFound): // already deleted by another client
+		return nil
+	default:
+		return err
+	}
+}
+
+const errSavedMeanwhile skipError = "it was saved meanwhile; --force includes it"
+
+func ownedBy(owner string) error {
+	return skipError(fmt.Sprintf("%q owns it; --%s includes it", owner, cmdutil.FlagForce))
+}
+
+// printArchiveNotice prints how a purge affects existing archives.
+func printArchiveNotice(ctx context.Context, env *cmdutil.Env, conn *client.Client) {
+	status, err := conn.Cluster().Status(ctx)
+	if err != nil { // the deletion has succeeded regardless
+		status = client.Status{}
+	}
+	cmdutil.Notef(env.Stderr, "hawser: %s\n", archiveNotice(status))
+}
+
+// archiveNotice describes how long archives still contain a purged agent.
+func archiveNotice(status client.Status) string {
+	switch {
+	case status.BackupEvery == 0:
+		return "archives that were made before still hold it; \"hawser snapshot purge\" takes it out"
+	case status.FeatureLevel < purgeLevel && status.BackupKeep == 0:
+		return "archives that were made before still hold it until you remove them: the cluster keeps all"
+	case status.FeatureLevel < purgeLevel:
+		return fmt.Sprintf("the cluster's archives may hold it for another %s, others until you remove them", cmdutil.FormatAge(status.BackupKeep+status.BackupEvery))
+	}
+	return fmt.Sprintf("the cluster removes the agent from its archives after the next backup, which begins within %s; for your own copies use \"hawser snapshot purge\"",
+		cmdutil.FormatAge(status.BackupEvery))
+}
+
+// deleteOptions returns the precondition of the delete. Without a flag it returns none, and the
+// client deletes whichever head it finds.
+func deleteOptions(c *cli.Context) ([]client.DeleteOption, error) {
+	switch {
+	case c.IsSet(cmdutil.FlagRequestID) && c.IsSet(cmdutil.FlagExpectVersion):
+		return nil, cmdutil.UsageErrorf("--%s and --%s exclude each other", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
+	case c.IsSet(cmdutil.FlagExpectVersion) && c.Uint64(cmdutil.FlagExpectVersion) == 0:
+		return nil, cmdutil.UsageErrorf("--%s 0: there would be nothing to delete", cmdutil.FlagExpectVersion)
+	case c.IsSet(cmdutil.FlagExpectVersion):
+		return []client.DeleteOption{client.ExpectVersion(c.Uint64(cmdutil.FlagExpectVersion))}, nil
+	case c.IsSet(cmdutil.FlagRequestID):
+		id, err := cmdutil.ParseRequestID(c, hawser.RequestDelete)
+		return []client.DeleteOption{client.WithRequestID(id)}, err
+	}
+	return nil, nil
+}
+
+// UndeleteCommand returns the "hawser agent undelete" command.
+func UndeleteCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "undelete", Usage: "bring back an agent that was deleted", ArgsUsage: "[AGENT]",
+		Description: `Brings back an agent that was deleted in the last 7 days, with all its versions,
+pins and effects. Its waiting messages and its owner's claim do not come back.
+
+If a program has made a new agent of that name, the deleted versions are inserted before
+the new versions, and the head does not change. The command prints how to continue from
+the last version before the delete, under this name or another.
+
+With --prefix, the command shows which agents it would bring back and when they were
+deleted, and asks. It leaves out a name that a new agent has, unless you add --force. It
+names the agents that it left out, and then exits with code 4, or with 1 if you lack the
+role for one of them. To resume after an interruption, repeat the command.
+
+Examples:
+   hawser agent undelete researcher-7
+   hawser agent undelete --prefix crew --dry-run`,
+		Flags: prefixFlags("also undelete agents whose names new agents have"),
+		Action: func(c *cli.Context) error {
+			if err := checkPrefixFlags(c); err != nil {
+				return err
+			}
+			if c.IsSet(cmdutil.FlagPrefix) {
+				return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error { return undeleteBatch(env, c, conn, call) })
+			}
+			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
+				agent := conn.Agent(c.Args().First())
+				v, err := agent.Undelete(ctx)
+				if err != nil {
+					return err
+				}
+				before, err := lastBeforeDeletes(ctx, agent)
+				if err != nil { // the undelete has succeeded, and listing a long history may always time out
+					cmdutil.Notef(env.Stderr, "hawser: not all versions were searched for earlier deletes: %s\n", cmdutil.Escape(err.Error()))
+				}
+				lines := []string{fmt.Sprintf("%s is there, the newest version is %d\n", cmdutil.Escape(v.Agent.String()), v.Number)}
+				for _, number := range before {
+					lines = append(lines, continueAdvice(c, v.Agent.Name, number))
+				}
+				return env.Result(c, struct {
+					cmdutil.VersionView
+					BeforeDeletes []uint64 `json:"before_deletes"`
+				}{cmdutil.NewVersionView(v), before}, "%s", strings.Join(lines, ""))
+			})
+		},
+	}
+}
+
+// undeleteBatch undeletes the deleted agents below --prefix.
+func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
+	m := batch{verb: "undelete", done: "undeleted", warning: "They come back without their waiting messages."}
+	for d, err := range conn.DeletedAgents(c.Context, c.String(cmdutil.FlagPrefix)) {
+		if err != nil {
+			return cmdutil.Explain(err, cmdutil.Endpoints(c))
+		}
+		one := deletedItem(d)
+		if d.Recreated && !c.Bool(cmdutil.FlagForce) {
+			one.LeftOut = "a new agent has the name; --" + cmdutil.FlagForce + " inserts the deleted versions before its versions"
+		}
+		m.items = append(m.items, one)
+	}
+	m.change = func(ctx context.Context, one batchItem) error {
+		_, err := conn.Agent(one.Agent).Undelete(ctx)
+		return err
+	}
+	_, err := executeBatch(env, c, call, m)
+	return err
+}
+
+// MaxDeletesShown is the maximum number of deletes that one undelete can undo.
+const MaxDeletesShown = 8
+
+// lastBeforeDeletes returns the numbers of the versions after which the agent was deleted and
+// recreated, newest first. It returns partial results with an error. It relies on the first version
+// of a recreated agent having no parent.
+func lastBeforeDeletes(ctx context.Context, agent *client.Agent) ([]uint64, error) {
+	numbers, wasFirst := []uint64{}, false
+	for v, err := range agent.Versions(ctx, client.Limit(0)) {
+		if err != nil {
+			return numbers, err
+		}
+		if wasFirst {
+			numbers = append(numbers, v.Number)
+		}
+		if len(numbers) == MaxDeletesShown {
+			break
+		}
+		wasFirst = v.Parent == 0
+	}
+	return numbers, nil
+}
+
+// continueAdvice explains how to continue from the last version before a delete.
+func continueAdvice(c *cli.Context, name string, number uint64) string {
+	var flags []string
+	if c.IsSet(cmdutil.FlagNamespace) {
+		flags = []string{"--" + cmdutil.FlagNamespace, c.String(cmdutil.FlagNamespace)}
+	}
+	text := strconv.FormatUint(number, 10)
+	rollback := hawser.Suggest("hawser state rollback", []string{name, text}, append(flags, "--"+cmdutil.FlagForce)...)
+	fork := hawser.Suggest("hawser agent fork", []string{name + "@" + text, name + "-" + text}, flags...)
+	return fmt.Sprintf("it was deleted after version %d and made anew; to continue from that version:\n   %s\nor under another name:\n   %s\n",
+		number, rollback, fork)
+}

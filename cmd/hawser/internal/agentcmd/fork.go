@@ -1,0 +1,69 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agentcmd
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+)
+
+// ForkCommand returns the "hawser agent fork" command.
+func ForkCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "fork", Usage: "make an agent from a version of another one", ArgsUsage: "SOURCE[@VERSION] TARGET",
+		Description: `The target's first version is the source's head, or the version named. A fork
+costs one small log entry, whatever the state's size. Later changes to one agent do not
+affect the other. The target must not exist.
+
+Examples:
+   hawser agent fork researcher-7 researcher-7b
+   hawser agent fork researcher-7@1 researcher-7c`,
+		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "repeat the fork that printed this `ID`, unchanged"}},
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			source, options, err := forkSource(c)
+			if err != nil {
+				return err
+			}
+			v, err := conn.Agent(source).Fork(ctx, c.Args().Get(1), options...)
+			switch {
+			case errors.Is(err, hawser.ErrConflict):
+				return cmdutil.WithHint(err, "the target exists already: choose another name, or delete it first")
+			case err != nil:
+				return err
+			}
+			return env.Result(c, cmdutil.NewVersionView(v), "version %d of %s is %s: %d bytes, sha256 %s\n",
+				v.Number, cmdutil.Escape(v.Agent.String()), cmdutil.Escape(v.Origin.String()), v.Size, v.SHA256)
+		}),
+	}
+}
+
+// forkSource parses the argument SOURCE[@VERSION] and --request-id. The version follows the last @,
+// so a name that contains an @ needs a version.
+func forkSource(c *cli.Context) (string, []client.ForkOption, error) {
+	source := c.Args().First()
+	var options []client.ForkOption
+	if strings.Contains(source, "@") {
+		ref, err := cmdutil.ParseVersionRef(c, source)
+		if err != nil {
+			return "", nil, err
+		}
+		source = ref.Agent.Name
+		options = append(options, client.AtVersion(ref.Number))
+	}
+	if c.IsSet(cmdutil.FlagRequestID) {
+		id, err := hawser.ParseRequestID(c.String(cmdutil.FlagRequestID))
+		if err != nil {
+			return "", nil, err
+		}
+		options = append(options, client.WithRequestID(id))
+	}
+	return source, options, nil
+}

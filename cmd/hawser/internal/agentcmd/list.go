@@ -1,0 +1,224 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agentcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+)
+
+// ListCommand returns the "hawser agent list" command.
+func ListCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "list", Usage: "list the agents of a namespace", ArgsUsage: "[PREFIX]",
+		Description: "PREFIX is whole segments of a name: \"crew\" lists crew and crew/a, not crewman.\n\n" +
+			"Examples:\n   hawser agent list\n   hawser agent list crew -o json\n   hawser agent list --sort size --limit 10",
+		Flags: []cli.Flag{cmdutil.LimitFlag(), &cli.BoolFlag{Name: cmdutil.FlagAllNamespaces, Usage: "all namespaces, not only --namespace"}, &cli.StringFlag{
+			Name: flagSort, Value: "name", Usage: "list by `ORDER`: name, or in descending order size (bytes stored), versions or saved (time)",
+		}},
+		Action: func(c *cli.Context) error {
+			if order := c.String(flagSort); agentOrders[order] == nil && order != "name" {
+				return cmdutil.UsageErrorf("--%s %q: name, size, versions or saved", flagSort, order)
+			}
+			table := agentColumns
+			if c.Bool(cmdutil.FlagAllNamespaces) {
+				if c.IsSet(cmdutil.FlagNamespace) {
+					return cmdutil.UsageErrorf("--%s excludes --%s", cmdutil.FlagAllNamespaces, cmdutil.FlagNamespace)
+				}
+				table.Row = func(a hawser.Agent) []string {
+					row := agentColumns.Row(a)
+					row[0] = a.ID.String()
+					return row
+				}
+			}
+			return cmdutil.ListAction(env, findAgents, cmdutil.NewAgentView, table)(c)
+		},
+	}
+}
+
+func findAgents(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Agent, error] {
+	prefix := c.Args().First()
+	if _, err := hawser.NewPrefix(prefix); err == nil { // select the same agents as "retention set" does for this prefix
+		prefix = strings.TrimSuffix(prefix, "/")
+	}
+	agents := conn.Agents
+	if c.Bool(cmdutil.FlagAllNamespaces) {
+		agents = conn.AllAgents
+	}
+	if compare := agentOrders[c.String(flagSort)]; compare != nil {
+		return sortedHead(limit, agents(ctx, prefix), compare)
+	}
+	return agents(ctx, prefix, cmdutil.LimitPlusOne(limit))
+}
+
+const flagSort = "sort"
+
+// agentOrders maps the values of --sort to comparisons, which sort in descending order. It has no
+// entry for "name", the order in which agents arrive.
+var agentOrders = map[string]func(a, b hawser.Agent) int{
+	"size":     func(a, b hawser.Agent) int { return cmp.Compare(b.StoredSize, a.StoredSize) },
+	"versions": func(a, b hawser.Agent) int { return cmp.Compare(b.Versions, a.Versions) },
+	"saved":    func(a, b hawser.Agent) int { return savedAt(b).Compare(savedAt(a)) },
+}
+
+func savedAt(a hawser.Agent) time.Time {
+	if a.Version == nil {
+		return time.Time{}
+	}
+	return a.Version.CreatedAt
+}
+
+// sortedHead yields the first limit+1 items in the order of compare, or all items if limit is 0. The
+// extra item lets the caller detect truncation. Memory use is proportional to limit. The sort is
+// stable.
+func sortedHead[T any](limit int, items iter.Seq2[T, error], compare func(a, b T) int) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var held []T
+		order := func() {
+			slices.SortStableFunc(held, compare)
+			if limit > 0 && len(held) > limit+1 {
+				clear(held[limit+1:])
+				held = held[:limit+1]
+			}
+		}
+		for item, err := range items {
+			if err != nil {
+				yield(item, err)
+				return
+			}
+			if held = append(held, item); limit > 0 && len(held) > 2*limit+1000 {
+				order()
+			}
+		}
+		order()
+		for _, item := range held {
+			if !yield(item, nil) {
+				return
+			}
+		}
+	}
+}
+
+var agentColumns = cmdutil.Columns[hawser.Agent]{
+	Header: []string{"AGENT", "HEAD", "VERSIONS", "STORED", "CREATED", "SAVED"},
+	Row: func(a hawser.Agent) []string {
+		return []string{a.ID.Name, cmdutil.FormatUint(a.Head), cmdutil.FormatUint(a.Versions), strconv.FormatInt(a.StoredSize, 10), cmdutil.FormatTime(a.CreatedAt), cmdutil.FormatTime(savedAt(a))}
+	},
+}
+
+// ShowCommand returns the "hawser agent show" command.
+func ShowCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "show", Usage: "describe an agent", ArgsUsage: "AGENT",
+		Description: "Example:\n   hawser agent show researcher-7",
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			a, err := conn.Agent(c.Args().First()).Show(ctx)
+			if err != nil {
+				return err
+			}
+			if cmdutil.WantsJSON(c) {
+				return env.WriteJSON(cmdutil.NewAgentView(a))
+			}
+			return PrintAgent(env, a)
+		}),
+	}
+}
+
+// PrintAgent prints one line for each scalar key of the agent's JSON form, followed by details of
+// its head.
+func PrintAgent(env *cmdutil.Env, a hawser.Agent) error {
+	pairs := append([]string{"agent", a.ID.String()}, scalarFields(jsonview.OfAgent(a), "namespace", "agent")...)
+	v := a.Version
+	if v == nil {
+		return cmdutil.WriteFields(env.Stdout, append(pairs, "state", "deleted")...)
+	}
+	return cmdutil.WriteFields(env.Stdout, append(pairs, "head size", strconv.FormatInt(v.Size, 10), "head sha256", v.SHA256.String(),
+		"head saved at", cmdutil.FormatTimestamp(v.CreatedAt), "head instance", v.Instance, "head labels", cmdutil.FormatLabels(v.Labels))...)
+}
+
+// scalarFields returns the JSON keys and values of a struct, as pairs for [cmdutil.WriteFields]. It
+// omits the keys in except. Objects, lists and false get an empty value, so they are not printed.
+func scalarFields(of any, except ...string) (pairs []string) {
+	for field, value := range reflect.ValueOf(of).Fields() {
+		key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		text := ""
+		switch v := value.Interface().(type) {
+		case time.Time:
+			text = cmdutil.FormatTimestamp(v)
+		case bool:
+			if v {
+				text = "yes"
+			}
+		default:
+			if value.CanInt() || value.CanUint() || value.CanFloat() || value.Kind() == reflect.String {
+				text = fmt.Sprint(v)
+			}
+		}
+		if !slices.Contains(except, key) {
+			pairs = append(pairs, strings.ReplaceAll(key, "_", " "), text)
+		}
+	}
+	return pairs
+}
+
+// WaitingCommand returns the "hawser agent waiting" command.
+func WaitingCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "waiting", Usage: "list what waits for a person", ArgsUsage: "[PREFIX]",
+		Description: `KIND says what to do:
+   question      a durable run asks:
+                 python -m hawserdb.durable answer ID ANSWER
+                 or a LangGraph thread does: answer it in the console
+   message       somebody asks an agent that nobody runs:
+                 hawser message answer AGENT MESSAGE
+   effect        nobody knows whether it ran:
+                 hawser effect resolve AGENT EFFECT
+   transaction   an agent without an owner has not acknowledged its decision:
+                 hawser txn resolve TXN AGENT
+   quarantine    nobody is to run the agent:
+                 hawser agent unquarantine AGENT
+
+PREFIX is whole segments of a name: "crew" shows crew and crew/a, not crewman.
+
+Examples:
+   hawser agent waiting
+   hawser agent waiting crew -o json`,
+		Flags: []cli.Flag{cmdutil.LimitFlag()},
+		Action: cmdutil.ListAction(env, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Waiting, error] {
+			return conn.Waiting(ctx, c.Args().First(), cmdutil.LimitPlusOne(limit), scanProgress(env))
+		}, jsonview.OfWaiting, cmdutil.Columns[hawser.Waiting]{
+			Header: []string{"KIND", "AGENT", "WHAT", "SINCE", "INSTANCE", "TEXT"},
+			Row: func(w hawser.Waiting) []string {
+				return []string{w.Kind.String(), w.Agent.Name, cmp.Or(w.ID, cmdutil.FormatNonZero(w.Number)), cmdutil.FormatTime(w.Since), w.Instance, w.Text}
+			},
+		}),
+	}
+}
+
+// scanProgress returns an option that prints the progress of a scan over all agents to stderr every
+// two seconds.
+func scanProgress(env *cmdutil.Env) client.ListOption {
+	told := time.Now()
+	return client.Looked(func(to string) bool {
+		if time.Since(told) >= 2*time.Second {
+			told = time.Now()
+			cmdutil.Notef(env.Stderr, "hawser: looked as far as agent %q; a PREFIX makes it faster\n", to)
+		}
+		return true
+	})
+}

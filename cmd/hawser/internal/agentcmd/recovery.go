@@ -1,0 +1,121 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agentcmd
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+)
+
+// EventsCommand returns the "hawser agent events" command.
+func EventsCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "events", Aliases: []string{"decisions"}, Usage: "list the recovery decisions about a failed agent", ArgsUsage: "AGENT",
+		Description: `Lists the decisions, newest first. Each shows the kind of failure, the evidence,
+the action and its result. The decisions are stored as versions of the agent
+recovery/AGENT.
+
+Examples:
+   hawser agent events researcher-7
+   hawser agent events researcher-7 --limit 3 -o json`,
+		Flags: []cli.Flag{&cli.IntFlag{Name: cmdutil.FlagLimit, Value: 20, Usage: "list the newest `N`"}},
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			if c.Int(cmdutil.FlagLimit) < 1 {
+				return cmdutil.UsageErrorf("--%s %d: must be 1 or more", cmdutil.FlagLimit, c.Int(cmdutil.FlagLimit))
+			}
+			records, err := agent.Records(ctx, conn, c.Args().First(), c.Int(cmdutil.FlagLimit))
+			if err != nil {
+				return err
+			}
+			if cmdutil.WantsJSON(c) {
+				return env.WriteJSON(append([]agent.Record{}, records...))
+			}
+			if len(records) == 0 {
+				cmdutil.Notef(env.Stderr, "hawser: nothing was ever decided about agent %q\n", c.Args().First())
+				return nil
+			}
+			return printRecords(env, records)
+		}),
+	}
+}
+
+// printRecords prints one row per decision. A decision is recorded twice: when it is made, and
+// again when its outcome is known.
+func printRecords(env *cmdutil.Env, records []agent.Record) error {
+	t := cmdutil.NewTable("AT", "FAILURE", "ACTION", "ATTEMPT", "OUTCOME", "BY", "EVIDENCE")
+	for i, r := range records {
+		d := r.Last
+		if i > 0 && d.Outcome == "" && d.At.Equal(records[i-1].Last.At) {
+			continue
+		}
+		outcome := d.Outcome
+		if d.Took > 0 {
+			outcome += " in " + d.Took.Round(time.Millisecond).String()
+		}
+		evidence := strings.Join(d.Evidence, "; ")
+		if r.Reason != "" && evidence == "" {
+			evidence = r.Reason
+		}
+		t.Add(cmdutil.FormatTime(d.At), d.Failure, d.Action, cmdutil.FormatNonZero(uint64(d.Attempt)), outcome, d.By, evidence)
+	}
+	return t.Write(env.Stdout)
+}
+
+// QuarantineCommand returns the "hawser agent quarantine" command.
+func QuarantineCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "quarantine", Usage: "keep an agent from being run", ArgsUsage: "AGENT",
+		Description: `Supervisors and the client's runtime do not start the agent until "hawser agent
+unquarantine". A process that already runs the agent continues, but is not restarted. To
+stop the agent now, end that process.
+
+Example:
+   hawser agent quarantine researcher-7 --reason "spends too much"`,
+		Flags:  []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell others why: `TEXT`; required"}},
+		Action: manualDecision(env, agent.Quarantine, "is in quarantine"),
+	}
+}
+
+// ReleaseCommand returns the "hawser agent release" command.
+func ReleaseCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "release", Aliases: []string{"unquarantine"}, Usage: "end the quarantine of an agent", ArgsUsage: "AGENT",
+		Description: "The agent runs again as soon as a program starts it.\n\nExample:\n   hawser agent unquarantine researcher-7 --reason \"build 43 is fixed\"",
+		Flags:       []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell others why: `TEXT`; required"}},
+		Action:      manualDecision(env, agent.Unquarantine, "may be run again"),
+	}
+}
+
+// manualDecision returns an action that applies do to an agent, with --reason, and then prints done.
+func manualDecision(env *cmdutil.Env, do func(ctx context.Context, c *client.Client, name, by, reason string) error, done string) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		if c.String(cmdutil.FlagReason) == "" {
+			return cmdutil.UsageErrorf("--%s: say why, for those who look at it later", cmdutil.FlagReason)
+		}
+		if !utf8.ValidString(c.String(cmdutil.FlagReason)) { // the record is JSON, which would corrupt invalid UTF-8
+			return cmdutil.UsageErrorf("--%s: the text is not UTF-8; write it as UTF-8", cmdutil.FlagReason)
+		}
+		return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
+			name := c.Args().First()
+			if err := do(ctx, conn, name, conn.Instance(), c.String(cmdutil.FlagReason)); err != nil {
+				return err
+			}
+			cmdutil.Notef(env.Stderr, "hawser: agent %q %s\n", name, done)
+			if _, err := conn.Agent(name).Show(ctx); errors.Is(err, hawser.ErrNotFound) {
+				cmdutil.Notef(env.Stderr, "hawser: nobody has saved or claimed an agent of that name yet\n")
+			}
+			return nil
+		})
+	}
+}

@@ -1,0 +1,262 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agentcmd
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/client/recovery"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/async"
+)
+
+// Values of --restart.
+const (
+	restartNever     = "never"
+	restartOnFailure = "on-failure"
+	restartAlways    = "always"
+)
+
+const (
+	// restartPause is the delay before a successful command runs again, and between two attempts to
+	// claim an agent.
+	restartPause = time.Second
+	// readyAfter is the run time after which a command's start counts as successful.
+	readyAfter = 5 * time.Second
+)
+
+// runWithRestarts runs a command under its agent's claim, and restarts it according to --restart until the
+// claim is lost. recovery.Supervise decides how to handle failures.
+func runWithRestarts(env *cmdutil.Env, c *cli.Context, conn *client.Client, claim *client.Claim, run func(context.Context, *recovery.Witness, int) error) error {
+	ctx, cancel := context.WithCancel(c.Context)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel()
+	watching.Go(func() {
+		defer cancel()
+		select {
+		case <-claim.Done():
+		case <-ctx.Done():
+		}
+	})
+	s := &restartable{client: conn, claim: claim, run: run, running: c.Context, witness: recovery.NewWitness(claim.Agent())}
+	s.start(ctx)
+	for {
+		err := recovery.Supervise(ctx, recovery.Config{
+			Agent: c.Args().First(), Client: conn, Subject: s, Attempts: c.Int(flagAttempts),
+			Limits: recovery.Limits{IdleAfter: c.Duration(flagIdleAfter)}, Choose: chooseAction,
+			OnDecision: func(d agent.Decision) { printDecision(env, d) }, Logger: slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		})
+		if err != nil {
+			return err
+		}
+		if ctx.Err() != nil || restartPolicy(c) == restartOnFailure {
+			<-s.ended // returns soon: the command stops when the claim or the context ends
+			if s.err == nil && c.Err() == nil && restartPolicy(c) == restartOnFailure {
+				if err := (&completion{conn: conn, name: c.Args().First()}).record(c.Context); err != nil {
+					cmdutil.Notef(env.Stderr, "hawser: others may run the command again, because its end is not recorded: %s\n", cmdutil.EscapeLines(err.Error()))
+				}
+			}
+			return s.err
+		}
+		cmdutil.Notef(env.Stderr, "hawser: the command has ended, and is run again after %v\n", restartPause)
+		if async.Sleep(ctx, restartPause) {
+			_ = s.Act(ctx, recovery.Restart, agent.Decision{}) // the next Observe call sees any failure
+		}
+	}
+}
+
+// printDecision prints the recovery decision for a failed command.
+func printDecision(env *cmdutil.Env, d agent.Decision) {
+	if d.Outcome != "" && d.Action != recovery.Stop.String() {
+		return // "hawser agent events" shows the outcome
+	}
+	cmdutil.Notef(env.Stderr, "hawser: %s: %s; %s, attempt %d\n", d.Failure, cmdutil.Escape(strings.Join(d.Evidence, "; ")), d.Action, d.Attempt)
+}
+
+// chooseAction is recovery.For, adapted to a command that has no alternative build and keeps its claim.
+func chooseAction(f recovery.Failure) recovery.Action {
+	if f == recovery.FailedDeployment || f == recovery.Stuck {
+		return recovery.Restart
+	}
+	return recovery.For(f)
+}
+
+// restartable is a command that can be restarted. It implements recovery.Subject, and is not safe for
+// concurrent use.
+type restartable struct {
+	client *client.Client
+	claim  *client.Claim
+	// run runs the command until it exits or its context is canceled. That context is derived from
+	// running.
+	run     func(ctx context.Context, w *recovery.Witness, shed int) error
+	running context.Context //nolint:containedctx // the command outlives the call that starts it
+
+	refused recovery.Refused
+	witness *recovery.Witness
+	shed    int // number of restarts for lack of memory
+
+	began  time.Time
+	starts int // consecutive starts that failed before they were ready, including the current one
+	stop   context.CancelFunc
+	end    *recovery.Evidence // nil until the exit of the current run has been observed
+	ended  chan struct{}      // closed when the command exits, after err and uptime are set
+	err    error
+	uptime time.Duration
+}
+
+// start starts the command, which must not be running.
+func (r *restartable) start(ctx context.Context) { //nolint:contextcheck // the command outlives ctx
+	if r.starts++; r.end == nil || r.end.Ready || r.err == nil {
+		r.starts = 1
+	}
+	r.witness.Begin(ctx)
+	running, stop := context.WithCancel(r.running)
+	r.began, r.stop, r.end, r.ended = time.Now(), stop, nil, make(chan struct{})
+	go func() {
+		defer close(r.ended)
+		defer stop()
+		r.err = r.run(running, r.witness, r.shed)
+		r.uptime = time.Since(r.began)
+	}()
+}
+
+// Changed implements recovery.Subject.
+func (r *restartable) Changed() <-chan struct{} { return r.ended }
+
+// Observe implements recovery.Subject.
+func (r *restartable) Observe(ctx context.Context) (recovery.Evidence, error) {
+	select {
+	case <-r.ended:
+	default:
+		e := r.witness.Running(ctx)
+		e.Ready = e.Ready || time.Since(r.began) >= readyAfter
+		e.Well = e.Ready // there is no other evidence of its health
+		return e, nil
+	}
+	select {
+	case <-r.claim.Done(): // the command was stopped because the claim was lost, which is not a failure
+		<-ctx.Done() // canceled right after the claim ends
+		return recovery.Evidence{}, nil
+	case <-ctx.Done():
+		return recovery.Evidence{}, nil
+	default:
+	}
+	if r.end == nil {
+		e := r.witness.Ended(ctx, cmdutil.ExitCode(r.err), r.uptime)
+		if _, said := errors.AsType[*cmdutil.ExitError](r.err); r.err != nil && !said {
+			e.Exit.Tail = r.err.Error()
+		}
+		e.Ready, e.FailedStarts = e.Ready || r.uptime >= readyAfter, r.starts
+		r.end = &e
+	}
+	return *r.end, nil
+}
+
+// Act implements recovery.Subject.
+func (r *restartable) Act(ctx context.Context, action recovery.Action, _ agent.Decision) error {
+	if r.end == nil { // the command is stuck and still running
+		r.witness.Stopping()
+		r.stop()
+		<-r.ended
+	}
+	if action == recovery.Stop {
+		return nil
+	}
+	if err := r.claim.Err(); err != nil {
+		return err
+	}
+	if err := agent.Allowed(ctx, r.client, r.claim.Agent().ID().Name); err != nil {
+		r.err = err // the agent may have been quarantined in the meantime
+		return err
+	}
+	if action == recovery.RollBack {
+		if err := r.refused.RollBack(ctx, r.claim.Agent(), client.WithFence(r.claim.Fence().Token)); err != nil {
+			return err
+		}
+	}
+	if action == recovery.Shed {
+		r.shed++
+	}
+	r.start(ctx)
+	return nil
+}
+
+const flagOnce = "once"
+
+// actionFinished is the action of the decision which records that an agent's command succeeded.
+const actionFinished = "finished"
+
+// completion tracks whether an agent's work is complete, across all processes that run it with
+// --restart on-failure. When one command succeeds, the waiting processes do not run theirs. The
+// success is stored as a recovery decision of the agent.
+type completion struct {
+	conn *client.Client
+	name string
+	// baseline is the number of the newest decision when this process began to wait. Only later
+	// decisions count.
+	baseline uint64
+}
+
+// newCompletion returns nil if the command must run regardless of other processes.
+func newCompletion(c *cli.Context, conn *client.Client) (*completion, error) {
+	if restartPolicy(c) != restartOnFailure {
+		return nil, nil //nolint:nilnil // nil disables the check
+	}
+	f := &completion{conn: conn, name: c.Args().First()}
+	if c.Bool(flagOnce) {
+		return f, nil
+	}
+	newest, err := f.newest(c.Context)
+	if err != nil {
+		return nil, err
+	}
+	f.baseline = newest.Number
+	return f, nil
+}
+
+// newest returns the version that holds the newest decision, or the zero version if there is none.
+func (f *completion) newest(ctx context.Context) (hawser.Version, error) {
+	v, err := f.conn.Agent(agent.RecordName(f.name)).ShowVersion(ctx, 0)
+	if errors.Is(err, hawser.ErrNotFound) {
+		return hawser.Version{}, nil
+	}
+	return v, err
+}
+
+// isDone reports whether the command has succeeded in another process.
+func (f *completion) isDone(ctx context.Context) (bool, error) {
+	if f == nil {
+		return false, nil
+	}
+	v, err := f.newest(ctx)
+	return v.Number > f.baseline && v.Labels["action"] == actionFinished, err
+}
+
+// recordTimeout limits how long record retries while the cluster is unavailable.
+const recordTimeout = 5 * time.Minute
+
+// record stores that the command succeeded. It does so even if the claim was lost in the meantime:
+// the sooner the success is known, the fewer processes run the command again.
+func (f *completion) record(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	d := agent.Decision{At: time.Now(), By: f.conn.Instance(), Action: actionFinished, Outcome: "the command has ended well"}
+	for {
+		_, err := agent.WriteRecord(ctx, f.conn, f.name, agent.Record{Last: d})
+		if err == nil || !isRetryable(err) || !async.Sleep(ctx, restartPause) {
+			return err
+		}
+	}
+}

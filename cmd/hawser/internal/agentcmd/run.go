@@ -1,0 +1,334 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agentcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os/exec"
+	"slices"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/client/recovery"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/subprocess"
+	"github.com/hawserdb/hawser/internal/async"
+)
+
+const (
+	flagPriority = "priority"
+	flagNoWait   = "no-wait"
+	flagCapacity = "capacity"
+	flagInstance = "instance"
+	flagRestart  = "restart"
+	flagAttempts = "attempts"
+
+	flagIdleAfter = "idle-after"
+)
+
+func holdFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.DurationFlag{Name: cmdutil.FlagTTL, Value: hawser.DefaultTTL, Usage: "release it this `TIME` after the last heartbeat"},
+		&cli.IntFlag{Name: flagPriority, Usage: "wait with priority `N`; a higher priority is served first"},
+		&cli.BoolFlag{Name: flagNoWait, Usage: "fail when somebody else holds it (exit code 4)"},
+		&cli.StringFlag{Name: flagInstance, Usage: "say who holds it: `NAME`", DefaultText: "host name, process, random"},
+		&cli.DurationFlag{Name: cmdutil.FlagGrace, Value: 10 * time.Second, Usage: "after a signal, let COMMAND end within `TIME` before it is killed"},
+	}
+}
+
+func holdOptions(c *cli.Context) []client.HoldOption {
+	options := []client.HoldOption{client.TTL(c.Duration(cmdutil.FlagTTL)), client.Priority(int32(c.Int(flagPriority)))}
+	if c.Bool(flagNoWait) {
+		options = append(options, client.NoWait())
+	}
+	return options
+}
+
+// RunCommand returns the "hawser agent run" command.
+func RunCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "run", Usage: "run a command while this process owns an agent", ArgsUsage: "AGENT COMMAND [ARG...]",
+		Description: `Waits until this process owns the agent, and runs COMMAND. When COMMAND exits,
+hawser releases the agent, so that the next process in the queue takes over at once. If
+the claim is lost, COMMAND gets SIGTERM, and is killed before the cluster gives the agent
+to another process. Processes that COMMAND leaves behind are ended too, unless hawser runs
+in a terminal. hawser returns the exit code of COMMAND.
+
+COMMAND gets HAWSER_AGENT, HAWSER_INSTANCE and HAWSER_FENCE in its environment. "hawser
+state save" for that agent uses the fence automatically. Other programs pass the fence to
+the client (WithFence). COMMAND also gets the cluster's addresses and the credentials, in
+HAWSER_ENDPOINTS, HAWSER_TOKEN_FILE and so on.
+
+With --restart, hawser restarts COMMAND when it fails: at once, then after 1 s, 2 s and so
+on, up to a minute. Each decision is recorded ("hawser agent events"). With on-failure,
+exit code 0 means that the work is done. Processes that are waiting for the agent then
+exit without running their commands. With --once, processes that start later do the same.
+
+If --attempts restarts in a row do not help, the agent is quarantined. Until "hawser agent
+unquarantine" no process runs the agent, and hawser exits with code 77. The count of
+attempts resets after 10 healthy minutes. COMMAND can exit with code 65 to reject the
+agent's state: hawser then rolls the agent back to the newest version that COMMAND has not
+rejected. COMMAND can exit with code 77 to quarantine the agent.
+
+Each decision names the failure: a crash, too little memory (HAWSER_SHED counts up), a
+build that fails to start, an outage of another service (never a quarantine), or a hang.
+COMMAND counts as hung if it has saved three times and then falls silent: it does not
+save, write to standard error or compute. The silence must last 20 s, and four times as
+long as any earlier silence, or 10 minutes while an effect is open. hawser then restarts
+COMMAND and allows it more time. A server that listens on a TCP port may be silent for ever.
+
+Examples:
+   hawser agent run researcher-7 -- env
+   hawser agent run researcher-7 --ttl 10s --instance worker-a -- date
+   hawser agent run researcher-7 --restart on-failure -- env`,
+		Flags: append(holdFlags(), &cli.StringFlag{
+			Name: flagRestart, Value: restartNever, Usage: "run COMMAND again when it ends: `WHEN` is never, on-failure or always; when the agent is lost, wait for it again",
+		}, &cli.BoolFlag{
+			Name: flagOnce, Usage: "with --restart on-failure, do not run COMMAND if it has already succeeded, on any machine",
+		}, &cli.IntFlag{
+			Name: flagAttempts, Value: 5, Usage: "with --restart, put the agent in quarantine when `N` attempts in a row have not helped",
+		}, &cli.DurationFlag{
+			Name: flagIdleAfter, DefaultText: "judged by its habits",
+			Usage: "with --restart, restart COMMAND if it has not saved or written to standard error for `TIME`; -1s is never",
+		}),
+		Action: func(c *cli.Context) error {
+			if n := c.Int(flagAttempts); n < 1 {
+				return cmdutil.UsageErrorf("--%s %d: must be 1 or more", flagAttempts, n)
+			}
+			if c.Bool(flagOnce) && restartPolicy(c) != restartOnFailure {
+				return cmdutil.UsageErrorf("--%s: needs --%s %s", flagOnce, flagRestart, restartOnFailure)
+			}
+			if c.IsSet(flagIdleAfter) && restartPolicy(c) == restartNever {
+				return cmdutil.UsageErrorf("--%s: needs --%s", flagIdleAfter, flagRestart)
+			}
+			var f *completion
+			return runHolding(env, c, func(ctx context.Context, conn *client.Client) (cmdutil.Hold, string, error) {
+				if f == nil {
+					warnIfNested(env, cmdutil.EnvAgent, conn.Agent(c.Args().First()).ID().String())
+					var err error
+					if f, err = newCompletion(c, conn); err != nil {
+						return nil, "", err
+					}
+				}
+				claim, err := claimAllowed(ctx, conn, f, c.Args().First(), holdOptions(c))
+				if errors.Is(err, errFinished) {
+					cmdutil.Notef(env.Stderr, "hawser: the command is not run: it has ended well before\n")
+				}
+				if err == nil {
+					warnLegacyAgentName(ctx, env, c, conn, claim)
+				}
+				return claim, cmdutil.EnvAgent + "=" + conn.Agent(c.Args().First()).ID().String(), err
+			})
+		},
+	}
+}
+
+// errFinished makes the process exit successfully because its command does not need to run.
+var errFinished error = &cmdutil.ExitError{Code: cmdutil.ExitOK}
+
+// claimAllowed claims an agent. It releases the claim and returns an error if the agent is
+// quarantined or its work is done.
+func claimAllowed(ctx context.Context, conn *client.Client, f *completion, name string, options []client.HoldOption) (*client.Claim, error) {
+	claim, err := conn.Agent(name).Claim(ctx, options...)
+	if err != nil {
+		return nil, err
+	}
+	isDone, err := f.isDone(ctx)
+	if err == nil && isDone {
+		err = errFinished
+	}
+	if err == nil {
+		err = agent.Allowed(ctx, conn, name)
+	}
+	if err != nil {
+		releasing, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+		defer cancel()
+		_ = claim.Release(releasing) // on failure, the claim expires after its TTL
+		return nil, err
+	}
+	return claim, nil
+}
+
+// LockCommand returns the "hawser lock" command.
+func LockCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "lock", Usage: "run a command while this process holds a lock", ArgsUsage: "NAME COMMAND [ARG...]",
+		Description: `Waits until this process holds the lock, runs COMMAND, and releases the lock
+when COMMAND exits. If the lock is lost, COMMAND gets SIGTERM, and is killed before the
+cluster gives the lock to another process. Processes that COMMAND leaves behind are ended
+too, unless hawser runs in a terminal. hawser returns the exit code of COMMAND.
+
+COMMAND finds HAWSER_LOCK, HAWSER_INSTANCE and HAWSER_FENCE in its environment. A lock
+protects a resource from a paused process only if the resource checks the fence: see
+docs/ownership.md. "hawser lock list" shows who holds locks, and who waits.
+
+Examples:
+   hawser lock nightly-report -- date
+   hawser lock gpu --capacity 2 --no-wait -- env
+   hawser lock list`,
+		Flags: append(holdFlags(), &cli.Uint64Flag{Name: flagCapacity, Value: 1, Usage: "allow `N` holders at once; all must give the same number"}),
+		Action: func(c *cli.Context) error {
+			return runHolding(env, c, func(ctx context.Context, conn *client.Client) (cmdutil.Hold, string, error) {
+				name := c.Args().First()
+				warnIfNested(env, cmdutil.EnvLock, conn.Namespace()+"/"+name)
+				lock, err := conn.Lock(ctx, name, append(holdOptions(c), client.Capacity(uint32(min(c.Uint64(flagCapacity), math.MaxUint32))))...)
+				return lock, cmdutil.EnvLock + "=" + conn.Namespace() + "/" + name, err
+			})
+		},
+	}
+}
+
+// warnIfNested warns if this process was started under the same lock or claim that it requests.
+// That is not an error: a lock may allow several holders, and the outer command may exit without
+// waiting for this one.
+func warnIfNested(env *cmdutil.Env, variable, name string) {
+	if env.Getenv(variable) == name {
+		cmdutil.Notef(env.Stderr, "hawser: the command that started this one holds %q ($%s); if it waits for this one, both can wait for ever\n", name, variable)
+	}
+}
+
+// runHolding runs the command under the claim or lock that acquire returns. With --restart it acquires a
+// lost claim again.
+func runHolding(env *cmdutil.Env, c *cli.Context, acquire func(context.Context, *client.Client) (cmdutil.Hold, string, error)) error {
+	if c.Duration(cmdutil.FlagGrace) < 0 {
+		return cmdutil.UsageErrorf("--%s %s: must not be negative", cmdutil.FlagGrace, c.Duration(cmdutil.FlagGrace))
+	}
+	if when := restartPolicy(c); !slices.Contains([]string{restartNever, restartOnFailure, restartAlways}, when) {
+		return cmdutil.UsageErrorf("--%s %q: is never, on-failure or always", flagRestart, when)
+	}
+	program, err := exec.LookPath(c.Args().Get(1))
+	if err != nil {
+		return cmdutil.UsageErrorf("COMMAND: %v", err)
+	}
+	conn, err := cmdutil.Dial(c, cmdutil.Endpoints(c), func(cfg *client.Config) { cfg.Instance = c.String(flagInstance) })
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	for {
+		h, name, err := acquireWithRetry(env, c, conn, acquire)
+		if err != nil {
+			return cmdutil.Explain(err, cmdutil.Endpoints(c))
+		}
+		lost, err := runHoldingOnce(env, c, conn, program, h, name)
+		isDone := err == nil && restartPolicy(c) == restartOnFailure
+		if !lost || c.Err() != nil || restartPolicy(c) == restartNever || isDone {
+			return err
+		}
+	}
+}
+
+// acquireWithRetry calls acquire. With --restart it retries temporary errors for as long as the cluster is
+// unavailable.
+func acquireWithRetry(
+	env *cmdutil.Env, c *cli.Context, conn *client.Client, acquire func(context.Context, *client.Client) (cmdutil.Hold, string, error),
+) (cmdutil.Hold, string, error) {
+	for {
+		h, name, err := acquire(c.Context, conn)
+		if err == nil || restartPolicy(c) == restartNever || !isRetryable(err) {
+			return h, name, err
+		}
+		cmdutil.Notef(env.Stderr, "hawser: %s; it is tried again\n", cmdutil.EscapeLines(err.Error()))
+		if !async.Sleep(c.Context, restartPause) {
+			return nil, "", err
+		}
+	}
+}
+
+// isRetryable reports whether a retry may resolve an error of a waiting process. A waiter loses its
+// place in the queue if the cluster is unavailable for longer than the TTL.
+func isRetryable(err error) bool {
+	code := cmdutil.ExitCode(err)
+	return code == cmdutil.ExitUnavailable || code == cmdutil.ExitOutcomeUnknown ||
+		errors.Is(err, hawser.ErrOwnershipLost) || errors.Is(err, hawser.ErrLeaseExpired) || errors.Is(err, hawser.ErrWrongGeneration)
+}
+
+// restartPolicy returns the value of --restart.
+func restartPolicy(c *cli.Context) string { return cmp.Or(c.String(flagRestart), restartNever) }
+
+// runHoldingOnce runs the command until it is done or h is lost, and then releases h. name is the
+// environment entry that identifies the claim or lock.
+func runHoldingOnce(env *cmdutil.Env, c *cli.Context, conn *client.Client, program string, h cmdutil.Hold, name string) (lost bool, err error) {
+	proof, err := cmdutil.ReadCredentials(c)
+	if err != nil {
+		return false, err
+	}
+	command := func() *exec.Cmd {
+		child := exec.Command(program, c.Args().Slice()[2:]...)
+		child.Stdin, child.Stdout, child.Stderr = env.Stdin, env.RawStdout(), env.Stderr
+		child.Env = append(child.Environ(), name, fmt.Sprintf("%s=%d", cmdutil.EnvFence, h.Fence().Token), cmdutil.EnvInstance+"="+conn.Instance())
+		for _, flag := range []string{cmdutil.FlagEndpoints, cmdutil.FlagCluster, cmdutil.FlagNamespace, cmdutil.FlagTLSCA, cmdutil.FlagClientCert, cmdutil.FlagClientKey} { // nested hawser commands use the same cluster and namespace
+			if value := c.String(flag); value != "" {
+				child.Env = append(child.Env, cmdutil.EnvVarName(c.Command, flag)+"="+value)
+			}
+		}
+		child.Env = append(child.Env, proof.Environ()...)
+		return child
+	}
+	limit := subprocess.Timeouts{Grace: c.Duration(cmdutil.FlagGrace), Lost: c.Duration(cmdutil.FlagTTL) / 10}
+	if claim, ok := h.(*client.Claim); ok && restartPolicy(c) != restartNever {
+		err = runWithRestarts(env, c, conn, claim, func(ctx context.Context, w *recovery.Witness, shed int) error {
+			child := command()
+			if shed > 0 {
+				child.Env = append(child.Env, fmt.Sprintf("%s=%d", recovery.EnvShed, shed))
+			}
+			return subprocess.RunWithWitness(ctx, env, child, h, limit, w)
+		})
+	} else {
+		err = subprocess.Run(c.Context, env, command(), h, limit)
+	}
+	lost = h.Err() != nil
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), releaseTimeout)
+	defer cancel()
+	if releaseErr := h.Release(ctx); releaseErr != nil && err == nil {
+		cmdutil.Notef(env.Stderr, "hawser: %v; the next holder must wait until the TTL expires\n", releaseErr)
+	}
+	return lost, err
+}
+
+// releaseTimeout limits the release of a claim or lock after the command has exited.
+const releaseTimeout = 2 * time.Second
+
+// legacyNameTimeout limits the lookup in warnLegacyAgentName, which delays the start of the command.
+const legacyNameTimeout = 5 * time.Second
+
+// warnLegacyAgentName warns if an agent exists whose name is the whole value of HAWSER_AGENT, including
+// the namespace. Libraries of 0.1.0 save to that agent, and later libraries save to the claimed
+// agent. The state is not moved, because the library version of the command is unknown.
+func warnLegacyAgentName(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client, claim *client.Claim) {
+	own := claim.Agent().ID()
+	ctx, cancel := context.WithTimeout(ctx, legacyNameTimeout)
+	defer cancel()
+	v, err := conn.Agent(own.String()).ShowVersion(ctx, 0)
+	if err != nil || v.Number == 0 || v.Agent == own {
+		return // the agent does not exist, is deleted, or is unreadable for the command too
+	}
+	flags := []string{"--overwrite", "--force"}
+	if v.ContentType != "" {
+		flags = append(flags, "--content-type", v.ContentType)
+	}
+	if v.Schema != "" {
+		flags = append(flags, "--schema", v.Schema)
+	}
+	if client.Finished(v) {
+		flags = append(flags, "--label", "hawser.finished=true")
+	}
+	for _, line := range []string{
+		"hawser: warning: an agent named " + cmdutil.ShellQuote([]string{v.Agent.Name}) + " has a state. Older libraries save there if a program passes them $" + cmdutil.EnvAgent + ".",
+		"Newer libraries use the agent " + cmdutil.ShellQuote([]string{own.Name}) + ", and do not see that state. When you upgrade the library, stop the program and copy the state:",
+		"  " + string(cmdutil.Suggest(c, "hawser state restore", v.Agent.Name)) + " | " + string(cmdutil.Suggest(c, "hawser state save", own.Name, flags...)),
+		"This warning ends when you delete the old agent, with its history, messages and effects:",
+		"  " + string(cmdutil.Suggest(c, "hawser agent delete", v.Agent.Name)),
+	} {
+		cmdutil.Notef(env.Stderr, "%s\n", line)
+	}
+}

@@ -1,0 +1,200 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package authcmd
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/contexts"
+)
+
+const flagURL = "url"
+
+// contextFlags are the global flags that a context can store.
+var contextFlags = []string{cmdutil.FlagEndpoints, cmdutil.FlagCluster, cmdutil.FlagNamespace, cmdutil.FlagTLSCA, cmdutil.FlagClientCert, cmdutil.FlagClientKey, cmdutil.FlagTokenFile}
+
+// contextKey returns the key under which a context stores a flag.
+func contextKey(flag string) string { return strings.ReplaceAll(flag, "-", "_") }
+
+// ContextCommand returns the "hawser context" command.
+func ContextCommand(env *cmdutil.Env) *cli.Command {
+	return cmdutil.Group("context", "store the addresses and credentials of clusters under names",
+		cmdutil.Offline(contextAddCommand(env), contextFlags...), cmdutil.Offline(contextUseCommand(env)), cmdutil.Offline(contextListCommand(env)), cmdutil.Offline(contextRemoveCommand(env)))
+}
+
+func contextAddCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "add", Usage: "give a name to a cluster", ArgsUsage: "NAME",
+		Description: `Stores the values of the other flags under NAME, for "hawser --context NAME",
+HAWSER_CONTEXT and "hawser context use". The Go client and the packages for Python and
+TypeScript read the same file, contexts.json in the folder hawser of your configuration. A
+context stores the path of a token file, never the token.
+
+Example:
+   hawser context add prod --endpoints n1:7420,n2:7420 --url https://n1:7480`,
+		Flags: []cli.Flag{&cli.StringFlag{Name: flagURL, Usage: "`ADDRESSES` of nodes for HTTP, separated by commas, for Python and TypeScript"}},
+		Action: func(c *cli.Context) error {
+			name := c.Args().First()
+			if err := contexts.CheckName(name); err != nil {
+				return cmdutil.UsageError(err.Error())
+			}
+			said, err := contextFromFlags(c)
+			if err != nil {
+				return err
+			}
+			return changeContexts(env, func(f *contexts.File) error {
+				if f.Contexts[name] != nil {
+					return cmdutil.UsageErrorf("there is a context %s already; remove it first: %s", name, hawser.Suggest("hawser context remove", []string{name}))
+				}
+				f.Contexts[name] = said
+				cmdutil.Notef(env.Stderr, "to have commands use it from now on: %s\n", hawser.Suggest("hawser context use", []string{name}))
+				return nil
+			})
+		},
+	}
+}
+
+// contextFromFlags returns the settings for a new context. It makes file paths absolute.
+func contextFromFlags(c *cli.Context) (map[string]string, error) {
+	said := map[string]string{}
+	for _, flag := range append(slices.Clone(contextFlags), flagURL) {
+		value := c.String(flag)
+		if !c.IsSet(flag) || value == "" {
+			continue
+		}
+		if isFile := flag == cmdutil.FlagTLSCA && value != "system" || flag == cmdutil.FlagClientCert || flag == cmdutil.FlagClientKey || flag == cmdutil.FlagTokenFile; isFile {
+			path, err := filepath.Abs(config.InHome(value))
+			if err != nil {
+				return nil, err
+			}
+			value = path
+		}
+		said[contextKey(flag)] = value
+	}
+	if said[contextKey(cmdutil.FlagEndpoints)] == "" && said[flagURL] == "" {
+		return nil, cmdutil.UsageErrorf("--%s is missing: where is the cluster?", cmdutil.FlagEndpoints)
+	}
+	conn, err := client.Dial(client.Config{ // validates the settings without connecting
+		Endpoints: config.Addresses(said[contextKey(cmdutil.FlagEndpoints)]), Cluster: said[cmdutil.FlagCluster], Namespace: said[cmdutil.FlagNamespace],
+		Files: client.Files{CA: said[contextKey(cmdutil.FlagTLSCA)], Certificate: said[contextKey(cmdutil.FlagClientCert)], Key: said[contextKey(cmdutil.FlagClientKey)], Token: said[contextKey(cmdutil.FlagTokenFile)]},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return said, conn.Close()
+}
+
+func contextUseCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "use", Usage: "set the default context for commands and programs", ArgsUsage: "[NAME]",
+		Description: `Without NAME, no context is the default. --context and HAWSER_CONTEXT override
+the default. --endpoints, HAWSER_ENDPOINTS and HAWSER_URL name a cluster without a
+context.
+
+Example:
+   hawser context use prod`,
+		Action: func(c *cli.Context) error {
+			name := c.Args().First()
+			return changeContexts(env, func(f *contexts.File) error {
+				if f.Contexts[name] == nil && name != "" {
+					return unknownContext(*f, name)
+				}
+				f.Use = name
+				return nil
+			})
+		},
+	}
+}
+
+func contextRemoveCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "remove", Usage: "forget a context; the files that it names stay", ArgsUsage: "NAME",
+		Description: `Example:
+   hawser context remove prod`,
+		Action: func(c *cli.Context) error {
+			name := c.Args().First()
+			return changeContexts(env, func(f *contexts.File) error {
+				if f.Contexts[name] == nil {
+					return unknownContext(*f, name)
+				}
+				delete(f.Contexts, name)
+				if f.Use == name {
+					f.Use = ""
+				}
+				return nil
+			})
+		},
+	}
+}
+
+func unknownContext(f contexts.File, name string) error {
+	return cmdutil.UsageErrorf("there is no context %q; there are: %s", name, strings.Join(f.Names(), ", "))
+}
+
+// ContextView is the JSON form of a context. Keys are stable: add, never rename.
+type ContextView struct {
+	Name          string `json:"name"`
+	InUse         bool   `json:"in_use"`
+	Endpoints     string `json:"endpoints"`
+	URL           string `json:"url"`
+	Cluster       string `json:"cluster"`
+	Namespace     string `json:"namespace"`
+	TLSCA         string `json:"tls_ca"`
+	TLSClientCert string `json:"tls_client_cert"`
+	TLSClientKey  string `json:"tls_client_key"`
+	TokenFile     string `json:"token_file"`
+}
+
+func contextListCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "list", Usage: "list the contexts",
+		Description: `Example:
+   hawser context list`,
+		Action: func(c *cli.Context) error {
+			f, err := contexts.Read(contexts.Path(env.Getenv))
+			if err != nil {
+				return err
+			}
+			views := []ContextView{}
+			t := cmdutil.NewTable("CONTEXT", "IN USE", "ENDPOINTS", "HTTP", "NAMESPACE", "TOKEN")
+			for _, name := range f.Names() {
+				said := f.Contexts[name]
+				for key, value := range said {
+					said[key] = config.Redact(value)
+				}
+				inUse := ""
+				if name == f.Use {
+					inUse = "yes"
+				}
+				views = append(views, ContextView{
+					name, name == f.Use, said["endpoints"], said["url"], said["cluster"], said["namespace"],
+					said["tls_ca"], said["tls_client_cert"], said["tls_client_key"], said["token_file"],
+				})
+				t.Add(name, inUse, said["endpoints"], said["url"], said["namespace"], said["token_file"])
+			}
+			return env.ResultTable(c, views, t)
+		},
+	}
+}
+
+// changeContexts reads the contexts file, applies change, and writes the file back.
+func changeContexts(env *cmdutil.Env, change func(*contexts.File) error) error {
+	path := contexts.Path(env.Getenv)
+	f, err := contexts.Read(path)
+	if err != nil {
+		return err
+	}
+	if err := change(&f); err != nil {
+		return err
+	}
+	return f.Write(path)
+}

@@ -1,0 +1,116 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package authcmd
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
+)
+
+const (
+	secretFile     = "secret"
+	adminTokenFile = "admin-token"
+	// nodesName is the name in the certificate that all nodes share.
+	nodesName = "node"
+)
+
+// ClusterPrepareCommand returns the "hawser cluster prepare" command.
+func ClusterPrepareCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "prepare", Usage: "make the secrets and certificates that a new cluster needs", ArgsUsage: "DIR",
+		Description: `Creates DIR and writes each of these files, unless the file already exists:
+
+   secret         the cluster secret: --cluster-secret-file of each node
+   node.pem       a certificate that all nodes share: --tls-cert
+   node-key.pem   its key: --tls-key
+   ca.pem         trusts it: --tls-ca of clients, --tls-client-ca of nodes
+   admin-token    the first administrator: --admin-token-file of each node,
+                  --token-file of your own commands
+   ca-key.pem     makes further certificates: keep it where no node is
+
+Example:
+   hawser cluster prepare keys --host n1.example.com,n2.example.com`,
+		Flags:  []cli.Flag{hostFlag("the nodes"), validFlag("1y")},
+		Action: func(c *cli.Context) error { return runPrepare(env, c) },
+	}
+}
+
+func runPrepare(env *cmdutil.Env, c *cli.Context) error {
+	hosts, err := certifiedHosts(c)
+	if err != nil {
+		return err
+	}
+	valid, err := validFor(c)
+	if err != nil {
+		return err
+	}
+	dir := config.InHome(c.Args().First())
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	in := func(file string) string { return filepath.Join(dir, file) }
+	if err := errors.Join(
+		writeIfMissing(in(secretFile), func() error { return cmdutil.WriteFile(in(secretFile), []byte(peer.NewSecret()+"\n")) }),
+		writeIfMissing(in(adminTokenFile), func() error { return cmdutil.WriteFile(in(adminTokenFile), []byte(auth.NewToken()+"\n")) }),
+		writeIfMissing(in(caFile), func() error {
+			made, err := tlsutil.NewAuthority("Hawser", 10*365*cmdutil.Day)
+			return writePair(in(caFile), in(caKeyFile), made, err)
+		}),
+	); err != nil {
+		return err
+	}
+	certFile, keyFile := certificateFiles(nodesName)
+	if err := writeIfMissing(in(certFile), func() error {
+		signer, err := tlsutil.OpenAuthority(in(caFile), in(caKeyFile))
+		if err != nil {
+			return err
+		}
+		made, err := signer.Node(nodesName, hosts, valid)
+		return writePair(in(certFile), in(keyFile), made, err)
+	}); err != nil {
+		return err
+	}
+	if cmdutil.WantsJSON(c) {
+		return env.WriteJSON(map[string]string{"directory": dir})
+	}
+	cmdutil.Notef(env.Stdout, "%s has what a new cluster needs. Copy all but %s to each node, and start it with\n"+
+		"  --%s %s --%s %s --%s %s --%s %s\n", cmdutil.Escape(dir), caKeyFile,
+		cmdutil.FlagSecretFile, secretFile, cmdutil.FlagTLSCert, certFile, cmdutil.FlagTLSKey, keyFile, cmdutil.FlagAdminTokenFile, adminTokenFile)
+	return nil
+}
+
+func fileExists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// writeIfMissing calls write unless a file exists at path.
+func writeIfMissing(path string, write func() error) error {
+	if fileExists(path) {
+		return nil
+	}
+	return write()
+}
+
+// writePair writes the key before the certificate, so that an existing certificate always has a
+// key.
+func writePair(certFile, keyFile string, made tlsutil.Made, err error) error {
+	if err != nil {
+		return err
+	}
+	if err := cmdutil.WriteFile(keyFile, made.Key); err != nil {
+		return err
+	}
+	return cmdutil.WriteFile(certFile, made.Certificate)
+}

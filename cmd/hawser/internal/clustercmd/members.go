@@ -1,0 +1,124 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package clustercmd
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+)
+
+// MembersCommand returns the "hawser cluster members" command.
+func MembersCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "members", Usage: "list the nodes of the cluster",
+		Description: "Examples:\n   hawser cluster members\n   hawser cluster members -o json",
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			members, err := conn.Cluster().Members(ctx)
+			if err != nil {
+				return err
+			}
+			if cmdutil.WantsJSON(c) {
+				return env.WriteJSON(jsonview.All(members, jsonview.OfMember))
+			}
+			return printMembers(env, members, 0)
+		}),
+	}
+}
+
+// printMembers prints the nodes as a table. A node's lag is the number of log entries by which it
+// is behind the most advanced node. Nodes report their index periodically, so a small lag only
+// reflects the age of the report.
+func printMembers(env *cmdutil.Env, members []client.Member, furthest uint64) error {
+	for _, m := range members {
+		furthest = max(furthest, m.AppliedIndex)
+	}
+	t := cmdutil.NewTable("NAME", "ID", "ROLE", "LEADER", "LIVENESS", "CLIENTS", "PEERS", "GOSSIP", "HTTP", "APPLIED", "LAG", "VERSION")
+	for _, m := range members {
+		leader, lag := "", ""
+		if m.Leader {
+			leader = "*"
+		}
+		if m.AppliedIndex > 0 {
+			lag = strconv.FormatUint(furthest-m.AppliedIndex, 10)
+		}
+		t.Add(m.Name, m.ID, m.Role.String(), leader, m.Liveness.String(),
+			m.ClientAddress, m.PeerAddress, m.GossipAddress, m.HTTPAddress, cmdutil.FormatNonZero(m.AppliedIndex), lag, m.Version)
+	}
+	return t.Write(env.Stdout)
+}
+
+// TransferCommand returns the "hawser cluster transfer" command.
+func TransferCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "transfer", Usage: "hand the leadership to another voter", ArgsUsage: "[NODE]",
+		Description: `NODE is the id or the name of a voter. Without NODE the leader chooses the most
+up-to-date voter.
+
+Examples:
+   hawser cluster transfer
+   hawser cluster transfer n2`,
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			node := c.Args().First()
+			if err := conn.Cluster().TransferLeadership(ctx, node); err != nil {
+				return err
+			}
+			if node == "" {
+				return printChange(env, c, "transfer", "the leadership is handed to the voter that follows best; \"hawser cluster members\" shows it")
+			}
+			return printChange(env, c, "transfer", cmdutil.Escape(node)+" leads")
+		}),
+	}
+}
+
+// PromoteCommand returns the "hawser cluster promote" command.
+func PromoteCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "promote", Usage: "make a standby a voter", ArgsUsage: "NODE",
+		Description: "NODE is the id or the name of a standby. Promoting a voter changes nothing.\n\n" +
+			"The cluster keeps as many voters as it has and replaces those that die. If the number is even, it keeps one voter fewer.\n\n" +
+			"Example:\n   hawser cluster promote n3",
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			node := c.Args().First()
+			if err := conn.Cluster().Promote(ctx, node); err != nil {
+				return err
+			}
+			return printChange(env, c, "promote", cmdutil.Escape(node)+" is a voter")
+		}),
+	}
+}
+
+// RemoveCommand returns the "hawser cluster remove" command.
+func RemoveCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "remove", Usage: "take a node out of the cluster", ArgsUsage: "NODE",
+		Description: `NODE is a node's id, or its name if the name is unique. Without --force the
+cluster refuses a removal that would leave no live majority.
+
+Example:
+   hawser cluster remove n3`,
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "force", Usage: "remove it even if too few live voters are left"}},
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			node := c.Args().First()
+			if err := conn.Cluster().Remove(ctx, node, c.Bool("force")); err != nil {
+				return err
+			}
+			return printChange(env, c, "remove", cmdutil.Escape(node)+" is removed; its process stops by itself")
+		}),
+	}
+}
+
+// printChange confirms a membership change: it prints action as JSON, or text otherwise.
+func printChange(env *cmdutil.Env, c *cli.Context, action, text string) error {
+	return env.Result(c, struct {
+		Action string `json:"action"`
+		Node   string `json:"node"`
+		Done   bool   `json:"done"`
+	}{action, c.Args().First(), true}, "%s\n", text)
+}

@@ -1,0 +1,295 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package clustercmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/recovery"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+)
+
+const (
+	flagInto    = "into"
+	flagScratch = "scratch"
+)
+
+// RecoverCommand returns the "hawser cluster recover" command.
+func RecoverCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "recover", Usage: "rebuild a cluster from its remaining data directories after it lost its majority", ArgsUsage: "DIR [DIR...]",
+		Description: `Stop the remaining nodes first. Then name all remaining data directories of the
+cluster, including copies from other machines. The command contacts no node.
+
+Without --into the command changes nothing. It shows what each directory holds, which
+directory it would use, and what may be lost.
+
+With --into the command asks for confirmation (--yes skips that) and builds a new data
+directory from the best directory. The result is the first node of a new cluster, with all
+versions, messages, effects, cuts and transactions. Clients of the old cluster switch to
+the new cluster. The new cluster refuses the old nodes: start them with empty data
+directories.
+
+The command needs temporary space next to each directory for a copy of its log. On a file
+system without hard links it also copies the state. --scratch names another place for the
+copies.
+
+Examples:
+   hawser cluster recover data/n1 data/n2
+   hawser cluster recover data/n1 data/n2 --into data/new`,
+		Flags: append([]cli.Flag{
+			&cli.StringFlag{Name: flagInto, Usage: "make the new data directory `DIR`"},
+			&cli.StringFlag{Name: cmdutil.FlagName, Usage: "`NAME` of the new node", DefaultText: "that of the node whose directory is taken"},
+			&cli.StringFlag{Name: flagScratch, Usage: "keep temporary copies in `DIR`", DefaultText: "beside each directory"},
+			&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "do not ask"},
+		}, cmdutil.EncryptionFlags("opens encrypted directories")...),
+		Action: func(c *cli.Context) error { return runRecover(env, c) },
+	}
+}
+
+// recoverView is the JSON result of "cluster recover".
+type recoverView struct {
+	Cluster     string          `json:"cluster"`
+	Directories []directoryView `json:"directories"`
+	// Best is the directory that the recovery uses.
+	Best string `json:"best"`
+	// NothingLost is true if Best contains every acknowledged write, provided that no directory is
+	// an old copy.
+	NothingLost bool `json:"nothing_lost"`
+	// Majority is true if the directories form a majority, so that the nodes can restart without a
+	// recovery.
+	Majority bool     `json:"majority"`
+	Voters   []string `json:"voters"`
+	Absent   []string `json:"absent"`
+	// MissingEntries is a lower bound on the number of missing log entries.
+	MissingEntries uint64 `json:"missing_entries"`
+	// Apart lists the directories with acknowledged writes that Best lacks.
+	Apart []string `json:"apart"`
+	// New is the new node, or null if none was created.
+	New *newNodeView `json:"new"`
+}
+
+type directoryView struct {
+	Directory string `json:"directory"`
+	Node      string `json:"node"`
+	Term      uint64 `json:"term"`
+	LastEntry uint64 `json:"last_entry"`
+	Committed uint64 `json:"committed"`
+	Revision  uint64 `json:"revision"`
+	Agents    uint64 `json:"agents"`
+	// ChangedAt is the cluster time of the last entry.
+	ChangedAt string `json:"changed_at"`
+	Problem   string `json:"problem"`
+}
+
+type newNodeView struct {
+	Directory  string `json:"directory"`
+	Node       string `json:"node"`
+	Cluster    string `json:"cluster"`
+	Generation uint64 `json:"generation"`
+}
+
+func runRecover(env *cmdutil.Env, c *cli.Context) (err error) {
+	into := c.String(flagInto)
+	if into == "" && (c.IsSet(flagInto) || c.Bool(cmdutil.FlagYes) || c.IsSet(cmdutil.FlagName)) {
+		return cmdutil.UsageErrorf("--%s is missing: it names the data directory to make", flagInto)
+	}
+	secrets, err := cmdutil.ReadKeys(c)
+	if err != nil {
+		return err
+	}
+	if err := checkNamedOnce(c.Args().Slice()); err != nil {
+		return err
+	}
+	found, err := recovery.Compare(c.Context, disk.OS, c.Args().Slice(), c.String(flagScratch), secrets, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, found.Close()) }()
+	loss, err := found.Loss()
+	if err != nil {
+		return err
+	}
+	view := viewRecovery(found, loss)
+	if !cmdutil.WantsJSON(c) {
+		if err := printRecovery(env, view, loss); err != nil {
+			return err
+		}
+	}
+	if into != "" {
+		if !c.Bool(cmdutil.FlagYes) {
+			if err := env.Confirm("A new cluster begins in " + cmdutil.Escape(into) + ", and no node can start with the old directories again."); err != nil {
+				return err
+			}
+		}
+		name := cmp.Or(c.String(cmdutil.FlagName), membership.NodeName(found.Best().ID))
+		founded, err := found.Found(into, cmdutil.NodeName(name))
+		if err != nil {
+			return err
+		}
+		view.New = &newNodeView{founded.Dir, founded.Node, founded.Cluster.String(), founded.Generation}
+	}
+	if cmdutil.WantsJSON(c) {
+		return env.WriteJSON(view)
+	}
+	return printNext(env, c, view)
+}
+
+// checkNamedOnce rejects a directory that is listed twice, because this process would wait for its
+// own lock.
+func checkNamedOnce(dirs []string) error {
+	var seen []os.FileInfo
+	for _, dir := range dirs {
+		info, err := os.Stat(dir)
+		if err != nil {
+			continue // opening the directory reports the error
+		}
+		if slices.ContainsFunc(seen, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
+			return cmdutil.UsageErrorf("%s is named twice", dir)
+		}
+		seen = append(seen, info)
+	}
+	return nil
+}
+
+func viewRecovery(found *recovery.Comparison, loss recovery.Loss) recoverView {
+	best := found.Best()
+	view := recoverView{
+		Cluster: best.Cluster.String(), Best: best.Dir, NothingLost: loss.Nothing, Majority: loss.Majority,
+		Voters: append([]string{}, loss.Voters...), Absent: append([]string{}, loss.Absent...), Apart: []string{},
+	}
+	if loss.Known > 0 {
+		view.MissingEntries = loss.Known - best.Last
+	}
+	for _, n := range found.Nodes {
+		info := n.Machine.Info()
+		d := directoryView{
+			Directory: n.Dir, Node: n.ID, Term: n.Term, LastEntry: n.Last, Committed: n.Committed,
+			Revision: uint64(info.Revision), Agents: info.Agents, ChangedAt: cmdutil.FormatTimestamp(info.Time),
+		}
+		if problem := errors.Join(n.Damage, n.Closed); problem != nil {
+			d.Problem = problem.Error()
+		}
+		view.Directories = append(view.Directories, d)
+	}
+	for _, d := range found.Damaged {
+		view.Directories = append(view.Directories, directoryView{Directory: d.Dir, Problem: d.Err.Error()})
+	}
+	for _, n := range loss.Apart {
+		view.Apart = append(view.Apart, n.Dir)
+	}
+	return view
+}
+
+func printRecovery(env *cmdutil.Env, view recoverView, loss recovery.Loss) error {
+	t := cmdutil.NewTable("DIRECTORY", "NODE", "TERM", "LAST ENTRY", "AGENTS", "LAST CHANGE", "")
+	for _, d := range view.Directories {
+		note := ""
+		switch {
+		case d.Directory == view.Best:
+			note = "the best"
+		case d.Node == "":
+			note = "cannot be read"
+		}
+		t.Add(d.Directory, d.Node, cmdutil.FormatNonZero(d.Term), cmdutil.FormatNonZero(d.LastEntry), cmdutil.FormatUint(d.Agents), d.ChangedAt, note)
+	}
+	if err := t.Write(env.Stdout); err != nil {
+		return err
+	}
+	var text strings.Builder
+	for _, d := range view.Directories {
+		if d.Problem != "" {
+			_, _ = fmt.Fprintf(&text, "%s: %s\n", d.Directory, d.Problem)
+		}
+	}
+	return env.Printf("\n%s%s", cmdutil.EscapeLines(text.String()), cmdutil.EscapeLines(lossText(view, loss)))
+}
+
+// lossText describes which data may be lost.
+func lossText(view recoverView, loss recovery.Loss) string {
+	lines := []string{"kept: everything that " + view.Best + " has"}
+	if view.MissingEntries > 0 {
+		lines = append(lines, fmt.Sprintf("lost: at least %d log entries that node %s had acknowledged", view.MissingEntries, loss.Witness))
+	}
+	for _, dir := range view.Apart {
+		lines = append(lines, fmt.Sprintf("lost: acknowledged writes that only %s has; %s brings them into an archive",
+			dir, hawser.Suggest("hawser recover archive FILE", nil, "--data-dir", dir).InText()))
+	}
+	switch {
+	case loss.Nothing:
+		lines = append(lines, "lost: nothing that was acknowledged, if no directory is an older copy")
+	case view.MissingEntries == 0 && len(view.Apart) == 0:
+		lines = append(lines, "lost: perhaps the newest writes, if only these nodes had them: "+strings.Join(view.Absent, ", "))
+	}
+	lines = append(lines, "ends: claims, locks and open watches; programs take them again by themselves")
+	if loss.Majority {
+		lines = append(lines, fmt.Sprintf("You may need no recovery: %d of %d voters are here. Start their nodes with these directories, unless they are copies",
+			len(loss.Voters)-len(loss.Absent), len(loss.Voters)))
+	}
+	return strings.Join(lines, "\n") + "\n"
+}
+
+// printNext prints the next steps.
+func printNext(env *cmdutil.Env, c *cli.Context, view recoverView) error {
+	if view.New == nil {
+		return env.Printf("\nNothing was changed. To go on from %s, add --%s and a new directory:\n  %s\n",
+			cmdutil.Escape(view.Best), flagInto, hawser.Suggest("hawser cluster recover", c.Args().Slice(), append(cmdutil.KeyArguments(c), "--"+flagInto, "NEW-DIR")...))
+	}
+	return env.Printf("\nmade %s, node %s of the new cluster %s\nStart it with the old node's settings (or --bootstrap-expect 1) and %s,\n"+
+		"then the other nodes with empty data directories and its peer address in --join.\n",
+		cmdutil.Escape(view.New.Directory), view.New.Node, view.New.Cluster,
+		cmdutil.ShellQuote(append([]string{"--name", membership.NodeName(view.New.Node), "--data-dir", view.New.Directory}, cmdutil.KeyArguments(c)...)))
+}
+
+// RecoverTokenCommand returns the "hawser recover token" command.
+func RecoverTokenCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "token", Usage: "make a new administrator's token if the last one is lost",
+		Description: `Run this command on a node's machine, as the node's user, and restart the node.
+The token works once the node is ready again, which its log reports. The token expires
+after a day, so use it to create another token.
+
+Example:
+   hawser recover token --data-dir /var/lib/hawser/n1 --save-token token`,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: cmdutil.FlagDataDir, Usage: "`DIR`, the data directory of the node"},
+			&cli.StringFlag{Name: cmdutil.FlagAdminName, Value: "recovered", Usage: "`IDENTITY` that becomes an administrator"},
+			cmdutil.SaveTokenFlag(),
+		},
+		Action: func(c *cli.Context) error {
+			if c.String(cmdutil.FlagDataDir) == "" {
+				return cmdutil.UsageErrorf("--%s is missing: it names the data directory of the node", cmdutil.FlagDataDir)
+			}
+			token, err := cluster.RecoverToken(c.String(cmdutil.FlagDataDir), c.String(cmdutil.FlagAdminName))
+			if err != nil {
+				return err
+			}
+			path := c.String(cmdutil.FlagSaveToken)
+			switch {
+			case path != "":
+				err = cmdutil.WriteSecret(path, token+"\n")
+			case cmdutil.WantsJSON(c):
+				return env.WriteJSON(map[string]string{"token": token})
+			default:
+				_, err = fmt.Fprintln(env.Stdout, token)
+			}
+			if err != nil {
+				return fmt.Errorf("the token is lost, make another one: %w", err)
+			}
+			cmdutil.Notef(env.Stderr, "restart the node to make the token good for a day\n")
+			return nil
+		},
+	}
+}

@@ -1,0 +1,40 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package clustercmd
+
+import (
+	"context"
+	"errors"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+)
+
+// FinishUpgradeCommand returns the "hawser cluster finish-upgrade" command.
+func FinishUpgradeCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "finish-upgrade", Usage: "finish an upgrade that --hold-upgrade has held back",
+		Description: `New features work from then on, and no node can go back to the earlier version.
+Every node must run the new version and answer the leader. If the upgrade is final
+already, the command changes nothing.
+
+Example:
+   hawser cluster finish-upgrade`,
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			level, err := conn.Cluster().FinishUpgrade(ctx)
+			switch {
+			case errors.Is(err, hawser.ErrUnimplemented):
+				return cmdutil.WithHint(err, "a node still runs an earlier version; \"hawser cluster members\" shows which")
+			case err != nil:
+				return err
+			}
+			return env.Result(c, struct {
+				FeatureLevel uint32 `json:"feature_level"`
+			}{level}, "the upgrade is final: the cluster has feature level %d\n", level)
+		}),
+	}
+}

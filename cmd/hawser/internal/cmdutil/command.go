@@ -1,0 +1,61 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cmdutil
+
+import (
+	"os"
+	"os/signal"
+	"reflect"
+	"slices"
+	"syscall"
+
+	"github.com/urfave/cli/v2"
+)
+
+// Group returns a command that consists only of subcommands.
+func Group(name, usage string, commands ...*cli.Command) *cli.Command {
+	return &cli.Command{
+		Name: name, Usage: usage, Subcommands: commands, HideHelpCommand: true,
+		UsageText: "hawser " + name + " COMMAND [flags] [arguments]",
+	}
+}
+
+// Offline marks a command that contacts no node. The command still accepts all global flags, but
+// its help shows only --output and the flags in used.
+func Offline(command *cli.Command, used ...string) *cli.Command {
+	for _, f := range GlobalFlags() {
+		if !slices.Contains(append(used, FlagOutput), f.Names()[0]) {
+			hideFlag(f)
+		}
+		command.Flags = append(command.Flags, f)
+	}
+	return command
+}
+
+// SpawnsProcesses marks a command that starts processes. SIGHUP (its terminal closed), SIGPIPE (its output
+// pipe closed) and SIGQUIT then cancel its context as SIGTERM does, so that it stops its children
+// and removes its files. By default these signals would kill only the parent.
+func SpawnsProcesses(command *cli.Command) *cli.Command {
+	return CancelOnSignals(command, syscall.SIGQUIT, syscall.SIGPIPE)
+}
+
+// CancelOnSignals makes the given signals cancel the command's context, as SIGTERM does. It adds SIGHUP
+// unless that signal is ignored.
+func CancelOnSignals(command *cli.Command, signals ...os.Signal) *cli.Command {
+	action := command.Action
+	command.Action = func(c *cli.Context) error {
+		ending := slices.Clone(signals)
+		if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
+			ending = append(ending, syscall.SIGHUP)
+		}
+		ctx, stop := signal.NotifyContext(c.Context, ending...)
+		defer stop()
+		c.Context = ctx
+		return action(c)
+	}
+	return command
+}
+
+// hideFlag hides a flag from the help.
+func hideFlag(f cli.Flag) { reflect.ValueOf(f).Elem().FieldByName("Hidden").SetBool(true) }

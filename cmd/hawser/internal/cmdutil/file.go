@@ -1,0 +1,187 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cmdutil
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/hawserdb/hawser/internal/storage/atomicfile"
+)
+
+// WriteFile atomically replaces the file at path with data, following symbolic links. Readers see
+// either the old or the complete new content, even after a power failure. A new file has mode 0600,
+// and an existing file keeps its mode. A file that cannot be replaced is written in place. That
+// applies to a mount point, as in containers, and to a file in a read-only directory.
+func WriteFile(path string, data []byte) error {
+	mode := os.FileMode(0o600)
+	info, err := os.Stat(path)
+	exists := err == nil
+	if exists {
+		if !info.Mode().IsRegular() {
+			return fmt.Errorf("write %s: it is not a regular file", path)
+		}
+		mode = info.Mode().Perm()
+	}
+	err = ReplaceFile(resolveLinks(path), data, mode)
+	if exists && (errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)) {
+		err = writeInPlace(path, data)
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return nil
+}
+
+// maxLinks is the maximum number of symbolic links to follow, as in Linux.
+const maxLinks = 40
+
+// resolveLinks follows symbolic links and returns the final path, which need not exist.
+func resolveLinks(path string) string {
+	for range maxLinks {
+		target, err := os.Readlink(path)
+		if err != nil {
+			return path // not a link
+		}
+		if !filepath.IsAbs(target) { // not cleaned: "link/.." is the parent of the link's target
+			target = filepath.Dir(path) + string(filepath.Separator) + target
+		}
+		path = target
+	}
+	return path
+}
+
+// ReplaceFile atomically replaces the file at path with data, by renaming a temporary file.
+func ReplaceFile(path string, data []byte, mode os.FileMode) (err error) {
+	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".tmp-*")
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, tmp.Close(), os.Remove(tmp.Name()))
+		}
+	}()
+	if _, err := tmp.Write(data); err != nil {
+		return err
+	}
+	if err := errors.Join(tmp.Chmod(mode), tmp.Sync()); err != nil {
+		return err
+	}
+	if err := tmp.Close(); err != nil {
+		return err
+	}
+	return os.Rename(tmp.Name(), path)
+}
+
+func writeInPlace(path string, data []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_TRUNC, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// CreateFile writes a new file with mode 0600, and leaves no file behind if it fails. If the file
+// exists, the error includes the advice in instead.
+func CreateFile(path string, data []byte, instead string) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%w; it is never overwritten: %s", err, instead)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
+}
+
+// PartialFile is a file that gets its final name only when it is complete and durable. Until then it is
+// named NAME.partial- plus some digits, in the same directory.
+type PartialFile struct {
+	*os.File
+	path    string
+	replace bool
+}
+
+// CreatePartialFile creates a partial file with mode 0600. Unless replace is true, path must not exist.
+func CreatePartialFile(path string, replace bool) (*PartialFile, error) {
+	f := &PartialFile{path: path, replace: replace}
+	if err := f.check(); err != nil {
+		return nil, err
+	}
+	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".partial-*")
+	if err != nil {
+		return nil, fmt.Errorf("write %s: %w", path, err)
+	}
+	f.File = file
+	return f, nil
+}
+
+// CheckOutputPath returns the error that [CreatePartialFile] would return for an unusable path.
+func CheckOutputPath(path string, replace bool) error {
+	return (&PartialFile{path: path, replace: replace}).check()
+}
+
+// check returns an error if the file cannot be written under its final name.
+func (f *PartialFile) check() error {
+	switch f.path {
+	case "":
+		return UsageErrorf("the name of the file to write is empty")
+	case "-":
+		return UsageErrorf("an archive cannot be written to stdout: name a file, because the last step renames it (./- is a file called -)")
+	}
+	info, err := os.Lstat(f.path)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		if _, err := os.Stat(filepath.Dir(f.path)); err != nil {
+			return fmt.Errorf("write %s: %w", f.path, err)
+		}
+		return nil
+	case err != nil:
+		return fmt.Errorf("write %s: %w", f.path, err)
+	case !info.Mode().IsRegular():
+		return fmt.Errorf("write %s: it is there and not a regular file", f.path)
+	case !f.replace:
+		return WithHint(fmt.Errorf("write %s: %w", f.path, os.ErrExist), "--%s replaces it", FlagForce)
+	}
+	return nil
+}
+
+// Commit syncs and closes the file, and renames it to its final name.
+func (f *PartialFile) Commit() error {
+	err := f.Sync()
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = f.check() // another process may have created the file in the meantime
+	}
+	if err == nil {
+		err = os.Rename(f.Name(), f.path)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("write %s: %w", f.path, err), os.Remove(f.Name()))
+	}
+	return atomicfile.SyncDir(filepath.Dir(f.path))
+}
+
+// Discard closes and removes the file.
+func (f *PartialFile) Discard() error { return errors.Join(f.Close(), os.Remove(f.Name())) }
+
+// WriteSecret writes a secret to a file that must not exist yet.
+func WriteSecret(path, secret string) error {
+	if err := CreateFile(path, []byte(secret), "use it, or choose another file"); err != nil {
+		return fmt.Errorf("write the secret: %w", err)
+	}
+	return nil
+}

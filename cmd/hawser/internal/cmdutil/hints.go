@@ -1,0 +1,175 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cmdutil
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+)
+
+// msgTooManyClients is part of the error from a node that has reached its connection limit.
+const msgTooManyClients = "has as many clients as it may"
+
+// withCause prefixes the error of a call that no node executed with its cause, which otherwise
+// appears only at the end of the text. It returns nil if the cause is unknown.
+func withCause(err error, endpoints []string) error {
+	if strings.Contains(err.Error(), msgTooManyClients) {
+		return WithHint(fmt.Errorf("the node is full of clients: %w", err),
+			"name more nodes in --endpoints, close clients that are not needed, or let the node open more files (ulimit -n, LimitNOFILE)")
+	}
+	if proxy := proxyFor(endpoints); proxy != "" {
+		return WithHint(fmt.Errorf("by way of the proxy %s, which HTTPS_PROXY names: %w", proxy, err),
+			"if the nodes need no proxy, put their names or addresses into NO_PROXY; asked %s", strings.Join(endpoints, ", "))
+	}
+	return nil
+}
+
+// proxyFor returns the URL of the proxy for one of the endpoints, with its password redacted, or ""
+// if there is no proxy.
+func proxyFor(endpoints []string) string {
+	for _, address := range endpoints {
+		proxy, err := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: address}})
+		if err == nil && proxy != nil {
+			return proxy.Redacted()
+		}
+	}
+	return ""
+}
+
+// TLSCause maps the text of a TLS error to its cause and to advice.
+type TLSCause struct{ Text, Cause, Advice string }
+
+// MsgCertificateExpired is part of the X.509 error for a certificate outside its validity period.
+const MsgCertificateExpired = "certificate has expired or is not yet valid"
+
+// tlsCauses lists the known errors of gRPC, TLS and X.509. They are matched by text, because gRPC
+// does not preserve their types.
+var tlsCauses = []TLSCause{
+	{
+		"remote error: tls: expired certificate",
+		"the node refuses the certificate of this client, which has expired or is not valid yet",
+		"renew the files of --" + FlagClientCert + " and --" + FlagClientKey + ", or set the clock of the node's machine",
+	},
+	{
+		"error reading server preface",
+		"the node has closed a connection without TLS, so it probably requires TLS or has too many clients",
+		"give --tls-ca (HAWSER_TLS_CA) the file of the authority that has signed the node's --tls-cert, or \"system\"",
+	},
+	{
+		"first record does not look like a TLS handshake",
+		"the node does not use TLS, but --tls-ca (HAWSER_TLS_CA) requires it",
+		"leave it out, or start the nodes with --tls-cert and --tls-key",
+	},
+	{
+		MsgCertificateExpired,
+		"the certificate of the node has expired or is not valid yet",
+		"renew the files of its --tls-cert and --tls-key, or set the clock of this machine",
+	},
+	{
+		"certificate signed by unknown authority",
+		"the certificate of the node is not signed by an authority in --tls-ca (HAWSER_TLS_CA)",
+		"give the file of the authority that has signed it",
+	},
+	{
+		"x509: ", // the host name is the only remaining X.509 check
+		"the certificate of the node is not valid for its address in --endpoints",
+		"use a name or address that the certificate has, or issue a certificate for this address",
+	},
+}
+
+// FindTLSCause returns the TLS problem that caused err, or nil if err has another cause.
+func FindTLSCause(err error) *TLSCause {
+	_, text, isConnection := strings.Cut(err.Error(), `connection error: desc = "`)
+	if !isConnection {
+		return nil
+	}
+	for i, c := range tlsCauses {
+		if strings.Contains(text, c.Text) {
+			return &tlsCauses[i]
+		}
+	}
+	return nil
+}
+
+// withTLSCause prefixes err with its TLS cause, if it has one.
+func withTLSCause(err error) error {
+	if c := FindTLSCause(err); c != nil {
+		return WithHint(fmt.Errorf("%s: %w", c.Cause, err), "%s", c.Advice)
+	}
+	return err
+}
+
+// ShellQuote joins words into a string that a shell parses back into the same words.
+func ShellQuote(words []string) string { return string(hawser.Suggest("", nil, words...)) }
+
+// Suggest returns a suggested command with name as its argument. It repeats --namespace if the
+// current command has that flag.
+func Suggest(c *cli.Context, command, name string, flags ...string) hawser.Suggestion {
+	if c.IsSet(FlagNamespace) {
+		flags = append(flags, "--"+FlagNamespace, c.String(FlagNamespace))
+	}
+	return hawser.Suggest(command, []string{name}, flags...)
+}
+
+// msgNotInCluster is part of the error from a node that is waiting to bootstrap or join a cluster.
+const msgNotInCluster = "does not belong to a cluster yet"
+
+// msgNeedsLevel is part of the error for a call that is unavailable until an upgrade has finished.
+const msgNeedsLevel = "this needs feature level"
+
+// msgUnknownMethod is part of gRPC's error for a method that the node does not implement.
+const msgUnknownMethod = "unknown method"
+
+// msgNoLeader is part of the error from a node that cannot reach a majority.
+const msgNoLeader = "has no leader at the moment"
+
+// Explain adds advice for the user to the error of a call. It returns nil for nil.
+func Explain(err error, endpoints []string) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, hawser.ErrOutcomeUnknown):
+		return err
+	case hawser.CodeOf(err) == hawser.CodeOverloaded:
+		return err // a node has responded, and the error names the limit
+	case errors.Is(err, hawser.ErrUnauthenticated):
+		return WithHint(err, "--%s or HAWSER_TOKEN_FILE names the file of your token; an administrator makes one: hawser token create NAME", FlagTokenFile)
+	case errors.Is(err, hawser.ErrWrongCluster):
+		return WithHint(err, "--endpoints or HAWSER_ENDPOINTS names nodes of another cluster; take them out, or say with --cluster or HAWSER_CLUSTER which one is meant")
+	case errors.Is(err, hawser.ErrUnavailable) && (strings.Contains(err.Error(), msgNotInCluster) || strings.Contains(err.Error(), MsgAwaitsArchive)):
+		return err // a node has responded, and the error explains what it is waiting for
+	case errors.Is(err, hawser.ErrUnavailable) && strings.Contains(err.Error(), msgNeedsLevel):
+		return WithHint(err, "\"hawser cluster members\" shows the version of each node")
+	case errors.Is(err, hawser.ErrUnavailable), errors.Is(err, hawser.ErrDeadline), errors.Is(err, context.DeadlineExceeded):
+		if strings.Contains(err.Error(), msgNoLeader) {
+			return WithHint(err, "\"hawser cluster status\" says which nodes are missing; commands that only read work without them with --%s", FlagStale)
+		}
+		if reason := withCause(err, endpoints); reason != nil {
+			return reason
+		}
+		return WithHint(err, "asked %s; check that nodes run there (hawser server, or hawser dev for a local cluster)\n"+
+			"and that --endpoints or HAWSER_ENDPOINTS names them", strings.Join(endpoints, ", "))
+	}
+	return err
+}
+
+// MsgAwaitsArchive is part of the error from a node of a new cluster that is waiting for a restore.
+const MsgAwaitsArchive = "waits for its archive"
+
+// hasNodeReason reports whether err contains a node's reason for not serving, in which case a longer
+// timeout would not help.
+func hasNodeReason(err error) bool {
+	return slices.ContainsFunc([]string{msgNotInCluster, msgNoLeader, MsgAwaitsArchive}, func(why string) bool {
+		return strings.Contains(err.Error(), why)
+	})
+}

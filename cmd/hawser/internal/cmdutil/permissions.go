@@ -1,0 +1,45 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cmdutil
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/auth"
+)
+
+// ClusterReadAdvice returns advice on how to get read access to the whole cluster. It returns "" if the
+// caller has that access, or if the check fails.
+func ClusterReadAdvice(ctx context.Context, conn *client.Client) string {
+	ctx, cancel := context.WithTimeout(ctx, LeaderTimeout)
+	defer cancel()
+	may, err := conn.Access().Explain(ctx, "", "impact", "")
+	if err == nil && (!may.Enforced || may.Allowed) || err != nil && !errors.Is(err, hawser.ErrUnauthenticated) {
+		return ""
+	}
+	if err != nil {
+		return "it takes a token, and the role read for the whole cluster"
+	}
+	return "it takes the role read for the whole cluster: " + auth.Rule{Identity: may.Identity, Role: auth.Read}.Grant()
+}
+
+// CheckClusterRead is like [ClusterReadAdvice], but returns an error if the check fails.
+func CheckClusterRead(ctx context.Context, conn *client.Client) (string, error) {
+	may, err := conn.Access().Explain(ctx, "", "impact", "")
+	switch {
+	case err == nil && (!may.Enforced || may.Allowed), errors.Is(err, hawser.ErrUnimplemented): // 0.0.1 has no access control
+		return "", nil
+	case err != nil && !errors.Is(err, hawser.ErrUnauthenticated):
+		return "", err
+	}
+	return cmp.Or(ClusterReadAdvice(ctx, conn), "it takes the role read for the whole cluster"), nil
+}
+
+// LeaderTimeout limits optional calls to the leader, whose results only add detail to the output.
+const LeaderTimeout = 2 * time.Second

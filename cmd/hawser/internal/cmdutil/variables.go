@@ -1,0 +1,68 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cmdutil
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/internal/config"
+)
+
+// ParseEnvValue converts the value of an environment variable to a value for f.
+func ParseEnvValue(f cli.Flag, value string) string {
+	if IsBoolFlag(f) {
+		return config.Truth(value)
+	}
+	return config.Text(value)
+}
+
+// Environment variables that are set for a command that runs under a claim or lock.
+const (
+	EnvFence    = "HAWSER_FENCE"
+	EnvAgent    = "HAWSER_AGENT"
+	EnvLock     = "HAWSER_LOCK"
+	EnvInstance = "HAWSER_INSTANCE"
+)
+
+// Sets of flags that environment variables can set. See [EnvVarName].
+var (
+	GlobalEnvFlags = map[string]bool{
+		FlagEndpoints: true, FlagCluster: true, FlagNamespace: true, FlagTimeout: true, FlagOutput: true, FlagTLSCA: true,
+		FlagClientCert: true, FlagClientKey: true, FlagTokenFile: true, FlagContext: true,
+	}
+	// ArchiveEnvFlags contains the flags of commands that read or write archives.
+	ArchiveEnvFlags = map[string]bool{FlagEncryptionKeyFile: true, FlagEncryptionKeyCommand: true, FlagBackupTo: true}
+)
+
+// EnvVarName returns the environment variable for one of a command's flags, or "" if the flag
+// has none. The name is HAWSER_ followed by the flag name in upper case.
+func EnvVarName(command *cli.Command, flag string) string {
+	ofServer := command.Name == "server" && flag != FlagStopWithStdin
+	if !GlobalEnvFlags[flag] && !ArchiveEnvFlags[flag] && !ofServer {
+		return ""
+	}
+	return "HAWSER_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
+// EnvEffectKey holds the idempotency key for a command under "hawser effect run".
+const EnvEffectKey = "HAWSER_EFFECT_KEY"
+
+// FenceFromFlag returns the fence in --fence, or else the fence that "hawser agent run" has set for the
+// agent in the first argument. It returns 0 if there is none.
+func FenceFromFlag(env *Env, c *cli.Context) (uint64, error) {
+	if c.IsSet(FlagFence) {
+		return c.Uint64(FlagFence), nil
+	}
+	if env.Getenv(EnvAgent) != c.String(FlagNamespace)+"/"+c.Args().First() {
+		return 0, nil
+	}
+	fence, err := strconv.ParseUint(env.Getenv(EnvFence), 10, 64)
+	if err != nil {
+		return 0, UsageErrorf("%s %q: is not a fence", EnvFence, env.Getenv(EnvFence))
+	}
+	return fence, nil
+}

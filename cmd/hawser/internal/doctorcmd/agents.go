@@ -1,0 +1,380 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctorcmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/cluster/leader/health"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/fsm/alert"
+)
+
+const (
+	// A run is stalled if it has recorded nothing for runSilence.
+	runSilence = 30 * time.Second
+	// An agent is stalled after agentSilence without progress. If it sends no health reports, the
+	// silence must also be silenceFactor times the average interval between its last recentSaves
+	// saves.
+	agentSilence               = time.Minute
+	recentSaves, silenceFactor = 3, 10
+	// An agent with maxSaveRate or more saves per second is reported. Saves are counted for
+	// savesWindow, for at most maxCountedAgents agents.
+	maxSaveRate      = 20
+	savesWindow      = time.Second
+	maxCountedAgents = 100_000
+	// healthSamples is the number of healthy owners in a namespace for which the leader must have a report.
+	healthSamples = 3
+	// maxRunSize is the size of the largest run whose steps are read.
+	maxRunSize = 1 << 20
+)
+
+// agentChecks lists the checks of agents. Each runs once per namespace, with the given concurrency.
+// Checks that need not read all agents finish in a cluster of any size.
+var agentChecks = []struct {
+	what string
+	// worst is the highest severity that the check can find.
+	worst       string
+	concurrency int
+	run         func(*agentScan, context.Context, *client.Client) error
+}{
+	{"agents in quarantine", severityWarning, 1, (*agentScan).checkQuarantines},
+	{"the health of agents", severityWarning, 1, (*agentScan).checkHealth},
+	{"runs that hang", severityWarning, 1, (*agentScan).checkWorkers},
+	{"agents that hang", severityWarning, 1, (*agentScan).checkOwners},
+	{"runs without a worker", severityWarning, 1, (*agentScan).checkRuns},
+	{"what waits for a person", severityWarning, 1, (*agentScan).checkWaiting},
+	{"odd agents", severityHint, 1, (*agentScan).checkAnomalies},
+	{"how often agents save", severityHint, 2 * queryConcurrency, (*agentScan).checkSaveRates},
+}
+
+// checkAgents runs all checks in all namespaces, until the timeout expires.
+func (s *agentScan) checkAgents(ctx context.Context, namespaces []string) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	var checks sync.WaitGroup
+	for _, check := range agentChecks {
+		checks.Go(func() {
+			var looks errgroup.Group
+			looks.SetLimit(check.concurrency)
+			for _, namespace := range namespaces {
+				looks.Go(func() error { return s.checkNamespace(ctx, namespace, check.run) })
+			}
+			switch err := looks.Wait(); {
+			case errors.Is(err, context.DeadlineExceeded), errors.Is(err, hawser.ErrDeadline), err != nil && ctx.Err() != nil:
+				s.skip(check.worst, check.what, errors.New("there was no time for all of them; --"+flagPatience+" gives more"))
+			case err != nil:
+				s.skip(check.worst, check.what, err)
+			}
+		})
+	}
+	checks.Wait()
+}
+
+func (s *agentScan) checkNamespace(ctx context.Context, namespace string, look func(*agentScan, context.Context, *client.Client) error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	cfg := s.cfg
+	cfg.Namespace = namespace
+	conn, err := client.Dial(cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	return look(s, ctx, conn)
+}
+
+// agentFinding returns a finding about an agent, with the agent's name filled into the suggested commands.
+func (s *agentScan) agentFinding(name string, id hawser.AgentID, problem string) Finding {
+	var flags []string
+	if id.Namespace != cmp.Or(s.cfg.Namespace, hawser.DefaultNamespace) {
+		flags = []string{"--" + cmdutil.FlagNamespace, id.Namespace}
+	}
+	return newFinding(name, id.String(), problem).fill("AGENT", id.Name, flags...)
+}
+
+// checkQuarantines finds quarantined agents by their recovery records, which exist only for agents
+// that have failed.
+func (s *agentScan) checkQuarantines(ctx context.Context, conn *client.Client) error {
+	for a, err := range conn.Agents(ctx, agent.RecordPrefix) {
+		if errors.Is(err, hawser.ErrPermissionDenied) {
+			return nil // reported as rights-missing
+		}
+		if err != nil {
+			return err
+		}
+		name, isRecord := strings.CutPrefix(a.ID.Name, agent.RecordPrefix)
+		if !isRecord || a.Version == nil || !alert.Labels(a.Version.Labels).IsQuarantine() {
+			continue
+		}
+		id := hawser.AgentID{Namespace: a.ID.Namespace, Name: name}
+		s.addWithDetail(s.agentFinding("agent-quarantined", id, "it is in quarantine"), func() string {
+			r, err := agent.ReadRecord(ctx, conn, name)
+			if err != nil {
+				return "" // the first suggested command shows the reason
+			}
+			return ": " + r.Reason
+		})
+	}
+	return nil
+}
+
+// checkHealth checks the owners that send health reports.
+func (s *agentScan) checkHealth(ctx context.Context, conn *client.Client) error {
+	for h, err := range conn.Health(ctx, "") {
+		switch waits := h.Report.WaitsFor; {
+		case err != nil:
+			return err
+		case h.Token == 0:
+		case h.State == hawser.HealthUnhealthy:
+			s.add(s.agentFinding("agent-unhealthy", h.Agent, cmdutil.HealthReasons(h)))
+		case slices.ContainsFunc(h.Reasons, func(r string) bool { return strings.HasPrefix(r, alert.ServiceWait.String()) }):
+			s.add(s.agentFinding(alert.ServiceWait.String(), h.Agent, fmt.Sprintf("its owner %s cannot finish a step, and waits for: %s", h.Instance, waits)))
+		case health.IsServiceWait(waits):
+			s.add(s.agentFinding("agent-stalled", h.Agent, fmt.Sprintf("its owner %s waits: %s", h.Instance, waits)))
+		case !h.Report.Waiting && h.Idle > agentSilence:
+			v, err := conn.Agent(h.Agent.Name).ShowVersion(ctx, 0)
+			if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+				return err
+			}
+			if silence := min(h.Idle, s.now.Sub(v.CreatedAt)); silence > agentSilence {
+				s.add(s.agentFinding("agent-stalled", h.Agent, fmt.Sprintf("its owner %s has not ended a step or saved for %s", h.Instance, cmdutil.FormatDuration(silence))))
+			}
+		}
+	}
+	return nil
+}
+
+// checkWorkers checks the owners of durable runs.
+func (s *agentScan) checkWorkers(ctx context.Context, conn *client.Client) error {
+	if err := s.checkClaims(ctx, conn, true); !errors.Is(err, hawser.ErrPermissionDenied) { // a denial is reported as rights-missing
+		return err
+	}
+	return nil
+}
+
+// checkOwners checks the owners of all other agents, such as commands under "agent run".
+func (s *agentScan) checkOwners(ctx context.Context, conn *client.Client) error {
+	return s.checkClaims(ctx, conn, false)
+}
+
+// checkClaims checks owners that send no health reports by the times of their saves. It covers
+// durable runs if ofRuns is true, and all other agents otherwise.
+func (s *agentScan) checkClaims(ctx context.Context, conn *client.Client, ofRuns bool) error {
+	prefix, samples := "", healthSamples
+	if ofRuns {
+		prefix = strings.TrimSuffix(alert.Runs, "/")
+	}
+	for h, err := range conn.Holdings(ctx, hawser.ResourceClaim, prefix) {
+		if err != nil {
+			return err
+		}
+		if strings.HasPrefix(h.Resource.Name.Name, alert.Runs) != ofRuns {
+			continue
+		}
+		if len(h.Holders) == 0 {
+			continue
+		}
+		if state := h.Holders[0].Health; state == hawser.HealthUnhealthy || state != hawser.HealthUnknown && samples > 0 {
+			hasReport, err := s.checkRecordedHealth(ctx, conn, h.Resource.Name, h.Holders[0])
+			if err != nil {
+				return err
+			}
+			if samples--; !hasReport && samples >= 0 {
+				samples = 0
+				s.skip(severityWarning, "the health of "+h.Resource.Name.String()+" and maybe others", errors.New("the leader has no report yet, as after an election"))
+			}
+		}
+		if h.Holders[0].Health != hawser.HealthUnknown || s.now.Sub(h.Holders[0].Since) < runSilence {
+			continue
+		}
+		var newest []hawser.Version
+		for v, err := range conn.Agent(h.Resource.Name.Name).Versions(ctx, client.Limit(recentSaves)) {
+			if err == nil {
+				newest = append(newest, v)
+			} else if !errors.Is(err, hawser.ErrNotFound) {
+				return err
+			}
+		}
+		if len(newest) > 0 {
+			s.checkOwner(ctx, conn, h.Holders[0], newest)
+		}
+	}
+	return nil
+}
+
+// checkRecordedHealth covers the time after an election, in which checkHealth sees no result for an
+// owner that reports its health. It reports whether the leader has a report from the owner.
+func (s *agentScan) checkRecordedHealth(ctx context.Context, conn *client.Client, id hawser.AgentID, owner hawser.Holder) (bool, error) {
+	instances, err := conn.Agent(id.Name).Health(ctx)
+	if err != nil {
+		return false, err
+	}
+	at := slices.IndexFunc(instances, func(h hawser.InstanceHealth) bool { return h.Token != 0 })
+	if owner.Health == hawser.HealthUnhealthy && (at < 0 || instances[at].State == hawser.HealthUnknown) {
+		s.add(s.agentFinding("agent-unhealthy", id, fmt.Sprintf("its owner %s was last recorded as unhealthy, and the leader has no newer result", owner.Instance)))
+	}
+	return at >= 0, nil
+}
+
+// checkOwner uses an agent's newest versions to decide whether its owner has stalled.
+func (s *agentScan) checkOwner(ctx context.Context, conn *client.Client, owner hawser.Holder, newest []hawser.Version) {
+	last, first := newest[0], newest[len(newest)-1]
+	silence := min(s.now.Sub(last.CreatedAt), s.now.Sub(owner.Since))
+	if isOpenRun(&last) && silence >= runSilence {
+		d := s.agentFinding("run-stalled", last.Agent, fmt.Sprintf("its worker %s has recorded nothing for %s", owner.Instance, cmdutil.FormatDuration(silence)))
+		if silence >= alert.HangAfter && alert.Labels(last.Labels).MayHang() {
+			d.Severity = severityWarning
+		}
+		s.addWithDetail(d, func() string { return openSteps(ctx, conn, last) })
+		return
+	}
+	usual := last.CreatedAt.Sub(first.CreatedAt) / (recentSaves - 1)
+	if len(newest) == recentSaves && !first.CreatedAt.Before(owner.Since) && silence > max(agentSilence, silenceFactor*usual) {
+		s.add(s.agentFinding("agent-stalled", last.Agent,
+			fmt.Sprintf("its owner %s has not saved for %s, and before that every %v", owner.Instance, cmdutil.FormatDuration(silence), usual.Round(time.Millisecond))))
+	}
+}
+
+// isOpenRun reports whether v belongs to a durable run that has not ended and is not waiting for a
+// person.
+func isOpenRun(v *hawser.Version) bool {
+	return v != nil && strings.HasPrefix(v.Agent.Name, alert.Runs) && alert.Labels(v.Labels).IsOpen()
+}
+
+// openSteps describes the steps of a run that have no outcome. It returns "" if the run cannot be
+// read.
+func openSteps(ctx context.Context, conn *client.Client, v hawser.Version) (text string) {
+	if v.Size > maxRunSize {
+		return ""
+	}
+	var run struct {
+		Steps map[string]struct{ Began, Last any }
+	}
+	if cp, err := conn.Agent(v.Agent.Name).Restore(ctx, client.AtVersion(v.Number)); err != nil || json.Unmarshal(cp.State, &run) != nil {
+		return ""
+	}
+	for _, key := range slices.Sorted(maps.Keys(run.Steps)) {
+		switch step := run.Steps[key]; {
+		case len(text) > hawser.MaxProblem:
+		case step.Began != nil:
+			text += fmt.Sprintf("; step %q has not ended", key)
+		case step.Last != nil:
+			text += fmt.Sprintf("; step %q waits for its next attempt after: %.200v", key, step.Last)
+		}
+	}
+	return text
+}
+
+// checkRuns finds runs that are due and have no owner. For each workflow that no worker knows, it
+// reports only one run.
+func (s *agentScan) checkRuns(ctx context.Context, conn *client.Client) error {
+	known, named := map[string]bool{}, map[string]bool{} // keyed by the lock name of the workflow
+	for h, err := range conn.Holdings(ctx, hawser.ResourceLock, alert.Workers) {
+		if err != nil && !errors.Is(err, hawser.ErrPermissionDenied) {
+			return err
+		}
+		known[h.Resource.Name.Name] = true
+	}
+	for a, err := range conn.Agents(ctx, alert.Runs) {
+		if errors.Is(err, hawser.ErrPermissionDenied) {
+			return nil // reported as rights-missing
+		}
+		if err != nil {
+			return err
+		}
+		if a.Owner != "" || a.Version == nil {
+			continue
+		}
+		labels := alert.Labels(a.Version.Labels)
+		due, isDue := labels.Due()
+		waited := min(s.now.Sub(a.Version.CreatedAt), s.now.Sub(due))
+		switch lock := labels.WorkersLock(); {
+		case !isDue || waited < runSilence || named[lock]:
+		case lock != "" && !known[lock]:
+			named[lock] = true
+			s.add(s.agentFinding("worker-missing", a.ID, fmt.Sprintf("no worker knows the workflow %q, and this run has waited for %s", labels.Workflow(), cmdutil.FormatDuration(waited))))
+		default:
+			d := s.agentFinding("run-stalled", a.ID, fmt.Sprintf("no worker has it, and nothing was recorded for %s: the workers of the workflow %q are busy or missing",
+				cmdutil.FormatDuration(waited), labels.Workflow()))
+			d.Do = []string{"python -m hawserdb.durable work MODULE   # the module of the workflow"}
+			s.add(d)
+		}
+	}
+	return nil
+}
+
+func (s *agentScan) checkWaiting(ctx context.Context, conn *client.Client) error {
+	for w, err := range conn.Waiting(ctx, "") {
+		if err != nil {
+			return err
+		}
+		switch w.Kind { //nolint:exhaustive // the other kinds share a finding
+		case hawser.WaitingQuarantine: // checkQuarantines reports it
+		case hawser.WaitingEffect:
+			problem := fmt.Sprintf("effect %q began %s ago, and its outcome is unknown: %s", w.ID, cmdutil.FormatDuration(max(s.now.Sub(w.Since), 0)), w.Text)
+			s.add(s.agentFinding(alert.UnknownEffect.String(), w.Agent, strings.TrimSuffix(problem, ": ")))
+		default:
+			problem := fmt.Sprintf("its %s has waited for a person for %s: %s", w.Kind, cmdutil.FormatDuration(max(s.now.Sub(w.Since), 0)), cmp.Or(w.Text, w.ID))
+			s.add(s.agentFinding("agent-waits", w.Agent, strings.TrimSuffix(problem, ": ")))
+		}
+	}
+	return nil
+}
+
+func (s *agentScan) checkAnomalies(ctx context.Context, conn *client.Client) error {
+	for f, err := range conn.Findings(ctx, "") {
+		if err != nil {
+			return err
+		}
+		for _, odd := range f.Findings {
+			s.add(s.agentFinding("agent-odd", f.Agent, odd.What))
+		}
+	}
+	return nil
+}
+
+// checkSaveRates counts saves during a short window, at a cost that is independent of the number of
+// agents.
+func (s *agentScan) checkSaveRates(ctx context.Context, conn *client.Client) error {
+	window := min(savesWindow, s.timeout/2)
+	watch, stop := context.WithCancel(ctx)
+	defer stop()
+	var timer *time.Timer
+	saves := map[hawser.AgentID]int{}
+	for batch, err := range conn.Watch(watch, client.Kinds(hawser.EventVersionSaved)) {
+		if err != nil && (watch.Err() == nil || ctx.Err() != nil) {
+			return err
+		}
+		if timer == nil { // the watch has begun
+			timer = time.AfterFunc(window, stop)
+		}
+		for _, event := range batch.Events {
+			if saves[event.Name] > 0 || len(saves) < maxCountedAgents {
+				saves[event.Name]++
+			}
+		}
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(saves), func(a, b hawser.AgentID) int { return saves[b] - saves[a] }) {
+		if rate := float64(saves[id]) / window.Seconds(); rate >= maxSaveRate && saves[id] >= maxSaveRate/2 {
+			s.add(s.agentFinding("agent-saves-often", id, fmt.Sprintf("it saves %.0f times a second", rate)))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,117 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctorcmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/hawsertest"
+)
+
+// Claim: an owner that the log records as unhealthy is reported while the leader has no report from
+// it.
+func TestAgentScan_RecordedHealth(t *testing.T) {
+	t.Parallel()
+	conn := hawsertest.StartCluster(t, 1).Client()
+	s := &agentScan{counts: map[[2]string]int{}}
+	for _, state := range []hawser.HealthState{hawser.HealthHealthy, hawser.HealthUnhealthy} {
+		hasReport, err := s.checkRecordedHealth(t.Context(), conn, hawser.AgentID{Namespace: "default", Name: state.String()}, hawser.Holder{Health: state})
+		if hasReport || err != nil {
+			t.Errorf("%v: %v, %v", state, hasReport, err)
+		}
+	}
+	if found := s.findings(); len(found) != 1 || found[0].About != "default/unhealthy" {
+		t.Errorf("%+v", found)
+	}
+}
+
+// Claim: stalled runs and agents are reported after enough time, and finished ones are not. Method:
+// give the checks a later time.
+func TestAgentScan_Stalls(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 1)
+	ctx, conn := t.Context(), c.Client()
+	for name, a := range map[string]struct {
+		run     string
+		saves   int
+		isOwned bool
+	}{
+		"runs/hangs": {"open", 1, true}, "runs/left": {"open", 1, false}, "runs/done": {"done", 1, false},
+		"silent": {"none", recentSaves, true}, "server": {"none", 1, true}, "ended": {"none", recentSaves, false},
+	} {
+		options := []client.SaveOption{client.Overwrite(), client.Label("run", a.run)}
+		if a.isOwned {
+			claim, err := conn.Agent(name).Claim(ctx, client.TTL(time.Minute))
+			cmdtest.NoError(t, err)
+			options = append(options, client.WithFence(claim.Fence().Token))
+		}
+		for range a.saves {
+			_, err := conn.Agent(name).Save(ctx, []byte(`{"steps":{"pay":{"result":1},"ask":{"began":"ab"}}}`), options...)
+			cmdtest.NoError(t, err)
+		}
+	}
+	for name, workflow := range map[string]string{"runs/new-1": "jobs:gone", "runs/new-2": "jobs:gone", "runs/queued": "jobs:known"} {
+		_, err := conn.Agent(name).Save(ctx, []byte("{}"), client.Overwrite(), client.Label("run", "open"), client.Label("workflow", workflow))
+		cmdtest.NoError(t, err)
+	}
+	_, err := conn.Lock(ctx, "runs/workflows/jobs:known", client.TTL(time.Minute))
+	cmdtest.NoError(t, err)
+	first, err := conn.Agent("runs/hangs").ShowVersion(ctx, 0)
+	cmdtest.NoError(t, err)
+	look := func(now time.Time) (found []string) {
+		s := &agentScan{now: now, counts: map[[2]string]int{}}
+		cmdtest.NoError(t, s.checkOwners(ctx, conn))
+		cmdtest.NoError(t, s.checkWorkers(ctx, conn))
+		cmdtest.NoError(t, s.checkRuns(ctx, conn))
+		for _, d := range s.findings() {
+			_, steps, _ := strings.Cut(d.Problem, ";")
+			found = append(found, d.Severity+" "+d.Name+" "+d.About+steps)
+		}
+		return found
+	}
+	if found := look(first.CreatedAt.Add(-time.Hour)); len(found) > 0 {
+		t.Errorf("before any time has passed: %q", found)
+	}
+	want := []string{
+		"hint agent-stalled default/silent", `warning run-stalled default/runs/hangs step "ask" has not ended`,
+		"hint run-stalled default/runs/left", "hint run-stalled default/runs/queued", "warning worker-missing default/runs/new-1",
+	}
+	if found := look(first.CreatedAt.Add(time.Hour)); !slices.Equal(found, want) {
+		t.Errorf("after an hour: %q, want %q", found, want)
+	}
+}
+
+// Claim: the doctor names a few agents of each kind, in commands for their namespace, and counts
+// the rest.
+func TestAgentScan_IsBounded(t *testing.T) {
+	s := &agentScan{counts: map[[2]string]int{}}
+	for i := range 1000 {
+		s.add(s.agentFinding("agent-quarantined", hawser.AgentID{Namespace: "shop", Name: fmt.Sprint("-", i)}, "it is"))
+	}
+	found := s.findings()
+	if last := found[len(found)-1]; len(found) != maxFindingsPerKind || !strings.Contains(last.Problem, "995 more") ||
+		!strings.HasPrefix(last.Do[1], "hawser agent unquarantine --reason TEXT --namespace shop -- -4   # ") {
+		t.Errorf("%d findings, the last is %+v", len(found), last)
+	}
+}
+
+// Claim: when the timeout expires, each check reports that it is incomplete.
+func TestAgentScan_ReportsTimeouts(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 1)
+	c.Freeze(0)
+	defer c.Mend()
+	s := &agentScan{cfg: client.Config{Endpoints: []string{c.Endpoint(0)}}, timeout: 10 * time.Millisecond}
+	s.checkAgents(t.Context(), []string{"a", "b"})
+	if n := strings.Count(strings.Join(s.skipped, "\n"), "no time for all"); n != len(agentChecks) || s.incomplete != severityWarning {
+		t.Errorf("not examined: %q", s.skipped)
+	}
+}

@@ -1,0 +1,125 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctorcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/backupstore/s3"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+)
+
+// maxBackupDuration is the time allowed for writing one archive.
+const maxBackupDuration = 2 * time.Hour
+
+// schedule returns the backup interval of the nodes, or 0 if no node reports a schedule.
+func (e *report) schedule() (every time.Duration) {
+	for _, r := range e.replies {
+		every = max(every, r.status.BackupEvery)
+	}
+	return every
+}
+
+// checkBackups checks the age of the newest archive of the whole cluster in dir, which is a
+// directory or a bucket.
+func (e *report) checkBackups(ctx context.Context, dir string, secrets encryption.Secrets, now time.Time) {
+	if dir == "" {
+		if e.schedule() == 0 { // with a schedule, the nodes raise the condition backup-old themselves
+			e.NotExamined = append(e.NotExamined, "archives: no node tells of a schedule (--backup-to); --"+flagBackups+" DIR names those that you make yourself")
+		}
+		return
+	}
+	if strings.HasPrefix(dir, s3.Scheme) {
+		e.checkBucket(ctx, dir, now)
+		return
+	}
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		e.skip(severityWarning, "backups: "+err.Error())
+		return
+	}
+	var newest time.Time
+	var locked error // from the last file by name, which is usually the newest
+	for _, f := range files {
+		made, err := e.archiveTime(ctx, filepath.Join(dir, f.Name()), secrets)
+		if errors.Is(err, encryption.ErrLocked) {
+			locked = err
+		}
+		if made.After(newest) && !isInFuture(made, now) {
+			newest = made
+		}
+	}
+	if locked != nil && now.Sub(newest) > e.maxBackupAge {
+		e.skip(severityWarning, "backups: "+locked.Error())
+		return
+	}
+	e.checkBackupAge(dir, newest, now)
+}
+
+// checkBucket checks the archives in a bucket by their names, which contain the time and the
+// cluster ID.
+func (e *report) checkBucket(ctx context.Context, address string, now time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, snapshotcmd.DefaultStallTimeout)
+	defer cancel()
+	place, err := s3.New(address, os.Getenv)
+	var complete []backupstore.File
+	if err == nil {
+		complete, _, err = backupstore.List(ctx, place, e.ClusterID[:min(8, len(e.ClusterID))])
+	}
+	if err != nil {
+		e.skip(severityWarning, "backups: "+err.Error())
+		return
+	}
+	newest := time.Time{}
+	for _, f := range complete {
+		if f.At.After(newest) && !isInFuture(f.At, now) {
+			newest = f.At
+		}
+	}
+	e.checkBackupAge(place.String(), newest, now)
+}
+
+// isInFuture reports whether an archive was dated by a wrong clock. Such an archive must not hide that
+// backups have stopped.
+func isInFuture(made, now time.Time) bool { return made.Sub(now) > time.Hour }
+
+// checkBackupAge adds a finding if the newest archive in dir is missing or too old.
+func (e *report) checkBackupAge(dir string, newest, now time.Time) {
+	switch age := now.Sub(newest); {
+	case newest.IsZero():
+		e.add("backup-old", "", dir+" has no archive of all that this cluster has")
+	case age > e.maxBackupAge:
+		d := newFinding("backup-old", "", fmt.Sprintf("the newest archive in %s was made %s ago", dir, cmdutil.FormatDuration(age)))
+		if e.trustsSchedule {
+			d.Severity, d.Problem = severityHint, d.Problem+". That is right if nothing has changed since: the nodes warn by themselves when an archive is overdue"
+		}
+		e.Findings = append(e.Findings, d)
+	}
+}
+
+// archiveTime returns the creation time of the archive at path, or the zero time if it is not an
+// archive of the whole cluster.
+func (e *report) archiveTime(ctx context.Context, path string, secrets encryption.Secrets) (time.Time, error) {
+	a, closeFile, err := snapshotcmd.OpenArchive(ctx, path, secrets)
+	if err != nil {
+		return time.Time{}, err
+	}
+	defer closeFile()
+	if !a.Header().Whole() || e.ClusterID != "" && fmt.Sprintf("%x", a.Header().ClusterID) != e.ClusterID {
+		return time.Time{}, nil
+	}
+	if s := newestStatus(e.replies); e.schedule() > 0 && a.Header().Generation == s.Generation && a.Header().Revision == s.Revision {
+		return e.now(), nil // scheduled backups skip unchanged data
+	}
+	return a.Header().CreatedAt, nil
+}

@@ -1,0 +1,186 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctorcmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+)
+
+const (
+	flagBackups  = "backups"
+	flagPatience = "patience"
+)
+
+// Command returns the "hawser doctor" command.
+func Command(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "doctor", Usage: "examine a cluster: what is wrong, what follows, and what to type",
+		Description: `Asks every node that the endpoints know, and compares what they say. Then it
+looks at tokens, agents and runs. The doctor answers within seconds, even if nodes are
+dead or hang, and lists what it had no time or permission to examine. It changes nothing.
+In the commands that it suggests, replace the words in capitals.
+
+The exit code is 0 if nothing is wrong (there may be hints), 1 if the doctor found a
+problem or could not finish a check for one, and 5 if no node answers.
+
+Examples:
+   hawser doctor
+   hawser doctor --backups /var/backups/hawser
+   hawser doctor -o json`,
+		Flags: append([]cli.Flag{
+			&cli.StringFlag{Name: flagBackups, Usage: "look for archives of this cluster in `DIR`, too, or in s3://BUCKET/PREFIX"},
+			&cli.StringFlag{
+				Name: cmdutil.FlagBackupEvery, Value: "1d",
+				Usage: "with --backups: `TIME` between archives, such as 6h; an archive may be two hours late; the nodes' schedule replaces the default",
+			},
+			&cli.DurationFlag{Name: flagPatience, Value: defaultTimeout, Usage: "wait `TIME` for a node, and spend as long on examining agents"},
+		}, cmdutil.ArchiveKeyFlags()...),
+		Action: func(c *cli.Context) error {
+			if err := checkClient(c); err != nil {
+				return err
+			}
+			secrets, err := cmdutil.ReadKeys(c)
+			if err != nil {
+				return err
+			}
+			every, err := cmdutil.ParseAge(cmdutil.FlagBackupEvery, c.String(cmdutil.FlagBackupEvery))
+			if err != nil {
+				return err
+			}
+			if c.Duration(flagPatience) <= 0 {
+				return cmdutil.UsageErrorf("--%s %s: must be positive", flagPatience, c.Duration(flagPatience))
+			}
+			e := examine(c, secrets, every)
+			if cmdutil.WantsJSON(c) {
+				if err := env.WriteJSON(e.ReportView); err != nil {
+					return err
+				}
+			} else if err := printReport(env, e); err != nil {
+				return err
+			}
+			if code := e.exitCode(); code != cmdutil.ExitOK {
+				return &cmdutil.ExitError{Code: code}
+			}
+			return nil
+		},
+	}
+}
+
+// checkClient returns an error if no client can be created, for example because a file is missing.
+func checkClient(c *cli.Context) error {
+	conn, err := cmdutil.Dial(c, cmdutil.Endpoints(c))
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
+
+// ReportView is the JSON form of the doctor's report. Keys are stable: add, never rename.
+type ReportView struct {
+	ClusterID string     `json:"cluster_id"`
+	Leader    string     `json:"leader"`
+	Nodes     []nodeView `json:"nodes"`
+	Findings  []Finding  `json:"findings"`
+	// BackupEvery is the backup interval of the nodes, such as "6h". It is empty if no node reports
+	// a schedule.
+	BackupEvery string `json:"backup_every"`
+	// NotExamined lists the checks that did not finish, with reasons.
+	NotExamined []string `json:"not_examined"`
+}
+
+// nodeView is a member of the cluster, or an endpoint.
+type nodeView struct {
+	// ID is empty if the node at the address is unknown.
+	ID string `json:"id"`
+	// Address is empty for a member whose client address is unknown.
+	Address string `json:"address"`
+	Answers bool   `json:"answers"`
+	// Error is the reason why the node does not respond.
+	Error string `json:"error"`
+}
+
+// Finding is a problem or a hint in the report.
+type Finding struct {
+	Name string `json:"name"`
+	// Severity is critical, warning or hint.
+	Severity string `json:"severity"`
+	// About is a node ID, an agent name or an identity. It is empty for the whole cluster.
+	About   string   `json:"about"`
+	Problem string   `json:"problem"`
+	Follows string   `json:"follows"`
+	Do      []string `json:"do"`
+	// Runbook is the URL of the page with details.
+	Runbook string `json:"runbook"`
+}
+
+// Severities, from most to least severe.
+const (
+	severityCritical = "critical"
+	severityWarning  = "warning"
+	severityHint     = "hint"
+)
+
+var severities = []string{severityCritical, severityWarning, severityHint}
+
+func (e *report) exitCode() int {
+	switch {
+	case !slices.ContainsFunc(e.Nodes, func(n nodeView) bool { return n.Answers }):
+		return cmdutil.ExitUnavailable
+	case slices.ContainsFunc(e.Findings, func(d Finding) bool { return d.Severity != severityHint }):
+		return cmdutil.ExitFailure
+	}
+	return cmdutil.ExitOK
+}
+
+func printReport(env *cmdutil.Env, e *report) error {
+	var text strings.Builder
+	answer, total := e.countNodes()
+	verb := "answer"
+	if answer == 1 || total == 1 {
+		verb = "answers"
+	}
+	fmt.Fprintf(&text, "%d of %s %s", answer, cmdutil.Plural(total, "node"), verb)
+	if e.Leader != "" && len(e.serving()) > 0 {
+		fmt.Fprintf(&text, ", %s leads", e.Leader)
+	}
+	if e.BackupEvery != "" {
+		fmt.Fprintf(&text, ", an archive is scheduled every %s", e.BackupEvery)
+	}
+	text.WriteString("\n")
+	for _, d := range e.Findings {
+		fmt.Fprintf(&text, "\n%s: %s", strings.ToUpper(d.Severity), d.Name)
+		if d.About != "" {
+			fmt.Fprintf(&text, " (%s)", cmdutil.Escape(d.About))
+		}
+		fmt.Fprintf(&text, "\n  %s\n", cmdutil.Escape(d.Problem))
+		if d.Follows != "" {
+			fmt.Fprintf(&text, "  %s\n", d.Follows)
+		}
+		for _, line := range d.Do {
+			fmt.Fprintf(&text, "    %s\n", line)
+		}
+		if d.Runbook != "" {
+			fmt.Fprintf(&text, "  %s\n", d.Runbook)
+		}
+	}
+	if len(e.Findings) == 0 {
+		text.WriteString("nothing is wrong\n")
+	}
+	for i, what := range e.NotExamined {
+		if i == 0 {
+			text.WriteString("\n")
+		}
+		fmt.Fprintf(&text, "not examined: %s\n", cmdutil.Escape(what))
+	}
+	if _, err := fmt.Fprint(env.Stdout, text.String()); err != nil {
+		return fmt.Errorf("write the result: %w", err)
+	}
+	return nil
+}

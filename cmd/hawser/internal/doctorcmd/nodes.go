@@ -1,0 +1,319 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctorcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	fsmtable "github.com/hawserdb/hawser/fsm/table"
+)
+
+// lowDiskSpace is the free disk space below which a full disk may be the reason that a node exited.
+const lowDiskSpace = 256 << 20
+
+// add adds a finding.
+func (e *report) add(name, about, problem string) {
+	e.Findings = append(e.Findings, newFinding(name, about, problem))
+}
+
+func (e *report) has(name, about string) bool {
+	return slices.ContainsFunc(e.Findings, matchFinding(about, name))
+}
+
+// drop removes the findings about a node that have one of the given names.
+func (e *report) drop(about string, names ...string) {
+	e.Findings = slices.DeleteFunc(e.Findings, matchFinding(about, names...))
+}
+
+func matchFinding(about string, names ...string) func(Finding) bool {
+	return func(d Finding) bool { return d.About == about && slices.Contains(names, d.Name) }
+}
+
+// checkNodes evaluates the replies of the nodes.
+func (e *report) checkNodes() {
+	e.Findings = []Finding{}
+	members := membersOf(e.replies)
+	e.addUnreached(members)
+	clusters := map[string]bool{}
+	for _, r := range e.replies {
+		n := nodeView{ID: r.status.Self.ID, Address: r.address, Answers: r.err == nil}
+		if r.err != nil {
+			n.ID, n.Error = r.memberIn(members).ID, r.err.Error()
+		} else if r.status.ClusterID != "" {
+			clusters[r.status.ClusterID] = true
+		}
+		e.Nodes = append(e.Nodes, n)
+		e.addConditions(r.status.Conditions)
+	}
+	if len(clusters) > 1 {
+		e.add("clusters-differ", "", "the nodes belong to the clusters "+strings.Join(slices.Sorted(maps.Keys(clusters)), ", "))
+	}
+	newest := newestStatus(e.replies)
+	e.ClusterID, e.Leader = newest.ClusterID, newest.Leader
+	for _, r := range e.replies {
+		if r.err != nil {
+			e.checkSilentNode(r, members)
+		} else {
+			e.checkNode(r)
+		}
+	}
+	if len(e.serving()) == 0 {
+		e.checkOutage(members)
+	}
+	e.checkLeaderClock()
+	e.checkVoters(members)
+	e.noteHiddenStatus()
+}
+
+// addConditions adds the conditions that a node reports, without duplicates.
+func (e *report) addConditions(conditions []client.Condition) {
+	for _, held := range conditions {
+		if e.has(held.Name, held.Node) {
+			continue
+		}
+		d := newFinding(held.Name, held.Node, held.Text)
+		if held.Critical {
+			d.Severity = severityCritical
+		}
+		e.Findings = append(e.Findings, d)
+	}
+}
+
+// serving returns the addresses of the nodes that are ready.
+func (e *report) serving() (addresses []string) {
+	for _, r := range e.replies {
+		if r.err == nil && r.status.Ready {
+			addresses = append(addresses, r.address)
+		}
+	}
+	return addresses
+}
+
+// checkSilentNode reports why a node does not respond, unless the leader has already reported it as
+// silent.
+func (e *report) checkSilentNode(r reply, members []client.Member) {
+	m := r.memberIn(members)
+	if cause := cmdutil.FindTLSCause(r.err); cause != nil {
+		name := "tls-refused"
+		if cause.Text == cmdutil.MsgCertificateExpired {
+			name = "certificate-ends"
+		}
+		if m.ID == "" || !e.has(name, m.ID) {
+			problem := fmt.Sprintf("%s: %s: %s", r.address, cause.Cause, cause.Advice)
+			e.Findings = append(e.Findings, newFinding(name, m.ID, problem).fill("ADDRESS", r.address))
+		}
+		return
+	}
+	if m.ID != "" && e.has("member-silent", m.ID) {
+		return
+	}
+	problem, isRefused := e.describeFailure(r)
+	switch {
+	case errors.As(r.err, new(unreachedError)):
+		problem = r.err.Error()
+	case m.ID == "" && slices.ContainsFunc(members, func(m client.Member) bool { return m.ClientAddress == "" }):
+		problem += ". It may belong to a member whose client address is unknown"
+	case m.ID == "" && len(members) > 0:
+		problem += ". No member of the cluster names this address: if its node was removed, take it out of --endpoints (HAWSER_ENDPOINTS)"
+	case m.FreeBytes > 0 && m.FreeBytes < lowDiskSpace:
+		problem += fmt.Sprintf(". Its disk had only %d MiB free", m.FreeBytes>>20)
+	case m.Liveness == client.LivenessAlive && !isRefused:
+		problem += ". The other nodes have not missed it yet: if that lasts, look at the network from here to it, or give --" + flagPatience + " more time"
+	}
+	e.add("no-answer", m.ID, problem)
+}
+
+// describeFailure describes the error of a reply. It matches text, because gRPC does not preserve the type
+// of the cause.
+func (e *report) describeFailure(r reply) (problem string, isRefused bool) {
+	switch text := r.err.Error(); {
+	case strings.Contains(text, "connection refused"):
+		return "nothing listens at " + r.address + ": the node's process has ended, or has another address", true
+	case strings.HasSuffix(text, context.DeadlineExceeded.Error()):
+		return fmt.Sprintf("%s does not answer within %v: the node's process or machine hangs, or the network loses the packets", r.address, e.timeout), false
+	}
+	return fmt.Sprintf("%s does not answer within %v: %v", r.address, e.timeout, r.err), false
+}
+
+// checkNode evaluates a node that responded. It replaces symptoms with their cause, because the
+// advice for the symptoms would be to restart running nodes.
+func (e *report) checkNode(r reply) {
+	s, id := r.status, r.status.Self.ID
+	isLost := e.has("leader-missing", id)
+	switch {
+	case id == "" && strings.Contains(s.Reason, "cluster secret probably differs"): // the node is not a member, so it has no conditions
+		e.add("secrets-differ", "", r.address+": "+s.Reason)
+	case id != "" && len(e.serving()) > 0 && s.ClusterID == e.ClusterID && (isLost || e.has("member-silent", id)):
+		e.drop(id, "leader-missing", "member-silent")
+		if !e.has("secrets-differ", id) {
+			e.add("member-cut-off", id, fmt.Sprintf("%s answers, but has no contact with the leader %s: the network between them fails or is slow, or their cluster secrets differ", r.address, e.Leader))
+		}
+	case !s.Ready && !isLost && !e.has("secrets-differ", id):
+		e.Findings = append(e.Findings, newFinding("not-ready", id, r.address+" is not ready: "+s.Reason).fill("ADDRESS", r.address))
+	}
+}
+
+// checkOutage raises severities and reports a lost majority when no node is ready.
+func (e *report) checkOutage(members []client.Member) {
+	follows := "No node serves clients."
+	if e.exitCode() == cmdutil.ExitUnavailable {
+		follows = "No node answers. Agents cannot save, unless the fault is at this machine or in --endpoints."
+	}
+	for i := range e.Findings {
+		switch d := &e.Findings[i]; {
+		case d.Name == "not-ready", d.Name == "no-answer":
+			d.Severity, d.Follows = severityCritical, follows
+		case e.exitCode() == cmdutil.ExitUnavailable: // TLS errors
+			d.Severity = severityCritical
+		}
+	}
+	voters, silent := 0, []string{}
+	for _, m := range members {
+		if m.Role != client.RoleVoter {
+			continue
+		}
+		if voters++; e.has("no-answer", m.ID) || e.has("member-silent", m.ID) {
+			silent = append(silent, m.ID)
+		}
+	}
+	if len(silent) > 0 && voters-len(silent) <= voters/2 {
+		problem := fmt.Sprintf("a leader needs %d of the %d voters, and these do not answer: %s", voters/2+1, voters, strings.Join(silent, ", "))
+		e.Findings = slices.Insert(e.Findings, 0, newFinding("majority-lost", "", problem))
+	}
+}
+
+// checkLeaderClock blames the leader's clock if the leader reports the same offset for all other
+// members. A leader of 0.1.0 does so when its own clock is wrong.
+func (e *report) checkLeaderClock() {
+	var others []string
+	var offsets []time.Duration
+	for _, m := range membersOf(e.replies) {
+		if m.ID == e.Leader || e.has("member-silent", m.ID) {
+			continue
+		}
+		at := slices.IndexFunc(e.Findings, matchFinding(m.ID, "clocks-apart"))
+		if at < 0 {
+			return
+		}
+		_, text, _ := strings.Cut(e.Findings[at].Problem, "differs from the leader's by ")
+		text, _, _ = strings.Cut(text, ":")
+		offset, err := time.ParseDuration(text)
+		if err != nil {
+			return
+		}
+		others, offsets = append(others, m.ID), append(offsets, offset)
+	}
+	if len(others) < 2 || slices.Max(offsets)-slices.Min(offsets) > time.Second {
+		return
+	}
+	for _, id := range others {
+		e.drop(id, "clocks-apart")
+	}
+	e.add("clocks-apart", e.Leader, condition.WrongClock(-offsets[0], others))
+}
+
+// checkVoters checks the number of voters and their distribution over machines.
+func (e *report) checkVoters(members []client.Member) {
+	voters, machines := 0, map[string]int{}
+	for _, m := range members {
+		if m.Role != client.RoleVoter {
+			continue
+		}
+		voters++
+		if host, _, err := net.SplitHostPort(m.PeerAddress); err == nil {
+			machines[host]++
+		}
+	}
+	if voters > 0 && voters%2 == 0 {
+		e.add("voters-even", "", fmt.Sprintf("there are %d voters", voters))
+	}
+	for _, host := range slices.Sorted(maps.Keys(machines)) {
+		if n := machines[host]; n > 1 && n > voters/2 {
+			e.add("voters-together", "", fmt.Sprintf("%d of %d voters are at %s", n, voters, host))
+		}
+	}
+}
+
+// unreachedError explains a missing reply from a member to which no failed call belongs.
+type unreachedError string
+
+func (e unreachedError) Error() string { return string(e) }
+
+// memberIn returns the member that a failed reply belongs to, or the zero value.
+func (r *reply) memberIn(members []client.Member) client.Member {
+	for _, m := range members {
+		if m.ID == r.member || r.member == "" && m.ClientAddress == r.address {
+			return m
+		}
+	}
+	return client.Member{}
+}
+
+// addUnreached adds a failed reply for each member of the Raft configuration that has no reply.
+func (e *report) addUnreached(members []client.Member) {
+	var unreached []client.Member
+	for _, m := range members {
+		// A node that is starting replies without an id.
+		if !slices.ContainsFunc(e.replies, func(r reply) bool {
+			return r.status.Self.ID == m.ID || r.status.Self.ID == "" && r.memberIn(members).ID == m.ID
+		}) {
+			unreached = append(unreached, m)
+		}
+	}
+	var unidentified []*reply
+	for i := range e.replies {
+		if r := &e.replies[i]; r.err != nil && r.memberIn(members).ID == "" {
+			unidentified = append(unidentified, r)
+		}
+	}
+	if len(unreached) == 1 && unreached[0].ClientAddress == "" && len(unidentified) == 1 { // one endpoint is silent, and one member is missing
+		unidentified[0].member = unreached[0].ID
+		return
+	}
+	for _, m := range unreached {
+		why := fmt.Sprintf("it does not answer at its client address %s, which may belong to another node", m.ClientAddress)
+		if m.ClientAddress == "" {
+			why = "no node that answers knows its client address, so it is probably down. Its last peer address is " + m.PeerAddress
+		}
+		err := unreachedError(fmt.Sprintf("it is a %s of the cluster, but %s", m.Role, why))
+		e.replies = append(e.replies, reply{address: m.ClientAddress, member: m.ID, err: err})
+	}
+}
+
+// countNodes returns how many members of the Raft configuration answered, and how many members there are.
+// If no node lists the members, it counts the endpoints.
+func (e *report) countNodes() (answered, total int) {
+	members := membersOf(e.replies)
+	for _, n := range e.Nodes {
+		if n.Answers && (len(members) == 0 || slices.ContainsFunc(members, func(m client.Member) bool { return m.ID == n.ID })) {
+			answered++
+		}
+	}
+	if len(members) == 0 {
+		return answered, len(e.Nodes)
+	}
+	return answered, len(members)
+}
+
+// noteHiddenStatus records what the replies omit: the members, or the conditions of an old node.
+func (e *report) noteHiddenStatus() {
+	if e.ClusterID != "" && len(membersOf(e.replies)) == 0 {
+		e.skip(severityWarning, "the members of the cluster: no node lists them to this identity")
+	}
+	for _, r := range e.replies {
+		if r.status.Self.FeatureLevel == fsmtable.Level1 {
+			e.skip(severityWarning, "the conditions of "+r.status.Self.ID+": it runs 0.0.1, which reports none")
+		}
+	}
+}

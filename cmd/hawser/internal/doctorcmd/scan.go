@@ -1,0 +1,209 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctorcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+)
+
+const (
+	// maxFindingsPerKind limits the agents or tokens that the doctor names for each kind and severity.
+	maxFindingsPerKind = 5
+	// maxNamespaces limits the namespaces that the doctor checks.
+	maxNamespaces = 1000
+)
+
+// agentScan collects findings about tokens and agents. Its checks run concurrently, so that a slow
+// check takes no time from the others. It is safe for concurrent use.
+type agentScan struct {
+	cfg client.Config
+	// now is the cluster time.
+	now     time.Time
+	timeout time.Duration
+	// hasAllTokens is true if the tokens of all identities were checked. It is set before the
+	// concurrent checks begin.
+	hasAllTokens bool
+
+	mu      sync.Mutex
+	found   []Finding
+	counts  map[[2]string]int // by name and severity
+	skipped []string
+	// incomplete is the highest severity that an unfinished check could have found.
+	incomplete string
+}
+
+// scanAgents checks the tokens and the agents of all namespaces, as far as the timeout and the
+// caller's roles allow.
+func (e *report) scanAgents(c *cli.Context) {
+	addresses := e.serving()
+	if len(addresses) == 0 { // nodes that are not ready can still report missing roles or a pending restore
+		for _, n := range e.Nodes {
+			if n.Answers {
+				addresses = append(addresses, n.Address)
+			}
+		}
+	}
+	cfg, err := cmdutil.ClientConfig(c, addresses)
+	s := &agentScan{cfg: cfg, now: e.now(), timeout: e.timeout, counts: map[[2]string]int{}}
+	var namespaces []string
+	if err == nil {
+		namespaces, err = s.begin(c.Context)
+	}
+	switch {
+	case err == nil:
+		s.checkAgents(c.Context, namespaces)
+	case strings.Contains(err.Error(), cmdutil.MsgAwaitsArchive):
+		e.add("archive-awaited", "", "its nodes were started with --await-archive, and nothing has been restored yet")
+	case len(e.serving()) == 0:
+		s.skip(severityWarning, "tokens and agents", errors.New("no node serves"))
+	default:
+		s.skip(severityWarning, "agents", err)
+	}
+	if s.hasAllTokens {
+		e.drop("", "token-ends") // the leader's condition does not name the tokens
+	}
+	slices.Sort(s.skipped)
+	e.Findings = append(e.Findings, s.findings()...)
+	for _, what := range s.skipped {
+		e.skip(s.incomplete, what)
+	}
+}
+
+// begin checks the caller's roles and the tokens, and returns the namespaces that the caller may
+// read.
+func (s *agentScan) begin(ctx context.Context) (namespaces []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	conn, err := client.Dial(s.cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close() }()
+	lack, err := cmdutil.CheckClusterRead(ctx, conn)
+	if err != nil {
+		s.skip(severityWarning, "whether this identity may see everything", err)
+	}
+	if lack != "" {
+		d := newFinding("rights-missing", "", "what the nodes notice about themselves is hidden: "+lack)
+		defer func() {
+			if errors.Is(err, hawser.ErrUnauthenticated) && (s.cfg.Token != "" || s.cfg.Files.Token != "") { // the token is invalid, so granting a role would not help
+				d.Problem, d.Do = "the nodes refuse the doctor's token: "+err.Error(), []string{"hawser token create NAME --save-token FILE   # as an administrator"}
+			}
+			s.add(d)
+		}()
+		s.skip(severityWarning, "agents that this identity may not read", nil)
+	}
+	for namespace, err := range conn.Namespaces(ctx) {
+		if errors.Is(err, hawser.ErrUnimplemented) {
+			s.skip(severityWarning, "tokens and other namespaces", err)
+			return []string{conn.Namespace()}, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		if len(namespaces) == maxNamespaces {
+			s.skip(severityWarning, "namespaces from "+namespace+" on", nil)
+			break
+		}
+		namespaces = append(namespaces, namespace)
+	}
+	if err := s.checkTokens(ctx, conn); err != nil {
+		s.skip(severityWarning, "tokens", err)
+	}
+	return namespaces, nil
+}
+
+// checkTokens reports tokens that expire soon. It checks all tokens for an administrator, and
+// otherwise the caller's own.
+func (s *agentScan) checkTokens(ctx context.Context, conn *client.Client) error {
+	state, err := conn.Access().Show(ctx, "")
+	s.hasAllTokens = err == nil
+	if errors.Is(err, hawser.ErrPermissionDenied) {
+		s.skip("", "tokens of other identities", errors.New("it takes the role admin to name them")) // the leader's condition token-ends covers them
+		var own client.AccessExplanation
+		if own, err = conn.Access().Explain(ctx, "", "impact", ""); err == nil {
+			state, err = conn.Access().Show(ctx, own.Identity)
+		}
+	}
+	tokens := jsonview.All(state.Tokens, func(t client.AccessToken) condition.Token {
+		return condition.Token{ID: t.ID, Identity: t.Identity, Lifetime: condition.Lifetime{Begins: t.CreatedAt, Ends: t.ExpiresAt}}
+	})
+	for _, t := range condition.Unreplaced(tokens) {
+		if !t.IsNear(s.now) {
+			continue
+		}
+		when := "ends in " + cmdutil.FormatDuration(t.Ends.Sub(s.now))
+		if t.Ends.Before(s.now) {
+			when = "ended " + cmdutil.FormatDuration(s.now.Sub(t.Ends)) + " ago"
+		}
+		d := newFinding("token-ends", t.Identity, fmt.Sprintf("its token %s %s, at %s", t.ID, when, t.Ends.UTC().Format(time.RFC3339)))
+		if d.Do = d.Do[1:]; !t.IsDue(s.now) { // the first command lists the tokens
+			d.Severity = severityHint
+		}
+		s.add(d.fill("ID", t.ID).fill("IDENTITY", t.Identity)) // in this order, because an identity may be named ID
+	}
+	return err
+}
+
+// add adds a finding. Beyond maxFindingsPerKind it only counts the finding.
+func (s *agentScan) add(d Finding) { s.addWithDetail(d, func() string { return "" }) }
+
+// addWithDetail is like add, but appends the result of more to the problem. It calls more only if the
+// finding is shown.
+func (s *agentScan) addWithDetail(d Finding, more func() string) {
+	s.mu.Lock()
+	kind := [2]string{d.Name, d.Severity}
+	s.counts[kind]++
+	isShown := s.counts[kind] <= maxFindingsPerKind
+	s.mu.Unlock()
+	if !isShown {
+		return
+	}
+	d.Problem += more()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.found = append(s.found, d)
+}
+
+// skip records a check that did not finish. severity is the highest that the check could have
+// found, or "" if another check covers it. why may be nil.
+func (s *agentScan) skip(severity, what string, why error) {
+	if why != nil {
+		what += ": " + why.Error()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.skipped = append(s.skipped, what)
+	if severity != "" && s.incomplete != severityWarning {
+		s.incomplete = severity
+	}
+}
+
+// findings returns the sorted findings. The last finding of each kind states how many were omitted.
+func (s *agentScan) findings() []Finding {
+	slices.SortStableFunc(s.found, func(a, b Finding) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.About, b.About)) })
+	for i, d := range slices.Backward(s.found) {
+		kind := [2]string{d.Name, d.Severity}
+		if rest := s.counts[kind] - maxFindingsPerKind; rest > 0 {
+			s.found[i].Problem += fmt.Sprintf(" (%d more of this kind are not shown)", rest)
+		}
+		delete(s.counts, kind)
+	}
+	return s.found
+}

@@ -1,0 +1,190 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package effectcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/subprocess"
+)
+
+const (
+	flagOnUnknown   = "on-unknown"
+	flagFailedCode  = "failed-code"
+	flagDescription = "description"
+)
+
+func runCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "run", Usage: "run a command that must not run twice, or print its recorded output", ArgsUsage: "AGENT EFFECT COMMAND [ARG...]",
+		Description: `Runs COMMAND and records what it writes to stdout, up to 1 MB, under the id
+EFFECT. After COMMAND has exited with code 0, the same call prints the recorded output and
+runs nothing. That holds in any process, and after a rollback of the agent. If the output
+was too long, or the journal has dropped it as old, the call runs nothing and fails (exit
+code 4). If the cluster is unavailable, hawser tries for up to five minutes to record the
+outcome.
+
+While another call runs COMMAND, this call says that the effect is running, and where.
+With --on-unknown retry it waits for that call. Otherwise it ends as for an unknown outcome.
+
+If COMMAND ended in any other way, or hawser died, the outcome is unknown. --on-unknown
+decides what the next call does. With ask, the call fails (exit code 4) until somebody
+records the outcome with "hawser effect resolve". With retry, it runs COMMAND again. With
+skip, it exits with code 0 and no output. --failed-code names an exit code by which
+COMMAND says that the effect did not happen and must not be retried. Later calls then fail
+(exit code 4).
+
+COMMAND gets HAWSER_EFFECT_KEY in its environment. This idempotency key is the same for
+all attempts: pass it to services that accept such a key. Inside "hawser agent run" for
+the same agent, the effect is begun and recorded with that claim's fence.
+
+Examples:
+   hawser effect run researcher-7 "order 4711" -- date
+   hawser effect run researcher-7 "mail 12" --on-unknown retry -- env`,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: flagOnUnknown, Value: hawser.OnUnknownAsk.String(), Usage: "what to do if the outcome is unknown: `POLICY` is ask, retry or skip"},
+			&cli.IntSliceFlag{Name: flagFailedCode, Usage: "exit code `N` of COMMAND means that the effect did not happen and must not be retried; may be given repeatedly"},
+			&cli.StringFlag{Name: flagDescription, Usage: "say what it is in \"hawser effect list\": `TEXT`"},
+			&cli.Uint64Flag{Name: cmdutil.FlagFence, Usage: "do it under the claim with the fence `TOKEN`", DefaultText: "HAWSER_FENCE under hawser agent run"},
+			&cli.DurationFlag{Name: cmdutil.FlagGrace, Value: 10 * time.Second, Usage: "after a signal, let COMMAND end within `TIME` before it is killed"},
+		},
+		Action: func(c *cli.Context) error { return runEffect(env, c) },
+	}
+}
+
+func runEffect(env *cmdutil.Env, c *cli.Context) error {
+	policy, err := parsePolicy(c.String(flagOnUnknown))
+	if err != nil {
+		return err
+	}
+	path, err := exec.LookPath(c.Args().Get(2))
+	if err != nil {
+		return cmdutil.UsageErrorf("COMMAND: %v", err)
+	}
+	fence, err := cmdutil.FenceFromFlag(env, c)
+	if err != nil {
+		return err
+	}
+	options := []client.EffectOption{client.EffectDescription(c.String(flagDescription)), client.WithFence(fence)}
+	return cmdutil.WithCalls(c, env.Getenv(cmdutil.EnvInstance), func(conn *client.Client, call cmdutil.Caller) error {
+		unread := make(chan os.Signal, 1) // an unhandled SIGPIPE would kill this process
+		signal.Notify(unread, syscall.SIGPIPE)
+		defer signal.Stop(unread)
+		leave, err := lockEffect(env, c, conn, call, policy)
+		if errors.Is(err, errRunning) && policy == hawser.OnUnknownSkip {
+			cmdutil.Notef(env.Stderr, "hawser: %s; it is skipped\n", cmdutil.Escape(err.Error()))
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		defer leave()
+		ctx, cancel := context.WithTimeout(c.Context, c.Duration(cmdutil.FlagTimeout)) // limits only the call that begins the effect
+		defer cancel()
+		var hasRun bool
+		var end error
+		output, err := conn.Agent(c.Args().First()).Effect(ctx, c.Args().Get(1), policy, func(_ context.Context, key string) (output []byte, err error) {
+			hasRun = true
+			output, end = runRecorded(env, c, path, key)
+			if exit, ok := errors.AsType[*cmdutil.ExitError](end); ok && slices.Contains(c.IntSlice(flagFailedCode), exit.Code) {
+				return nil, client.NotDone(end)
+			}
+			return output, end
+		}, options...)
+		switch {
+		case !hasRun:
+			return replayOutcome(env, output, cmdutil.Explain(err, cmdutil.Endpoints(c)))
+		case end != nil:
+			return cmdutil.Explain(commandError(c.Args().Get(1), end, err), cmdutil.Endpoints(c))
+		}
+		return cmdutil.Explain(err, cmdutil.Endpoints(c))
+	})
+}
+
+// commandError returns end, the error of the failed command, or an error if that outcome could not be
+// recorded. [client.Agent.Effect] joins both in err.
+func commandError(id string, end, err error) error {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok && len(joined.Unwrap()) == 2 {
+		return fmt.Errorf("effect %q did not happen, and that is not recorded: %w", id, joined.Unwrap()[1])
+	}
+	return end
+}
+
+// runRecorded runs the command of an effect, and returns its output and its error.
+func runRecorded(env *cmdutil.Env, c *cli.Context, path, key string) ([]byte, error) {
+	child := exec.Command(path, c.Args().Slice()[3:]...)
+	out := &outputRecorder{also: env.RawStdout()}
+	child.Stdin, child.Stdout, child.Stderr = env.Stdin, out, env.Stderr
+	child.Env = append(child.Environ(), cmdutil.EnvEffectKey+"="+key)
+	end := subprocess.Run(c.Context, env, child, noHold{}, subprocess.Timeouts{Grace: c.Duration(cmdutil.FlagGrace)})
+	if end == nil && len(out.text) > hawser.MaxLongEffectResult {
+		cmdutil.Notef(env.Stderr, "hawser: the output has more than %d bytes and is not kept; the command will not run again\n", hawser.MaxLongEffectResult)
+		return []byte(hawser.EffectResultNotKept), nil
+	}
+	return out.text, end
+}
+
+func parsePolicy(text string) (hawser.EffectPolicy, error) {
+	for policy := hawser.OnUnknownAsk; policy.Valid(); policy++ {
+		if policy.String() == text {
+			return policy, nil
+		}
+	}
+	return 0, cmdutil.UsageErrorf("--%s %q: is not ask, retry or skip", flagOnUnknown, text)
+}
+
+// replayOutcome prints or returns the recorded outcome of an effect that this call did not run.
+func replayOutcome(env *cmdutil.Env, output []byte, err error) error {
+	unknown, isUnknown := errors.AsType[*hawser.UnknownEffectError](err)
+	switch {
+	case err == nil:
+		_, err = env.Stdout.Write(output)
+	case isUnknown && unknown.Skipped:
+		cmdutil.Notef(env.Stderr, "hawser: nobody knows whether effect %s has run; it is skipped\n", cmdutil.Escape(unknown.Effect.ID))
+		return nil
+	case isUnknown:
+		return unknown
+	}
+	return err
+}
+
+// outputRecorder collects a command's output, up to one byte more than can be recorded, and copies it to
+// also. Errors from also do not affect the command.
+type outputRecorder struct {
+	text []byte
+	also io.Writer
+}
+
+// Write implements io.Writer.
+func (r *outputRecorder) Write(b []byte) (int, error) {
+	r.text = append(r.text, b[:min(len(b), hawser.MaxLongEffectResult+1-len(r.text))]...)
+	if r.also != nil {
+		if _, err := r.also.Write(b); err != nil {
+			r.also = nil
+		}
+	}
+	return len(b), nil
+}
+
+// noHold is the hold for a command that runs without a claim of this process. It is never lost.
+type noHold struct{}
+
+func (noHold) Fence() hawser.Fence           { return hawser.Fence{} }
+func (noHold) Done() <-chan struct{}         { return nil }
+func (noHold) Err() error                    { return nil }
+func (noHold) Release(context.Context) error { return nil }

@@ -1,0 +1,279 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package messagecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+)
+
+// Command returns the "hawser message" command.
+func Command(env *cmdutil.Env) *cli.Command {
+	return cmdutil.Group("message", "send messages to agents, ask them, wait for messages and list them",
+		sendCommand(env), askCommand(env), answerCommand(env), waitCommand(env), listCommand(env), dropCommand(env), endSessionsCommand(env))
+}
+
+func sendCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "send", Usage: "send a message to an agent", ArgsUsage: "AGENT",
+		Description: `The message is read from stdin or a file, at most 64 KiB. It waits in the
+agent's inbox until a save of the agent consumes it. The agent must have a version or be
+claimed. If the outcome is unknown (exit code 6), the command prints a request id. Repeat
+the command with --request-id: the message is delivered only once.
+
+Examples:
+   echo 'go on' | hawser message send researcher-7
+   hawser message send researcher-7 -f task.json --label kind=task`,
+		Flags: append(messageFlags(),
+			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "repeat the message that printed this `ID`, unchanged"}),
+		Action: func(c *cli.Context) error { return runMessageSend(env, c) },
+	}
+}
+
+func messageFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "read the message from `FILE`; - is stdin"},
+		&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "give it the label `KEY=VALUE`; may be given repeatedly"},
+	}
+}
+
+// readMessage returns the payload and the options from the flags of messageFlags.
+func readMessage(env *cmdutil.Env, c *cli.Context) (payload []byte, options []client.MessageOption, err error) {
+	labels, err := cmdutil.LabelsFromFlag(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	options = append(options, client.Labels(labels))
+	in, err := env.OpenInput(c.String(cmdutil.FlagFile), "message", hawser.MaxMessage)
+	if err != nil {
+		return nil, nil, err
+	}
+	in.AllowEmpty = len(c.StringSlice(cmdutil.FlagLabel)) > 0 // labels may be the whole message
+	payload, err = in.Read()
+	return payload, options, err
+}
+
+func askCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "ask", Usage: "ask an agent a question, and wait for its answer", ArgsUsage: "AGENT",
+		Description: `The question is read from stdin or a file, at most 64 KiB, and the answer is written
+to stdout. The agent must answer (Turn.Answer or client.Answer): it finds the
+question among its messages. Without an answer in time the exit code is 5; the
+agent still gets the question.
+
+Examples:
+   echo 'What is a hawser?' | hawser message ask researcher-7
+   hawser message ask researcher-7 -f question.json --wait 10m`,
+		Flags: append(messageFlags(),
+			&cli.DurationFlag{Name: cmdutil.FlagWait, Value: time.Minute, Usage: "wait for the answer for this `DURATION`"}),
+		Action: func(c *cli.Context) error { return runMessageAsk(env, c) },
+	}
+}
+
+func runMessageAsk(env *cmdutil.Env, c *cli.Context) error {
+	if c.Duration(cmdutil.FlagWait) <= 0 {
+		return cmdutil.UsageErrorf("--%s %s: must be positive", cmdutil.FlagWait, c.Duration(cmdutil.FlagWait))
+	}
+	question, options, err := readMessage(env, c)
+	if err != nil {
+		return err
+	}
+	return cmdutil.WithCalls(c, "", func(conn *client.Client, _ cmdutil.Caller) error {
+		ctx, cancel := context.WithTimeout(c.Context, c.Duration(cmdutil.FlagWait))
+		defer cancel()
+		answer, err := conn.Ask(ctx, c.Args().First(), question, options...)
+		if err != nil {
+			return cmdutil.Explain(err, cmdutil.Endpoints(c))
+		}
+		return env.Result(c, cmdutil.NewMessageView(answer), "%s", answer.Payload)
+	})
+}
+
+func runMessageSend(env *cmdutil.Env, c *cli.Context) error {
+	var repeated []client.MessageOption
+	if c.IsSet(cmdutil.FlagRequestID) {
+		id, err := hawser.ParseMessageID(c.String(cmdutil.FlagRequestID))
+		if err != nil {
+			return err
+		}
+		repeated = append(repeated, client.WithMessageID(id))
+	}
+	payload, options, err := readMessage(env, c)
+	if err != nil {
+		return err
+	}
+	options = append(options, repeated...)
+	return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
+		sender := conn.Sender()
+		m, err := sender.Send(ctx, c.Args().First(), payload, options...)
+		if !errors.Is(err, hawser.ErrOutcomeUnknown) {
+			_ = sender.Close(ctx) // on failure, the session expires
+		}
+		if err != nil {
+			return err
+		}
+		m.Payload = payload
+		return env.Result(c, cmdutil.NewMessageView(m), "sent message %d to %s: %d bytes\n", m.Number, cmdutil.Escape(m.Agent.String()), len(payload))
+	})
+}
+
+func answerCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "answer", Usage: "answer a question to an agent that nobody runs", ArgsUsage: "AGENT MESSAGE",
+		Description: `The answer is read from stdin or a file, at most 64 KiB. MESSAGE is the number
+of a question in the agent's inbox ("hawser agent waiting" lists them). The command is
+refused while the agent has an owner, because the owner must answer.
+
+Examples:
+   echo 'A Hawser at Sea' | hawser message answer editor 12`,
+		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "read the answer from `FILE`; - is stdin"}},
+		Action: func(c *cli.Context) error {
+			number, err := messageNumber(c.Args().Get(1))
+			if err != nil {
+				return err
+			}
+			payload, err := env.ReadInput(c.String(cmdutil.FlagFile), "answer", hawser.MaxMessage)
+			if err != nil {
+				return err
+			}
+			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
+				if err := agent.Answer(ctx, conn, c.Args().First(), number, payload); err != nil {
+					return err
+				}
+				return env.Result(c, struct {
+					Agent    string `json:"agent"`
+					Message  uint64 `json:"message"`
+					Answered bool   `json:"answered"`
+				}{c.Args().First(), number, true}, "answered message %d to %s\n", number, cmdutil.Escape(c.Args().First()))
+			})
+		},
+	}
+}
+
+func messageNumber(text string) (uint64, error) {
+	number, err := strconv.ParseUint(text, 10, 64)
+	if err != nil || number == 0 {
+		return 0, cmdutil.UsageErrorf("MESSAGE %q: is not the number of a message", text)
+	}
+	return number, nil
+}
+
+const flagAfter = "after"
+
+func waitCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "wait", Usage: "wait for an agent's next message", ArgsUsage: "AGENT",
+		Description: `Writes the oldest message that waits for the agent to stdout, and waits for one
+if there is none. The message stays in the inbox until a save consumes it. -o json shows
+the message number that the save needs. Without a message in time the exit code is 5.
+
+Examples:
+   hawser message wait researcher-7
+   hawser message wait researcher-7 --after 12 --wait 10m -o json
+   hawser state save researcher-7 -f state.json --consume 13`,
+		Flags: []cli.Flag{
+			&cli.Uint64Flag{Name: flagAfter, Usage: "skip the messages up to number `N`"},
+			&cli.DurationFlag{Name: cmdutil.FlagWait, Value: time.Minute, Usage: "wait for this `DURATION`"},
+		},
+		Action: func(c *cli.Context) error { return runMessageWait(env, c) },
+	}
+}
+
+func runMessageWait(env *cmdutil.Env, c *cli.Context) error {
+	if c.Duration(cmdutil.FlagWait) <= 0 {
+		return cmdutil.UsageErrorf("--%s %s: must be positive", cmdutil.FlagWait, c.Duration(cmdutil.FlagWait))
+	}
+	return cmdutil.WithCalls(c, "", func(conn *client.Client, _ cmdutil.Caller) error {
+		ctx, cancel := context.WithTimeout(c.Context, c.Duration(cmdutil.FlagWait))
+		defer cancel()
+		agent := conn.Agent(c.Args().First())
+		for m, err := range agent.Inbox(ctx, client.AfterMessage(c.Uint64(flagAfter))) {
+			if err != nil {
+				return cmdutil.Explain(err, cmdutil.Endpoints(c))
+			}
+			return env.Result(c, cmdutil.NewMessageView(m), "%s", m.Payload)
+		}
+		return &hawser.Error{Code: hawser.CodeDeadline, Op: "message", Key: agent.ID().String(), Msg: fmt.Sprintf("none came in %s", c.Duration(cmdutil.FlagWait)), Err: ctx.Err()}
+	})
+}
+
+func listCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "list", Usage: "list the messages that wait for an agent, oldest first", ArgsUsage: "AGENT",
+		Description: "Messages that a save has consumed are not listed.\n\n" +
+			"Examples:\n   hawser message list researcher-7\n   hawser message list researcher-7 -o json",
+		Flags: []cli.Flag{cmdutil.LimitFlag()},
+		Action: cmdutil.ListAction(env, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Message, error] {
+			return conn.Agent(c.Args().First()).Messages(ctx, cmdutil.LimitPlusOne(limit))
+		}, cmdutil.NewMessageView, messageColumns),
+	}
+}
+
+var messageColumns = cmdutil.Columns[hawser.Message]{
+	Header: []string{"MESSAGE", "FROM", "SENT", "SIZE", "BEGINS WITH"},
+	Row: func(m hawser.Message) []string {
+		return []string{cmdutil.FormatUint(m.Number), m.Sender(), cmdutil.FormatTime(m.SentAt), fmt.Sprint(len(m.Payload)), preview(m.Payload)}
+	},
+}
+
+// maxPreview is the number of characters of a message that a table shows.
+const maxPreview = 40
+
+// preview returns the start of the first line of payload, or "" if payload is not UTF-8.
+func preview(payload []byte) string {
+	line, _, _ := strings.Cut(string(payload[:min(len(payload), 4*maxPreview)]), "\n")
+	if !utf8.Valid(payload) {
+		return ""
+	}
+	runes := []rune(strings.ToValidUTF8(line, "")) // the slice may have split a character
+	if len(runes) > maxPreview {
+		return string(runes[:maxPreview]) + "..."
+	}
+	return string(runes)
+}
+
+const flagAnonymous = "anonymous"
+
+func endSessionsCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "end-sessions", Usage: "end the sessions in which an identity sends messages", ArgsUsage: "[IDENTITY]",
+		Description: `An identity may have 10,000 sessions in a namespace. This command, for
+administrators, makes room when a program has left them open. Senders that still run open
+new ones. Messages that were sent stay. A send with an unknown outcome can no longer be
+retried.
+
+Examples:
+   hawser message end-sessions ci-runner
+   hawser message end-sessions --anonymous`,
+		Flags: []cli.Flag{&cli.BoolFlag{Name: flagAnonymous, Usage: "end the sessions that were opened without an identity"}},
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) (err error) {
+			if c.Bool(flagAnonymous) == c.Args().Present() {
+				return cmdutil.UsageErrorf("name either an identity, or give --%s", flagAnonymous)
+			}
+			var ended uint64
+			if c.Bool(flagAnonymous) {
+				ended, err = conn.EndAnonymousSessions(ctx)
+			} else {
+				ended, err = conn.EndSessions(ctx, c.Args().First())
+			}
+			if err != nil {
+				return err
+			}
+			return env.Result(c, map[string]uint64{"ended": ended}, "ended %s\n", cmdutil.Plural(ended, "session"))
+		}),
+	}
+}

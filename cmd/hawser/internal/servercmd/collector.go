@@ -1,0 +1,171 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package servercmd
+
+import (
+	"cmp"
+	"crypto/tls"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
+)
+
+const (
+	// maxSpans bounds the spans that may wait for the collector. Their queue is allocated at the start.
+	maxSpans = 1 << 24
+	// maxTraceMillis bounds the delays and timeouts of the OTEL_ variables.
+	maxTraceMillis = 1<<31 - 1
+	// collectorTimeoutMillis is the default timeout of one request to the collector.
+	collectorTimeoutMillis = 10_000
+)
+
+var headerName = regexp.MustCompile("^[[:alnum:]!#$%&'*+.^_`|~-]+$")
+
+// collectorConfig describes how to send spans to a collector. The node parses the OTEL_ variables
+// itself, because OpenTelemetry logs invalid values, which may be secrets, and panics on some.
+type collectorConfig struct {
+	headers map[string]string
+	client  *http.Client
+	batch   []sdktrace.BatchSpanProcessorOption
+	// secrets are removed from logged errors, because a collector may repeat them in a response.
+	secrets []string
+}
+
+// newCollectorConfig returns the configuration for the collector at address, and an error that names
+// every invalid variable. The configuration is usable in both cases: it omits the invalid values.
+func newCollectorConfig(address *url.URL, getenv func(string) string) (collectorConfig, error) {
+	v := &otelVariables{getenv: getenv}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute, TLSClientConfig: v.tls()}
+	c := collectorConfig{
+		headers: v.headers(),
+		client: &http.Client{
+			Transport: queryTransport{transport, address.Host, address.RawQuery},
+			Timeout:   time.Duration(v.number(v.exporter("TIMEOUT"), 0, maxTraceMillis, collectorTimeoutMillis)) * time.Millisecond,
+		},
+	}
+	queue := v.number("OTEL_BSP_MAX_QUEUE_SIZE", 0, maxSpans, sdktrace.DefaultMaxQueueSize)
+	c.batch = []sdktrace.BatchSpanProcessorOption{
+		sdktrace.WithMaxQueueSize(queue),
+		sdktrace.WithMaxExportBatchSize(min(queue, v.number("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", 0, maxSpans, sdktrace.DefaultMaxExportBatchSize))),
+		sdktrace.WithBatchTimeout(time.Duration(v.number("OTEL_BSP_SCHEDULE_DELAY", 1, maxTraceMillis, sdktrace.DefaultScheduleDelay)) * time.Millisecond),
+	}
+	if address.User != nil {
+		password, _ := address.User.Password()
+		c.headers["Authorization"] = "Basic " + base64.StdEncoding.EncodeToString([]byte(address.User.Username()+":"+password))
+		c.secrets = append(c.secrets, cmp.Or(password, address.User.Username()))
+	}
+	for _, value := range c.headers {
+		c.secrets = append(c.secrets, value[strings.LastIndex(value, " ")+1:]) // without a scheme such as Bearer
+	}
+	for _, values := range address.Query() {
+		c.secrets = append(c.secrets, values...)
+	}
+	c.secrets = append(c.secrets, address.RawQuery)
+	slices.SortFunc(c.secrets, func(a, b string) int { return len(b) - len(a) }) // one may contain another
+	return c, errors.Join(v.errs...)
+}
+
+// redact returns text without the secrets of c.
+func (c collectorConfig) redact(text string) string {
+	const minSecret = 4 // shorter values, such as the number of a tenant, would also match status codes
+	for _, secret := range c.secrets {
+		if len(secret) >= minSecret {
+			text = strings.ReplaceAll(text, secret, config.Hidden)
+		}
+	}
+	return text
+}
+
+// queryTransport adds the query of the collector's URL, which OpenTelemetry's exporter drops.
+type queryTransport struct {
+	next        http.RoundTripper
+	host, query string
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t queryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Host == t.host && r.URL.RawQuery == "" { // a redirect may lead to another host
+		r = r.Clone(r.Context())
+		r.URL.RawQuery = t.query
+	}
+	return t.next.RoundTrip(r)
+}
+
+// otelVariables reads OTEL_ variables and collects their errors. No error quotes a value.
+type otelVariables struct {
+	getenv func(string) string
+	errs   []error
+}
+
+func (v *otelVariables) get(name string) string { return config.Text(v.getenv(name)) }
+
+// exporter returns the name of the exporter's variable for traces if it is set, and else the general name.
+func (v *otelVariables) exporter(suffix string) string {
+	if name := "OTEL_EXPORTER_OTLP_TRACES_" + suffix; v.get(name) != "" {
+		return name
+	}
+	return "OTEL_EXPORTER_OTLP_" + suffix
+}
+
+func (v *otelVariables) number(name string, low, high, fallback int) int {
+	text := v.get(name)
+	if text == "" {
+		return fallback
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil || n < low || n > high {
+		v.errs = append(v.errs, fmt.Errorf("%s must be a whole number from %d to %d", name, low, high))
+		return fallback
+	}
+	return n
+}
+
+func (v *otelVariables) headers() map[string]string {
+	variable, headers := v.exporter("HEADERS"), map[string]string{}
+	for i, entry := range strings.Split(v.get(variable), ",") {
+		if strings.TrimSpace(entry) == "" {
+			continue
+		}
+		name, encoded, isPair := strings.Cut(entry, "=")
+		value, err := url.PathUnescape(encoded)
+		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
+		if err != nil || !isPair || !headerName.MatchString(name) || strings.ContainsFunc(value, unicode.IsControl) {
+			v.errs = append(v.errs, fmt.Errorf("entry %d of %s is not name=value with a percent-encoded value", i+1, variable))
+			continue
+		}
+		headers[http.CanonicalHeaderKey(name)] = value
+	}
+	return headers
+}
+
+func (v *otelVariables) tls() *tls.Config {
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if name := v.exporter("CERTIFICATE"); v.get(name) != "" {
+		var err error
+		if config.RootCAs, err = tlsutil.Pool(v.get(name)); err != nil {
+			v.errs = append(v.errs, fmt.Errorf("%s must name a readable file of certificates in PEM format", name))
+		}
+	}
+	if cert, key := v.exporter("CLIENT_CERTIFICATE"), v.exporter("CLIENT_KEY"); v.get(cert) != "" && v.get(key) != "" {
+		if pair, err := tlsutil.KeyPair(v.get(cert), v.get(key)); err != nil {
+			v.errs = append(v.errs, fmt.Errorf("%s and %s must name readable files with a certificate and its key in PEM format", cert, key))
+		} else {
+			config.Certificates = []tls.Certificate{*pair}
+		}
+	}
+	return config
+}

@@ -1,0 +1,204 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package servercmd
+
+import (
+	"cmp"
+	"log/slog"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/config"
+)
+
+// Names of the server's flags. Names that other commands share are in package cmdutil.
+//
+// serverConfig copies each to the field of cluster.Config with a
+// similar name. Every flag is also an environment variable and a key in the --config file, so
+// docs/hawser.yaml must describe it.
+const (
+	flagClientAddr      = "client-addr"
+	flagPeerAddr        = "peer-addr"
+	flagGossipAddr      = "gossip-addr"
+	flagHTTPAddr        = "http-addr"
+	flagHTTPHost        = "http-host"
+	flagAdvertiseHost   = "advertise-host"
+	flagBootstrapExpect = "bootstrap-expect"
+	flagJoin            = "join"
+	flagLogStore        = "log-store"
+	flagLogLevel        = "log-level"
+	flagLogFormat       = "log-format"
+	flagMinFreeDisk     = "min-free-disk"
+	flagHoldUpgrade     = "hold-upgrade"
+	flagTLSClientCA     = "tls-client-ca"
+	flagTLSClientNeeded = "tls-client-required"
+	flagInsecure        = "insecure"
+	flagOpenProbes      = "open-probes"
+	flagVoters          = "voters"
+	flagAwaitArchive    = "await-archive"
+	flagPprof           = "pprof"
+	flagTraceTo         = "trace-to"
+	flagWebhookFile     = "webhook-file"
+	flagBackupKeep      = "backup-keep"
+	flagConfig          = "config"
+	flagCheck           = "check"
+)
+
+func serverFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: flagConfig, Usage: "`FILE` with one NAME: VALUE on each line, named like these flags; flags and the environment override the file"},
+		&cli.BoolFlag{Name: flagCheck, Usage: "start nothing and change nothing: print every mistake in the configuration, its files, addresses and data directory"},
+		&cli.StringFlag{Name: cmdutil.FlagDataDir, Usage: "`DIR` that holds everything the node keeps; created if it is missing"},
+		&cli.StringFlag{Name: cmdutil.FlagName, Usage: "`NAME` of the node, part of its id"},
+		&cli.StringFlag{Name: flagClientAddr, Value: "127.0.0.1:7420", Usage: "`ADDRESS` for clients"},
+		&cli.StringFlag{Name: flagPeerAddr, Value: "127.0.0.1:7421", Usage: "`ADDRESS` for the other nodes"},
+		&cli.StringFlag{Name: flagGossipAddr, Value: "127.0.0.1:7422", Usage: "`ADDRESS` for gossip, TCP and UDP"},
+		&cli.StringFlag{Name: flagHTTPAddr, Value: "127.0.0.1:7480", Usage: "`ADDRESS` for the HTTP API, /healthz, /readyz and /metrics"},
+		&cli.StringSliceFlag{Name: flagHTTPHost, Usage: "`HOSTS` by which callers of the HTTP API name the node, besides IP addresses, localhost and --advertise-host; separated by commas or given repeatedly"},
+		OriginFlag(),
+		&cli.StringFlag{Name: flagAdvertiseHost, Usage: "`HOST` at which others reach the node if it listens on all interfaces"},
+		&cli.StringFlag{Name: cmdutil.FlagSecretFile, Usage: "`FILE` with the cluster secret, made by \"hawser secret generate\""},
+		&cli.IntFlag{Name: flagBootstrapExpect, Usage: "start a new cluster when `N` nodes, all named by --join, have found each other; 0 joins an existing cluster"},
+		&cli.BoolFlag{Name: flagAwaitArchive, Usage: "refuse clients of a new cluster until \"hawser snapshot restore\" has filled it"},
+		&cli.StringSliceFlag{Name: flagJoin, Usage: "peer `ADDRESSES` of nodes, separated by commas or given repeatedly"},
+		&cli.IntFlag{Name: flagVoters, Usage: "`N` nodes that vote; further ones are standbys", DefaultText: "3, or as many as --bootstrap-expect"},
+		&cli.StringFlag{Name: flagLogStore, Value: "wal", Usage: "`STORE` of the log, wal or boltdb"},
+		&cli.Int64Flag{Name: flagMinFreeDisk, Usage: "this node counts as full below this many free `BYTES`; negative: never", DefaultText: "5 % of the disk, at least 2 GiB"},
+		&cli.StringFlag{Name: flagHoldUpgrade, Usage: "after an upgrade keep new features off, so that nodes can go back, until this node has run for `TIME`; \"manual\" waits for \"hawser cluster finish-upgrade\""},
+		&cli.StringFlag{Name: cmdutil.FlagTLSCert, Usage: "`FILE` with the certificate for clients"},
+		&cli.StringFlag{Name: cmdutil.FlagTLSKey, Usage: "`FILE` with the key of the certificate"},
+		&cli.StringFlag{Name: flagTLSClientCA, Usage: "`FILE` with the authorities whose certificates prove who a client is"},
+		&cli.BoolFlag{Name: flagTLSClientNeeded, Usage: "refuse clients without such a certificate"},
+		&cli.BoolFlag{Name: flagInsecure, Usage: "serve other machines without TLS and without access control; each start warns"},
+		&cli.StringFlag{Name: cmdutil.FlagAdminTokenFile, Usage: "`FILE` with the token of the first administrator, the same on all founding nodes; without it, nodes that other machines can reach generate a token"},
+		&cli.BoolFlag{Name: flagOpenProbes, Usage: "answer /healthz, /readyz and /metrics to every machine, without reasons and names of agents"},
+		cmdutil.EncryptionFlags("encrypts states and log on this node's disk")[0],
+		cmdutil.EncryptionFlags("")[1],
+		&cli.StringFlag{Name: cmdutil.FlagBackupTo, Usage: "back up the cluster to `PLACE`: a directory, ideally shared by all nodes, or s3://BUCKET/PREFIX"},
+		&cli.StringFlag{Name: cmdutil.FlagBackupEvery, Value: defaultBackupEvery, Usage: "`TIME` from one archive to the next, such as 6h or 1d"},
+		&cli.StringFlag{Name: flagBackupKeep, Value: defaultBackupKeep, Usage: "remove archives after this `TIME`, but never the three newest good ones; 0 keeps all"},
+		&cli.StringFlag{Name: flagWebhookFile, Usage: "`FILE` with a URL, such as a webhook of Slack, to which the leader posts questions and other signals for people"},
+		&cli.StringFlag{Name: flagLogLevel, Value: "info", Usage: "`LEVEL` of the log on stderr: debug, info, warn, error, or a file that holds it"},
+		&cli.StringFlag{Name: flagLogFormat, Value: "text", Usage: "`FORMAT` of the log, text or json"},
+		&cli.IntFlag{Name: flagPprof, Usage: "open Go's profiler at this `PORT` of 127.0.0.1, which only this machine reaches", DefaultText: "it is closed"},
+		&cli.StringFlag{Name: flagTraceTo, Usage: "send the spans of traced calls to the OpenTelemetry collector at `URL`"},
+		&cli.BoolFlag{Name: cmdutil.FlagStopWithStdin, Hidden: true, Usage: "stop gracefully at the end of stdin"},
+	}
+}
+
+func serverConfig(c *cli.Context) cluster.Config {
+	return cluster.Config{
+		DataDir:         config.InHome(c.String(cmdutil.FlagDataDir)),
+		Name:            cmdutil.NodeName(c.String(cmdutil.FlagName)),
+		ClientAddr:      c.String(flagClientAddr),
+		PeerAddr:        c.String(flagPeerAddr),
+		GossipAddr:      c.String(flagGossipAddr),
+		HTTPAddr:        c.String(flagHTTPAddr),
+		AdvertiseHost:   c.String(flagAdvertiseHost),
+		SecretFile:      config.InHome(c.String(cmdutil.FlagSecretFile)),
+		BootstrapExpect: c.Int(flagBootstrapExpect),
+		AwaitArchive:    c.Bool(flagAwaitArchive),
+		Join:            config.Addresses(c.StringSlice(flagJoin)...),
+		LogStore:        c.String(flagLogStore),
+		Voters:          c.Int(flagVoters),
+		MinFreeDisk:     c.Int64(flagMinFreeDisk),
+		TLSCert:         config.InHome(c.String(cmdutil.FlagTLSCert)),
+		TLSKey:          config.InHome(c.String(cmdutil.FlagTLSKey)),
+		TLSClientCA:     config.InHome(c.String(flagTLSClientCA)),
+
+		TLSClientRequired: c.Bool(flagTLSClientNeeded),
+
+		EncryptionKeyFile: config.InHome(c.String(cmdutil.FlagEncryptionKeyFile)), EncryptionKeyCommand: c.String(cmdutil.FlagEncryptionKeyCommand),
+
+		Insecure:       c.Bool(flagInsecure),
+		AdminTokenFile: config.InHome(c.String(cmdutil.FlagAdminTokenFile)),
+		OpenProbes:     c.Bool(flagOpenProbes),
+		WebhookFile:    config.InHome(c.String(flagWebhookFile)),
+	}
+}
+
+// logConfig logs the node's effective configuration. It logs the paths of secrets, but never a
+// secret, nor the key command, which may contain one.
+func logConfig(logger *slog.Logger, cfg cluster.Config) {
+	backupTo := ""
+	if cfg.Backup.To != nil {
+		backupTo = cfg.Backup.To.String()
+	}
+	hold := cfg.HoldUpgrade.String()
+	if cfg.HoldUpgrade == cluster.HoldUntilFinished {
+		hold = holdManual
+	}
+	logger.Info("effective configuration",
+		"data_dir", cfg.DataDir, "name", cfg.Name,
+		"client_addr", cfg.ClientAddr, "peer_addr", cfg.PeerAddr, "gossip_addr", cfg.GossipAddr, "http_addr", cfg.HTTPAddr,
+		"advertise_host", cfg.AdvertiseHost, "cluster_secret_file", loggedPath(cfg.SecretFile),
+		"bootstrap_expect", cfg.BootstrapExpect, "await_archive", cfg.AwaitArchive, "join", cfg.Join,
+		"voters", cmp.Or(cfg.Voters, max(cluster.DefaultVoters, cfg.BootstrapExpect)),
+		"log_store", cfg.LogStore, "min_free_disk", cfg.MinFreeDisk, "hold_upgrade", hold,
+		"tls_cert", cfg.TLSCert, "tls_key", loggedPath(cfg.TLSKey),
+		"tls_client_ca", cfg.TLSClientCA, "tls_client_required", cfg.TLSClientRequired, "insecure", cfg.Insecure,
+		"backup_to", backupTo, "backup_every", cfg.Backup.Every, "backup_keep", cfg.Backup.Keep,
+		"admin_token_file", loggedPath(cfg.AdminTokenFile), "open_probes", cfg.OpenProbes, "webhook_file", cfg.WebhookFile,
+		"encryption_key_file", loggedPath(cfg.EncryptionKeyFile), "has_encryption_key_command", cfg.EncryptionKeyCommand != "", "version", cfg.Version)
+}
+
+// loggedPath returns path, unless it is a secret that was given in place of a file name.
+func loggedPath(path string) string {
+	if config.CheckPath(path) != nil {
+		return config.Hidden
+	}
+	return path
+}
+
+// Defaults of the flags for scheduled backups.
+const (
+	defaultBackupEvery = "6h"
+	defaultBackupKeep  = "30d"
+)
+
+// backupConfig returns the server's backup settings, and all errors in their flags.
+func backupConfig(c *cli.Context) (b cluster.Backup, faults []error) {
+	place, err := cmdutil.OpenBackupStore(c.String(cmdutil.FlagBackupTo))
+	if err != nil {
+		return b, []error{err}
+	}
+	if place == nil {
+		return b, nil
+	}
+	b.To = place
+	for _, age := range []struct {
+		flag string
+		d    *time.Duration
+	}{{cmdutil.FlagBackupEvery, &b.Every}, {flagBackupKeep, &b.Keep}} {
+		if *age.d, err = cmdutil.ParseAge(age.flag, c.String(age.flag)); err != nil {
+			faults = append(faults, err)
+		}
+	}
+	if faults != nil {
+		return cluster.Backup{}, faults
+	}
+	return b, nil
+}
+
+// holdManual is the value of --hold-upgrade that holds the upgrade indefinitely.
+const holdManual = "manual"
+
+// holdFromFlag parses --hold-upgrade.
+func holdFromFlag(c *cli.Context) (time.Duration, error) {
+	text := c.String(flagHoldUpgrade)
+	switch text {
+	case "":
+		return 0, nil
+	case holdManual:
+		return cluster.HoldUntilFinished, nil
+	}
+	hold, err := cmdutil.ParseAge(flagHoldUpgrade, text)
+	if err != nil {
+		return 0, cmdutil.UsageErrorf("--%s %q: is neither a time, such as 90m or 2d, nor %q", flagHoldUpgrade, text, holdManual)
+	}
+	return hold, nil
+}

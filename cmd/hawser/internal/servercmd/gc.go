@@ -1,0 +1,68 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package servercmd
+
+import (
+	"context"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/async"
+)
+
+const (
+	// targetGarbage is the garbage that a medium-sized heap may accumulate between collections.
+	targetGarbage = 128 << 20
+	// minMemoryLimit is the lower bound of the soft memory limit.
+	minMemoryLimit = 1280 << 20
+)
+
+// gcSettings holds the settings of Go's garbage collector.
+type gcSettings struct {
+	percent int
+	limit   int64
+}
+
+// gcSettingsFor returns the settings for a process whose live heap and stacks take used bytes. The
+// limit is always above used, because the collector runs continuously at its limit.
+func gcSettingsFor(used uint64) gcSettings {
+	percent := min(100, max(25, 100*targetGarbage/max(used, 1)))
+	return gcSettings{int(percent), int64(max(minMemoryLimit, used+used/4))}
+}
+
+// set applies the settings, and returns the previous ones. It briefly stops all goroutines.
+func (r gcSettings) set(keepPercent bool) gcSettings {
+	if !keepPercent {
+		r.percent = debug.SetGCPercent(r.percent)
+	}
+	r.limit = debug.SetMemoryLimit(r.limit)
+	return r
+}
+
+// tuneGC keeps adjusting the garbage collector with gcSettingsFor until end is called. By
+// default the heap grows to twice the live size, which wastes 300 MB with a million agents, and a
+// gigabyte with large states. If keepPercent is true, only the memory limit is set.
+func tuneGC(ctx context.Context, keepPercent bool) (end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	current := gcSettingsFor(0)
+	before := current.set(keepPercent)
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		async.Every(ctx, 250*time.Millisecond, func() {
+			metrics.Read(samples)
+			if next := gcSettingsFor(samples[0].Value.Uint64() + samples[1].Value.Uint64()); next != current {
+				current = next
+				next.set(keepPercent)
+			}
+		})
+	})
+	return func() {
+		cancel()
+		watching.Wait()
+		before.set(keepPercent)
+	}
+}

@@ -1,0 +1,208 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package servercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+)
+
+// StopTimeout limits a graceful stop: transferring leadership, finishing calls in flight, and
+// closing the stores.
+const StopTimeout = 30 * time.Second
+
+// haltTimeout limits the shutdown of a node that has halted itself. Its goroutines may wait for the
+// store indefinitely, and if it is the leader, no other node can lead until it exits.
+const haltTimeout = 2 * time.Second
+
+// Command returns the "hawser server" command.
+func Command(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "server", Usage: "run one node until it is told to stop",
+		Description: `SIGINT or SIGTERM stops the node gracefully: it hands over the leadership and
+answers what is in flight. A second signal ends it at once. On SIGHUP the node reloads the
+files of --cluster-secret-file, --encryption-key-file, --tls-cert, --tls-key,
+--tls-client-ca and --log-level, and runs --encryption-key-command again.
+
+Examples:
+   hawser server --data-dir hawser-data --name n1 --bootstrap-expect 1
+   hawser server --data-dir hawser-data --name n1 --cluster-secret-file secret \
+      --bootstrap-expect 3 --join 127.0.0.1:7421,127.0.0.1:7431,127.0.0.1:7441
+   hawser server --config /etc/hawser/hawser.yaml --check
+   hawser server --config /etc/hawser/hawser.yaml`,
+		Flags:  serverFlags(),
+		Action: func(c *cli.Context) error { return runServer(env, c) },
+	}
+}
+
+func runServer(env *cmdutil.Env, c *cli.Context) error {
+	faults := ReadSettings(env, c)
+	if c.Bool(flagCheck) && slices.ContainsFunc(faults, isUnreadableFile) {
+		return configError(faults) // all other errors would only follow from the missing file
+	}
+	level := &logLevel{given: c.String(flagLogLevel)}
+	cfg, origins, wrong := readServerFlags(env, c, level)
+	if faults = append(faults, wrong...); c.Bool(flagCheck) {
+		return checkServer(env, c, cfg, faults)
+	}
+	if len(faults) > 0 {
+		return cmdutil.UsageError(errors.Join(faults...).Error())
+	}
+	if err := cfg.Validate(); err != nil {
+		return cmdutil.UsageError(err.Error())
+	}
+	logConfig(cfg.Logger, cfg)
+	ctx, cancel := context.WithCancel(c.Context)
+	defer cancel()
+	if env.Getenv("GOMEMLIMIT") == "" {
+		defer tuneGC(ctx, env.Getenv("GOGC") != "")()
+	}
+	if port := c.Int(flagPprof); port != 0 {
+		defer openProfiler(ctx, port, cfg.Logger)()
+	}
+	endTraces, err := openTraces(ctx, c.String(flagTraceTo), env.Getenv, &cfg)
+	if err != nil {
+		return err
+	}
+	defer endTraces()
+	if c.Bool(cmdutil.FlagStopWithStdin) {
+		go func() { // exits with the process, because a read of stdin cannot be canceled
+			_, _ = io.Copy(io.Discard, env.Stdin)
+			cancel()
+		}()
+	}
+	return serve(ctx, cfg, origins, level)
+}
+
+// readServerFlags returns the configuration from the flags, and all errors in them. It also sets
+// level.
+func readServerFlags(env *cmdutil.Env, c *cli.Context, level *logLevel) (cfg cluster.Config, origins []string, faults []error) {
+	cfg = serverConfig(c)
+	cfg.Version = env.NodeVersion
+	var badFormat, badHold, badHost, badOrigin error
+	cfg.Logger, badFormat = newLogger(env.Stderr, level, c.String(flagLogFormat))
+	cfg.HoldUpgrade, badHold = holdFromFlag(c)
+	cfg.HTTPHosts, badHost = httpHostsFromFlag(c)
+	origins, badOrigin = OriginsFromFlag(c)
+	cfg.Backup, faults = backupConfig(c)
+	faults = append([]error{level.read(), badFormat, badHold, badHost, badOrigin, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))}, faults...)
+	return cfg, origins, slices.DeleteFunc(faults, func(err error) bool { return err == nil })
+}
+
+// serve runs a node until ctx is canceled or the node halts itself.
+func serve(ctx context.Context, cfg cluster.Config, origins []string, level *logLevel) error {
+	hangups := make(chan os.Signal, 1) // from here on, SIGHUP does not kill the process
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
+	unheard := make(chan os.Signal, 1) // the node outlives the reader of its log
+	signal.Notify(unheard, syscall.SIGPIPE)
+	defer signal.Stop(unheard)
+	node, err := cluster.Open(ctx, cfg)
+	if err != nil {
+		if ctx.Err() != nil {
+			return nil
+		}
+		return cmdutil.LocalError(err)
+	}
+	closeAPI, err := serveAPI(node, cfg, cfg.HTTPHosts, origins)
+	if err != nil {
+		return errors.Join(err, node.Close(ctx))
+	}
+	for runs := true; runs; {
+		select {
+		case <-hangups:
+			level.reload(ctx, cfg.Logger)
+			node.Reload()
+		case <-ctx.Done():
+			cfg.Logger.Info("stopping")
+			runs = false
+		case <-node.Done():
+			runs = false
+		}
+	}
+	limit := StopTimeout
+	if node.Err() != nil {
+		limit = haltTimeout
+	}
+	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	defer cancel()
+	closeErr := closeWithin(stopping, func(ctx context.Context) error {
+		return errors.Join(closeAPI(ctx), node.Close(ctx))
+	})
+	if err := node.Err(); err != nil {
+		return cmdutil.LocalError(err)
+	}
+	if closeErr != nil {
+		return fmt.Errorf("stop the node: %w", closeErr)
+	}
+	cfg.Logger.Info("stopped")
+	return nil
+}
+
+// closeWithin calls end, and stops waiting one second after ctx is done. A hung disk can block end
+// indefinitely, but the process must still exit.
+func closeWithin(ctx context.Context, end func(context.Context) error) error {
+	done := make(chan error, 1)
+	go func() { done <- end(ctx) }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(time.Second):
+		return fmt.Errorf("it did not end in time, a disk may hang: %w", ctx.Err())
+	}
+}
+
+// checkTimeout limits the DNS lookups of --check.
+const checkTimeout = 10 * time.Second
+
+// checkServer prints whether a node can start. The error lists all problems, beginning with faults,
+// which come from the environment and the configuration file.
+func checkServer(env *cmdutil.Env, c *cli.Context, cfg cluster.Config, faults []error) error {
+	cfg.Logger = nil // a check logs nothing
+	ctx, cancel := context.WithTimeout(c.Context, checkTimeout)
+	defer cancel()
+	faults = append(faults, cfg.Check(ctx)...)
+	if cfg.Backup.To == nil && (c.IsSet(cmdutil.FlagBackupEvery) || c.IsSet(flagBackupKeep)) {
+		cmdutil.Notef(env.Stderr, "hawser: no archives will be made: --%s is missing\n", cmdutil.FlagBackupTo)
+	}
+	if len(faults) == 0 {
+		cmdutil.Notef(env.Stdout, "no mistakes found: node %s can start with this configuration\n", cfg.Name)
+		return nil
+	}
+	return configError(faults)
+}
+
+// isUnreadableFile reports whether err means that the configuration file cannot be read at all.
+func isUnreadableFile(fault error) bool {
+	_, unread := errors.AsType[*fs.PathError](fault)
+	return unread
+}
+
+func configError(faults []error) error {
+	var text strings.Builder
+	fmt.Fprintf(&text, "mistakes in the configuration: %d", len(faults))
+	for _, fault := range faults {
+		fmt.Fprintf(&text, "\n- %v", fault)
+	}
+	return cmdutil.UsageError(text.String())
+}

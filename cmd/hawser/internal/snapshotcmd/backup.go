@@ -1,0 +1,156 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshotcmd
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/backupstore"
+)
+
+// BackupCommand returns the "hawser backup" command.
+func BackupCommand(env *cmdutil.Env) *cli.Command {
+	return cmdutil.Group("backup", "list, make and test the backups of a cluster",
+		cmdutil.Offline(backupListCommand(env)), backupNowCommand(env), cmdutil.Offline(backupDrillCommand(env), cmdutil.FlagCluster))
+}
+
+func backupListCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "list", Usage: "list the archives, the newest first",
+		Description: `Reads names only, so it needs no key and no cluster.
+
+Examples:
+   hawser backup list --backup-to /var/backups/hawser
+   hawser backup list -o json`,
+		Flags: []cli.Flag{storeFlag()},
+		Action: func(c *cli.Context) error {
+			place, err := storeFromFlag(c)
+			if err != nil {
+				return err
+			}
+			complete, unfinished, err := backupstore.List(c.Context, place, "")
+			if err != nil {
+				return err
+			}
+			views := []BackupView{}
+			for _, f := range append(unfinished, complete...) {
+				views = append(views, BackupView{f.Name, f.Cluster, f.At, f.Size, f.Unfinished == ""})
+			}
+			t := cmdutil.NewTable("BEGUN", "AGE", "SIZE", "CLUSTER", "NAME")
+			for _, v := range views {
+				name := v.Name
+				if !v.Complete {
+					name += " (unfinished)"
+				}
+				if future, _ := backupstore.SplitAt([]backupstore.File{{At: v.Begun}}, time.Now()); len(future) > 0 {
+					name += " (dated in the future)"
+				}
+				t.Add(v.Begun.Format(time.RFC3339), cmdutil.FormatAge(truncateAge(max(0, time.Since(v.Begun)))), cmdutil.FormatBytes(v.Size), v.Cluster, name)
+			}
+			return env.ResultTable(c, views, t)
+		},
+	}
+}
+
+// truncateAge truncates age to minutes, or to seconds if it is less than a minute.
+func truncateAge(age time.Duration) time.Duration {
+	if age < time.Minute {
+		return age.Truncate(time.Second)
+	}
+	return age.Truncate(time.Minute)
+}
+
+// BackupView is the JSON form of an archive in a backup store.
+type BackupView struct {
+	Name string `json:"name"`
+	// Cluster is a prefix of the cluster ID.
+	Cluster  string    `json:"cluster"`
+	Begun    time.Time `json:"begun"`
+	Size     int64     `json:"size"`
+	Complete bool      `json:"complete"`
+}
+
+// ClockLevel is the first feature level at which every node reports the current cluster time in its
+// status.
+const ClockLevel = 3
+
+func backupNowCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "now", Usage: "write an archive now, in addition to the scheduled archives",
+		Description: `The archive is treated like a scheduled archive: it is named in the same way,
+counts as the newest, and is removed when it is old. --timeout limits how long the cluster
+may send nothing (default here: 1m).
+
+Examples:
+   hawser backup now --backup-to /var/backups/hawser
+   hawser backup now --encryption-key-file /etc/hawser/encryption.key`,
+		Flags: append([]cli.Flag{storeFlag()}, cmdutil.EncryptionFlags("encrypts the archive")...),
+		Action: func(c *cli.Context) error {
+			place, err := storeFromFlag(c)
+			if err != nil {
+				return err
+			}
+			job := saveJob{stall: stallTimeout(c), bar: env.NewProgressBar("saving")}
+			if job.secrets, err = cmdutil.ReadKeys(c); err != nil {
+				return err
+			}
+			return cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
+				saved, err := job.runTo(c.Context, conn, place)
+				if err != nil {
+					return err
+				}
+				return printSaved(env, c, saved)
+			})
+		},
+	}
+}
+
+// runTo writes an archive to a backup store.
+func (j saveJob) runTo(ctx context.Context, from *client.Client, place backupstore.Place) (SavedView, error) {
+	status, err := from.Cluster().Status(ctx)
+	if err != nil {
+		return SavedView{}, err
+	}
+	id, err := hex.DecodeString(status.ClusterID)
+	if err != nil || len(id) != 16 {
+		return SavedView{}, fmt.Errorf("the node belongs to no cluster yet, its id is %q", status.ClusterID)
+	}
+	at := status.MachineTime
+	if status.FeatureLevel < ClockLevel { // older followers report the time of the last log entry
+		at = time.Now()
+	}
+	name := backupstore.Name(backupstore.ClusterOf([16]byte(id)), at)
+	j.path = place.String() + "/" + name
+	var saved SavedView
+	err = backupstore.Write(ctx, place, name, j.secrets, func(f io.Writer) (err error) {
+		saved, err = j.write(ctx, from, f)
+		return err
+	})
+	if err != nil {
+		return SavedView{}, fmt.Errorf("save an archive: %w", err)
+	}
+	return saved, nil
+}
+
+// storeFlag returns the --backup-to flag of the backup commands.
+func storeFlag() cli.Flag {
+	return &cli.StringFlag{Name: cmdutil.FlagBackupTo, Usage: "`PLACE` of the archives, as in the nodes' --backup-to"}
+}
+
+// storeFromFlag returns the backup store in --backup-to, which is required.
+func storeFromFlag(c *cli.Context) (backupstore.Place, error) {
+	place, err := cmdutil.OpenBackupStore(c.String(cmdutil.FlagBackupTo))
+	if err == nil && place == nil {
+		err = cmdutil.UsageErrorf("--%s is missing: name the directory or bucket of the archives", cmdutil.FlagBackupTo)
+	}
+	return place, err
+}

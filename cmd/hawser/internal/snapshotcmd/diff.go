@@ -1,0 +1,112 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshotcmd
+
+import (
+	"iter"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+func diffCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "diff", Usage: "compare two archives: agents added, removed, changed", ArgsUsage: "FILE1 FILE2",
+		Description: `Reads only the tables of contents. An agent has changed when its newest version
+has another number or other bytes. With --exit-code the exit code is 1 if the archives
+differ.
+
+Examples:
+   hawser snapshot diff monday.hawser tuesday.hawser
+   hawser snapshot diff monday.hawser tuesday.hawser -o json`,
+		Flags: append([]cli.Flag{cmdutil.ExitCodeFlag()}, cmdutil.ArchiveKeyFlags()...),
+		Action: func(c *cli.Context) error {
+			secrets, err := cmdutil.ReadKeys(c)
+			if err != nil {
+				return err
+			}
+			from, closeFrom, err := OpenArchive(c.Context, c.Args().Get(0), secrets)
+			if err != nil {
+				return err
+			}
+			defer closeFrom()
+			to, closeTo, err := OpenArchive(c.Context, c.Args().Get(1), secrets)
+			if err != nil {
+				return err
+			}
+			defer closeTo()
+			counts := map[string]uint64{}
+			if cmdutil.WantsJSON(c) {
+				err = cmdutil.StreamListField(env, struct {
+					From string `json:"from"`
+					To   string `json:"to"`
+				}{c.Args().Get(0), c.Args().Get(1)}, "changes", snapshot.Diff(from, to), func(change snapshot.Change) ChangeView {
+					v := viewChange(change)
+					counts[v.Change]++
+					return v
+				})
+			} else {
+				err = printDiff(env, snapshot.Diff(from, to), counts)
+			}
+			if err != nil {
+				return err
+			}
+			return cmdutil.DiffResult(c, len(counts) > 0)
+		},
+	}
+}
+
+// printDiff prints the changes, and counts them by kind in counts.
+func printDiff(env *cmdutil.Env, changes iter.Seq2[snapshot.Change, error], counts map[string]uint64) error {
+	t := cmdutil.NewTable("CHANGE", "AGENT", "OLD", "NEW")
+	for change, err := range changes {
+		if err != nil {
+			return err
+		}
+		v := viewChange(change)
+		counts[v.Change]++
+		if err := t.Stream(env.Stdout, v.Change, change.ID.String(), cmdutil.FormatNonZero(v.OldVersion), cmdutil.FormatNonZero(v.NewVersion)); err != nil {
+			return err
+		}
+	}
+	if len(counts) > 0 {
+		if err := t.Write(env.Stdout); err != nil {
+			return err
+		}
+	}
+	return env.Printf("%d added, %d removed, %d changed\n", counts[added], counts[removed], counts[changed])
+}
+
+// Kinds of change.
+const (
+	added   = "added"
+	removed = "removed"
+	changed = "changed"
+)
+
+// ChangeView is the JSON form of an agent that differs between two archives.
+type ChangeView struct {
+	Change     string `json:"change"`
+	Namespace  string `json:"namespace"`
+	Agent      string `json:"agent"`
+	OldVersion uint64 `json:"old_version"`
+	NewVersion uint64 `json:"new_version"`
+}
+
+func viewChange(c snapshot.Change) ChangeView {
+	v := ChangeView{Change: changed, Namespace: c.ID.Namespace, Agent: c.ID.Name}
+	if c.Old == nil {
+		v.Change = added
+	} else {
+		v.OldVersion = c.Old.Live
+	}
+	if c.New == nil {
+		v.Change = removed
+	} else {
+		v.NewVersion = c.New.Live
+	}
+	return v
+}

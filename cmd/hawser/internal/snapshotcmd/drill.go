@@ -1,0 +1,297 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshotcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/devcmd"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+const flagTextfile = "textfile"
+
+func backupDrillCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "drill", Usage: "restore the newest archive into a temporary cluster, and check it",
+		Description: `Starts a node on loopback, restores the archive into it, saves a new archive
+from it, and compares the two archives. The node keeps its files in $TMPDIR, and the drill
+removes the node and the files at the end. Exit code 1 if the archive cannot be restored
+whole.
+
+After a recovery the backup location has archives of the old cluster and of the new one.
+The drill uses an archive of the new cluster. If the clusters are unrelated, choose one
+with --cluster.
+
+Examples:
+   hawser backup drill --backup-to /var/backups/hawser
+   hawser backup drill --textfile /var/lib/prometheus/node-exporter/hawser.prom`,
+		Flags: append([]cli.Flag{
+			storeFlag(),
+			&cli.StringFlag{Name: flagTextfile, Usage: "write the result to `FILE`, too, as metrics for Prometheus' node exporter"},
+		}, cmdutil.ArchiveKeyFlags()...),
+		Action: func(c *cli.Context) error {
+			place, err := storeFromFlag(c)
+			if err != nil {
+				return err
+			}
+			secrets, err := cmdutil.ReadKeys(c)
+			if err != nil {
+				return err
+			}
+			begun := time.Now()
+			view, err := drillNewest(env, c, place, secrets)
+			view.OK, view.Seconds = err == nil, time.Since(begun).Seconds()
+			if err != nil {
+				view.Error = err.Error()
+			}
+			if path := config.InHome(c.String(flagTextfile)); path != "" && c.Err() == nil {
+				err = errors.Join(err, writeTextfile(path, view.metrics(begun)))
+			}
+			if cmdutil.WantsJSON(c) {
+				return errors.Join(env.WriteJSON(view), err)
+			}
+			if err != nil {
+				return err
+			}
+			return env.Printf("restored %s with %s from %s in %.1f s: it is all there\n",
+				agentCount(view.Agents, view.Deleted), contentText(view.summary), view.Archive, view.Seconds)
+		},
+	}
+}
+
+// DrillView is the JSON form of the result of a restore drill.
+type DrillView struct {
+	Archive string `json:"archive"`
+	// Begun is when the backup started.
+	Begun    time.Time `json:"begun"`
+	OK       bool      `json:"ok"`
+	Seconds  float64   `json:"seconds"`
+	Agents   uint64    `json:"agents"`
+	Deleted  uint64    `json:"deleted"`
+	Versions uint64    `json:"versions"`
+	// Error is the reason why OK is false.
+	Error string `json:"error"`
+
+	summary snapshot.Summary
+}
+
+// metrics formats the result for the textfile collector of the Prometheus node exporter.
+func (v DrillView) metrics(at time.Time) string {
+	var text strings.Builder
+	gauge := func(name, help string, value float64) {
+		name = "hawser_backup_drill_" + name
+		fmt.Fprintf(&text, "# HELP %[1]s %[2]s\n# TYPE %[1]s gauge\n%[1]s %[3]g\n", name, help, value)
+	}
+	ok := 0.0
+	if v.OK {
+		ok = 1
+	}
+	gauge("success", "1 if the last drill has restored the newest archive.", ok)
+	gauge("seconds", "How long that drill took.", v.Seconds)
+	gauge("timestamp_seconds", "When it began, unix seconds.", float64(at.Unix()))
+	gauge("archive_timestamp_seconds", "When its archive was begun, unix seconds; 0 for none.", max(0, float64(v.Begun.Unix())))
+	return text.String()
+}
+
+// writeTextfile replaces a file atomically, so that no reader sees partial content. The file is
+// world-readable, because the node exporter runs as another user.
+func writeTextfile(path, text string) error {
+	if err := cmdutil.ReplaceFile(path, []byte(text), 0o644); err != nil {
+		return fmt.Errorf("--%s: %w", flagTextfile, err)
+	}
+	return nil
+}
+
+// drillNewest test-restores the newest archive in the store, even if that archive is damaged.
+func drillNewest(env *cmdutil.Env, c *cli.Context, place backupstore.Place, secrets encryption.Secrets) (view DrillView, err error) {
+	newest, err := chooseArchive(c.Context, env, place, c.String(cmdutil.FlagCluster), secrets)
+	if err != nil {
+		return view, err
+	}
+	view.Archive, view.Begun = newest.Name, newest.At
+	a, closeFile, err := backupstore.Open(c.Context, place, newest.Name, secrets)
+	if err != nil {
+		return view, err
+	}
+	defer func() { err = errors.Join(err, closeFile()) }()
+	s := a.Summary()
+	view.Agents, view.Deleted, view.Versions, view.summary = s.Agents, s.Deleted, s.Versions, s
+	return view, testRestore(env, c, a, secrets)
+}
+
+// testRestore restores an archive into a temporary cluster, and compares the result with the
+// archive.
+func testRestore(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, secrets encryption.Secrets) (err error) {
+	report, err := verifyArchive(c.Context, env, a)
+	if err == nil {
+		err = report.Err()
+	}
+	if err != nil {
+		return err
+	}
+	access, err := a.Access()
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "hawser-drill-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	nodes, err := localcluster.PlanFree(dir, 1)
+	if err != nil {
+		return err
+	}
+	local, err := devcmd.NewLocalCluster(dir, nodes, cmdutil.KeyArguments(c)...)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, devcmd.StopLocalCluster(c.Context, local)) }()
+	if err := devcmd.StartLocalCluster(c.Context, local); err != nil {
+		return err
+	}
+	conn, err := client.Dial(client.Config{Endpoints: local.Endpoints()})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, conn.Close()) }()
+	if err := importArchive(c.Context, env, a, access, conn, DefaultStallTimeout); err != nil {
+		return err
+	}
+	return compareCopy(c.Context, a, conn, saveJob{path: filepath.Join(dir, "copy.hawser"), secrets: secrets, stall: DefaultStallTimeout, bar: env.NewProgressBar("comparing")})
+}
+
+// compareCopy saves a new archive from the cluster, and compares it with a.
+func compareCopy(ctx context.Context, a *snapshot.Archive, conn *client.Client, job saveJob) error {
+	if _, err := job.run(ctx, conn); err != nil {
+		return err
+	}
+	restored, closeCopy, err := OpenArchive(ctx, job.path, job.secrets)
+	if err != nil {
+		return err
+	}
+	defer closeCopy()
+	differ, first := 0, ""
+	for change, err := range snapshot.Diff(a, restored) {
+		if err != nil {
+			return err
+		}
+		if differ++; differ == 1 {
+			first = change.ID.String() + " was " + viewChange(change).Change
+		}
+	}
+	if differ > 0 {
+		return fmt.Errorf("what was restored differs from the archive in %s; %s", cmdutil.Plural(uint64(differ), "agent"), first)
+	}
+	was, wasErr := a.Access()
+	is, isErr := restored.Access()
+	if err := errors.Join(wasErr, isErr); err != nil {
+		return err
+	}
+	return errors.Join(compareWork(a.Summary(), restored.Summary()), compareAccess(was, is, time.Now()))
+}
+
+// compareAccess compares rules and unexpired tokens. It ignores Enforced, because the drill's node
+// never enables access control.
+func compareAccess(was, is snapshot.Access, now time.Time) error {
+	expired := func(t snapshot.Token) bool { return t.Expires != 0 && t.Expires <= now.Add(time.Minute).UnixNano() }
+	was.Tokens, is.Tokens = slices.DeleteFunc(was.Tokens, expired), slices.DeleteFunc(is.Tokens, expired)
+	if was.Enforced = is.Enforced; !was.Equal(is) {
+		return fmt.Errorf("the restored tokens and rules (%d and %d) differ from those of the archive (%d and %d)",
+			len(is.Tokens), len(is.Rules), len(was.Tokens), len(was.Rules))
+	}
+	return nil
+}
+
+// compareWork compares the numbers of messages, effects and cuts. It ignores transactions, because
+// the restored cluster removes finished transactions as soon as it starts.
+func compareWork(was, is snapshot.Summary) error {
+	was.Transactions, is.Transactions = 0, 0
+	if was.Messages != is.Messages || was.Effects != is.Effects || was.Cuts != is.Cuts {
+		return fmt.Errorf("the archive has %s, restored were %s", contentText(was), contentText(is))
+	}
+	return nil
+}
+
+// candidate is the newest archive of a cluster. Its header is zero if the archive cannot be opened.
+type candidate struct {
+	backupstore.File
+	header snapshot.Header
+}
+
+// chooseArchive returns the newest archive of the cluster with the given ID. If id is "", the store
+// must contain exactly one cluster, not counting clusters that have a successor.
+func chooseArchive(ctx context.Context, env *cmdutil.Env, place backupstore.Place, id string, secrets encryption.Secrets) (backupstore.File, error) {
+	files, _, err := backupstore.List(ctx, place, "")
+	if err != nil {
+		return backupstore.File{}, err
+	}
+	byCluster := map[string][]backupstore.File{}
+	for _, f := range files {
+		byCluster[f.Cluster] = append(byCluster[f.Cluster], f)
+	}
+	clusters := slices.Sorted(maps.Keys(byCluster))
+	newest, successor := map[string]backupstore.File{}, map[string]string{}
+	for _, cluster := range clusters {
+		found := candidateOf(ctx, place, byCluster[cluster], secrets)
+		newest[cluster] = found.File
+		if found.header.Continues != [16]byte{} {
+			successor[backupstore.ClusterOf(found.header.Continues)] = cluster
+		}
+	}
+	if id != "" {
+		i := slices.IndexFunc(clusters, func(cluster string) bool { return strings.HasPrefix(id, cluster) })
+		if i < 0 {
+			return backupstore.File{}, fmt.Errorf("%s has no archive of the cluster", place)
+		}
+		if next := successor[clusters[i]]; next != "" {
+			cmdutil.Notef(env.Stderr, "hawser: cluster %s has taken the place of %s, whose archive this is; change --%s to drill the new one\n", next, clusters[i], cmdutil.FlagCluster)
+		}
+		return newest[clusters[i]], nil
+	}
+	switch clusters = slices.DeleteFunc(clusters, func(cluster string) bool { return successor[cluster] != "" }); len(clusters) {
+	case 0:
+		return backupstore.File{}, fmt.Errorf("%s has no archive of the cluster", place)
+	case 1:
+		return newest[clusters[0]], nil
+	}
+	return backupstore.File{}, cmdutil.UsageErrorf("%s has archives of several clusters, such as %s and %s: choose one with --%s ID", place, clusters[0], clusters[1], cmdutil.FlagCluster)
+}
+
+// candidateOf returns the newest of one cluster's archives. If some are dated in the future, either
+// the writer's clock or the local clock is wrong, so it compares revisions instead.
+func candidateOf(ctx context.Context, place backupstore.Place, files []backupstore.File, secrets encryption.Secrets) candidate {
+	open := func(f backupstore.File) candidate {
+		a, done, err := backupstore.Open(ctx, place, f.Name, secrets)
+		if err != nil {
+			return candidate{File: f} // the drill reports the error later
+		}
+		defer func() { _ = done() }() // read-only
+		return candidate{f, a.Header()}
+	}
+	first := open(files[0])
+	if future, past := backupstore.SplitAt(files, time.Now()); len(future) > 0 && len(past) > 0 {
+		if other := open(past[0]); other.header.Generation == 0 || other.header.Revision >= first.header.Revision {
+			return other
+		}
+	}
+	return first
+}

@@ -1,0 +1,215 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshotcmd
+
+import (
+	"encoding/hex"
+	"iter"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+func inspectCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "inspect", Usage: "show what an archive holds, without a server", ArgsUsage: "FILE [PREFIX]",
+		Description: `Reads the header, the totals and the table of contents, but no states. With
+PREFIX it reads only the matching part of the table. Without PREFIX it lists the agents of
+all namespaces, or of --namespace if you give that flag. If the archive has no such agent,
+the exit code is 3. The ratio is the size of the contents divided by the size of the file.
+The command trusts the archive's own figures; "hawser snapshot verify" checks them.
+
+Examples:
+   hawser snapshot inspect backup.hawser
+   hawser snapshot inspect backup.hawser crew --limit 0
+   hawser snapshot inspect backup.hawser --namespace research -o json`,
+		Flags: append([]cli.Flag{cmdutil.LimitFlag()}, cmdutil.ArchiveKeyFlags()...),
+		Action: func(c *cli.Context) error {
+			limit, err := cmdutil.LimitFromFlag(c)
+			if err != nil {
+				return err
+			}
+			namespace, prefix, err := selection(c, c.Args().Get(1))
+			if err != nil {
+				return err
+			}
+			return withArchive(c, func(a *snapshot.Archive) error {
+				found := namespace == "" // an archive may be empty
+				entries := func(yield func(snapshot.Entry, error) bool) {
+					for e, err := range cmdutil.Truncate(env, limit, cmdutil.Filter(a.Agents(namespace, prefix), isLive)) {
+						if found = true; !yield(e, err) {
+							return
+						}
+					}
+				}
+				if cmdutil.WantsJSON(c) {
+					err = cmdutil.StreamListField(env, viewArchive(c.Args().First(), a), "agents", entries, viewEntry)
+				} else {
+					err = inspectTable(env, a, entries)
+				}
+				if err == nil && !found {
+					err = noAgentsError(namespace, prefix)
+				}
+				return err
+			})
+		},
+	}
+}
+
+// isLive reports whether e is not deleted. Deleted agents appear only in the totals.
+func isLive(e snapshot.Entry) bool { return e.Live != 0 }
+
+// ArchiveView is the JSON form of an archive. Keys are stable: add, never rename.
+type ArchiveView struct {
+	File       string     `json:"file"`
+	Format     int        `json:"format"`
+	Size       int64      `json:"size"`
+	SHA256     string     `json:"sha256"`
+	ClusterID  string     `json:"cluster_id"`
+	Generation uint64     `json:"generation"`
+	Revision   uint64     `json:"revision"`
+	CreatedAt  string     `json:"created_at"`
+	Namespace  string     `json:"namespace"`
+	Prefix     string     `json:"prefix"`
+	Totals     totalsView `json:"totals"`
+}
+
+type totalsView struct {
+	Agents       uint64  `json:"agents"`
+	Deleted      uint64  `json:"deleted"`
+	Versions     uint64  `json:"versions"`
+	BadVersions  uint64  `json:"bad_versions"`
+	ContentBytes int64   `json:"content_bytes"`
+	StoredBytes  int64   `json:"stored_bytes"`
+	Ratio        float64 `json:"ratio"`
+	Oldest       string  `json:"oldest"`
+	Newest       string  `json:"newest"`
+	Segments     uint64  `json:"segments"`
+	Contents     uint64  `json:"contents"`
+	Policies     uint64  `json:"policies"`
+	Floors       uint64  `json:"floors"`
+	Transactions uint64  `json:"transactions"`
+	Locks        uint64  `json:"locks"`
+	Leases       uint64  `json:"leases"`
+	Messages     uint64  `json:"messages"`
+	Sessions     uint64  `json:"sessions"`
+	Effects      uint64  `json:"effects"`
+	Cuts         uint64  `json:"cuts"`
+	WorkBytes    int64   `json:"work_bytes"`
+	Tokens       uint64  `json:"tokens"`
+	Rules        uint64  `json:"rules"`
+}
+
+// EntryView is the JSON form of an agent in an archive.
+type EntryView struct {
+	Namespace    string  `json:"namespace"`
+	Agent        string  `json:"agent"`
+	Version      uint64  `json:"version"`
+	Versions     uint64  `json:"versions"`
+	ContentBytes int64   `json:"content_bytes"`
+	StoredBytes  int64   `json:"stored_bytes"`
+	Ratio        float64 `json:"ratio"`
+	Oldest       string  `json:"oldest"`
+	Newest       string  `json:"newest"`
+	Offset       int64   `json:"offset"`
+}
+
+func viewArchive(path string, a *snapshot.Archive) ArchiveView {
+	h, s, sha := a.Header(), a.Summary(), a.SHA256()
+	return ArchiveView{
+		File: path, Format: h.Format(), Size: a.Size(), SHA256: sha.String(),
+		ClusterID: hex.EncodeToString(h.ClusterID[:]), Generation: uint64(h.Generation), Revision: uint64(h.Revision),
+		CreatedAt: cmdutil.FormatTimestamp(h.CreatedAt), Namespace: h.Namespace, Prefix: h.Prefix,
+		Totals: totalsView{
+			Agents: s.Agents, Deleted: s.Deleted, Versions: s.Versions, BadVersions: s.BadVersions,
+			ContentBytes: s.ContentBytes, StoredBytes: s.StoredBytes, Ratio: ratio(s.ContentBytes, s.StoredBytes),
+			Oldest: cmdutil.FormatTimestamp(s.Oldest), Newest: cmdutil.FormatTimestamp(s.Newest), Segments: s.Segments, Contents: s.Contents,
+			Policies: s.Policies, Floors: s.Floors, Transactions: s.Transactions, Locks: s.Locks, Leases: s.Leases,
+			Messages: s.Messages, Sessions: s.Sessions, Effects: s.Effects, Cuts: s.Cuts, WorkBytes: s.WorkBytes,
+			Tokens: s.Tokens, Rules: s.Rules,
+		},
+	}
+}
+
+func viewEntry(e snapshot.Entry) EntryView {
+	return EntryView{
+		Namespace: e.ID.Namespace, Agent: e.ID.Name, Version: e.Live, Versions: e.Versions,
+		ContentBytes: e.ContentBytes, StoredBytes: e.StoredBytes(), Ratio: ratio(e.ContentBytes, e.StoredBytes()),
+		Oldest: cmdutil.FormatTimestamp(e.Oldest), Newest: cmdutil.FormatTimestamp(e.Newest), Offset: e.Offset(),
+	}
+}
+
+// contentText lists an archive's numbers of versions, messages, effects, transactions, cuts, tokens
+// and rules.
+func contentText(s snapshot.Summary) string {
+	parts := []string{cmdutil.Plural(s.Versions, "version")}
+	for _, part := range []struct {
+		n    uint64
+		noun string
+	}{{s.Messages, "message"}, {s.Effects, "effect"}, {s.Transactions, "transaction"}, {s.Cuts, "cut"}, {s.Tokens, "token"}, {s.Rules, "rule"}} {
+		if part.n > 0 {
+			parts = append(parts, cmdutil.Plural(part.n, part.noun))
+		}
+	}
+	if last := len(parts) - 1; last > 0 {
+		return strings.Join(parts[:last], ", ") + " and " + parts[last]
+	}
+	return parts[0]
+}
+
+// ratio returns content divided by stored, truncated to two decimals, or 0 if stored is 0.
+func ratio(content, stored int64) float64 {
+	if stored == 0 {
+		return 0
+	}
+	return float64(content*100/stored) / 100
+}
+
+func inspectTable(env *cmdutil.Env, a *snapshot.Archive, entries iter.Seq2[snapshot.Entry, error]) error {
+	h, s := a.Header(), a.Summary()
+	whole := "all namespaces"
+	if !h.Whole() {
+		whole = h.Namespace + "/" + h.Prefix
+	}
+	work := cmdutil.FormatNonZero
+	if h.Work {
+		work = cmdutil.FormatUint
+	}
+	err := cmdutil.WriteFields(env.Stdout,
+		"archive of", whole, "cluster", hex.EncodeToString(h.ClusterID[:]), "generation", cmdutil.FormatUint(uint64(h.Generation)), "revision", cmdutil.FormatUint(uint64(h.Revision)),
+		"created at", cmdutil.FormatTimestamp(h.CreatedAt), "size", strconv.FormatInt(a.Size(), 10), "sha256", a.SHA256().String(),
+		"agents", cmdutil.FormatUint(s.Agents), "deleted agents", cmdutil.FormatNonZero(s.Deleted), "versions", cmdutil.FormatUint(s.Versions), "bad versions", cmdutil.FormatNonZero(s.BadVersions),
+		"content bytes", strconv.FormatInt(s.ContentBytes, 10), "stored bytes", strconv.FormatInt(s.StoredBytes, 10), "ratio", ratioText(s.ContentBytes, s.StoredBytes),
+		"oldest", cmdutil.FormatTime(s.Oldest), "newest", cmdutil.FormatTime(s.Newest), "policies", cmdutil.FormatNonZero(s.Policies),
+		"messages", work(s.Messages), "effects", work(s.Effects), "cuts", work(s.Cuts), "transactions", cmdutil.FormatUint(s.Transactions),
+		"locks", cmdutil.FormatUint(s.Locks), "leases", cmdutil.FormatUint(s.Leases), "tokens", cmdutil.FormatNonZero(s.Tokens), "rules", cmdutil.FormatNonZero(s.Rules))
+	if err != nil {
+		return err
+	}
+	var t *cmdutil.Table // stays nil for an archive without agents
+	for e, err := range entries {
+		if err == nil && t == nil {
+			t, err = cmdutil.NewTable("AGENT", "VERSION", "VERSIONS", "CONTENT", "STORED", "RATIO", "OLDEST", "NEWEST"), env.Printf("\n")
+		}
+		if err == nil {
+			err = t.Stream(env.Stdout, e.ID.String(), cmdutil.FormatUint(e.Live), cmdutil.FormatUint(e.Versions), strconv.FormatInt(e.ContentBytes, 10),
+				strconv.FormatInt(e.StoredBytes(), 10), ratioText(e.ContentBytes, e.StoredBytes()), cmdutil.FormatTime(e.Oldest), cmdutil.FormatTime(e.Newest))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if t == nil {
+		return nil
+	}
+	return t.Write(env.Stdout)
+}
+
+func ratioText(content, stored int64) string {
+	return strconv.FormatFloat(ratio(content, stored), 'f', 1, 64)
+}

@@ -1,0 +1,139 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshotcmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/backupstore/s3"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+func purgeCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "purge", Usage: "take agents out of an archive for good", ArgsUsage: "FILE AGENT [AGENT...]",
+		Description: `Rewrites the archive without these agents, their messages and their effects,
+verifies it, and replaces FILE. Content that they share with forks stays with the forks.
+If you give a key, the new archive is encrypted with it.
+
+Use this command for your own copies. The cluster purges its own archives automatically
+after "hawser agent delete --purge".
+
+Examples:
+   hawser snapshot purge tuesday.hawser researcher-7
+   hawser snapshot purge tuesday.hawser crew/planner -o json`,
+		Flags: cmdutil.EncryptionFlags("opens and encrypts the archive"),
+		Action: func(c *cli.Context) error {
+			path := c.Args().First()
+			var ids []hawser.AgentID
+			for _, name := range c.Args().Tail() {
+				id, err := hawser.NewAgentID(c.String(cmdutil.FlagNamespace), name)
+				if err != nil {
+					return err
+				}
+				if !slices.Contains(ids, id) {
+					ids = append(ids, id)
+				}
+			}
+			secrets, err := cmdutil.ReadKeys(c)
+			if err != nil {
+				return err
+			}
+			file, err := purgeArchive(c.Context, env, path, secrets, ids)
+			if err != nil {
+				return err
+			}
+			a, closeFile, err := OpenArchive(c.Context, file, secrets)
+			if err != nil {
+				return err
+			}
+			defer closeFile()
+			left := a.Summary()
+			return env.Result(c, struct {
+				File   string `json:"file"`
+				Purged int    `json:"purged"`
+				Agents uint64 `json:"agents"`
+			}{file, len(ids), left.Agents}, "purged %s; %s has %s\n", cmdutil.Plural(len(ids), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
+		},
+	}
+}
+
+// purgeArchive removes agents from an archive, and returns the archive's new path.
+func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets encryption.Secrets, ids []hawser.AgentID) (string, error) {
+	a, closeFile, err := OpenArchive(ctx, path, secrets)
+	if err != nil {
+		return "", err
+	}
+	defer closeFile()
+	for _, id := range ids {
+		if _, err := a.Agent(id); err != nil {
+			return "", inFile(path, err)
+		}
+	}
+	gone := func(id hawser.AgentID) bool { return slices.Contains(ids, id) }
+	if strings.HasPrefix(path, s3.Scheme) {
+		return purgeInBucket(ctx, path, backupstore.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return gone(id), nil }})
+	}
+	f, err := cmdutil.CreatePartialFile(path, true)
+	if err != nil {
+		return "", err
+	}
+	err = f.KeepOwner() // the nodes may need to read the file
+	if err == nil {
+		err = inFile(path, writeWithout(ctx, env, a, f.File, secrets, gone))
+	}
+	if err != nil {
+		return "", errors.Join(err, f.Discard())
+	}
+	closeFile() // some systems cannot replace an open file
+	return path, f.Commit()
+}
+
+// purgeInBucket purges an archive in a bucket, and returns the address of the new archive.
+func purgeInBucket(ctx context.Context, address string, purge backupstore.Purge) (string, error) {
+	bucket, name, err := parseBucketAddress(address)
+	if err != nil {
+		return "", err
+	}
+	f, ok := backupstore.NewFile(name, 0)
+	if !ok {
+		return "", cmdutil.UsageErrorf("%s does not have a name as \"hawser backup list\" shows them: copy it, purge the copy, and replace it", name)
+	}
+	made, err := purge.In(ctx, bucket, f)
+	return strings.Replace(address, f.Name, made.Name, 1), err
+}
+
+// writeWithout writes a copy of a without the agents that gone matches, and verifies the copy.
+func writeWithout(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive, to *os.File, secrets encryption.Secrets, gone func(hawser.AgentID) bool) error {
+	if err := backupstore.Encrypt(to, secrets, func(out io.Writer) error {
+		_, err := a.Without(ctx, out, gone)
+		return err
+	}); err != nil {
+		return err
+	}
+	info, err := to.Stat()
+	if err != nil {
+		return err
+	}
+	made, err := backupstore.Read(to, info.Size(), secrets)
+	if err != nil {
+		return err
+	}
+	report, err := verifyArchive(ctx, env, made)
+	if err != nil {
+		return err
+	}
+	return report.Err()
+}

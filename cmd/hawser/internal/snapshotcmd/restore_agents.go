@@ -1,0 +1,357 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshotcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// labelArchive is the label on a version that was restored from an archive. Its value is a prefix
+// of the archive's SHA-256, and the original version.
+const labelArchive = wire.LabelArchive
+
+// RestoredView is the JSON result of restoring one agent.
+type RestoredView struct {
+	Namespace string `json:"namespace"`
+	Agent     string `json:"agent"`
+	// FromAgent and FromVersion identify the version in the archive. Version is the new version, or
+	// the existing head if that is unchanged. It is 0 if a dry run skipped the save.
+	FromAgent   string `json:"from_agent"`
+	FromVersion uint64 `json:"from_version"`
+	Version     uint64 `json:"version"`
+	Size        int64  `json:"size"`
+	SHA256      string `json:"sha256"`
+	Action      string `json:"action"`
+	DryRun      bool   `json:"dry_run"`
+}
+
+// Values of RestoredView.Action.
+const (
+	actionCreate = "create"
+	actionAppend = "append"
+	actionNone   = "unchanged"
+)
+
+// restoreAgents appends versions from the archive to agents of a running cluster. It rebuilds and
+// verifies all versions before it saves the first.
+func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *client.Client) error {
+	at, err := cmdutil.AtFromFlag(c)
+	if err != nil {
+		return err
+	}
+	entries, err := selectEntries(env, c, a)
+	if err != nil {
+		return err
+	}
+	if !at.IsZero() {
+		cmdutil.Notef(env.Stderr, "hawser: restoring what there was at %s\n", cmdutil.FormatTime(at))
+		if made := a.Header().CreatedAt; made.Before(at) {
+			cmdutil.Notef(env.Stderr, "hawser: the archive was made before that, at %s: what was saved in between is not in it\n", cmdutil.FormatTime(made))
+		}
+	}
+	targets, unknown := findTargets(c, entries, conn)
+	numbers, young := make([]uint64, len(entries)), 0
+	var changed []target
+	for i, e := range entries {
+		if err := c.Err(); err != nil {
+			return err
+		}
+		v, _, err := rebuild(c.Context, env, a, e, versionSelector{c.Uint64(cmdutil.FlagVersion), at})
+		switch {
+		case errors.Is(err, errNoVersionYet) && c.String(cmdutil.FlagAgent) == "":
+			young++
+		case err != nil:
+			return fmt.Errorf("nothing was restored: %w", err)
+		default:
+			if numbers[i] = v.Number; unknown == nil && !targets[i].has(v) {
+				changed = append(changed, targets[i])
+			}
+		}
+	}
+	if young > 0 {
+		cmdutil.Notef(env.Stderr, "hawser: %s of the archive had no version then, or none that was kept, and stay as they are\n", cmdutil.Plural(uint64(young), "agent"))
+	}
+	if unknown != nil { // errors in the archive are reported first, because a working cluster would not fix them
+		return unknown
+	}
+	if err := checkRestorable(c, conn, changed); err != nil {
+		return fmt.Errorf("nothing was restored: %w", err)
+	}
+	if err := confirmRenamed(env, c, changed); err != nil {
+		return err
+	}
+	done := []RestoredView{}
+	for i, e := range entries {
+		if numbers[i] == 0 {
+			continue
+		}
+		v, state, err := rebuild(c.Context, env, a, e, versionSelector{number: numbers[i]})
+		if err != nil {
+			return errors.Join(err, printRestored(env, c, done))
+		}
+		one, err := restoreOne(env, c, a, conn, hawser.VersionRef{Agent: e.ID, Number: v.Number}, targets[i], v, state)
+		if err != nil {
+			return errors.Join(err, printRestored(env, c, done))
+		}
+		done = append(done, one)
+	}
+	return printRestored(env, c, done)
+}
+
+// maxDeletedShown is the maximum number of deleted agents that a restore names.
+const maxDeletedShown = 5
+
+// selectEntries returns the entries that the command line selects. An empty selection is an error.
+func selectEntries(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive) ([]snapshot.Entry, error) {
+	if name := c.String(cmdutil.FlagAgent); name != "" {
+		id, err := hawser.NewAgentID(c.String(cmdutil.FlagNamespace), name)
+		if err != nil {
+			return nil, err
+		}
+		e, err := a.Agent(id)
+		if err == nil && e.Live == 0 {
+			err = &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: id.String(), Msg: "it was deleted before the archive was made"}
+		}
+		return []snapshot.Entry{e}, err
+	}
+	prefix, err := hawser.NewPrefix(c.String(cmdutil.FlagPrefix))
+	if err != nil {
+		return nil, err
+	}
+	var entries []snapshot.Entry
+	var deleted []string
+	for e, err := range a.Agents(c.String(cmdutil.FlagNamespace), prefix) {
+		switch {
+		case err != nil:
+			return nil, err
+		case e.Live == 0:
+			deleted = append(deleted, cmdutil.Escape(e.ID.String()))
+		default:
+			entries = append(entries, e)
+		}
+	}
+	if n := len(deleted); n > 0 && (c.IsSet(cmdutil.FlagAt) || c.IsSet(flagAs)) {
+		names := strings.Join(deleted[:min(n, maxDeletedShown)], ", ")
+		if n > maxDeletedShown {
+			names += fmt.Sprintf(" and %d more", n-maxDeletedShown)
+		}
+		cmdutil.Notef(env.Stderr, "hawser: deleted before the archive was made, and not restored: %s; try \"hawser agent undelete\", or an older archive\n", names)
+	}
+	if len(entries) == 0 {
+		return nil, noAgentsError(c.String(cmdutil.FlagNamespace), prefix)
+	}
+	return entries, nil
+}
+
+// versionSelector selects a version of an agent: by number, as of a time, or the newest if both fields are
+// zero.
+type versionSelector struct {
+	number uint64
+	at     time.Time
+}
+
+var errNoVersionYet = errors.New("has no version from before that time")
+
+// numberIn returns the number of the selected version in h, or 0 for the newest.
+func (w versionSelector) numberIn(h *snapshot.History) (uint64, error) {
+	if w.at.IsZero() {
+		return w.number, nil
+	}
+	number := uint64(0)
+	for v, err := range h.Versions() {
+		if err != nil {
+			return 0, err
+		}
+		if v.CreatedAt.After(w.at) {
+			break
+		}
+		number = v.Number
+	}
+	if number == 0 {
+		id := h.Agent().ID
+		return 0, &hawser.Error{Code: hawser.CodeNotFound, Op: "restore", Key: id.String(), Msg: "as of " + cmdutil.FormatTime(w.at), Err: errNoVersionYet}
+	}
+	return number, nil
+}
+
+// rebuild returns a version of an agent and its verified content. It rejects agent names that a
+// cluster would not accept.
+func rebuild(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive, e snapshot.Entry, which versionSelector) (*snapshot.Version, []byte, error) {
+	if id, err := hawser.NewAgentID(e.ID.Namespace, e.ID.Name); err != nil || id != e.ID {
+		return nil, nil, errors.Join(fmt.Errorf("agent %q has a name that no cluster takes", e.ID.String()), err)
+	}
+	h, err := openHistory(env, a, e.ID)
+	if err != nil {
+		return nil, nil, err
+	}
+	number, err := which.numberIn(h)
+	if err != nil {
+		return nil, nil, err
+	}
+	v, state, err := pickVersion(ctx, h, number, cmdutil.ShellQuote([]string{"--" + cmdutil.FlagAgent, e.ID.Name})+" ")
+	if err != nil && hawser.CodeOf(err) != hawser.CodeNotFound {
+		err = fmt.Errorf("agent %q: %w", e.ID.String(), err)
+	}
+	return v, state, err
+}
+
+// target is an agent in the cluster that receives a version from the archive.
+type target struct {
+	id     hawser.AgentID
+	head   uint64 // 0 for none
+	sha256 hawser.Hash
+	// wasOwned is true if the agent accepts saves only from its owner, or with force.
+	wasOwned bool
+}
+
+// has reports whether the target's head has the same content as v.
+func (t target) has(v *snapshot.Version) bool { return t.head != 0 && t.sha256 == v.SHA256 }
+
+// findTargets returns the target of each entry with its current head. It runs before the rebuild,
+// which can take minutes, so that a save in the meantime causes a conflict and is not overwritten.
+func findTargets(c *cli.Context, entries []snapshot.Entry, conn *client.Client) ([]target, error) {
+	targets := make([]target, len(entries))
+	for i, e := range entries {
+		id, err := renamed(c, e.ID)
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(c.Context, c.Duration(cmdutil.FlagTimeout))
+		info, err := conn.Agent(id.Name).Show(ctx)
+		cancel()
+		if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+			return nil, err
+		}
+		targets[i].id, targets[i].wasOwned = id, info.Fenced
+		if err == nil && info.Version != nil {
+			targets[i].head, targets[i].sha256 = info.Version.Number, info.Version.SHA256
+		}
+	}
+	return targets, nil
+}
+
+// renamed returns the name that --as gives to an agent of the archive.
+func renamed(c *cli.Context, id hawser.AgentID) (hawser.AgentID, error) {
+	as := c.String(flagAs)
+	if as == "" {
+		return id, nil
+	}
+	if c.String(cmdutil.FlagAgent) == "" {
+		prefix, err := hawser.NewPrefix(c.String(cmdutil.FlagPrefix))
+		if err != nil {
+			return id, err
+		}
+		as = strings.TrimSuffix(as, "/") + strings.TrimPrefix(id.Name, strings.TrimSuffix(prefix, "/"))
+	}
+	return hawser.NewAgentID(id.Namespace, as)
+}
+
+// confirmRenamed asks for confirmation if --prefix with --as would change existing agents.
+func confirmRenamed(env *cmdutil.Env, c *cli.Context, changed []target) error {
+	if c.String(cmdutil.FlagPrefix) == "" || !c.IsSet(flagAs) || c.Bool(cmdutil.FlagYes) || c.Bool(cmdutil.FlagDryRun) {
+		return nil
+	}
+	existing := slices.DeleteFunc(slices.Clone(changed), func(t target) bool { return t.head == 0 })
+	if len(existing) == 0 {
+		return nil
+	}
+	for _, t := range existing[:min(len(existing), cmdutil.MaxNamesShown)] {
+		cmdutil.Notef(env.Stderr, "   %s\n", cmdutil.Escape(t.id.Name))
+	}
+	return env.Confirm(fmt.Sprintf("This will give a new head to %s that the cluster has already (--%s lists all).", cmdutil.Plural(len(existing), "agent"), cmdutil.FlagDryRun))
+}
+
+// restoreOne saves one version on top of the head recorded in to.
+func restoreOne(
+	env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *client.Client, from hawser.VersionRef, to target, v *snapshot.Version, state []byte,
+) (RestoredView, error) {
+	one := RestoredView{
+		Namespace: to.id.Namespace, Agent: to.id.Name, FromAgent: from.Agent.String(), FromVersion: from.Number,
+		Size: v.Size, SHA256: v.SHA256.String(), DryRun: c.Bool(cmdutil.FlagDryRun), Action: actionAppend,
+	}
+	switch {
+	case to.head == 0:
+		one.Action = actionCreate
+	case to.has(v):
+		one.Action, one.Version = actionNone, to.head
+	}
+	if one.DryRun || one.Action == actionNone {
+		return one, nil
+	}
+	options := []client.SaveOption{client.ExpectVersion(to.head), client.ContentType(v.ContentType), client.Schema(v.Schema)}
+	if to.wasOwned || c.Bool(cmdutil.FlagForce) {
+		if err := checkOwner(c, conn, to); err != nil { // earlier agents may have taken minutes
+			return one, err
+		}
+		options = append(options, client.Force())
+	}
+	ctx, cancel := cmdutil.TransferContext(c)
+	defer cancel()
+	saved, err := conn.Agent(to.id.Name).Save(ctx, state, append(options, restoreLabels(env, a, from, v)...)...)
+	if err != nil {
+		return one, err
+	}
+	one.Version = saved.Number
+	return one, nil
+}
+
+// restoreLabels returns the labels of v plus labelArchive. If that exceeds the limit, it drops the
+// last label of v.
+func restoreLabels(env *cmdutil.Env, a *snapshot.Archive, from hawser.VersionRef, v *snapshot.Version) []client.SaveOption {
+	var options []client.SaveOption
+	for _, key := range slices.Sorted(maps.Keys(v.Labels)) {
+		switch {
+		case key == labelArchive: // from an earlier restore
+		case len(options) == hawser.MaxLabels-1:
+			cmdutil.Notef(env.Stderr, "hawser: %s: the label %q makes room for %s\n", cmdutil.Escape(from.String()), cmdutil.Escape(key), labelArchive)
+		default:
+			options = append(options, client.Label(key, v.Labels[key]))
+		}
+	}
+	return append(options, client.Label(labelArchive, archiveLabel(a.SHA256(), from)))
+}
+
+// archiveLabel returns the value for labelArchive. It truncates the value at a character boundary
+// if the agent's name is too long.
+func archiveLabel(sha hawser.Hash, from hawser.VersionRef) string {
+	value := sha.String()[:16] + " " + from.String()
+	if len(value) <= hawser.MaxLabelValue {
+		return value
+	}
+	n := hawser.MaxLabelValue
+	for !utf8.RuneStart(value[n]) {
+		n--
+	}
+	return value[:n]
+}
+
+func printRestored(env *cmdutil.Env, c *cli.Context, done []RestoredView) error {
+	if cmdutil.WantsJSON(c) {
+		return env.WriteJSON(done)
+	}
+	t := cmdutil.NewTable("AGENT", "ACTION", "FROM", "VERSION", "SIZE")
+	for _, r := range done {
+		t.Add(r.Namespace+"/"+r.Agent, r.Action, fmt.Sprintf("%s@%d", r.FromAgent, r.FromVersion), cmdutil.FormatNonZero(r.Version), strconv.FormatInt(r.Size, 10))
+	}
+	if c.Bool(cmdutil.FlagDryRun) {
+		cmdutil.Notef(env.Stderr, "hawser: a dry run: nothing was changed\n")
+	}
+	return t.Write(env.Stdout)
+}

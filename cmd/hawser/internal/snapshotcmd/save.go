@@ -1,0 +1,208 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshotcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// exporter is the subset of client.Client that exports an archive.
+type exporter interface {
+	ExportAll(ctx context.Context, namespace, prefix string, start func(client.ExportStart) error, items func([][]byte) error, opts ...client.ReadOption) error
+}
+
+func saveCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "save", Usage: "write an archive of a namespace, while the cluster works", ArgsUsage: "FILE",
+		Description: `Any node can write the archive. The archive holds every version of every agent
+as of one revision, with waiting messages, effects, cuts and transactions. With --prefix
+it has no cuts and transactions. With --all-namespaces it also has the rules of access and
+the hashes of tokens, if an administrator saves it.
+
+If the cluster has lost its majority, --stale saves the data of the most up-to-date
+remaining node. "snapshot restore --continues archive" then makes a new cluster from that
+archive.
+
+The archive is named FILE.partial- plus some digits until it is complete and on disk, so
+FILE is never incomplete. --timeout limits how long the cluster may send nothing (default
+here: 1m).
+
+Examples:
+   hawser snapshot save backup.hawser --all-namespaces
+   hawser snapshot save rescue.hawser --all-namespaces --stale
+   hawser snapshot save crew.hawser --prefix crew
+   hawser snapshot save research.hawser --namespace research --force
+   hawser snapshot save safe.hawser --encryption-key-file backup.key`,
+		Flags: append([]cli.Flag{
+			&cli.StringFlag{Name: cmdutil.FlagPrefix, Usage: "only agents whose names start with the segments of `PREFIX`"},
+			&cli.BoolFlag{Name: cmdutil.FlagAllNamespaces, Usage: "all namespaces, not only --namespace"},
+			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "replace FILE if it exists"},
+		}, cmdutil.EncryptionFlags("encrypts the archive")...),
+		Action: func(c *cli.Context) error {
+			if err := cmdutil.CheckOutputPath(c.Args().First(), c.Bool(cmdutil.FlagForce)); err != nil {
+				return err
+			}
+			job := saveJob{path: c.Args().First(), force: c.Bool(cmdutil.FlagForce), stall: stallTimeout(c), bar: env.NewProgressBar("saving")}
+			var err error
+			if job.secrets, err = cmdutil.ReadKeys(c); err != nil {
+				return err
+			}
+			if c.Bool(cmdutil.FlagStale) {
+				job.reads = []client.ReadOption{client.LastCopy()}
+			}
+			if c.Bool(cmdutil.FlagAllNamespaces) {
+				if c.IsSet(cmdutil.FlagPrefix) || c.IsSet(cmdutil.FlagNamespace) {
+					return cmdutil.UsageErrorf("--%s excludes --%s and --%s", cmdutil.FlagAllNamespaces, cmdutil.FlagPrefix, cmdutil.FlagNamespace)
+				}
+			} else {
+				if job.prefix, err = hawser.NewPrefix(c.String(cmdutil.FlagPrefix)); err != nil {
+					return err
+				}
+				job.namespace = c.String(cmdutil.FlagNamespace)
+			}
+			return cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
+				saved, err := job.run(c.Context, conn)
+				if err != nil {
+					return err
+				}
+				return printSaved(env, c, saved)
+			})
+		},
+	}
+}
+
+func printSaved(env *cmdutil.Env, c *cli.Context, saved SavedView) error {
+	if saved.committed < saved.last {
+		cmdutil.Notef(env.Stderr, "hawser: entries %d to %d of the node's log are in the archive too; it has not heard whether they were acknowledged\n",
+			saved.committed+1, saved.last)
+	}
+	if saved.accessWithheld {
+		cmdutil.Notef(env.Stderr, "hawser: the archive lacks tokens and rules of access: only an administrator may save them\n")
+	}
+	if saved.Agents+saved.Deleted == 0 {
+		cmdutil.Notef(env.Stderr, "hawser: the archive has no agent: is the namespace right, and the --%s, if you gave one? \"hawser agent list\" shows the names\n", cmdutil.FlagPrefix)
+	}
+	if cmdutil.WantsJSON(c) {
+		return env.WriteJSON(saved)
+	}
+	encrypted := ""
+	if saved.EncryptionKey != "" {
+		encrypted = ", encrypted with key " + saved.EncryptionKey
+	}
+	return env.Printf("saved %s with %s to %s: %d bytes of content in %d bytes, sha256 %s%s\n",
+		agentCount(saved.Agents, saved.Deleted), contentText(saved.summary), cmdutil.Escape(saved.File), saved.ContentBytes, saved.Size, saved.SHA256, encrypted)
+}
+
+// SavedView is the JSON form of a newly written archive.
+type SavedView struct {
+	File         string `json:"file"`
+	Size         int64  `json:"size"`
+	SHA256       string `json:"sha256"`
+	Generation   uint64 `json:"generation"`
+	Revision     uint64 `json:"revision"`
+	Agents       uint64 `json:"agents"`
+	Deleted      uint64 `json:"deleted"`
+	Versions     uint64 `json:"versions"`
+	ContentBytes int64  `json:"content_bytes"`
+	Messages     uint64 `json:"messages"`
+	Effects      uint64 `json:"effects"`
+	Transactions uint64 `json:"transactions"`
+	Cuts         uint64 `json:"cuts"`
+	Tokens       uint64 `json:"tokens"`
+	Rules        uint64 `json:"rules"`
+	// EncryptionKey is the ID of the key.
+	EncryptionKey string `json:"encryption_key,omitempty"`
+
+	// Log indexes of the node. See client.ExportStart.
+	committed, last uint64
+	summary         snapshot.Summary
+	accessWithheld  bool
+}
+
+// saveJob writes one archive.
+type saveJob struct {
+	path, namespace, prefix string
+	force                   bool
+	stall                   time.Duration
+	secrets                 encryption.Secrets // the first key encrypts the archive
+	reads                   []client.ReadOption
+	bar                     *cmdutil.ProgressBar
+}
+
+// run writes the archive to the file at j.path.
+func (j saveJob) run(ctx context.Context, from exporter) (saved SavedView, err error) {
+	f, err := cmdutil.CreatePartialFile(j.path, j.force)
+	if err != nil {
+		return saved, err
+	}
+	err = backupstore.Encrypt(f, j.secrets, func(out io.Writer) (err error) {
+		saved, err = j.write(ctx, from, out)
+		return err
+	})
+	if err != nil {
+		_ = f.Discard() // the error of the save is more useful
+		return SavedView{}, fmt.Errorf("save an archive: %w", err)
+	}
+	return saved, f.Commit()
+}
+
+// write writes the unencrypted archive to f, and returns its description.
+func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (SavedView, error) {
+	defer j.bar.Clear()
+	ctx, watch := cmdutil.WithStallTimeout(ctx, j.stall)
+	defer watch.Stop()
+	var w *snapshot.Writer
+	var start client.ExportStart
+	err := from.ExportAll(ctx, j.namespace, j.prefix, func(s client.ExportStart) (err error) {
+		watch.Reset()
+		start = s
+		h := snapshot.Header{Generation: s.Generation, Revision: s.Revision, CreatedAt: s.Time, Namespace: j.namespace, Prefix: j.prefix, Work: s.Work, Access: s.Access}
+		copy(h.ClusterID[:], s.Cluster)
+		copy(h.Continues[:], s.Continues)
+		w, err = snapshot.NewWriter(f, h)
+		return err
+	}, func(items [][]byte) error {
+		watch.Reset()
+		for _, item := range items {
+			if err := w.AppendEncoded(item); err != nil {
+				return err
+			}
+		}
+		sum := w.Summary()
+		j.bar.Show(int64(sum.Agents), int64(start.Agents), cmdutil.Plural(sum.Versions, "version")+", "+cmdutil.FormatBytes(w.Size()))
+		return nil
+	}, append([]client.ReadOption{client.WithAccess()}, j.reads...)...)
+	if err == nil && w == nil {
+		err = &hawser.Error{Code: hawser.CodeInternal, Op: "export", Msg: "the node sent nothing"}
+	}
+	if err != nil {
+		return SavedView{}, cmdutil.WrapStalled(ctx, err)
+	}
+	if err := w.Close(); err != nil {
+		return SavedView{}, err
+	}
+	sum := w.Summary()
+	saved := SavedView{
+		File: j.path, Size: w.Size(), SHA256: w.SHA256().String(), Generation: uint64(start.Generation), Revision: uint64(start.Revision),
+		Agents: sum.Agents, Deleted: sum.Deleted, Versions: sum.Versions, ContentBytes: sum.ContentBytes,
+		Messages: sum.Messages, Effects: sum.Effects, Transactions: sum.Transactions, Cuts: sum.Cuts, Tokens: sum.Tokens, Rules: sum.Rules,
+		committed: start.Committed, last: start.Last, summary: sum, accessWithheld: start.AccessWithheld,
+	}
+	if len(j.secrets) > 0 {
+		saved.EncryptionKey = j.secrets[0].ID()
+	}
+	return saved, nil
+}

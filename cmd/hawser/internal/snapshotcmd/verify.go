@@ -1,0 +1,187 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshotcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+func verifyCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "verify", Usage: "rebuild every version in an archive and compare its SHA-256", ArgsUsage: "FILE",
+		Description: `Needs no server. Checks the hash over the whole file, the checksum of each
+frame, the table against the contents, every version of every agent, and that a cluster
+would accept the whole archive. Names the first damaged frame by its offset and agent, and
+every version that cannot be restored. All other versions can be restored (see "hawser
+snapshot extract"). Exit code 1 when anything is wrong.
+
+Examples:
+   hawser snapshot verify backup.hawser
+   hawser snapshot verify backup.hawser -o json`,
+		Flags: cmdutil.ArchiveKeyFlags(),
+		Action: func(c *cli.Context) error {
+			return withArchive(c, func(a *snapshot.Archive) error {
+				report, err := verifyArchive(c.Context, env, a)
+				if err != nil {
+					return err
+				}
+				if cmdutil.WantsJSON(c) {
+					err = env.WriteJSON(viewReport(c.Args().First(), a, report))
+				} else {
+					err = printReport(env, a, report)
+				}
+				if err != nil {
+					return err
+				}
+				if err := report.Err(); err != nil {
+					return cmdutil.WithHint(err, "%s", damagedArchiveAdvice)
+				}
+				return nil
+			})
+		},
+	}
+}
+
+// damagedArchiveAdvice explains how to use a partly damaged archive.
+const damagedArchiveAdvice = "a full restore refuses this archive, but you can restore the unlisted versions agent by agent:\n" +
+	"\"hawser snapshot restore FILE --" + cmdutil.FlagAgent + " NAME\" (--" + cmdutil.FlagVersion + " N for an older version), or --" + cmdutil.FlagPrefix + "; " +
+	"while the cluster is there, save again:\n" +
+	"it marks versions that were saved wrong as bad within minutes, and an archive made after that is restored whole"
+
+// verifyArchive verifies an archive with a progress bar. It also checks, concurrently, that a
+// cluster would accept the archive.
+func verifyArchive(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive) (*snapshot.Report, error) {
+	bar := env.NewProgressBar("verifying")
+	defer bar.Clear()
+	rehearsing, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var rehearsal sync.WaitGroup
+	var refusal, failure error
+	rehearsal.Go(func() { refusal, failure = dryRunImport(rehearsing, a) })
+	report, err := a.VerifyAtOnce(ctx, min(runtime.GOMAXPROCS(0), maxVerifiers), func(done, total int64) { bar.Show(done, total, "") })
+	if err != nil || !report.OK() {
+		cancel()
+	}
+	rehearsal.Wait()
+	if err != nil || !report.OK() {
+		return report, err
+	}
+	if refusal != nil {
+		report.Faults++
+		report.First = &snapshot.Damage{Err: refusal}
+	}
+	return report, failure
+}
+
+// maxVerifiers limits the memory use of a verification on a machine with many cores.
+const maxVerifiers = 8
+
+// dryRunImport returns as refusal the error with which a cluster of this version would reject the
+// archive, or nil if it would accept the archive.
+func dryRunImport(ctx context.Context, a *snapshot.Archive) (refusal, err error) {
+	h, s := a.Header(), a.Summary()
+	start := &history.ImportStart{Archive: a.SHA256(), Generation: uint64(h.Generation), Revision: uint64(h.Revision)}
+	r, refusal := history.Rehearse(start, fsm.MaxLevel, time.Now().UnixNano())
+	for item, err := range a.Encoded() {
+		if err := errors.Join(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		if refusal != nil {
+			return refusal, nil
+		}
+		refusal = r.Take(item)
+	}
+	if refusal == nil {
+		refusal = r.End(s.Agents, s.Versions)
+	}
+	return refusal, nil
+}
+
+func printReport(env *cmdutil.Env, a *snapshot.Archive, r *snapshot.Report) error {
+	if len(r.Bad) > 0 {
+		t := cmdutil.NewTable("AGENT", "VERSION", "REASON")
+		for _, b := range r.Bad {
+			t.Add(agentText(b.Agent), cmdutil.FormatNonZero(b.Number), b.Err.Error())
+		}
+		if err := t.Write(env.Stdout); err != nil {
+			return err
+		}
+		if len(r.Bad) == snapshot.MaxBad {
+			cmdutil.Notef(env.Stderr, "hawser: these are the first %d\n", snapshot.MaxBad)
+		}
+	}
+	if !r.OK() {
+		return nil
+	}
+	known := ""
+	if r.KnownBad > 0 {
+		known = fmt.Sprintf(" (%s had been marked as bad in the cluster before)", cmdutil.Plural(r.KnownBad, "version"))
+	}
+	return env.Printf("verified %s with %s, %d bytes of content: all good%s, sha256 %s\n",
+		agentCount(r.Agents, r.Deleted), contentText(a.Summary()), r.Bytes, known, a.SHA256())
+}
+
+// ReportView is the JSON result of "snapshot verify".
+type ReportView struct {
+	File        string      `json:"file"`
+	OK          bool        `json:"ok"`
+	SHA256      string      `json:"sha256"`
+	SHA256OK    bool        `json:"sha256_ok"`
+	Agents      uint64      `json:"agents"`
+	Deleted     uint64      `json:"deleted"`
+	Versions    uint64      `json:"versions"`
+	Bytes       int64       `json:"bytes"`
+	KnownBad    uint64      `json:"known_bad"`
+	Faults      uint64      `json:"faults"`
+	BadVersions uint64      `json:"bad_versions"`
+	First       *damageView `json:"first"`
+	Bad         []badView   `json:"bad"`
+}
+
+type damageView struct {
+	Offset int64  `json:"offset"`
+	Agent  string `json:"agent"`
+	Reason string `json:"reason"`
+}
+
+type badView struct {
+	Agent   string `json:"agent"`
+	Version uint64 `json:"version"`
+	Reason  string `json:"reason"`
+}
+
+func viewReport(path string, a *snapshot.Archive, r *snapshot.Report) ReportView {
+	view := ReportView{
+		File: path, OK: r.OK(), SHA256: a.SHA256().String(), SHA256OK: r.SHA256, Agents: r.Agents, Deleted: r.Deleted, Versions: r.Versions,
+		Bytes: r.Bytes, KnownBad: r.KnownBad, Faults: r.Faults, BadVersions: r.BadVersions, Bad: []badView{},
+	}
+	if r.First != nil {
+		view.First = &damageView{r.First.Offset, agentText(r.First.Agent), r.First.Err.Error()}
+	}
+	for _, b := range r.Bad {
+		view.Bad = append(view.Bad, badView{agentText(b.Agent), b.Number, b.Err.Error()})
+	}
+	return view
+}
+
+// agentText returns an agent's full name, or "" for the zero ID.
+func agentText(id hawser.AgentID) string {
+	if id.IsZero() {
+		return ""
+	}
+	return id.String()
+}

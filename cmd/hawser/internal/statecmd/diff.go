@@ -1,0 +1,90 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package statecmd
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+)
+
+// DiffCommand returns the "hawser state diff" command.
+func DiffCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "diff", Usage: "show what differs between two versions", ArgsUsage: "AGENT FROM TO",
+		Description: `For JSON it lists the paths (RFC 6901) that were added, removed or changed, for
+other bytes the ranges that differ. With --exit-code the exit code is 1 if the versions
+differ.
+
+Examples:
+   hawser state diff researcher-7 1 2
+   hawser state diff researcher-7 1 2 -o json`,
+		Flags: []cli.Flag{cmdutil.ExitCodeFlag()},
+		Action: func(c *cli.Context) error {
+			from, err := versionArgument(c, 1)
+			if err != nil {
+				return err
+			}
+			to, err := versionArgument(c, 2)
+			if err != nil {
+				return err
+			}
+			return cmdutil.WithTransfer(c, func(ctx context.Context, conn *client.Client) error {
+				d, err := conn.Agent(c.Args().First()).Diff(ctx, from, to)
+				if err != nil {
+					return err
+				}
+				if err := printStateDiff(env, c, d); err != nil {
+					return err
+				}
+				return cmdutil.DiffResult(c, len(d.Changes)+len(d.Ranges) > 0)
+			})
+		},
+	}
+}
+
+// versionArgument parses argument i as a version number.
+func versionArgument(c *cli.Context, i int) (uint64, error) {
+	n, err := strconv.ParseUint(c.Args().Get(i), 10, 64)
+	if err != nil || n == 0 {
+		return 0, cmdutil.UsageErrorf("%q is not the number of a version: they count from 1", c.Args().Get(i))
+	}
+	return n, nil
+}
+
+func printStateDiff(env *cmdutil.Env, c *cli.Context, d client.Diff) error {
+	if cmdutil.WantsJSON(c) {
+		return env.WriteJSON(cmdutil.NewStateDiffView(d))
+	}
+	t := cmdutil.NewTable("CHANGE", "PATH", "OLD", "NEW")
+	for _, ch := range d.Changes {
+		t.Add(ch.Kind.String(), ch.Path, ch.Old, ch.New)
+	}
+	if !d.JSON {
+		t = cmdutil.NewTable("OLD BYTES", "NEW BYTES")
+		for _, r := range d.Ranges {
+			t.Add(fmt.Sprintf("%d-%d", r.OldStart, r.OldEnd), fmt.Sprintf("%d-%d", r.NewStart, r.NewEnd))
+		}
+	}
+	if d.NotJSON != "" {
+		cmdutil.Notef(env.Stderr, "hawser: compared as bytes, for this is not JSON: %s\n", d.NotJSON)
+	}
+	if len(d.Changes)+len(d.Ranges) == 0 {
+		cmdutil.Notef(env.Stderr, "version %d and version %d are equal: %d bytes\n", d.From.Number, d.To.Number, d.To.Size)
+		return nil
+	}
+	if err := t.Write(env.Stdout); err != nil {
+		return err
+	}
+	if d.Truncated {
+		cmdutil.Notef(env.Stderr, "hawser: there are more differences, or finer ones, than these\n")
+	}
+	cmdutil.Notef(env.Stderr, "%d bytes and %d bytes\n", d.From.Size, d.To.Size)
+	return nil
+}

@@ -1,0 +1,161 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package statecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+)
+
+// RestoreCommand returns the "hawser state restore" command.
+func RestoreCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "restore", Aliases: []string{"get"}, Usage: "write a version of an agent's state to stdout or a file", ArgsUsage: "AGENT[@VERSION]",
+		Description: `It changes nothing in the store. The bytes come out as they were saved, checked
+against their SHA-256. A file is replaced whole or not at all. With -o json and a
+file the version's description goes to stdout. A terminal gets control characters
+as escapes such as \x1b.
+
+Examples:
+   hawser state restore researcher-7
+   hawser state get researcher-7@1 -f state.json`,
+		Flags: []cli.Flag{
+			&cli.Uint64Flag{Name: cmdutil.FlagVersion, Usage: "restore version `N`", DefaultText: "the head"},
+			&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "write to `FILE`; - is stdout"},
+		},
+		Action: func(c *cli.Context) error {
+			path := c.String(cmdutil.FlagFile)
+			toFile := path != "" && path != "-"
+			if cmdutil.WantsJSON(c) && !toFile && env.Getenv(cmdutil.EnvVarName(c.Command, cmdutil.FlagOutput)) == "" { // HAWSER_OUTPUT applies to all commands, so it is not an error here
+				return cmdutil.UsageError("-o json describes what was restored, so the state itself needs a file: -f FILE")
+			}
+			return cmdutil.WithTransfer(c, func(ctx context.Context, conn *client.Client) error {
+				restored, err := atVersion(c, func(name string, version uint64) (client.Checkpoint, error) {
+					return conn.Agent(name).Restore(ctx, client.AtVersion(version))
+				})
+				if err != nil {
+					return err
+				}
+				if !toFile {
+					_, err := env.Stdout.Write(restored.State)
+					return err
+				}
+				if err := cmdutil.WriteFile(path, restored.State); err != nil {
+					return err
+				}
+				v := restored.Version
+				if cmdutil.WantsJSON(c) {
+					return env.WriteJSON(cmdutil.NewVersionView(v))
+				}
+				_, err = fmt.Fprintf(env.Stderr, "restored version %d of %s: %d bytes, sha256 %s\n", v.Number, cmdutil.Escape(v.Agent.String()), v.Size, v.SHA256)
+				return err
+			})
+		},
+	}
+}
+
+// RollbackCommand returns the "hawser state rollback" command.
+func RollbackCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "rollback", Usage: "append a version equal to an older one", ArgsUsage: "AGENT [VERSION]",
+		Description: `Nothing is removed: the agent's head becomes a new version with the content of
+the old one. The command rolls back only if the head has not changed since the command
+started, or is the version in --expect-version. Instead of VERSION, --at chooses the
+version that the agent had at a given time.
+
+Examples:
+   hawser state rollback researcher-7 1
+   hawser state rollback researcher-7 2 --force
+   hawser state rollback researcher-7 --at 14:05`,
+		Flags: []cli.Flag{
+			cmdutil.AtFlag("take the version that the agent had at this"),
+			&cli.Uint64Flag{Name: cmdutil.FlagExpectVersion, Usage: "only if the head is version `N`", DefaultText: "the head found at the start"},
+			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "even if a process owns the agent: its claim ends, and the next owner resumes from the new head"},
+			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "repeat the rollback that printed this `ID`, unchanged"},
+		},
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			at, err := cmdutil.AtFromFlag(c)
+			number := uint64(0)
+			switch {
+			case err != nil:
+			case at.IsZero() == (c.NArg() < 2):
+				err = cmdutil.UsageErrorf("which version? Give either its number or --%s", cmdutil.FlagAt)
+			case at.IsZero():
+				number, err = versionArgument(c, 1)
+			}
+			if err != nil {
+				return err
+			}
+			agent := conn.Agent(c.Args().First())
+			if !at.IsZero() {
+				if number, err = numberAt(ctx, agent, at); err != nil {
+					return err
+				}
+			}
+			return rollback(ctx, env, c, agent, number)
+		}),
+	}
+}
+
+// numberAt returns the number of the version that was the agent's head at the given time.
+func numberAt(ctx context.Context, agent *client.Agent, at time.Time) (uint64, error) {
+	oldest := hawser.Version{}
+	for v, err := range agent.Versions(ctx, client.Limit(0)) {
+		if err != nil {
+			return 0, err
+		}
+		if !v.CreatedAt.After(at) {
+			return v.Number, nil
+		}
+		oldest = v
+	}
+	return 0, &hawser.Error{
+		Code: hawser.CodeNotFound, Op: "rollback", Key: agent.ID().String(),
+		Msg: fmt.Sprintf("has no version from before %s; the oldest that is kept is %d, of %s", cmdutil.FormatTime(at), oldest.Number, cmdutil.FormatTime(oldest.CreatedAt)),
+	}
+}
+
+func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, agent *client.Agent, number uint64) error {
+	option, err := rollbackCondition(ctx, c, agent)
+	if err != nil {
+		return err
+	}
+	options := []client.WriteOption{option}
+	if c.Bool(cmdutil.FlagForce) {
+		options = append(options, client.Force())
+	}
+	v, err := agent.Rollback(ctx, number, options...)
+	switch {
+	case errors.Is(err, hawser.ErrFenced):
+		return cmdutil.WithHint(err, "--%s ends the claim: the next owner resumes from the old version", cmdutil.FlagForce)
+	case errors.Is(err, hawser.ErrConflict):
+		return cmdutil.WithHint(err, "somebody saved in between; look at the head, then decide")
+	case err != nil:
+		return err
+	}
+	return env.Result(c, cmdutil.NewVersionView(v), "version %d of %s is version %d again: %d bytes, sha256 %s\n",
+		v.Number, cmdutil.Escape(v.Agent.String()), number, v.Size, v.SHA256)
+}
+
+func rollbackCondition(ctx context.Context, c *cli.Context, agent *client.Agent) (client.WriteOption, error) {
+	switch {
+	case c.IsSet(cmdutil.FlagRequestID) && c.IsSet(cmdutil.FlagExpectVersion):
+		return nil, cmdutil.UsageErrorf("--%s and --%s exclude each other", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
+	case c.IsSet(cmdutil.FlagRequestID):
+		id, err := cmdutil.ParseRequestID(c, hawser.RequestRollback)
+		return client.WithRequestID(id), err
+	case c.IsSet(cmdutil.FlagExpectVersion):
+		return client.ExpectVersion(c.Uint64(cmdutil.FlagExpectVersion)), nil
+	}
+	head, err := headNumber(ctx, agent)
+	return client.ExpectVersion(head), err
+}

@@ -1,0 +1,185 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package statecmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+)
+
+const (
+	flagKeepWithin  = "keep-within"
+	flagExpireAfter = "expire-after"
+)
+
+// RetentionShowCommand returns the "hawser retention show" command.
+func RetentionShowCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "show", Usage: "show which versions are kept", ArgsUsage: "[PREFIX]",
+		Description: `Lists the policies of the namespace, and says which policy applies to the agents
+below PREFIX. The policy with the longest matching prefix wins, then the namespace's
+policy, then the default.
+
+Examples:
+   hawser retention show
+   hawser retention show crew/`,
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			r, err := conn.Retention(ctx, c.Args().First())
+			if err != nil {
+				return err
+			}
+			if cmdutil.WantsJSON(c) {
+				return env.WriteJSON(cmdutil.NewRetentionView(r))
+			}
+			return printRetention(env, r)
+		}),
+	}
+}
+
+// RetentionSetCommand returns the "hawser retention set" command.
+func RetentionSetCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "set", Usage: "set which versions are kept", ArgsUsage: "[PREFIX]",
+		Description: `Sets the policy of the agents below PREFIX, or of the whole namespace. A version
+is kept when any rule keeps it. The head, pinned versions and versions in cuts are always
+kept. All other versions are soon removed permanently, so try --dry-run first.
+
+With --expire-after, agents that nobody has saved for that time are deleted. An agent does
+not expire while a process owns it or waits for it, or while it is in an open transaction.
+It also stays if it has messages, pinned versions, versions in cuts, or effects that are
+open or newer than the head.
+
+Examples:
+   hawser retention set crew/ --keep-last 10 --keep-daily 7 --dry-run
+   hawser retention set crew/ --keep-last 10 --keep-daily 7
+   hawser retention set --keep-within 30d
+   hawser retention set threads/ --keep-last 100 --expire-after 90d
+   hawser retention set --keep-all
+   hawser retention set crew/ --remove`,
+		Flags: []cli.Flag{
+			&cli.Uint64Flag{Name: "keep-last", Usage: "keep the newest `N` versions"},
+			&cli.StringFlag{Name: flagKeepWithin, Usage: "keep what is younger than this `DURATION`, such as 30d, 2w or 1d12h"},
+			&cli.Uint64Flag{Name: "keep-hourly", Usage: "keep the newest version of each of the last `N` hours that have one"},
+			&cli.Uint64Flag{Name: "keep-daily", Usage: "keep the newest version of each of the last `N` days that have one"},
+			&cli.Uint64Flag{Name: "keep-weekly", Usage: "keep the newest version of each of the last `N` weeks that have one"},
+			&cli.StringFlag{Name: flagExpireAfter, Usage: "delete agents that nobody has changed for this `DURATION`; needs a rule or --keep-all too"},
+			&cli.BoolFlag{Name: "keep-all", Usage: "keep every version"},
+			&cli.BoolFlag{Name: "remove", Usage: "remove the policy, so that the next wider policy applies"},
+			&cli.BoolFlag{Name: "dry-run", Usage: "change nothing, say what would be removed"},
+		},
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			return runRetentionSet(ctx, env, c, conn)
+		}),
+	}
+}
+
+func runRetentionSet(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client) error {
+	rules, err := retentionRules(c)
+	if err != nil {
+		return err
+	}
+	var options []client.RetentionOption
+	if c.Bool(cmdutil.FlagDryRun) {
+		options = append(options, client.DryRun())
+	}
+	var change client.Pruning
+	done := "set"
+	if c.Bool("remove") {
+		done = "removed"
+		change, err = conn.RemoveRetention(ctx, c.Args().First(), options...)
+	} else {
+		change, err = conn.SetRetention(ctx, c.Args().First(), rules, options...)
+	}
+	switch {
+	case err != nil:
+		return err
+	case c.Bool(cmdutil.FlagDryRun):
+		return env.Result(c, jsonview.OfPruning(change, true), "would remove %s of %s, up to %d bytes as stored\n",
+			cmdutil.Plural(change.Versions, "version"), cmdutil.Plural(change.Agents, "agent"), change.Bytes)
+	}
+	return env.Result(c, jsonview.OfPruning(change, false), "%s; what is no longer kept goes in the background\n", done)
+}
+
+// retentionRules returns the retention rules from the flags. It requires exactly one of: some
+// rules, --keep-all, or --remove.
+func retentionRules(c *cli.Context) (hawser.Retention, error) {
+	r := hawser.Retention{
+		KeepLast: c.Uint64("keep-last"), KeepHourly: c.Uint64("keep-hourly"),
+		KeepDaily: c.Uint64("keep-daily"), KeepWeekly: c.Uint64("keep-weekly"),
+	}
+	var err error
+	if r.KeepWithin, err = cmdutil.AgeFromFlag(c, flagKeepWithin); err != nil {
+		return r, err
+	}
+	if r.ExpireAfter, err = cmdutil.AgeFromFlag(c, flagExpireAfter); err != nil {
+		return r, err
+	}
+	if c.IsSet(flagExpireAfter) && c.Bool("remove") {
+		return r, cmdutil.UsageErrorf("--expire-after is part of a policy, and --remove removes the policy: name one of them")
+	}
+	if cmdutil.CountTrue(!r.KeepsAll(), c.Bool("keep-all"), c.Bool("remove")) != 1 {
+		return r, cmdutil.UsageErrorf("name either rules (--keep-last N and so on, N from 1), or --keep-all, or --remove")
+	}
+	return r, nil
+}
+
+func printRetention(env *cmdutil.Env, r client.EffectiveRetention) error {
+	if len(r.Policies) > 0 {
+		t := cmdutil.NewTable("PREFIX", "KEEPS")
+		for _, policy := range r.Policies {
+			t.Add(prefixText(policy.Prefix), rulesText(policy.Retention))
+		}
+		if err := t.Write(env.Stdout); err != nil {
+			return err
+		}
+	}
+	source := "the default"
+	if r.Source != nil {
+		source = "the policy of " + prefixText(r.Source.Prefix)
+	}
+	return env.Printf("kept: %s, by %s\n", rulesText(r.Rules), cmdutil.Escape(source))
+}
+
+func prefixText(prefix string) string {
+	if prefix == "" {
+		return "(the namespace)"
+	}
+	return prefix
+}
+
+// rulesText describes retention rules in words.
+func rulesText(r hawser.Retention) string {
+	text := keptText(r)
+	if r.ExpireAfter > 0 {
+		text += "; agents expire after " + cmdutil.FormatAge(r.ExpireAfter)
+	}
+	return text
+}
+
+func keptText(r hawser.Retention) string {
+	if r.KeepsAll() {
+		return "all versions"
+	}
+	var rules []string
+	for _, rule := range []struct {
+		n    uint64
+		what string
+	}{{r.KeepLast, "last %d"}, {r.KeepHourly, "%d hourly"}, {r.KeepDaily, "%d daily"}, {r.KeepWeekly, "%d weekly"}} {
+		if rule.n > 0 {
+			rules = append(rules, fmt.Sprintf(rule.what, rule.n))
+		}
+	}
+	if r.KeepWithin > 0 {
+		rules = append(rules, "within "+cmdutil.FormatAge(r.KeepWithin))
+	}
+	return strings.Join(rules, ", ")
+}

@@ -1,0 +1,159 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package statecmd
+
+import (
+	"context"
+	"errors"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+)
+
+const (
+	flagOverwrite = "overwrite"
+	flagDerived   = "derived-from"
+	flagConsume   = "consume"
+)
+
+// SaveCommand returns the "hawser state save" command.
+func SaveCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "save", Usage: "save a new version of an agent's state", ArgsUsage: "AGENT",
+		Description: `The state is read from stdin or a file. The command notes the head before it
+reads its input, and saves only if the head is unchanged. So it notices a concurrent
+writer (exit code 4). If your state is based on an earlier restore, pass that version as
+--expect-version. Empty stdin is refused.
+
+If the outcome is unknown (exit code 6), the command prints a request id. Repeat the
+command with --request-id: the save is executed only once.
+
+Examples:
+   echo '{"step":1}' | hawser state save researcher-7
+   hawser state save researcher-7 -f state.json --label step=2 \
+      --content-type application/json
+   hawser state save researcher-8 -f state.json --expect-version 0
+   hawser state save researcher-7 -f state.json --overwrite
+   hawser state save researcher-7 -f state.json --consume 12 --consume 13`,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "read the state from `FILE`; - is stdin"},
+			&cli.Uint64Flag{Name: cmdutil.FlagExpectVersion, Usage: "save only if the head is version `N`; 0: only if there is none", DefaultText: "the head found at the start"},
+			&cli.BoolFlag{Name: flagOverwrite, Usage: "save whatever the head is"},
+			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "repeat the save that printed this `ID`, unchanged"},
+			&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "record the label `KEY=VALUE`; may be given repeatedly"},
+			&cli.StringFlag{Name: "content-type", Usage: "record that the state is of this `TYPE`"},
+			&cli.Uint64Flag{Name: cmdutil.FlagFence, Usage: "save under the claim with the fence `TOKEN`", DefaultText: "HAWSER_FENCE under hawser agent run"},
+			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "end the agent's current claim, and save"},
+			&cli.StringFlag{Name: "schema", Usage: "record the `SCHEMA` by which the state was written"},
+			&cli.Uint64SliceFlag{Name: flagConsume, Usage: "consume message `N` of the agent's inbox with the save; may be given repeatedly"},
+			&cli.StringSliceFlag{Name: flagDerived, Usage: "record that the state was computed from `AGENT@VERSION`; may be given repeatedly"},
+		},
+		Action: func(c *cli.Context) error { return runStateSave(env, c) },
+	}
+}
+
+func runStateSave(env *cmdutil.Env, c *cli.Context) error {
+	options, err := saveOptions(env, c)
+	if err != nil {
+		return err
+	}
+	in, err := env.OpenInput(c.String(cmdutil.FlagFile), "state", hawser.MaxStateSize)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	var v hawser.Version
+	// Under "hawser agent run", save as the owning instance.
+	err = cmdutil.WithCalls(c, env.Getenv(cmdutil.EnvInstance), func(conn *client.Client, call cmdutil.Caller) error {
+		agent := conn.Agent(c.Args().First())
+		if !c.IsSet(cmdutil.FlagExpectVersion) && !c.Bool(flagOverwrite) && !c.IsSet(cmdutil.FlagRequestID) {
+			// Read the head before the input ends, because the input cannot reflect a later save.
+			if err := call(func(ctx context.Context) error {
+				head, err := headNumber(ctx, agent)
+				options = append(options, client.ExpectVersion(head))
+				return err
+			}); err != nil {
+				return err
+			}
+		}
+		state, err := in.Read()
+		if err != nil {
+			return err
+		}
+		return cmdutil.CallTransfer(c, func(ctx context.Context) (err error) {
+			v, err = agent.Save(ctx, state, options...)
+			return err
+		})
+	})
+	switch {
+	case errors.Is(err, hawser.ErrConflict):
+		return cmdutil.WithHint(err, "another writer has saved: restore that version and try again, or save anyway with --overwrite")
+	case err != nil:
+		return err
+	}
+	return env.Result(c, cmdutil.NewVersionView(v), "saved version %d of %s: %d bytes, sha256 %s\n", v.Number, cmdutil.Escape(v.Agent.String()), v.Size, v.SHA256)
+}
+
+// headNumber returns the number of an agent's head, or 0 if it has none.
+func headNumber(ctx context.Context, agent *client.Agent) (uint64, error) {
+	info, err := agent.Show(ctx)
+	switch {
+	case errors.Is(err, hawser.ErrNotFound):
+		return 0, nil
+	case err != nil:
+		return 0, err
+	case info.Version == nil:
+		return 0, nil
+	}
+	return info.Version.Number, nil
+}
+
+func saveOptions(env *cmdutil.Env, c *cli.Context) ([]client.SaveOption, error) {
+	var options []client.SaveOption
+	if c.IsSet(cmdutil.FlagExpectVersion) {
+		options = append(options, client.ExpectVersion(c.Uint64(cmdutil.FlagExpectVersion)))
+	}
+	if c.Bool(flagOverwrite) {
+		options = append(options, client.Overwrite())
+	}
+	if c.IsSet(cmdutil.FlagRequestID) {
+		id, err := cmdutil.ParseRequestID(c, hawser.RequestSave)
+		if err != nil {
+			return nil, err
+		}
+		options = append(options, client.WithRequestID(id))
+	}
+	if cmdutil.CountTrue(c.IsSet(cmdutil.FlagExpectVersion), c.Bool(flagOverwrite), c.IsSet(cmdutil.FlagRequestID)) > 1 {
+		return nil, cmdutil.UsageErrorf("--%s, --%s and --%s exclude each other", cmdutil.FlagExpectVersion, flagOverwrite, cmdutil.FlagRequestID)
+	}
+	if c.Bool(cmdutil.FlagForce) && c.IsSet(cmdutil.FlagFence) {
+		return nil, cmdutil.UsageErrorf("--%s and --%s exclude each other", cmdutil.FlagForce, cmdutil.FlagFence)
+	}
+	if c.Bool(cmdutil.FlagForce) {
+		options = append(options, client.Force())
+	} else if fence, err := cmdutil.FenceFromFlag(env, c); err != nil {
+		return nil, err
+	} else if fence != 0 {
+		options = append(options, client.WithFence(fence))
+	}
+	labels, err := cmdutil.LabelsFromFlag(c)
+	if err != nil {
+		return nil, err
+	}
+	options = append(options, client.Labels(labels))
+	if numbers := c.Uint64Slice(flagConsume); len(numbers) > 0 {
+		options = append(options, client.Consume(numbers...))
+	}
+	for _, text := range c.StringSlice(flagDerived) {
+		ref, err := cmdutil.ParseVersionRef(c, text)
+		if err != nil {
+			return nil, err
+		}
+		options = append(options, client.DerivedFrom(ref))
+	}
+	return append(options, client.ContentType(c.String("content-type")), client.Schema(c.String("schema")), client.ReadBase()), nil
+}

@@ -1,0 +1,92 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package subprocess
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+	"time"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+)
+
+// Timeouts limits how long a command may take to exit. Grace applies after a signal to this process,
+// and Lost after the claim or lock is lost.
+type Timeouts struct{ Grace, Lost time.Duration }
+
+// Run runs a command until it exits, and then stops the processes that it left behind, so
+// that none of them overlaps with the next holder or the next run. It stops the command early if
+// ctx is canceled or h is lost.
+func Run(ctx context.Context, env *cmdutil.Env, child *exec.Cmd, h cmdutil.Hold, limit Timeouts) error {
+	ended, err := start(child)
+	if err != nil {
+		return err
+	}
+	return wait(ctx, env, child, ended, h, limit)
+}
+
+// wait is like [Run] for a command that has already started.
+func wait(ctx context.Context, env *cmdutil.Env, child *exec.Cmd, ended <-chan error, h cmdutil.Hold, limit Timeouts) error {
+	select {
+	case err := <-ended:
+		_ = stop(child, nil, limit, h.Done()) // the command's own exit status is the result
+		return toExitError(err)
+	case <-ctx.Done():
+		if err := toExitError(stop(child, ended, limit, h.Done())); err != nil {
+			return err
+		}
+		return &cmdutil.ExitError{Code: cmdutil.ExitInterrupted}
+	case <-h.Done():
+		cmdutil.Notef(env.Stderr, "hawser: %s; the command is stopped\n", cmdutil.EscapeLines(h.Err().Error()))
+		_ = stop(child, ended, Timeouts{Grace: limit.Lost}, nil) // the loss is the result
+		return &cmdutil.ExitError{Code: cmdutil.ExitConflict}
+	}
+}
+
+// stop polls for remaining processes after minPollInterval, and doubles the interval up to
+// maxPollInterval.
+const (
+	minPollInterval = 20 * time.Millisecond
+	maxPollInterval = 500 * time.Millisecond
+)
+
+// stop terminates a command and its descendants, and kills them after the grace period. They are
+// signaled once and share that period: a shell dies of the signal at once, while the program that
+// it started may still be saving its work. ended is nil if the command has already exited.
+func stop(child *exec.Cmd, ended <-chan error, limit Timeouts, lost <-chan struct{}) (err error) {
+	terminate(child)
+	end := time.Now().Add(limit.Grace)
+	pause := minPollInterval
+	timer, look := time.NewTimer(limit.Grace), time.NewTimer(pause)
+	defer timer.Stop()
+	defer look.Stop()
+	for late := false; !late && (ended != nil || groupAlive(child)); {
+		select {
+		case err = <-ended:
+			ended = nil
+		case <-lost: // lost during the grace period
+			lost = nil
+			timer.Reset(min(time.Until(end), limit.Lost))
+		case <-timer.C:
+			late = true
+		case <-look.C:
+			pause = min(2*pause, maxPollInterval)
+			look.Reset(pause)
+		}
+	}
+	kill(child) // also kills processes that started during the last poll
+	if ended != nil {
+		err = <-ended
+	}
+	return err
+}
+
+// toExitError converts the result of Wait to an error with the command's exit code.
+func toExitError(err error) error {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return &cmdutil.ExitError{Code: exitCodeOf(exit)}
+	}
+	return err
+}

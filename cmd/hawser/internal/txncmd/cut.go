@@ -1,0 +1,214 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package txncmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+)
+
+// CutCommand returns the "hawser cut" command.
+func CutCommand(env *cmdutil.Env) *cli.Command {
+	return cmdutil.Group("cut", "record the versions of a crew, and roll it back", cutCreateCommand(env), cutListCommand(env), cutShowCommand(env), cutRollbackCommand(env), cutDeleteCommand(env))
+}
+
+func cutCreateCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "create", Usage: "record the current versions of several agents", ArgsUsage: "NAME [AGENT...]",
+		Description: `The agents can keep working, because the cut records their versions at one
+revision. Each AGENT must have a version; --prefix skips agents without one. Retention
+keeps these versions until the cut is deleted. If the cut already exists with the same
+agents and label, the command prints it and changes nothing.
+
+Examples:
+   hawser cut create before-upgrade --prefix crew --label "before v2"
+   hawser cut create before-merge planner researcher-7`,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "prefix", Usage: "all agents under `PREFIX`, which is whole segments; empty for all of the namespace"},
+			&cli.StringFlag{Name: "label", Usage: "say what it is for: `TEXT`"},
+		},
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			agents := c.Args().Tail()
+			option := client.CutPrefix(c.String("prefix"))
+			switch {
+			case c.IsSet("prefix") == (len(agents) > 0):
+				return cmdutil.UsageErrorf("name agents, or give --prefix")
+			case len(agents) > 0:
+				option = client.CutAgents(agents...)
+			}
+			cut, existed, err := conn.EnsureCut(ctx, c.Args().First(), option, client.CutLabel(c.String("label")))
+			if err != nil {
+				return err
+			}
+			if existed {
+				cmdutil.Notef(env.Stderr, "hawser: the cut was there already, made at %s; nothing was recorded now\n", cmdutil.FormatTime(cut.CreatedAt))
+			}
+			return printCut(env, c, cut)
+		}),
+	}
+}
+
+func cutListCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "list", Usage: "list the cuts of a namespace",
+		Description: "Examples:\n   hawser cut list\n   hawser cut list -o json",
+		Flags:       []cli.Flag{cmdutil.LimitFlag()},
+		Action: cmdutil.ListAction(env, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Cut, error] {
+			return conn.Cuts(ctx, cmdutil.LimitPlusOne(limit))
+		}, jsonview.OfCut, cutColumns),
+	}
+}
+
+var cutColumns = cmdutil.Columns[hawser.Cut]{
+	Header: []string{"CUT", "CREATED", "REVISION", "AGENTS", "OF", "ROLLED BACK", "LABEL"},
+	Row: func(cut hawser.Cut) []string {
+		return []string{cut.Name.Name, cmdutil.FormatTime(cut.CreatedAt), fmt.Sprint(cut.Revision), fmt.Sprint(cut.Size), cutOf(cut), cmdutil.FormatUint(cut.RolledBack), cut.Label}
+	},
+}
+
+// cutOf describes how the agents of a cut were selected.
+func cutOf(cut hawser.Cut) string {
+	switch {
+	case !cut.ByPrefix:
+		return "agents by name"
+	case cut.Prefix == "":
+		return "all agents"
+	}
+	return "prefix " + cut.Prefix
+}
+
+func cutShowCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "show", Usage: "show a cut with its agents", ArgsUsage: "NAME",
+		Description: "If an agent can no longer be restored, the command says why.\n\nExamples:\n   hawser cut show before-upgrade\n   hawser cut show before-upgrade -o json",
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			cut, err := conn.ShowCut(ctx, c.Args().First())
+			if err != nil {
+				return err
+			}
+			return printCut(env, c, cut)
+		}),
+	}
+}
+
+func printCut(env *cmdutil.Env, c *cli.Context, cut hawser.Cut) error {
+	if cmdutil.WantsJSON(c) {
+		return env.WriteJSON(jsonview.OfCut(cut))
+	}
+	pairs := []string{"cut", cut.Name.Name, "created", cmdutil.FormatTime(cut.CreatedAt), "revision", fmt.Sprint(cut.Revision), "of", cutOf(cut), "label", cut.Label}
+	for _, b := range cut.Rollbacks {
+		pairs = append(pairs, "rolled back", fmt.Sprintf("%s by %s, %s%s", cmdutil.FormatTime(b.Time), b.Instance, cmdutil.Plural(b.Size, "agent"), because(b.Reason)))
+	}
+	if err := cmdutil.WriteFields(env.Stdout, pairs...); err != nil {
+		return err
+	}
+	t := cmdutil.NewTable("AGENT", "VERSION", "PROBLEM")
+	for _, a := range cut.Agents {
+		t.Add(a.Agent.Name, fmt.Sprint(a.Number), a.Problem)
+	}
+	return t.Write(env.Stdout)
+}
+
+func because(reason string) string {
+	if reason == "" {
+		return ""
+	}
+	return ": " + reason
+}
+
+func cutRollbackCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "rollback", Usage: "roll all agents of a cut back to it, at once", ArgsUsage: "NAME",
+		Description: `Each agent gets a new version equal to the one in the cut. The agent's undecided
+transactions are aborted, its claim ends and its epoch rises, so that no earlier worker
+can write. If any agent cannot be rolled back, nothing changes. Look at --dry-run first.
+
+Examples:
+   hawser cut rollback before-upgrade --dry-run
+   hawser cut rollback before-upgrade --reason looping
+   hawser cut rollback before-upgrade --leave-out`,
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "change nothing, print what would happen"},
+			&cli.BoolFlag{Name: "leave-out", Usage: "skip agents that cannot be rolled back"},
+			&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell the agents why: `TEXT`"},
+			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "repeat the rollback that printed this `ID`, unchanged"},
+		},
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			options := []client.RollbackOption{client.BecauseOf(c.String(cmdutil.FlagReason))}
+			if c.IsSet(cmdutil.FlagRequestID) {
+				id, err := cmdutil.ParseRequestID(c, hawser.RequestCutRollback)
+				if err != nil {
+					return err
+				}
+				options = append(options, client.RepeatOf(id))
+			}
+			if c.Bool("leave-out") {
+				options = append(options, client.LeaveOut())
+			}
+			if c.Bool(cmdutil.FlagDryRun) {
+				options = append(options, client.DryRun())
+			}
+			report, err := conn.RollbackTo(ctx, c.Args().First(), options...)
+			switch {
+			case errors.Is(err, hawser.ErrRefused):
+				return cmdutil.WithHint(err, "%s shows the state of each agent; --leave-out rolls back only the agents that can be restored", cmdutil.Suggest(c, "hawser cut rollback", c.Args().First(), "--"+cmdutil.FlagDryRun))
+			case err != nil:
+				return err
+			}
+			return printRollback(env, c, report)
+		}),
+	}
+}
+
+func printRollback(env *cmdutil.Env, c *cli.Context, r hawser.RollbackReport) error {
+	if cmdutil.WantsJSON(c) {
+		return env.WriteJSON(cmdutil.NewRollbackView(r))
+	}
+	t := cmdutil.NewTable("AGENT", "HEAD", "CUT", "NEW VERSION", "EPOCH", "CLAIM ENDED OF", "TRANSACTIONS ABORTED", "PROBLEM")
+	done := 0
+	for _, a := range r.Agents {
+		if a.Problem == "" {
+			done++
+		}
+		t.Add(a.Agent.Name, cmdutil.FormatUint(a.Head), cmdutil.FormatUint(a.Number), cmdutil.FormatNonZero(a.Made), cmdutil.FormatUint(a.Epoch), a.Owner, strings.Join(a.Txns, ", "), a.Problem)
+	}
+	if err := t.Write(env.Stdout); err != nil {
+		return err
+	}
+	summary := fmt.Sprintf("%s of %d rolled back to %s at revision %d", cmdutil.Plural(done, "agent"), len(r.Agents), r.Cut.Name, r.Revision)
+	switch {
+	case r.DryRun && r.Problem != "":
+		summary = "nothing was done, and it would be refused: " + r.Problem
+	case r.DryRun && done < len(r.Agents):
+		summary = fmt.Sprintf("nothing was done, and it would be refused: %d of %d can be rolled back; --leave-out leaves out the others", done, len(r.Agents))
+	case r.DryRun:
+		summary = fmt.Sprintf("nothing was done; %s would be rolled back to %s", cmdutil.Plural(done, "agent"), r.Cut.Name)
+	case r.Repeated:
+		summary += ", as was found: it had been done"
+	}
+	return env.Printf("%s\n", cmdutil.Escape(summary))
+}
+
+func cutDeleteCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "delete", Usage: "delete a cut", ArgsUsage: "NAME",
+		Description: "Its versions stay as long as retention keeps them.\n\nExamples:\n   hawser cut delete before-upgrade",
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			if err := conn.DeleteCut(ctx, c.Args().First()); err != nil {
+				return err
+			}
+			return env.Printf("%s is deleted\n", cmdutil.Escape(c.Args().First()))
+		}),
+	}
+}

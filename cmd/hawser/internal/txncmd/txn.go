@@ -1,0 +1,170 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package txncmd
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+)
+
+// Command returns the "hawser txn" command.
+func Command(env *cmdutil.Env) *cli.Command {
+	return cmdutil.Group("txn", "show and end transactions", listCommand(env), showCommand(env), abortCommand(env), resolveCommand(env), forgetCommand(env))
+}
+
+func listCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "list", Usage: "list the transactions of a namespace that are not over",
+		Description: "A transaction is over when it is decided, all participants have acknowledged that, and its\ndeadline has passed.\n\n" +
+			"Examples:\n   hawser txn list\n   hawser txn list -o json",
+		Flags: []cli.Flag{cmdutil.LimitFlag()},
+		Action: cmdutil.ListAction(env, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.TxnInfo, error] {
+			return conn.Txns(ctx, cmdutil.LimitPlusOne(limit))
+		}, jsonview.OfTransaction, txnColumns),
+	}
+}
+
+var txnColumns = cmdutil.Columns[hawser.TxnInfo]{
+	Header: []string{"TXN", "STATE", "BEGUN", "DEADLINE", "PARTICIPANTS", "WAITS FOR"},
+	Row: func(txn hawser.TxnInfo) []string {
+		return []string{txn.ID.ID, stateOf(txn), cmdutil.FormatTime(txn.BegunAt), cmdutil.FormatTime(txn.DeadlineAt), fmt.Sprint(len(txn.Participants)), waitsFor(txn)}
+	},
+}
+
+// stateOf returns a short description of a transaction's state.
+func stateOf(t hawser.TxnInfo) string {
+	switch {
+	case t.Kept:
+		return t.State.String() + ", kept"
+	case t.Done:
+		return t.State.String() + ", done"
+	}
+	return t.State.String()
+}
+
+// waitsFor lists the parties that must act next, and the transactions that block them.
+func waitsFor(t hawser.TxnInfo) string {
+	var who []string
+	for _, participant := range t.Participants {
+		switch {
+		case t.State.Decided() && !participant.Acknowledged:
+			who = append(who, participant.Agent.Name)
+		case t.State == hawser.TxnPending && participant.Vote == hawser.VoteNone && !participant.Waiting.IsZero():
+			who = append(who, participant.Agent.Name+" (behind "+participant.Waiting.ID+")")
+		case t.State == hawser.TxnPending && participant.Vote == hawser.VoteNone:
+			who = append(who, participant.Agent.Name)
+		}
+	}
+	if t.State == hawser.TxnPrepared {
+		return "its initiator"
+	}
+	return strings.Join(who, ", ")
+}
+
+func showCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "show", Usage: "show a transaction, and who waits for whom", ArgsUsage: "TXN",
+		Description: "A transaction that is not found was never begun, or is over.\n\nExamples:\n   hawser txn show order-4711\n   hawser txn show order-4711 -o json",
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			t, err := conn.Txn(ctx, c.Args().First())
+			if err != nil {
+				return err
+			}
+			return printTxn(env, c, t)
+		}),
+	}
+}
+
+func printTxn(env *cmdutil.Env, c *cli.Context, t hawser.TxnInfo) error {
+	if cmdutil.WantsJSON(c) {
+		return env.WriteJSON(jsonview.OfTransaction(t))
+	}
+	pairs := []string{"txn", t.ID.ID, "state", stateOf(t), "begun", cmdutil.FormatTime(t.BegunAt), "deadline", cmdutil.FormatTime(t.DeadlineAt)}
+	if t.State.Decided() {
+		pairs = append(pairs, "decided", fmt.Sprintf("%s, revision %d", cmdutil.FormatTime(t.DecidedAt), t.Revision))
+	}
+	pairs = append(pairs, "reason", t.Reason, "waits for", waitsFor(t))
+	if err := cmdutil.WriteFields(env.Stdout, pairs...); err != nil {
+		return err
+	}
+	table := cmdutil.NewTable("AGENT", "VOTE", "EPOCH", "VERSION", "ACKNOWLEDGED", "REASON")
+	for _, participant := range t.Participants {
+		acknowledged := "no"
+		switch {
+		case participant.Resolved:
+			acknowledged = "resolved by hand"
+		case participant.Acknowledged:
+			acknowledged = "yes"
+		case !t.State.Decided():
+			acknowledged = ""
+		}
+		table.Add(participant.Agent.Name, participant.Vote.String(), cmdutil.FormatUint(participant.Epoch), cmdutil.FormatUint(participant.Version), acknowledged, participant.Reason)
+	}
+	return table.Write(env.Stdout)
+}
+
+func abortCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "abort", Usage: "abort a transaction that is not decided", ArgsUsage: "TXN",
+		Description: "All participants get the reason. A committed transaction cannot be aborted.\n\n" +
+			"Examples:\n   hawser txn abort order-4711 --reason \"the shop is closed\"",
+		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell the participants why: `TEXT`; required"}},
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			if err := cmdutil.RequireReason(c); err != nil {
+				return err
+			}
+			t, err := conn.AbortTxn(ctx, c.Args().First(), c.String(cmdutil.FlagReason))
+			if err != nil {
+				return err
+			}
+			return printTxn(env, c, t)
+		}),
+	}
+}
+
+func resolveCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "resolve", Usage: "acknowledge a decision on behalf of an agent that is gone", ArgsUsage: "TXN AGENT",
+		Description: `The decision does not change. The command does not do AGENT's part in other
+systems, so do that first. The command is refused while the agent has an owner. A
+committed transaction stays listed until it is forgotten (hawser txn forget).
+
+Examples:
+   hawser txn resolve order-4711 warehouse \
+      --reason "moved to the new one by hand"`,
+		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "say why: `TEXT`; required"}},
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			if err := cmdutil.RequireReason(c); err != nil {
+				return err
+			}
+			t, err := conn.ResolveTxn(ctx, c.Args().First(), c.Args().Get(1), c.String(cmdutil.FlagReason))
+			if err != nil {
+				return err
+			}
+			return printTxn(env, c, t)
+		}),
+	}
+}
+
+func forgetCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "forget", Usage: "remove a transaction that was resolved by hand", ArgsUsage: "TXN",
+		Description: "Examples:\n   hawser txn forget order-4711",
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			if err := conn.ForgetTxn(ctx, c.Args().First()); err != nil {
+				return err
+			}
+			return env.Printf("%s is forgotten\n", cmdutil.Escape(c.Args().First()))
+		}),
+	}
+}
