@@ -10,7 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
@@ -19,6 +21,18 @@ import (
 func TestReleased_CommandLine(t *testing.T) {
 	t.Parallel()
 	compat.Keep(t, "cli.txt", append(listCommands(newApp(&cmdutil.Env{}).Commands), listKeys(t)...))
+}
+
+// Claim: each error code, and each reason for which a node halts, keeps its exit code.
+func TestReleased_ExitCodes(t *testing.T) {
+	var lines []string
+	for _, code := range hawser.Codes() {
+		lines = append(lines, fmt.Sprintf("error %d ends with %d", code, cmdutil.ExitCode(&hawser.Error{Code: code})))
+	}
+	for reason := halt.Directory; !strings.HasPrefix(reason.String(), "reason "); reason++ {
+		lines = append(lines, fmt.Sprintf("stop %q ends with %d", reason, cmdutil.ExitCode(&halt.Error{Reason: reason})))
+	}
+	compat.Keep(t, "exit-codes.txt", lines)
 }
 
 func listCommands(commands []*cli.Command) []string {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
 // Claim: every error code maps to the exit code that the help documents, whether or not the error
@@ -71,16 +70,4 @@ func TestExitCode_OtherErrors(t *testing.T) {
 			t.Errorf("%v: exit code %d, want %d; stderr %q, want %q", test.err, got, test.code, stderr.String(), test.text)
 		}
 	}
-}
-
-// Claim: each error code, and each reason for which a node halts, keeps its exit code.
-func TestReleased_ExitCodes(t *testing.T) {
-	var lines []string
-	for _, code := range hawser.Codes() {
-		lines = append(lines, fmt.Sprintf("error %d ends with %d", code, ExitCode(&hawser.Error{Code: code})))
-	}
-	for reason := halt.Directory; !strings.HasPrefix(reason.String(), "reason "); reason++ {
-		lines = append(lines, fmt.Sprintf("stop %q ends with %d", reason, ExitCode(&halt.Error{Reason: reason})))
-	}
-	compat.Keep(t, "exit-codes.txt", lines)
 }
