@@ -10,6 +10,8 @@ import dataclasses
 import functools
 import os
 import signal
+import threading
+from concurrent.futures import Future
 
 import pytest
 from outside import command, output, python, working
@@ -17,6 +19,8 @@ from runs import idle_in
 from wait import until
 
 from hawserdb import durable
+from hawserdb.durable.run import Stopped
+from hawserdb.durable.steps import Step
 
 JOBS = """
 import asyncio, itertools, multiprocessing, os, subprocess, time
@@ -152,6 +156,24 @@ def test_a_step_can_terminate_the_children_that_it_forks(jobs):
     jobs.start("parse")
     with jobs.worker():
         assert durable.result("a", timeout=120) == "too slow"
+
+
+def test_a_late_failure_during_the_shutdown_leaves_a_step_in_doubt(db, monkeypatch):
+    draining, checked = Future(), threading.Event()
+    record_late = Step._record_late
+    monkeypatch.setattr(Step, "_record_late", lambda *args: (record_late(*args), checked.set()))
+
+    def pay():
+        draining.result(120)
+        raise RuntimeError("the child process was terminated")
+
+    order = durable.workflow(lambda run: run.step("pay", pay, once=True, timeout=0.01))
+    order.start("a")
+    with pytest.raises(Stopped), db.agent("runs/a").claim(ttl=60) as own:
+        order._continue(own, lambda execution: setattr(execution, "draining", draining))
+    draining.set_result(None)
+    assert checked.wait(120)
+    assert "nobody knows whether it happened" in str(durable.status("a"))
 
 
 def traced(function):

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import concurrent.futures
 import contextlib
 import contextvars
 import math
@@ -23,7 +24,7 @@ from .failure import members_of
 from .futures import fire
 from .handle import handle_as_none
 from .journal import FAILED, Journal, values_of
-from .policy import MAX_CAUSES
+from .policy import MAX_CAUSES, is_final
 from .replay import Replay
 from .stopped import Stopped
 from .timers import Timers
@@ -139,6 +140,10 @@ class Execution:
     def is_unwinding(self, outer: str) -> bool:
         """Report whether a scope is only replayed, to find the cleanup steps of a cancelled run."""
         return not outer and self.journal.needs_cleanup
+
+    def may_be_shutdown(self, error: BaseException) -> bool:
+        """Report whether a shutdown may have caused an error. The call blocks briefly, because the signal may still arrive."""
+        return not is_final(error) and bool(concurrent.futures.wait([self.draining], self.signal_delay).done)
 
     def forget_cancellations(self, error: BaseException | None, replay: Replay | None = None) -> None:
         """Forget the cancellations that the error of a scope has caused, as in a task group, so that a retry runs those steps.

@@ -28,7 +28,7 @@ from .journal import CANCELLED, CHANGED, DIED, DONE, FAILED, FORMAT, MAX_DEATHS,
 from .late import CLEANUP_WAIT
 from .loops import LoopRunner
 from .monitor import monitored
-from .policy import FAILURES, RETRIES, Policy, is_final
+from .policy import FAILURES, RETRIES, Policy
 from .stopped import Stopped
 
 MAX_REASON = 500  # characters of an error in a question
@@ -99,10 +99,8 @@ def _is_retried(execution: Execution, error: BaseException, failures: int) -> bo
 
 def _is_interrupted(execution: Execution, error: BaseException) -> bool:
     """Report whether a shutdown may have caused an error of the workflow."""
-    if is_final(error) or execution.culprits(error):
-        return execution.draining.done() and not isinstance(error, Exception)
-    concurrent.futures.wait([execution.draining], execution.signal_delay)
-    return execution.draining.done()
+    is_recorded = isinstance(error, Exception) and execution.culprits(error)
+    return not is_recorded and execution.may_be_shutdown(error)
 
 
 def _mentions_cleanup(function: Callable[..., Any]) -> bool:

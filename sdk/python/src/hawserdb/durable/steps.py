@@ -445,6 +445,8 @@ class Step:
     def _record_late(self, began: dict[str, Any], ended: Ended) -> None:
         """Record how a call has ended after its timeout."""
         value, error = ended
+        if error is not None and self._execution.may_be_shutdown(error):
+            return
         if isinstance(error, Exception) or (error is None and not inspect.isawaitable(value)):
             record_outcome(self._journal.claim, self.key, began["began"], self._ended(value, error, began))
 
