@@ -135,7 +135,7 @@ def test_keeps_to_a_rate(clock: Clock) -> None:
 
 
 def test_leaves_a_function_that_hangs_behind(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(calls, "MOST_LEFT_BEHIND", 2)
+    monkeypatch.setattr(calls, "MAX_ABANDONED", 2)
     thaw = threading.Event()
     with pytest.raises(CallFailed, match=r"no answer within.*too many calls hang") as failed:
         CallPolicy("model", idempotent=True, timeout=0.01, pause=0, concurrent=1)(thaw.wait)()
@@ -178,7 +178,7 @@ def test_an_agent_waits_for_any_trouble_of_a_target(hawser: testing.Server, agen
 
 def test_a_call_with_a_timeout_is_no_hang(hawser: testing.Server, agent: Agent) -> None:
     def step(turn: Any) -> None:
-        turn.state = [CallPolicy("model", timeout=t)(lambda: bool(turn.agent.hold._pulse.silence))() for t in (600, None)]
+        turn.state = [CallPolicy("model", timeout=t)(lambda: bool(turn.agent.hold._hang_detector.silence))() for t in (600, None)]
         raise Done
 
     assert hawser.run(agent.name, step, start=[]) == [False, True]

@@ -319,7 +319,7 @@ def test_a_worker_holds_a_lock_for_each_workflow(db: Hawser) -> None:
 def test_a_wait_for_a_result_says_that_no_worker_has_the_run(
     db: Any, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(inspection, "SILENT", 0.01)
+    monkeypatch.setattr(inspection, "LOG_WAIT_AFTER", 0.01)
     job = durable.workflow(lambda run: 7)
     job.start("a")
     with caplog.at_level(logging.WARNING):

@@ -161,7 +161,7 @@ def test_calls_of_one_client_wait_for_each_other(agent: Agent) -> None:
 
 
 def test_receipts_are_bounded_and_those_of_payments_go_last(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_receipt, "MOST_RECEIPTS", 2)
+    monkeypatch.setattr(_receipt, "MAX_RECEIPTS", 2)
     receipts = _receipt.Receipts()
     for name, stage in (("paid", 3), ("old", 1), ("new", 1)):
         with receipts.use("a", name) as receipt:

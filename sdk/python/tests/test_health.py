@@ -21,8 +21,8 @@ from typing import Any
 import pytest
 from wait import until
 
-from hawserdb import Agent, AsyncHawser, AsyncTurn, Check, Done, Hawser, Invalid, Turn, _pulse, health, probe, serve_probes, testing
-from hawserdb._pulse import Pulse
+from hawserdb import Agent, AsyncHawser, AsyncTurn, Check, Done, Hawser, Invalid, Turn, _hang, health, probe, serve_probes, testing
+from hawserdb._hang import HangDetector
 
 
 @pytest.fixture(autouse=True)
@@ -43,8 +43,8 @@ def finish(turn: Turn[Any]) -> None:
 
 
 def test_the_limit_follows_the_habit(monkeypatch: pytest.MonkeyPatch) -> None:
-    clock, pulse = [0.0], Pulse()
-    monkeypatch.setattr(_pulse, "now", lambda: clock[0])
+    clock, pulse = [0.0], HangDetector()
+    monkeypatch.setattr(_hang, "now", lambda: clock[0])
 
     def limit() -> float | None:
         return pulse.silence[1] - pulse.silence[0] if pulse.silence else None
@@ -74,8 +74,8 @@ def test_the_limit_follows_the_habit(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_a_long_effect_does_not_raise_the_limit_outside_of_effects(monkeypatch: pytest.MonkeyPatch) -> None:
-    clock, pulse = [0.0], Pulse()
-    monkeypatch.setattr(_pulse, "now", lambda: clock[0])
+    clock, pulse = [0.0], HangDetector()
+    monkeypatch.setattr(_hang, "now", lambda: clock[0])
     pulse.saved()
     with pulse.stepping(is_retry=False):
         with pulse.in_effect():
@@ -89,7 +89,7 @@ def test_a_long_effect_does_not_raise_the_limit_outside_of_effects(monkeypatch: 
 def test_every_effect_gets_the_long_limit_unless_one_is_set(hawser: testing.Server, agent: Agent, options: Any, want: Any) -> None:
     def step(turn: Turn[list[float | None]]) -> None:
         def limit(**_: str) -> float | None:
-            silence = turn.agent.hold._pulse.silence
+            silence = turn.agent.hold._hang_detector.silence
             return round(silence[1] - silence[0]) if silence else None
 
         if not turn.state:
@@ -114,7 +114,7 @@ def test_every_effect_gets_the_long_limit_unless_one_is_set(hawser: testing.Serv
 def test_a_hang_fails_the_probes_and_moves_the_agent(
     hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(_pulse, "PATIENT", 0.2)
+    monkeypatch.setattr(_hang, "LONG_SILENCE", 0.2)
     monkeypatch.setattr(health, "STUCK", 0)
     woken = threading.Event()
 
@@ -209,7 +209,7 @@ def test_reports_and_logs_hide_the_secrets_in_errors(hawser, agent, caplog):
 
 def block() -> None:
     """Run an agent whose step holds the interpreter lock until the input ends."""
-    _pulse.PATIENT = 2
+    _hang.LONG_SILENCE = 2
     Hawser(sys.argv[1]).run(sys.argv[2], lambda _: ctypes.PyDLL(None).read(0, ctypes.create_string_buffer(1), 1), start="", ttl=12)
 
 

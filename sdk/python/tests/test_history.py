@@ -87,7 +87,7 @@ def test_a_watch_goes_on_when_a_node_ends_it_at_once(hawser: testing.Server, age
     with Relay(hawser.url) as one, Hawser(f"{one.url},{hawser.url}") as client:
         one.faults = ["end", "page"]
         with client.watch(agent.name) as events:
-            client._transport._best = 0
+            client._transport._preferred = 0
             one.faults = ["end", "page"]
             cut(events)
             agent.save(1)

@@ -162,7 +162,7 @@ def test_unclaim_lets_everybody_write(agent: Agent) -> None:
 def test_a_wait_for_a_lock_of_this_process_says_so(
     hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(hold, "SILENT", 0)
+    monkeypatch.setattr(hold, "LOG_WAIT_AFTER", 0)
 
     def take() -> None:
         with hawser.lock("within itself"):

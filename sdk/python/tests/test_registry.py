@@ -33,7 +33,7 @@ def instances(hawser: testing.Server, service: str, **named: dict[str, Any]) -> 
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(registry, "EVERY", 0.05)
+    monkeypatch.setattr(registry, "REFRESH_INTERVAL", 0.05)
 
 
 def test_lists_who_is_registered(hawser: testing.Server, agent: Agent) -> None:
@@ -75,7 +75,7 @@ def test_a_key_stays_with_its_instance_until_that_fails(hawser: testing.Server, 
 
 def test_a_frozen_instance_is_overtaken(hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(registry, "FIRST_HEDGE", 0.05)
-    monkeypatch.setattr(registry, "FIRST_SHUN", 600)
+    monkeypatch.setattr(registry, "MIN_EJECTION", 600)
     thaw, asked = threading.Event(), []
 
     def ask(instance: Instance) -> str:
@@ -109,9 +109,9 @@ def test_registers_again_and_keeps_the_list_while_the_cluster_is_away(hawser: te
         hawser.call("POST", "open/" + holding["name"], body=b'{"reason":"a test"}')
         until(lambda: [i for i in service.instances() if i._fence != before])
         client._transport._timeout, relay.faults = 0.1, ["page"] * 100_000
-        until(lambda: service.call(lambda i: i.address) == "here:80" and service._trouble)
+        until(lambda: service.call(lambda i: i.address) == "here:80" and service._last_error)
         assert service.call(lambda i: i.address) == "here:80"
-        service._looking.result()
+        service._refreshing.result()
 
 
 def test_asyncio(hawser: testing.Server, agent: Agent) -> None:

@@ -67,8 +67,8 @@ def call(*urls):
         (PROXY, 3, 3),
         ((503, {"retry-after-ms": "900"}), 0.9, 0.9),
         (from_node(429, "overloaded"), 1, 1),
-        (from_node(503, "unavailable"), 0, _http.FIRST_PAUSE),
-        ((503, {"Retry-After": "soon"}), 0, _http.FIRST_PAUSE),
+        (from_node(503, "unavailable"), 0, _http.MIN_BACKOFF),
+        ((503, {"Retry-After": "soon"}), 0, _http.MIN_BACKOFF),
     ],
 )
 def test_waits_as_requested(serve, failure, shortest, longest):

@@ -48,7 +48,7 @@ def check_token(case, **options):
     if case.get("error"):
         assert_refused(**options)
     else:
-        assert Hawser(**options)._transport._proof.headers() == {"Authorization": "Bearer " + case["want"]}
+        assert Hawser(**options)._transport._credentials.headers() == {"Authorization": "Bearer " + case["want"]}
 
 
 @pytest.mark.parametrize("case", CASES["tokens"], ids=lambda case: case["name"])

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 CONTENT_TYPE = "application/vnd.hawser.delta"
 ANCHOR = 16  # bytes by which the place after a change is recognised
 REACH = 16  # bytes from a change to the first anchor, then four times as far each time
-MOST_INSERTED = 1 << 20  # bytes: their checksum takes 50 ms
-MOST_COPIES = 1000  # which take 30 ms to find
+MAX_INSERTED = 1 << 20  # bytes: their checksum takes 50 ms
+MAX_COPIES = 1000  # which take 30 ms to find
 
 
 def encode(base: bytes, new: bytes) -> bytes | None:
@@ -29,7 +29,7 @@ def encode(base: bytes, new: bytes) -> bytes | None:
     while done < len(new):
         start, insert, same = _next_copy(base, at, new, done)
         copies += 1
-        if len(literals) + insert > min(len(new) // 2, MOST_INSERTED) or copies > MOST_COPIES:
+        if len(literals) + insert > min(len(new) // 2, MAX_INSERTED) or copies > MAX_COPIES:
             return None
         literals += new[done : done + insert]
         operations += _uvarint(insert)
@@ -63,29 +63,29 @@ def apply(base: bytes, delta: bytes) -> bytes:
 
 def _next_copy(base: bytes, at: int, new: bytes, done: int) -> tuple[int, int, int]:
     """Return where in base the next copy begins, how much to insert before it, and its length."""
-    same = _alike(base, at, new, done)
+    same = _match_length(base, at, new, done)
     if same:
         return at, 0, same
     reach = REACH
     while at + reach + ANCHOR <= len(base):
         anchor = base[at + reach : at + reach + ANCHOR]
-        found = new.find(anchor, done, done + 2 * reach + ANCHOR)
-        if found >= 0:
-            before = _alike(base[at : at + reach][::-1], 0, new[done:found][::-1], 0)
-            start, begin = at + reach - before, found - before
-            return start, begin - done, before + _alike(base, at + reach, new, found)
+        position = new.find(anchor, done, done + 2 * reach + ANCHOR)
+        if position >= 0:
+            before = _match_length(base[at : at + reach][::-1], 0, new[done:position][::-1], 0)
+            start, begin = at + reach - before, position - before
+            return start, begin - done, before + _match_length(base, at + reach, new, position)
         reach *= 4
     # Near the end of base: what follows the change may be shorter than an anchor.
-    same = _alike(base[at:][::-1], 0, new[done:][::-1], 0)
+    same = _match_length(base[at:][::-1], 0, new[done:][::-1], 0)
     return len(base) - same, len(new) - done - same, same
 
 
-def _alike(a: bytes, i: int, b: bytes, j: int) -> int:
+def _match_length(a: bytes, i: int, b: bytes, j: int) -> int:
     """Return how many bytes are the same from a[i] and b[j] on."""
     same, step, is_near = 0, 32, False
-    most, view = min(len(a) - i, len(b) - j), memoryview(b)  # slices of which copy nothing
-    while step and same < most:
-        size = min(step, most - same)
+    limit, view = min(len(a) - i, len(b) - j), memoryview(b)  # slices of which copy nothing
+    while step and same < limit:
+        size = min(step, limit - same)
         if a.startswith(view[j + same : j + same + size], i + same):
             same += size
         else:

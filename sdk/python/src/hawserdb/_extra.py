@@ -16,15 +16,15 @@ def extra(name: str) -> Iterator[None]:
     try:
         yield
     except ImportError as error:
-        error.msg = f"{error.msg}. This needs {_wanted(name)}: pip install './sdk/python[{name}]' in a checkout of Hawser"
+        error.msg = f"{error.msg}. This needs {_requirements(name)}: pip install './sdk/python[{name}]' in a checkout of Hawser"
         raise
 
 
-def _wanted(name: str) -> str:
+def _requirements(name: str) -> str:
     """Return the releases that an extra takes."""
     try:
-        every = importlib.metadata.requires("hawserdb") or []
+        requirements = importlib.metadata.requires("hawserdb") or []
     except importlib.metadata.PackageNotFoundError:  # it runs from its source
-        every = []
-    parts = [requirement.partition(";") for requirement in every]
+        requirements = []
+    parts = [requirement.partition(";") for requirement in requirements]
     return " and ".join(what.strip() for what, _, when in parts if name in when.replace('"', "'").split("'")) or name

@@ -19,16 +19,16 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
-from ._motion import PIECE, Motion
-from ._proof import Proof
+from ._credentials import Credentials
 from ._retry_after import delay_in
+from ._transfer import CHUNK_SIZE, Transfer
 from .errors import HawserError, Invalid, OutcomeUnknown, Unavailable, from_problem
 
 DEFAULT_URL = "http://127.0.0.1:7480"
 FIRST_ATTEMPT = 2.0  # seconds for the first attempt where there are other endpoints to go to
 BYTES_PER_SECOND = 10e6  # a slow node, for the time that a large state may stand still
-IDLE = 30.0  # seconds that a connection is kept; nodes close them after 60
-FIRST_PAUSE, LAST_PAUSE = 0.05, 1.0
+IDLE_TIMEOUT = 30.0  # seconds that a connection is kept; nodes close them after 60
+MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
 OVERRUN = 0.25  # seconds beyond the limit of an attempt which show that this process stood still
 
 
@@ -49,39 +49,39 @@ class Answer:
 class Endpoint:
     """One node, and the idle connections to it."""
 
-    def __init__(self, url: str, proof: Proof) -> None:
+    def __init__(self, url: str, credentials: Credentials) -> None:
         parts = urlsplit(url if "//" in url else "http://" + url)
         if parts.scheme not in ("http", "https") or not parts.hostname or parts.path.strip("/") or parts.query:
             raise Invalid(f"{url!r} is not the address of a node, such as {DEFAULT_URL}")
         self.url = f"{parts.scheme}://{parts.netloc}"
-        self._tls = proof if parts.scheme == "https" else None
+        self._tls = credentials if parts.scheme == "https" else None
         self._host = parts.hostname
         self.is_local = self._host in ("localhost", "::1") or self._host.startswith("127.")
         self._port = parts.port or (443 if parts.scheme == "https" else 7480)
-        self._forget()
+        self._reset()
 
-    def _forget(self) -> None:
+    def _reset(self) -> None:
         self._pid = os.getpid()
         self._idle: collections.deque[tuple[float, http.client.HTTPConnection]] = collections.deque()
 
-    def take(self) -> http.client.HTTPConnection:
+    def acquire(self) -> http.client.HTTPConnection:
         """Return a connection that nobody else uses. A fork never shares one with its parent."""
         if self._pid != os.getpid():
             self.close()
-            self._forget()
+            self._reset()
         while self._idle:
             try:
                 since, connection = self._idle.pop()
             except IndexError:  # another thread took the last one
                 break
-            if time.monotonic() - since < IDLE:
+            if time.monotonic() - since < IDLE_TIMEOUT:
                 return connection
             connection.close()
         if self._tls:
             return http.client.HTTPSConnection(self._host, self._port, context=self._tls.tls())
         return http.client.HTTPConnection(self._host, self._port)
 
-    def give(self, connection: http.client.HTTPConnection) -> None:
+    def release(self, connection: http.client.HTTPConnection) -> None:
         """Keep a connection for the next call."""
         self._idle.append((time.monotonic(), connection))
 
@@ -94,14 +94,14 @@ class Endpoint:
 class Transport:
     """Calls nodes, and repeats what may be repeated until the time is over."""
 
-    def __init__(self, urls: str, *, timeout: float, proof: Proof) -> None:
-        self._endpoints = [Endpoint(url.strip(), proof) for url in urls.split(",") if url.strip()]
+    def __init__(self, urls: str, *, timeout: float, credentials: Credentials) -> None:
+        self._endpoints = [Endpoint(url.strip(), credentials) for url in urls.split(",") if url.strip()]
         if not self._endpoints:
             raise Invalid(f"no address of a node is given; the one of this machine is {DEFAULT_URL}")
         self.is_local = all(endpoint.is_local for endpoint in self._endpoints)
         self._timeout = timeout
-        self._proof = proof
-        self._best = 0  # the endpoint that answered last
+        self._credentials = credentials
+        self._preferred = 0  # the endpoint that answered last
         weakref.finalize(self, _close, self._endpoints)
 
     def close(self) -> None:
@@ -110,7 +110,7 @@ class Transport:
 
     def settings(self) -> dict[str, Any]:
         """Return what another process needs to call the same nodes with the same proof."""
-        return {"urls": ",".join(endpoint.url for endpoint in self._endpoints), "proof": self._proof.settings()}
+        return {"urls": ",".join(endpoint.url for endpoint in self._endpoints), "proof": self._credentials.settings()}
 
     def call(
         self,
@@ -136,29 +136,29 @@ class Transport:
         moves, and the call gets more time once if this process stood still.
         """
         target = "/v1/" + quote(path, safe="/") + ("?" + urlencode(query, doseq=True) if query else "")
-        all_headers = {**self._proof.headers(), **(headers or {})}
+        all_headers = {**self._credentials.headers(), **(headers or {})}
         size = len(body or b"") / BYTES_PER_SECOND
         end = time.monotonic() + (self._timeout if timeout is None else timeout) + wait + 2 * size
         restores = path == "states" or (method == "GET" and path.startswith(("state/", "diff/")))
-        carries = not stream and (restores or len(body or b"") > PIECE)
-        attempts, sent, pause = 0, 0, FIRST_PAUSE
+        is_transfer = not stream and (restores or len(body or b"") > CHUNK_SIZE)
+        attempts, sent, pause = 0, 0, MIN_BACKOFF
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
         while True:
-            place, _ = self._next_endpoint(not_before)
+            index, _ = self._next_endpoint(not_before)
             limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a wait is repeated whole
             if len(self._endpoints) > 1:
                 limit = min(limit, attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size)
             if write and sent:
                 all_headers["Hawser-Attempt"] = str(sent + 1)
-            if carries:
+            if is_transfer:
                 all_headers["Progress-Id"] = os.urandom(16).hex()
             latest = math.inf if timeout is None else max(end, time.monotonic() + limit)
-            exchange = _Exchange(self._endpoints[place], limit, stream, latest)
+            exchange = _Exchange(self._endpoints[index], limit, stream, latest)
             error = exchange.run(method, target, body, all_headers)
-            expected += limit + exchange.lasted
+            expected += limit + exchange.duration
             if timeout is None:  # an attempt that breaks costs something, or a call could go on for ever
-                end += max(exchange.lasted - self._timeout / 4, 0)
+                end += max(exchange.duration - self._timeout / 4, 0)
             if isinstance(error, Answer):
                 return error
             if error.retry == "never":
@@ -166,31 +166,31 @@ class Transport:
             sent += exchange.sent and error.retry == "same-id"
             attempts += 1
             if exchange.delay:
-                not_before[place] = time.monotonic() + exchange.delay
-            if self._best == place:
-                self._best = (place + 1) % len(self._endpoints)
+                not_before[index] = time.monotonic() + exchange.delay
+            if self._preferred == index:
+                self._preferred = (index + 1) % len(self._endpoints)
             if attempts % len(self._endpoints) == 0 or (error.retry == "backoff" and exchange.sent):
-                rest = pause * random.uniform(0.5, 1)  # noqa: S311
-                pause = min(2 * pause, LAST_PAUSE)
+                sleep = pause * random.uniform(0.5, 1)  # noqa: S311
+                pause = min(2 * pause, MAX_BACKOFF)
             else:
-                rest = 0
+                sleep = 0
             if time.monotonic() >= expected + OVERRUN and may_extend:  # the nodes have not had their time
                 end, may_extend = max(end, time.monotonic() + min(self._timeout, attempt) + 2 * size), False
             _, delay = self._next_endpoint(not_before)
-            rest = max(rest, delay)
-            expected = time.monotonic() + rest
+            sleep = max(sleep, delay)
+            expected = time.monotonic() + sleep
             if expected >= end:
                 final = self._give_up(error, bool(write and sent))
                 if delay:  # use up the timeout, so that a caller's own loop does not retry at once
                     time.sleep(max(end - time.monotonic(), 0))
                     vars(final)["retry_after"] = max(expected - time.monotonic(), 0)  # for transient.retry_after
                 raise final
-            time.sleep(rest)
+            time.sleep(sleep)
 
     def _next_endpoint(self, not_before: Mapping[int, float]) -> tuple[int, float]:
         """Return the endpoint that can be called first, and the seconds until its Retry-After has passed."""
-        now, best, count = time.monotonic(), self._best, len(self._endpoints)
-        delays = {place % count: max(not_before.get(place % count, now) - now, 0) for place in range(best, best + count)}
+        now, best, count = time.monotonic(), self._preferred, len(self._endpoints)
+        delays = {index % count: max(not_before.get(index % count, now) - now, 0) for index in range(best, best + count)}
         return min(delays.items(), key=lambda item: item[1])
 
     def _give_up(self, error: HawserError, unknown: bool) -> HawserError:
@@ -218,14 +218,14 @@ class _Exchange:
 
     def __init__(self, endpoint: Endpoint, limit: float, stream: float = 0, end: float = math.inf) -> None:
         self._endpoint, self._limit, self._stream, self._end = endpoint, limit, stream, end
-        self._motion: Motion | None = None
+        self._transfer: Transfer | None = None
         self.sent = False
         self.delay = 0.0  # seconds that an error response asks the caller to wait
 
     @property
-    def lasted(self) -> float:
+    def duration(self) -> float:
         """Seconds for which a state has moved."""
-        return self._motion.lasted if self._motion else 0
+        return self._transfer.duration if self._transfer else 0
 
     def run(self, method: str, target: str, body: bytes | None, headers: Mapping[str, str]) -> Answer | HawserError:
         """Return what a node has done, or the error that it gave or that kept it from answering."""
@@ -242,7 +242,7 @@ class _Exchange:
         return _error_of(answer)
 
     def _exchange(self, method: str, target: str, body: bytes | None, headers: Mapping[str, str]) -> Answer:
-        connection = self._endpoint.take()
+        connection = self._endpoint.acquire()
         try:
             connection.timeout = self._limit
             if connection.sock is None:
@@ -251,13 +251,13 @@ class _Exchange:
                 connection.sock.settimeout(self._limit)
             self.sent = True
             if "Progress-Id" in headers:
-                self._motion = Motion(connection.sock, self._limit, self._end, lambda limit: self._still(headers, limit))
-                connection.response_class = self._motion.response  # type: ignore[assignment]
+                self._transfer = Transfer(connection.sock, self._limit, self._end, lambda limit: self._idle_time(headers, limit))
+                connection.response_class = self._transfer.response  # type: ignore[assignment]
             # A node that refuses a request may answer and close before it has read all of it.
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):
-                if self._motion and body and len(body) > PIECE:
+                if self._transfer and body and len(body) > CHUNK_SIZE:
                     connection.request(method, target, None, {**headers, "Content-Length": str(len(body))})
-                    self._motion.send(body)
+                    self._transfer.send(body)
                 else:
                     connection.request(method, target, body, dict(headers))
             response = connection.getresponse()
@@ -270,23 +270,23 @@ class _Exchange:
             connection.close()
             raise
         finally:
-            if self._motion:
-                self._motion.close()
+            if self._transfer:
+                self._transfer.close()
                 connection.response_class = http.client.HTTPResponse
-        self._endpoint.give(connection)
+        self._endpoint.release(connection)
         return answer
 
-    def _still(self, headers: Mapping[str, str], limit: float) -> float | None:
+    def _idle_time(self, headers: Mapping[str, str], limit: float) -> float | None:
         """Ask the node for how many seconds the request has stood still. None: the node does not tell."""
-        proof = {name: value for name, value in headers.items() if name == "Authorization"}
-        answer = _Exchange(self._endpoint, limit).run("GET", "/v1/progress/" + headers["Progress-Id"], None, proof)
+        credentials = {name: value for name, value in headers.items() if name == "Authorization"}
+        answer = _Exchange(self._endpoint, limit).run("GET", "/v1/progress/" + headers["Progress-Id"], None, credentials)
         try:
             return float(answer.json()["still_ms"]) / 1000 if isinstance(answer, Answer) else None
         except (ValueError, TypeError, KeyError):
             return None
 
 
-_KINDS = ("application/json", "application/vnd.hawser.parts", "text/event-stream")
+_CONTENT_TYPES = ("application/json", "application/vnd.hawser.parts", "text/event-stream")
 
 
 def _is_result(answer: Answer) -> bool:
@@ -294,14 +294,14 @@ def _is_result(answer: Answer) -> bool:
     if answer.status in (204, 304):
         return True
     kind = answer.headers.get("Content-Type", "")
-    return answer.status < 300 and ("Hawser-Seen" in answer.headers or kind in _KINDS)
+    return answer.status < 300 and ("Hawser-Seen" in answer.headers or kind in _CONTENT_TYPES)
 
 
 def _delay_of(answer: Answer) -> float:
     """Return the seconds that an error response asks the caller to wait."""
     delay = delay_in({name.lower(): str(value) for name, value in answer.headers.items()}) or 0
     # A node sends "Retry-After: 1" with every 503, although most elections end sooner.
-    return 0 if answer.status == 503 and "Hawser-Error" in answer.headers and delay <= LAST_PAUSE else delay
+    return 0 if answer.status == 503 and "Hawser-Error" in answer.headers and delay <= MAX_BACKOFF else delay
 
 
 def _error_of(answer: Answer) -> HawserError:

@@ -14,10 +14,10 @@ from typing import Any
 from ._http import Transport
 from .errors import HawserError
 
-SURE = 0.9  # the part of the TTL that is counted on, for clocks of other speeds
-EVERY = 1 / 6  # the part of the TTL after which a lease is renewed
-MOST_RENEWED = 4096  # leases in one request
-MOST_REPORTS = 1024  # in one request
+SAFE_FRACTION = 0.9  # the part of the TTL that is counted on, for clocks of other speeds
+RENEW_FRACTION = 1 / 6  # the part of the TTL after which a lease is renewed
+MAX_RENEWALS = 4096  # leases in one request
+MAX_REPORTS = 1024  # in one request
 UNHEALTHY_AFTER = 3  # reports with a problem in a row, after which the leader counts an instance as unhealthy
 
 if sys.platform == "linux":
@@ -31,27 +31,27 @@ def now() -> float:
     return time.monotonic() if sys.platform == "win32" else time.clock_gettime(CLOCK)
 
 
-def hang(silence: Sequence[float] | None, *, by_habit: bool = False) -> str:
+def hang(silence: Sequence[float] | None, *, adaptive: bool = False) -> str:
     """Return the problem of a step that is silent from one time to beyond another, or nothing.
 
     ``by_habit`` says that the program has set no limit. Supervisors then look for the words "seems to hang".
     """
     if not silence or now() <= silence[1]:
         return ""
-    return f"a step shows no progress for {now() - silence[0]:.0f}s" + (" and seems to hang" if by_habit else "")
+    return f"a step shows no progress for {now() - silence[0]:.0f}s" + (" and seems to hang" if adaptive else "")
 
 
-def _judged(report: Mapping[str, Any]) -> dict[str, Any]:
+def _with_hang_check(report: Mapping[str, Any]) -> dict[str, Any]:
     """Return a report as a node takes it. So the renewer notices a hang of a blocked interpreter."""
     sent = dict(report)
-    if problem := hang(sent.pop("silence", None), by_habit=sent.pop("by_habit", False)):
+    if problem := hang(sent.pop("silence", None), adaptive=sent.pop("by_habit", False)):
         sent["problem"] = problem
     return sent
 
 
 def renew(transport: Transport, leases: Sequence[str], reports: Sequence[Mapping[str, Any]], limit: float) -> dict[str, str] | None:
     """Renew leases in one request. Return the lost leases with their reasons, or None if no node confirms in time."""
-    body = json.dumps({"leases": leases, "reports": [_judged(report) for report in reports[:MOST_REPORTS]]}).encode()
+    body = json.dumps({"leases": leases, "reports": [_with_hang_check(report) for report in reports[:MAX_REPORTS]]}).encode()
     limit = max(limit, 0.01)
     try:
         answer = transport.call("POST", "renew", body=body, timeout=limit, attempt=limit / 2)

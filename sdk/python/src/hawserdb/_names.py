@@ -54,9 +54,9 @@ def find_class(name: str) -> type | None:
     """
     qualified = name.partition(":")[2]
     exported = _exported(name)
-    for found in itertools.chain(_visible(qualified), [exported], _all_classes()):
-        if isinstance(found, type) and found.__qualname__ == qualified and name_of(found) == name:
-            return found
+    for candidate in itertools.chain(_visible(qualified), [exported], _all_classes()):
+        if isinstance(candidate, type) and candidate.__qualname__ == qualified and name_of(candidate) == name:
+            return candidate
     return exported if isinstance(exported, type) else None
 
 
@@ -66,11 +66,11 @@ def find_moved_classes(name: str) -> list[type]:
     The list is empty if the recorded module still defines the class, and this process has not imported that module.
     """
     module, _, qualified = name.partition(":")
-    found: dict[str, type] = {}
+    classes: dict[str, type] = {}
     for cls in _all_classes():
         if cls.__qualname__ == qualified and str(cls.__module__).partition(".")[0] not in sys.stdlib_module_names:
-            found.setdefault(name_of(cls), cls)
-    return [] if not found or _defines(module, qualified.partition(".")[0]) else list(found.values())
+            classes.setdefault(name_of(cls), cls)
+    return [] if not classes or _defines(module, qualified.partition(".")[0]) else list(classes.values())
 
 
 def _visible(qualified: str) -> Iterator[object]:
@@ -85,10 +85,10 @@ def _visible(qualified: str) -> Iterator[object]:
 def _exported(name: str) -> object:
     """Return the attribute of a loaded module that a name refers to. A module's __getattr__ is not called: it may import."""
     module, _, qualified = name.partition(":")
-    found: object = sys.modules.get(next((script for script in SCRIPT if module_of(script) == module), module))
+    value: object = sys.modules.get(next((script for script in SCRIPT if module_of(script) == module), module))
     for part in qualified.split("."):
-        found = getattr(found, "__dict__", {}).get(part)
-    return found
+        value = getattr(value, "__dict__", {}).get(part)
+    return value
 
 
 def _all_classes() -> Iterator[type]:

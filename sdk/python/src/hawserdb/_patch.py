@@ -288,8 +288,8 @@ class _Decoder:
 def _class_named(name: str, base: Node | None) -> Any:
     if base and name_of(type(base.value)) == name:
         return type(base.value)
-    if found := find_class(name):
-        return found
+    if cls := find_class(name):
+        return cls
     if len(moved := find_moved_classes(name)) == 1:
         return moved[0]
     raise Invalid(f"this process has no class {name}; import it at the top of the workflow's module")

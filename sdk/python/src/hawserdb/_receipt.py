@@ -15,8 +15,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-PATIENCE = 30.0  # seconds that a function of an effect gets to end when something else waits for it
-MOST_RECEIPTS, MOST_BYTES = 10_000, 64 << 20
+GRACE_PERIOD = 30.0  # seconds that a function of an effect gets to end when something else waits for it
+MAX_RECEIPTS, MAX_BYTES = 10_000, 64 << 20
 VALUE_BYTES = 1 << 20  # counted for a result without a JSON form, which may hold anything
 
 
@@ -59,7 +59,7 @@ class Receipts:
         """Lend the receipt of an effect. Wait for a call that records the effect, and for some time for one that runs it."""
         key = (agent, name)
         with self._changed:
-            self._changed.wait_for(lambda: key not in self._running, PATIENCE)
+            self._changed.wait_for(lambda: key not in self._running, GRACE_PERIOD)
             self._changed.wait_for(lambda: key not in self._running or self._running[key].stage != Stage.NOT_RECORDED)
             receipt = self._running[key] = self._take(key) or Receipt()
         try:
@@ -83,7 +83,7 @@ class Receipts:
         other = self._take(key)
         self._kept[key] = receipt = other if other and other.stage > receipt.stage else receipt
         self._bytes += receipt.size
-        while len(self._kept) > MOST_RECEIPTS or (self._bytes > MOST_BYTES and len(self._kept) > 1):
+        while len(self._kept) > MAX_RECEIPTS or (self._bytes > MAX_BYTES and len(self._kept) > 1):
             self._take(min(self._kept, key=lambda kept: self._kept[kept].stage))
 
 

@@ -29,18 +29,18 @@ from ._lease import COVERED, DUE, OWN, SLOTS, TAGS, WORDS, Slot, now
 
 log = logging.getLogger("hawserdb")
 
-RESTART = 1.0  # the least seconds between two starts
-MOST_UNSENT = 16 << 20  # bytes; a renewer that is further behind is replaced
+RESTART_INTERVAL = 1.0  # the least seconds between two starts
+MAX_UNSENT = 16 << 20  # bytes; a renewer that is further behind is replaced
 
 # The renewer skips the package's __init__, whose imports would double its start time.
 PROGRAM = (
     "import sys; package = sys.modules['hawserdb'] = type(sys)('hawserdb'); package.__path__ = sys.argv[1:2]; "
     "from hawserdb._renewer_main import main; main(*map(int, sys.argv[2:]))"
 )
-FOLDER = str(Path(__file__).absolute().parent)
+PACKAGE_DIR = str(Path(__file__).absolute().parent)
 
 
-def _obstacle() -> str:
+def _unsupported_reason() -> str:
     """Return why no renewer can run here, or nothing."""
     if os.environ.get("HAWSER_RENEWER") == "off":
         return "$HAWSER_RENEWER is off"
@@ -64,15 +64,15 @@ class Renewer:
     """The renewer of this process, for all clients and threads. No method waits for the renewer to answer."""
 
     def __init__(self) -> None:
-        self._begin()
+        self._reset()
 
-    def _begin(self) -> None:
+    def _reset(self) -> None:
         self.absent = ""
         """Why there is no renewer, and will be none."""
         self._lock = threading.RLock()  # guards all below
         self._file: IO[bytes] | None = None
         self._running: tuple[subprocess.Popen[bytes], socket.socket] | None = None
-        self._started = -RESTART
+        self._started = -RESTART_INTERVAL
         self._lines: dict[int, bytes] = {}  # by slot: what a new renewer must be told
         self._free: list[Slot] = []
         self._unsent = bytearray()
@@ -80,7 +80,7 @@ class Renewer:
     def add(self, sent: float, due: float) -> Slot | None:
         """Return a slot for a lease that was opened at ``sent``, or None if no renewer can cover the lease."""
         with self._lock:
-            self.tend()
+            self.maintain()
             if self.absent or len(self._lines) >= SLOTS:
                 return None
             last = self._free.pop() if self._free else Slot(self._words, len(self._lines), 0)
@@ -89,13 +89,13 @@ class Renewer:
             self._lines[slot.index] = b""
             return slot
 
-    def tell(self, slot: Slot, lease: Mapping[str, Any]) -> None:
+    def update(self, slot: Slot, lease: Mapping[str, Any]) -> None:
         """Tell the renewer how to renew the lease in a slot."""
         line = json.dumps({"slot": slot.index, "tag": slot.tag, **lease}).encode() + b"\n"
         with self._lock:
             self._lines[slot.index] = line
             self._unsent += line
-            self.tend()
+            self.maintain()
 
     def remove(self, slot: Slot) -> None:
         """Stop the renewals for a slot, and free it."""
@@ -104,15 +104,15 @@ class Renewer:
             del self._lines[slot.index]
             self._free.append(slot)
 
-    def tend(self) -> None:
+    def maintain(self) -> None:
         """Start the renewer unless it runs, and send it what it has not got yet."""
         with self._lock:
             code = self._running[0].poll() if self._running else None
-            if code is not None or len(self._unsent) > MOST_UNSENT:
+            if code is not None or len(self._unsent) > MAX_UNSENT:
                 self._stop()
             if code is not None and code > 0:  # it was not killed, so it would fail again
                 self._give_up(f"it ended with exit code {code}")
-            if not self._running and not self.absent and now() >= self._started + RESTART:
+            if not self._running and not self.absent and now() >= self._started + RESTART_INTERVAL:
                 self._start()
             if not self._running:
                 self._unsent.clear()
@@ -125,8 +125,8 @@ class Renewer:
         log.info("no renewer keeps claims and locks while the interpreter is blocked: %s", reason)
 
     def _start(self) -> None:
-        if obstacle := _obstacle():
-            self._give_up(obstacle)
+        if reason := _unsupported_reason():
+            self._give_up(reason)
             return
         self._started = math.inf  # under gevent, other greenlets run during the start, and may pass the lock
         try:
@@ -153,7 +153,7 @@ class Renewer:
             with contextlib.suppress(OSError):
                 ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
             process = subprocess.Popen(  # noqa: S603
-                [sys.executable, flags, "-c", PROGRAM, FOLDER, str(os.getpid()), str(memory)],
+                [sys.executable, flags, "-c", PROGRAM, PACKAGE_DIR, str(os.getpid()), str(memory)],
                 stdin=theirs.fileno(),
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
@@ -187,7 +187,7 @@ class Renewer:
             self._running[1].close()
         if self._file:
             self._file.close()
-        self._begin()
+        self._reset()
 
 
 renewer = Renewer()

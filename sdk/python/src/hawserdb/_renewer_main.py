@@ -21,34 +21,34 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
+from ._credentials import Credentials
 from ._http import Transport
-from ._lease import COVERED, DUE, ENDED, EVERY, MOST_RENEWED, OWN, SURE, Slot, now, renew, report_step_limit
-from ._proof import Proof
+from ._lease import COVERED, DUE, ENDED, MAX_RENEWALS, OWN, RENEW_FRACTION, SAFE_FRACTION, Slot, now, renew, report_step_limit
 
-LATE = 1 / 4  # the part of the TTL without a renewal by the parent after which the renewer steps in
-IDLE = 1.0  # the most seconds between two looks at the parent
+LATE_FRACTION = 1 / 4  # the part of the TTL without a renewal by the parent after which the renewer steps in
+MAX_POLL = 1.0  # the most seconds between two looks at the parent
 
 
 class Lease:
     """A lease of the parent."""
 
-    def __init__(self, words: memoryview, told: dict[str, Any]) -> None:
-        self.slot = Slot(words, told["slot"], told["tag"])
-        self.id, self.report = told["lease"], told["report"]
-        self.ttl: float = told["ttl"]
-        self.cluster = json.dumps(told["cluster"])
+    def __init__(self, words: memoryview, message: dict[str, Any]) -> None:
+        self.slot = Slot(words, message["slot"], message["tag"])
+        self.id, self.report = message["lease"], message["report"]
+        self.ttl: float = message["ttl"]
+        self.cluster = json.dumps(message["cluster"])
         self.is_over_limit = False  # and its last renewal has been sent
 
     def left(self, at: float) -> float:
         """Return the seconds for which the lease is sure."""
         covered = self.slot[COVERED]
-        return 0 if covered == ENDED else max(self.slot[OWN], covered) + SURE * self.ttl - at
+        return 0 if covered == ENDED else max(self.slot[OWN], covered) + SAFE_FRACTION * self.ttl - at
 
     def needs_renewal(self, at: float) -> bool:
         """Report whether the parent is late, and still wants the lease or has not reported the end of a step's limit."""
         if 0 < self.slot[DUE] <= at and self.report and not self.is_over_limit:
-            return at - self.slot[OWN] >= LATE * self.ttl and self.left(at) > 0
-        is_late = at - self.slot[OWN] >= LATE * self.ttl and at - self.slot[COVERED] >= EVERY * self.ttl
+            return at - self.slot[OWN] >= LATE_FRACTION * self.ttl and self.left(at) > 0
+        is_late = at - self.slot[OWN] >= LATE_FRACTION * self.ttl and at - self.slot[COVERED] >= RENEW_FRACTION * self.ttl
         return is_late and at < self.slot[DUE] and self.left(at) > 0
 
 
@@ -67,14 +67,16 @@ class Cluster:
             self._thread.start()
 
     def _renew(self, leases: list[Lease]) -> None:
-        self._transport = self._transport or Transport(self._settings["urls"], timeout=0, proof=Proof(**self._settings["proof"]))
+        self._transport = self._transport or Transport(
+            self._settings["urls"], timeout=0, credentials=Credentials(**self._settings["proof"])
+        )
         for lease in leases:
             lease.is_over_limit = 0 < lease.slot[DUE] <= now()
         stalled = [lease.report for lease in leases if lease.is_over_limit]
         report_limit = min(lease.ttl / 3 for lease in leases)
         leases = [lease for lease in leases if not lease.is_over_limit]
-        for i in range(0, len(leases), MOST_RENEWED):
-            part, sent = leases[i : i + MOST_RENEWED], now()
+        for i in range(0, len(leases), MAX_RENEWALS):
+            part, sent = leases[i : i + MAX_RENEWALS], now()
             limit = min(min(lease.left(sent), lease.ttl / 3) for lease in part)
             lost = renew(self._transport, [lease.id for lease in part], [lease.report for lease in part if lease.report], limit)
             for lease in part:
@@ -83,14 +85,14 @@ class Cluster:
         report_step_limit(self._transport, stalled, report_limit)
 
 
-def works(pid: int) -> bool:
+def is_running(pid: int) -> bool:
     """Report whether a process is known to be neither suspended nor dead."""
     state = b""
     with contextlib.suppress(OSError, subprocess.SubprocessError):
         if sys.platform == "linux":
             state = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2]
         else:
-            state = subprocess.check_output(["/bin/ps", "-o", "state=", "-p", str(pid)], timeout=IDLE)  # noqa: S603
+            state = subprocess.check_output(["/bin/ps", "-o", "state=", "-p", str(pid)], timeout=MAX_POLL)  # noqa: S603
     return state.strip()[:1] not in (b"", b"T", b"t", b"Z", b"X")
 
 
@@ -99,9 +101,9 @@ def main(parent: int, memory: int) -> None:
     words = memoryview(mmap.mmap(memory, 0)).cast("q")
     leases: dict[int, Lease] = {}
     clusters: dict[str, Cluster] = {}
-    unread, look = b"", now()
+    unread, next_check = b"", now()
     while os.getppid() == parent:  # a fork of the parent may keep the input open
-        if select.select([0], [], [], max(look - now(), 0))[0]:
+        if select.select([0], [], [], max(next_check - now(), 0))[0]:
             data = os.read(0, 1 << 20)
             if not data:
                 return
@@ -109,9 +111,9 @@ def main(parent: int, memory: int) -> None:
             for line in lines:
                 lease = Lease(words, json.loads(line))
                 leases[lease.slot.index] = lease
-                look = min(look, now() + EVERY / 2 * lease.ttl)
+                next_check = min(next_check, now() + RENEW_FRACTION / 2 * lease.ttl)
         at = now()
-        if at < look:
+        if at < next_check:
             continue
         leases = {index: lease for index, lease in leases.items() if lease.slot[DUE]}
         clusters = {key: clusters.get(key) or Cluster(key) for key in {lease.cluster for lease in leases.values()}}
@@ -119,7 +121,7 @@ def main(parent: int, memory: int) -> None:
         for lease in leases.values():
             if lease.needs_renewal(at):
                 late[lease.cluster].append(lease)
-        if late and works(parent):
-            for key, found in late.items():
-                clusters[key].renew(found)
-        look = at + min([IDLE, *(EVERY / 2 * lease.ttl for lease in leases.values())])
+        if late and is_running(parent):
+            for key, batch in late.items():
+                clusters[key].renew(batch)
+        next_check = at + min([MAX_POLL, *(RENEW_FRACTION / 2 * lease.ttl for lease in leases.values())])

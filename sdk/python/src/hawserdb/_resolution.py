@@ -53,4 +53,4 @@ class ResolutionWait:
         `hawser agent run` has no lease in this process, and cannot be released.
         """
         hold = self._own.hold
-        return self._began_here and bool(hold.lease) and not hold._pulse.has_effects
+        return self._began_here and bool(hold.lease) and not hold._hang_detector.has_effects

@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import re
 
-MOST_TEXT = 16_000  # characters of a message
+MAX_TEXT = 16_000  # characters of a message
 HIDDEN = "[hidden]"
 NAME = (
     r"(?:password|passwd|passphrase|pwd|secret|token|credentials?|authorization|cookie|signature"
@@ -39,7 +39,7 @@ def scrub(text: str) -> str:
     for name, value in os.environ.items():
         if len(value) >= 8 and SECRET_NAME.search(name) and not name.endswith("PWD"):
             text = text.replace(value, HIDDEN)
-    text = text[: 2 * MOST_TEXT]
+    text = text[: 2 * MAX_TEXT]
     for pattern in SECRETS:
         text = pattern.sub(rf"\1{HIDDEN}", text)
-    return text[:MOST_TEXT]
+    return text[:MAX_TEXT]

@@ -21,7 +21,7 @@ from .errors import Invalid
 JSON, BYTES = "application/json", "application/octet-stream"
 
 
-class _Odd(Exception):
+class _Unencodable(Exception):
     """A value that JSON cannot keep. The path is collected on the way out."""
 
     def __init__(self, reason: str) -> None:
@@ -35,8 +35,8 @@ def encode(state: Any, what: str = "state") -> tuple[bytes, str]:
         return bytes(state), BYTES
     try:
         text = json.dumps(_plain(state), ensure_ascii=False, separators=(",", ":"))
-    except _Odd as odd:
-        raise Invalid(f"{what}{''.join(reversed(odd.path))}: {odd}") from None
+    except _Unencodable as error:
+        raise Invalid(f"{what}{''.join(reversed(error.path))}: {error}") from None
     except RecursionError:
         raise Invalid("the state contains itself, or has too many levels") from None
     except ValueError as cause:  # a number with more digits than Python writes
@@ -55,13 +55,13 @@ def _plain(value: Any) -> Any:
             try:
                 value.encode()
             except UnicodeEncodeError as cause:
-                raise _Odd(f"the string has half of a character (a lone surrogate) at {cause.start}") from None
+                raise _Unencodable(f"the string has half of a character (a lone surrogate) at {cause.start}") from None
         return value
     if isinstance(value, int):
         return int(value)
     if isinstance(value, float):
         if not math.isfinite(value):
-            raise _Odd(f"JSON has no {float(value)!r}; use None or a string")
+            raise _Unencodable(f"JSON has no {float(value)!r}; use None or a string")
         return float(value)
     if isinstance(value, Mapping):
         return {_key(key): _inner(item, f"[{key!r}]") for key, item in value.items()}
@@ -76,7 +76,7 @@ def _plain(value: Any) -> Any:
     dump = getattr(value, "model_dump", None)  # pydantic
     if callable(dump) and not isinstance(value, type):
         return _plain(dump(mode="json"))
-    raise _Odd(f"{type(value).__name__} has no JSON form{_HINTS.get(type(value), '')}")
+    raise _Unencodable(f"{type(value).__name__} has no JSON form{_HINTS.get(type(value), '')}")
 
 
 _HINTS: dict[type, str] = {
@@ -97,8 +97,8 @@ def kind_of(state: Any) -> Any:
 def _inner(value: Any, step: str) -> Any:
     try:
         return _plain(value)
-    except _Odd as odd:
-        odd.path.append(step)
+    except _Unencodable as error:
+        error.path.append(step)
         raise
 
 
@@ -106,7 +106,7 @@ def _key(key: Any) -> str:
     if isinstance(key, enum.Enum):
         key = key.value
     if not isinstance(key, str):
-        raise _Odd(f"the key {key!r} is no string, and would come back as one")
+        raise _Unencodable(f"the key {key!r} is no string, and would come back as one")
     return typing.cast("str", _plain(key))
 
 

@@ -23,7 +23,7 @@ LOOKBACK = datetime.timedelta(seconds=10)  # before an owner's last renewal, in 
 
 def log_loss(hold: Hold, reason: str) -> None:
     """Log the loss of a claim at once. A step that hangs never notices the loss."""
-    problem = "" if "no progress" in reason else hang(hold._pulse.silence)
+    problem = "" if "no progress" in reason else hang(hold._hang_detector.silence)
     log.warning("this process has lost agent %r: %s", hold.name, "; ".join(filter(None, (reason, problem))))
 
 
@@ -33,11 +33,11 @@ def log_takeover(hold: Hold) -> None:
         return
     with contextlib.suppress(HawserError):
         for holder in hold._db.call("GET", hold._path, timeout=TIMEOUT).json()["holders"]:
-            moment = _first_owner_change(hold, since=holder["since"])
-            if moment and moment["kind"] == "TAKEN_OVER":  # the claim was lost before the grant
-                moment = _first_owner_change(hold, since=moment["since"], until=holder["since"])
-            if moment:
-                log.warning("this process takes over agent %r: %s%s", hold.name, moment["text"], _last_problem(hold, moment))
+            event = _first_owner_change(hold, since=holder["since"])
+            if event and event["kind"] == "TAKEN_OVER":  # the claim was lost before the grant
+                event = _first_owner_change(hold, since=event["since"], until=holder["since"])
+            if event:
+                log.warning("this process takes over agent %r: %s%s", hold.name, event["text"], _last_problem(hold, event))
 
 
 def _last_problem(hold: Hold, loss: Any) -> str:
@@ -45,8 +45,8 @@ def _last_problem(hold: Hold, loss: Any) -> str:
     if loss.get("reason") != "expired" or not loss.get("since"):
         return ""
     with contextlib.suppress(HawserError):
-        moments = _history(hold, since=(parse_time(loss["since"]) - LOOKBACK).isoformat(), until=loss["time"])
-        changes = [m for m in moments if m["kind"] in ("UNHEALTHY", "HEALTHY") and m.get("instance") == loss.get("instance")]
+        events = _history(hold, since=(parse_time(loss["since"]) - LOOKBACK).isoformat(), until=loss["time"])
+        changes = [m for m in events if m["kind"] in ("UNHEALTHY", "HEALTHY") and m.get("instance") == loss.get("instance")]
         if changes and changes[-1]["kind"] == "UNHEALTHY":
             return f"; before that, {changes[-1]['text']}"
     return ""
@@ -54,7 +54,7 @@ def _last_problem(hold: Hold, loss: Any) -> str:
 
 def _first_owner_change(hold: Hold, **span: str) -> Any:
     """Return the first loss or takeover of the agent in the cluster's history, or None."""
-    return next((moment for moment in _history(hold, **span) if moment["kind"] in ("CLAIM_LOST", "TAKEN_OVER")), None)
+    return next((event for event in _history(hold, **span) if event["kind"] in ("CLAIM_LOST", "TAKEN_OVER")), None)
 
 
 def _history(hold: Hold, **span: str) -> Any:

@@ -111,25 +111,25 @@ class Values:
             with contextlib.suppress(Invalid):
                 return {name: json.loads(_state.encode([value])[0])[0]}
         try:
-            kept = self._writer().pack(name, value, exact=exact)
-            if f"{name}_types" in kept:
-                self.unpack(name, kept)
+            packed = self._writer().pack(name, value, exact=exact)
+            if f"{name}_types" in packed:
+                self.unpack(name, packed)
         except Invalid as error:
             raise Invalid(f"{what}{error.detail}") from None
         except Exception as error:  # of the value's own code, or the value contains itself
             raise Invalid(f"{what} cannot be kept: {type(error).__name__}") from error
-        return kept
+        return packed
 
-    def unpack(self, name: str, kept: Mapping[str, Any], *, strict: bool = True) -> Any:
+    def unpack(self, name: str, packed: Mapping[str, Any], *, strict: bool = True) -> Any:
         """Return a new copy of a packed value. A part that cannot be restored raises Invalid, or stays JSON if not ``strict``."""
-        return _Reader(self._classes, strict=strict).unpack(name, kept)
+        return _Reader(self._classes, strict=strict).unpack(name, packed)
 
-    def check_restorable(self, name: str, kept: Mapping[str, Any]) -> None:
+    def check_restorable(self, name: str, packed: Mapping[str, Any]) -> None:
         """Raise Invalid if this process lacks a class of a packed value, or if a class lacks a recorded field.
 
         A missing subclass of a supported type is no error, because the value still works as its base type.
         """
-        _Reader(self._classes, strict=True, checks_fields=True).unpack(name, kept)
+        _Reader(self._classes, strict=True, checks_fields=True).unpack(name, packed)
 
     def digest(self, args: Sequence[Any]) -> str:
         """Return a digest of arguments. An argument that cannot be recorded counts by its class."""
@@ -176,19 +176,19 @@ class Values:
             if self._as_json:
                 encoded, content_type = _state.encode(arg)
                 return json.loads(encoded) if content_type == _state.JSON else None, encoded, b""
-            kept = self.pack("", arg, "")
+            packed = self.pack("", arg, "")
         except Invalid:
             return None, type(arg).__qualname__.encode(), b""
-        states = (_public_state(entry[3]) for entry in kept.get("_types", ()) if entry[1] == "subclass")
-        return kept[""], _sorted_json(kept[""]).encode(), "".join(sorted(states)).encode()
+        states = (_public_state(entry[3]) for entry in packed.get("_types", ()) if entry[1] == "subclass")
+        return packed[""], _sorted_json(packed[""]).encode(), "".join(sorted(states)).encode()
 
 
 def _public_state(state: Mapping[str, Any]) -> str:
     """Return the part of a subclass instance's state that distinguishes arguments. Private attributes are often caches."""
     public = {
-        name: kept[""]
-        for name, kept in state.get("attributes", {}).items()
-        if kept and not name.startswith("_") and not any(entry[1] == "item" for entry in kept.get("_types", ()))
+        name: packed[""]
+        for name, packed in state.get("attributes", {}).items()
+        if packed and not name.startswith("_") and not any(entry[1] == "item" for entry in packed.get("_types", ()))
     }
     return _sorted_json(public) if public else ""
 
@@ -210,8 +210,8 @@ class _Classes:
         """Return the class with a name. If the class has moved, return the only class of the same name that fits."""
         if name not in self.known:
             self.known[name] = find_class(name)
-        if (found := self.known[name]) is not None:
-            return found
+        if (known := self.known[name]) is not None:
+            return known
         if name not in self._moved:
             self._moved[name] = find_moved_classes(name)
         candidates = [cls for cls in self._moved[name] if fits(cls)]
@@ -347,10 +347,10 @@ class _Writer:
             return _kind_of_mapping(value), [[key, self.edit(str(key), item)] for key, item in value.items()]
         if dataclasses.is_dataclass(type(value)):
             fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-            more = {
+            extras = {
                 name: item for name, item in getattr(value, "__dict__", {}).items() if name not in fields and self._can_keep(item)
             }
-            return ["dataclass", self._name(value), *self._detail(more)], {**fields, **more}
+            return ["dataclass", self._name(value), *self._detail(extras)], {**fields, **extras}
         if hasattr(type(value), "model_construct"):
             return self._split_model(value)
         if callable(getattr(value, "model_dump", None)) and not isinstance(value, type):
@@ -394,10 +394,10 @@ class _Reader:
     checks_fields: bool = False
     items: Sequence[Any] = ()  # of the subclass instance whose state is read
 
-    def unpack(self, name: str, kept: Mapping[str, Any]) -> Any:
+    def unpack(self, name: str, packed: Mapping[str, Any]) -> Any:
         """Return a new copy of a packed value."""
-        root = json.loads(json.dumps([kept[name]]))
-        for path, kind, *details in kept.get(f"{name}_types", ()):
+        root = json.loads(json.dumps([packed[name]]))
+        for path, kind, *details in packed.get(f"{name}_types", ()):
             parent, place = root, 0
             for part in path:
                 parent, place = parent[place], part
@@ -439,9 +439,9 @@ class _Reader:
         """Return an instance of a subclass, or a stand-in. A program that only uses the base type must not fail."""
         inner = _Reader(self.classes, strict=True, items=_subclasses.items_of(plain))
         attributes = {}
-        for attribute, kept in state.get("attributes", {}).items():
+        for attribute, packed in state.get("attributes", {}).items():
             try:
-                attributes[attribute] = inner.unpack("", kept or {})
+                attributes[attribute] = inner.unpack("", packed or {})
             except (Invalid, KeyError):
                 attributes[attribute] = _subclasses.Unrecorded(f"attribute {attribute!r} of {name}")
         if state["base"] == "defaultdict":

@@ -10,14 +10,14 @@ import re
 from collections.abc import Callable
 
 from . import _state
+from ._cache import LRUCache
 from ._extra import extra
-from ._lines import Lines, id_in, line_of, name_of
-from ._recent import Recent
+from ._jsonl import Lines, id_in, line_of, name_of
 from ._segment import text_of
 from .agent import Agent
 from .aio import _call
 from .client import Hawser, client_of
-from .several import MOST_LOADED, load_all
+from .several import MAX_LOADED, load_all
 
 with extra("a2a"):
     from a2a.server.cluster import ConcurrentTaskModificationError, StoredTask, TaskVersion, VersionedTaskStore
@@ -36,7 +36,7 @@ CONTEXT, STATE, UPDATED = "a2a.context", "a2a.state", "a2a.updated"  # labels, b
 ENDED = {TaskState.Value(f"TASK_STATE_{name}") for name in ("COMPLETED", "CANCELED", "FAILED", "REJECTED")}
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f]")
 
-Place = tuple[int, str]  # of a task in a list: when it changed, in nanoseconds, and its id
+SortKey = tuple[int, str]  # of a task in a list: when it changed, in nanoseconds, and its id
 
 
 class _Task(Lines):
@@ -78,7 +78,7 @@ class _Tasks:
     ) -> None:
         self._db = client_of(hawser)
         self._prefix, self._owner_of = prefix, owner_resolver
-        self._open = Recent(lambda name: _Task(self._db.agent(name)))
+        self._open = LRUCache(lambda name: _Task(self._db.agent(name)))
 
     def _task(self, task_id: str, context: ServerCallContext) -> _Task:
         return self._open[name_of(self._prefix, self._owner_of(context), task_id)]
@@ -94,22 +94,22 @@ class _Tasks:
         if params.status:
             wanted[STATE] = str(params.status)
         since = params.status_timestamp_after.ToNanoseconds() if params.HasField("status_timestamp_after") else -1
-        found: list[tuple[Place, str, int]] = []
+        matches: list[tuple[SortKey, str, int]] = []
         for agent in self._db.agents(folder):
             if agent.version and agent.name.rpartition("/")[0] == folder and wanted.items() <= agent.version.labels.items():
                 updated = int(agent.version.labels.get(UPDATED, -1))
                 if updated >= since:
-                    found.append(((updated, text_of(agent.name.rpartition("/")[2])), agent.name, agent.version.number))
-        found.sort(reverse=True)
-        rest = found[_begin_of(params.page_token, [place for place, _, _ in found]) :]
-        size = min(params.page_size or DEFAULT_LIST_TASKS_PAGE_SIZE, MOST_LOADED)
+                    matches.append(((updated, text_of(agent.name.rpartition("/")[2])), agent.name, agent.version.number))
+        matches.sort(reverse=True)
+        rest = matches[_page_start(params.page_token, [sort_key for sort_key, _, _ in matches]) :]
+        size = min(params.page_size or DEFAULT_LIST_TASKS_PAGE_SIZE, MAX_LOADED)
         page = rest[:size]
         states = {name: state for name, _, state in load_all(self._db, [(name, number) for _, name, number in page])}
         tasks = {name: Parse(states[name], Task()) for _, name, _ in page if name in states}
         return ListTasksResponse(
             tasks=[_with_id(task, own) for name, task in tasks.items() if (own := id_in(folder, name, task.id)) is not None],
             next_page_token=_token_after(page[-1][0]) if len(rest) > size else "",
-            total_size=len(found),
+            total_size=len(matches),
             page_size=size,
         )
 
@@ -137,14 +137,14 @@ class HawserVersionedTaskStore(_Tasks, VersionedTaskStore):
 
         A cancellation replaces any version of a task that has not ended.
         """
-        kept = self._task(task.id, context)
+        entry = self._task(task.id, context)
 
         def may_replace(stored: Task | None) -> bool:
             if task.status.state == TaskState.TASK_STATE_CANCELED:
                 return stored is not None and stored.status.state not in ENDED
-            return prev_version == TaskVersion(kept.version)
+            return prev_version == TaskVersion(entry.version)
 
-        return await _call(kept.save, task, may_replace)
+        return await _call(entry.save, task, may_replace)
 
     async def get(self, task_id: str, context: ServerCallContext) -> StoredTask | None:
         """Return a task with its version, None if the caller has none with this id."""
@@ -159,17 +159,17 @@ class HawserTaskStore(_Tasks, TaskStore):
 
     async def save(self, task: Task, context: ServerCallContext) -> None:
         """Save a task. Raise ConcurrentTaskModificationError if it is cancelled, or another server has changed or ended it."""
-        kept = self._task(task.id, context)
+        entry = self._task(task.id, context)
 
         def may_replace(stored: Task | None) -> bool:
             if stored is None:
                 return True
             state = stored.status.state
             if state in ENDED and state != task.status.state:
-                return kept.saved == kept.version and state != TaskState.TASK_STATE_CANCELED
-            return kept.seen in (0, kept.version) or task.status.state == TaskState.TASK_STATE_CANCELED
+                return entry.saved == entry.version and state != TaskState.TASK_STATE_CANCELED
+            return entry.seen in (0, entry.version) or task.status.state == TaskState.TASK_STATE_CANCELED
 
-        await _call(kept.save, task, may_replace)
+        await _call(entry.save, task, may_replace)
 
     async def get(self, task_id: str, context: ServerCallContext) -> Task | None:
         """Return a task, None if the caller has none with this id."""
@@ -213,11 +213,11 @@ class HawserPushNotificationConfigStore(PushNotificationConfigStore):
 
     async def delete_info(self, task_id: str, context: ServerCallContext, config_id: str | None = None) -> None:
         """Delete a configuration of the caller. For None delete all of the caller's configurations, with their versions."""
-        kept = self._lines(task_id, context)
+        entry = self._lines(task_id, context)
         if config_id is None:
-            await _call(kept.delete)
+            await _call(entry.delete)
         else:
-            await _call(kept.change, lambda lines: None if (rest := _without(lines, config_id)) == lines else rest)
+            await _call(entry.change, lambda lines: None if (rest := _without(lines, config_id)) == lines else rest)
 
 
 def _with_id(task: Task, task_id: str) -> Task:
@@ -245,19 +245,21 @@ def _short(text: str) -> str:
     return text if len(text.encode()) <= 500 and not CONTROL.search(text) else "sha256-" + hashlib.sha256(text.encode()).hexdigest()
 
 
-def _token_after(place: Place) -> str:
-    return encode_list_tasks_cursor(ListTasksCursor(place[0] if place[0] >= 0 else None, place[1]))
+def _token_after(sort_key: SortKey) -> str:
+    return encode_list_tasks_cursor(ListTasksCursor(sort_key[0] if sort_key[0] >= 0 else None, sort_key[1]))
 
 
-def _begin_of(token: str, places: list[Place]) -> int:
+def _page_start(token: str, sort_keys: list[SortKey]) -> int:
     """Return where a page begins. A token is the SDK's cursor, a place as commit bc06c10a wrote it, or the SDK's encoded id."""
     if not token:
         return 0
     if old := re.fullmatch(r"(?s)(-?[0-9]{1,30}) (.*)", token):
-        return sum(place >= (int(old[1]), old[2]) for place in places)
+        return sum(sort_key >= (int(old[1]), old[2]) for sort_key in sort_keys)
     if cursor := decode_list_tasks_cursor(token):
-        return sum(place >= (-1 if cursor.timestamp_ns is None else cursor.timestamp_ns, cursor.task_id) for place in places)
+        return sum(
+            sort_key >= (-1 if cursor.timestamp_ns is None else cursor.timestamp_ns, cursor.task_id) for sort_key in sort_keys
+        )
     try:
-        return [name for _, name in places].index(decode_page_token(token))
+        return [name for _, name in sort_keys].index(decode_page_token(token))
     except ValueError:
         raise InvalidParamsError(message=f"Invalid page token: {token}") from None

@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from . import _state
+from ._cache import LRUCache
 from ._extra import extra
+from ._jsonl import HASHED, Lines, id_in, line_of, name_of
 from ._label import labels_of, text_in
-from ._lines import HASHED, Lines, id_in, line_of, name_of
-from ._recent import Recent
 from ._segment import savable
 from .agent import Agent
 from .aio import _call
@@ -49,7 +49,7 @@ class HawserSessionService(BaseSessionService):
     def __init__(self, hawser: Hawser | None = None, *, prefix: str = "adk", uri: str = "", agents_dir: str | None = None) -> None:
         self._db = _client_at(uri) if uri and hawser is None else client_of(hawser)
         self._prefix = prefix
-        self._open = Recent(lambda name: Lines(self._db.agent(name)))
+        self._open = LRUCache(lambda name: Lines(self._db.agent(name)))
 
     def _name(self, *parts: str) -> str:
         return name_of(self._prefix, *parts)
@@ -72,8 +72,8 @@ class HawserSessionService(BaseSessionService):
             head["ids"] = [user_id, name]
         lines = self._lines(app_name, user_id, name)
 
-        def create(found: list[bytes]) -> list[bytes]:
-            if found:
+        def create(existing: list[bytes]) -> list[bytes]:
+            if existing:
                 raise AlreadyExistsError(f"Session with id {name} already exists.")
             return [line_of(head)]
 
@@ -121,12 +121,12 @@ class HawserSessionService(BaseSessionService):
                 continue
             about = json.loads(text)
             stored_user, stored_session = about.get("ids", (None, None))
-            who, session = id_in(app, user, user_id, stored_user), id_in(user, name, stored_session)
-            if who is not None and session is not None:
-                found = _session(app_name, who, session, about, states, [app, user])
-                found._storage_update_marker = str(versions[name])
-                sessions.append(found)
-        return sorted(sessions, key=lambda found: (found.last_update_time, found.user_id, found.id))
+            owner, session = id_in(app, user, user_id, stored_user), id_in(user, name, stored_session)
+            if owner is not None and session is not None:
+                listed = _session(app_name, owner, session, about, states, [app, user])
+                listed._storage_update_marker = str(versions[name])
+                sessions.append(listed)
+        return sorted(sessions, key=lambda listed: (listed.last_update_time, listed.user_id, listed.id))
 
     def _load(self, names: Iterable[str]) -> dict[str, bytes]:
         """Return the states of those agents that exist."""
@@ -139,8 +139,8 @@ class HawserSessionService(BaseSessionService):
 
     async def get_user_state(self, *, app_name: str, user_id: str) -> Values:
         """Return what the sessions of a user share, by keys without ``user:``."""
-        found: Values = await _call(lambda: self._shared_agent(self._name(app_name, user_id)).load(default={}))
-        return found
+        state: Values = await _call(lambda: self._shared_agent(self._name(app_name, user_id)).load(default={}))
+        return state
 
     async def append_event(self, session: Session, event: Event) -> Event:
         """Add an event to a session, and what it changes in the states.
@@ -151,14 +151,14 @@ class HawserSessionService(BaseSessionService):
 
     async def append_events(self, session: Session, events: list[Event]) -> list[Event]:
         """Add events to a session: all or none. The same ones are not added again, so this can be repeated."""
-        whole = [event for event in events if not event.partial]
-        for event in whole:
+        complete = [event for event in events if not event.partial]
+        for event in complete:
             self._apply_temp_state(session, event)
             self._trim_temp_delta_state(event)
-        if whole:
-            await _call(self._append, session, whole)
-        if session.events[-len(whole) :] != whole:
-            for event in whole:
+        if complete:
+            await _call(self._append, session, complete)
+        if session.events[-len(complete) :] != complete:
+            for event in complete:
                 self._commit_event_to_session(session, event)
         return events
 
@@ -172,21 +172,21 @@ class HawserSessionService(BaseSessionService):
         lines = self._lines(session.app_name, session.user_id, session.id)
         head: Head = {}
 
-        def put(found: list[bytes]) -> list[bytes] | None:
+        def put(existing: list[bytes]) -> list[bytes] | None:
             """Put the events behind those that count."""
-            if not found:
+            if not existing:
                 raise SessionNotFoundError(f"Session {session.id} not found.")
-            head.update(json.loads(found[0]))
-            old = found[1 : 1 + head["events"]]
+            head.update(json.loads(existing[0]))
+            old = existing[1 : 1 + head["events"]]
             if old[-len(new) :] == new:
                 return None  # the answer of an earlier attempt was lost
             if _is_stale(session, lines.version, head, old):
                 raise StaleSessionError("The session has changed since it was loaded. Get it again before you append to it.")
-            return [found[0], *old, *new]
+            return [existing[0], *old, *new]
 
-        def add(found: list[bytes]) -> list[bytes] | None:
+        def add(existing: list[bytes]) -> list[bytes] | None:
             """Put the events there, and have them count."""
-            placed = put(found)
+            placed = put(existing)
             if placed:
                 head["state"] |= _without_prefix(values, "")
                 head.update(updated=events[-1].timestamp, events=len(placed) - 1)
@@ -224,9 +224,9 @@ class HawserSessionService(BaseSessionService):
 
 def _client_at(uri: str) -> Hawser:
     """Return a client for the nodes that a URI of ADK names. Its path is the namespace."""
-    scheme, found, rest = uri.partition("://")
+    scheme, separator, rest = uri.partition("://")
     hosts, _, namespace = rest.partition("/")
-    if not found or "@" in rest or "?" in rest:
+    if not separator or "@" in rest or "?" in rest:
         raise Invalid("the URI of the session service must be hawser://HOST:PORT/NAMESPACE; set a token in $HAWSER_TOKEN")
     protocol = "https" if scheme in ("hawsers", "https") else "http"
     return Hawser(",".join(f"{protocol}://{host}" for host in hosts.split(",") if host), namespace=namespace.strip("/"))

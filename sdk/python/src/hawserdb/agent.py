@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, SupportsFloat, TypeVar, overload
 
-from . import _delta, _pulse, _state
+from . import _delta, _hang, _state
 from ._http import BYTES_PER_SECOND
 from .effect import Policy, Scalar, bind, resolution_of, run_once
 from .errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUnknown
@@ -35,7 +35,7 @@ log = logging.getLogger("hawserdb")
 
 # A handle keeps the last state if its bytes are in this range, and sends other machines what differs.
 # Both sides together work 1 ms longer for 64 KiB and 4 ms for 1 MiB, of which some hundred bytes are sent.
-LEAST_DELTA, MOST_DELTA = 64 << 10, 64 << 20
+MIN_DELTA, MAX_DELTA = 64 << 10, 64 << 20
 
 
 def time_for(size: int) -> float:
@@ -55,7 +55,7 @@ MISSING = _Missing()
 
 
 @dataclass(frozen=True)
-class _Lost:
+class _UnconfirmedSave:
     """A save whose answer was lost. The next save finds out whether it was executed."""
 
     parent: int
@@ -87,7 +87,7 @@ class Agent:
         self.head = 0
         """The version that this handle loaded or saved last, 0 for none. Its next save follows that one."""
         self._seen: str | None = None
-        self._lost: _Lost | None = None
+        self._lost: _UnconfirmedSave | None = None
         self._is_frequent = False
         """Whether it saves often and little, so that it sends differences of small states too, and on this machine."""
         self._base = (0, b"")
@@ -168,7 +168,7 @@ class Agent:
                 return save_all(self._db, [Saving(self, data, content_type, labels or {}, schema, messages)])[0]
             return self._made(self._put(data, headers, overwrite), data)
 
-        this = _Lost(self.head, digest.hexdigest(), labels or {}, schema, messages)
+        this = _UnconfirmedSave(self.head, digest.hexdigest(), labels or {}, schema, messages)
         try:
             return write()
         except OutcomeUnknown:
@@ -176,11 +176,11 @@ class Agent:
             raise
         except Conflict as conflict:
             lost, self._lost = self._lost, None
-            found = conflict.version
-            if lost and found and lost.made(found, self._db.instance):
-                self.head = found.number
+            current = conflict.version
+            if lost and current and lost.made(current, self._db.instance):
+                self.head = current.number
                 if lost == this:
-                    return found
+                    return current
             elif not overwrite:  # else somebody has made the agent just now
                 raise
         return self._save_encoded(data, content_type, labels=labels, schema=schema, overwrite=overwrite, messages=messages)
@@ -215,8 +215,8 @@ class Agent:
         condition = self._condition()
         if overwrite:
             condition = self._latest()
-        every = {"Idempotency-Key": secrets.token_hex(16), **headers, **condition, **self._fence()}
-        return self._db.call(method, path + self.name, query=query, headers=every, body=data, write=True, wait=wait)
+        all_headers = {"Idempotency-Key": secrets.token_hex(16), **headers, **condition, **self._fence()}
+        return self._db.call(method, path + self.name, query=query, headers=all_headers, body=data, write=True, wait=wait)
 
     def _condition(self) -> dict[str, str]:
         condition = {"If-Match": f'"{self.head}"'} if self.head else {"If-None-Match": "*"}
@@ -233,8 +233,8 @@ class Agent:
     def _at(self, head: int, seen: str, state: bytes = b"") -> None:
         """Note the version on top of which the next save goes, and its state if that is known."""
         self.head, self._seen, self._lost = head, seen, None
-        is_worth_it = self._is_frequent or (len(state) >= LEAST_DELTA and not self._db._transport.is_local)
-        is_kept = is_worth_it and len(state) <= MOST_DELTA
+        use_delta = self._is_frequent or (len(state) >= MIN_DELTA and not self._db._transport.is_local)
+        is_kept = use_delta and len(state) <= MAX_DELTA
         self._base = (head, state if is_kept else b"")
 
     def _latest(self) -> dict[str, str]:
@@ -361,8 +361,8 @@ class Agent:
         """
         if self.head == 0:
             with contextlib.suppress(*[NotFound] if purge else []):
-                found = self.show()
-                self.head = found.version.number if found.version else 0 if purge else found.head
+                info = self.show()
+                self.head = info.version.number if info.version else 0 if purge else info.head
         if self.head:
             self._write("DELETE", None, {}, query={"purge": "true"} if purge else None)
         else:
@@ -411,8 +411,8 @@ class Agent:
             Fenced: Another process owns the agent.
         """
         if self.head == 0:
-            found = self.show()
-            self.head = found.version.number if found.version else found.head
+            info = self.show()
+            self.head = info.version.number if info.version else info.head
         body = json.dumps({"version": version}).encode()
         return self._made(self._write("POST", body, {"Hawser-Instance": self._db.instance}, path="rollback/"))
 
@@ -526,12 +526,12 @@ class Agent:
         """Return what receive returns, and stay where the handle is."""
         end, after = None if timeout is None else now() + timeout, self._taken
         while not is_stopped():
-            found = self._inbox(after, self._poll if end is None else min(max(end - now(), 0), self._poll))
-            for message in found:
+            messages = self._inbox(after, self._poll if end is None else min(max(end - now(), 0), self._poll))
+            for message in messages:
                 if ANSWERS not in message.labels:  # Turn.ask takes answers, or drops them
                     return message
                 after = message.number
-            if not found and end is not None and now() >= end:
+            if not messages and end is not None and now() >= end:
                 break
         return None
 
@@ -626,8 +626,8 @@ class Agent:
         """
         function = bind(id, call, args, kwargs, key_as)
         with contextlib.ExitStack() as stack:
-            for pulse in self._pulses():
-                stack.enter_context(pulse.in_effect())
+            for detector in self._hang_detectors():
+                stack.enter_context(detector.in_effect())
             return run_once(self, id, function, args, on_unknown, key_as, as_)
 
     def resolve_effect(
@@ -652,9 +652,9 @@ class Agent:
         body = {"id": id, "state": state, "reason": reason, "force": force, **resolution_of(state, result)}
         self._db.call("POST", "resolve/" + self.name, body=json.dumps(body).encode(), write=True)
 
-    def _pulses(self) -> set[_pulse.Pulse]:
+    def _hang_detectors(self) -> set[_hang.HangDetector]:
         """Return the hang detectors that an effect of this handle concerns. A step may use any handle."""
-        current = _pulse.current.get()
+        current = _hang.current.get()
         return {current} if current else set()
 
     def observe(self, /, **metrics: float) -> str:
@@ -724,8 +724,8 @@ class Owned(Agent):
         self.head, self._seen = hold._grant["head"], hold._seen
         self._poll = hold.ttl  # so that it notices a loss while it waits for messages
         newest = hold._grant.get("version") or {}
-        said = newest["labels"].get(LAST_SAVE, "") if newest.get("txn") else ""
-        self._by_txn = (self.head, int(said) if said.isdecimal() else self.head)  # a version, and its _last_save
+        label = newest["labels"].get(LAST_SAVE, "") if newest.get("txn") else ""
+        self._by_txn = (self.head, int(label) if label.isdecimal() else self.head)  # a version, and its _last_save
 
     @property
     def _last_save(self) -> int:
@@ -743,13 +743,13 @@ class Owned(Agent):
 
     def _fence(self) -> dict[str, str]:
         self.check()
-        self.hold._pulse.touch()
+        self.hold._hang_detector.touch()
         return {"Hawser-Fence": self.hold.fence}
 
-    def _pulses(self) -> set[_pulse.Pulse]:
-        return {self.hold._pulse, *super()._pulses()}
+    def _hang_detectors(self) -> set[_hang.HangDetector]:
+        return {self.hold._hang_detector, *super()._hang_detectors()}
 
     def _inbox(self, after: int, wait: float) -> list[Message]:
         self.check()
-        with self.hold._pulse.waiting():
+        with self.hold._hang_detector.waiting():
             return super()._inbox(after, wait)

@@ -18,7 +18,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Itera
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast, overload
 
 from ._aio_effect import LoopCall
-from ._receipt import PATIENCE
+from ._receipt import GRACE_PERIOD
 from .agent import Agent, Owned
 from .client import ASKER_TTL, Hawser
 from .effect import Policy, Scalar, bind
@@ -41,13 +41,13 @@ P = ParamSpec("P")
 T = TypeVar("T")
 S = TypeVar("S")
 
-CALLS = 32  # at a time; more wait
+MAX_WORKERS = 32  # at a time; more wait
 
 
 @functools.lru_cache(maxsize=1)
 def _pool(_pid: int) -> concurrent.futures.ThreadPoolExecutor:
     """Return the threads for short calls. A forked process gets its own."""
-    return concurrent.futures.ThreadPoolExecutor(CALLS, thread_name_prefix="hawserdb")
+    return concurrent.futures.ThreadPoolExecutor(MAX_WORKERS, thread_name_prefix="hawserdb")
 
 
 async def _call(function: Callable[..., T], *args: Any) -> T:
@@ -81,7 +81,7 @@ async def _wait(function: Callable[[], T], stop: Callable[[], object], *, leave:
         raise
 
 
-class _Back:
+class _LoopBridge:
     """Calls users' functions from a thread of this package: coroutines run on their loop."""
 
     def __init__(self) -> None:
@@ -89,10 +89,10 @@ class _Back:
         self._running: concurrent.futures.Future[Any] | None = None
         self._closed = False
 
-    def call(self, function: Callable[..., Any], *args: Any, **more: Any) -> Any:
+    def call(self, function: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
         if self._closed:
             raise concurrent.futures.CancelledError
-        result = function(*args, **more)
+        result = function(*args, **kwargs)
         if not inspect.iscoroutine(result):
             return result
         self._running = asyncio.run_coroutine_threadsafe(result, self.loop)
@@ -115,8 +115,8 @@ def _awaited(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[A
     """Return the awaited twin of a method."""
 
     @functools.wraps(method)
-    async def call(self: Any, /, *args: P.args, **more: P.kwargs) -> T:
-        return await _call(functools.partial(method, self.sync, *args, **more))
+    async def call(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return await _call(functools.partial(method, self.sync, *args, **kwargs))
 
     return call
 
@@ -126,8 +126,8 @@ def _iterated(method: Callable[Concatenate[Any, P], Iterator[T]]) -> Callable[Co
     end = object()
 
     @functools.wraps(method)
-    async def each(self: Any, /, *args: P.args, **more: P.kwargs) -> AsyncIterator[T]:
-        items = method(self.sync, *args, **more)
+    async def each(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> AsyncIterator[T]:
+        items = method(self.sync, *args, **kwargs)
         while (item := await _call(next, items, end)) is not end:
             yield cast("T", item)
 
@@ -268,7 +268,7 @@ class AsyncAgent:
             try:
                 self.sync._fence()
             except OwnershipLost:
-                on_loop.cancel(PATIENCE)
+                on_loop.cancel(GRACE_PERIOD)
             else:
                 on_loop.cancel(0)
 
@@ -320,7 +320,7 @@ class AsyncTurn(Generic[S]):
         self.sync.state = state
 
     @contextlib.asynccontextmanager
-    async def _aside(self, *, is_operand: bool = True) -> AsyncIterator[None]:
+    async def _allow_transactions(self, *, is_operand: bool = True) -> AsyncIterator[None]:
         """Let transactions in for the time of a block, whose result may be the operand of a ``+=``."""
         if self.sync._voter:
             self.sync._voter.open(self.state, is_operand=is_operand)
@@ -338,17 +338,17 @@ class AsyncTurn(Generic[S]):
     async def wait(self, call: Awaitable[Any] | Callable[..., Awaitable[Any]] | None = None, *args: Any) -> Any:
         """Let transactions change the state while a call or a coroutine is awaited. See :meth:`Turn.wait`."""
         if call is not None:
-            async with self._aside():
+            async with self._allow_transactions():
                 return await (call(*args) if callable(call) else call)
         stopped = threading.Event()
         change = functools.partial(self.sync._voting().await_change, self.agent.head, stopped.is_set)
-        async with self._aside(is_operand=False):
+        async with self._allow_transactions(is_operand=False):
             with self.sync._waiting("a transaction"):
                 return await _wait(change, stopped.set, leave=True)
 
     async def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
         """Start a transaction in which this agent may take part. See :meth:`Turn.transact`."""
-        async with self._aside(is_operand=False):
+        async with self._allow_transactions(is_operand=False):
             with self.sync._waiting("a transaction"):
                 return await _wait(lambda: self.sync.agent._db.transact(payloads, timeout=timeout), lambda: None, leave=True)
 
@@ -416,7 +416,7 @@ class AsyncTurn(Generic[S]):
 
     async def receive(self, *, timeout: float | None = None) -> Message | None:
         """Wait for the agent's next message, which the save after this step consumes. See :meth:`Turn.receive`."""
-        async with self._aside():
+        async with self._allow_transactions():
             with self.sync._waiting("a message"):
                 message = await self.agent.receive(timeout=timeout)
         if message:
@@ -575,14 +575,14 @@ class AsyncHawser:
         ttl: float = TTL,
     ) -> AsyncIterator[None]:
         """Be an instance of a service for the time of a block. See :meth:`Hawser.register`; ``check`` may be async."""
-        back = _Back()
-        registration = Registration(self.sync, service, address, labels or {}, load, check and (lambda: back.call(check)), ttl)
+        bridge = _LoopBridge()
+        registration = Registration(self.sync, service, address, labels or {}, load, check and (lambda: bridge.call(check)), ttl)
         try:
             await _wait(registration.start, lambda: None, leave=True)
             yield
         finally:
             await _call(registration.stop)
-            back.close()
+            bridge.close()
 
     def service(self, name: str, **policy: Any) -> AsyncService:
         """Return a caller of a service's instances. See :meth:`Hawser.service`."""
@@ -632,26 +632,26 @@ class AsyncHawser:
         When the claim is lost, the step is cancelled. Checks may be coroutine functions.
         """
         require_functions(check=check, prepare=prepare)
-        back, beside = _Back(), _Back()
+        bridge, callback_bridge = _LoopBridge(), _LoopBridge()
 
         def on_thread(turn: Turn[S]) -> object:
-            turn.agent.hold.on_lost = back.cancel
-            return back.call(step, AsyncTurn(turn))
+            turn.agent.hold.on_lost = bridge.cancel
+            return bridge.call(step, AsyncTurn(turn))
 
         def finish(check: Coroutine[Any, Any, object], timeout: float) -> object:
-            return asyncio.run_coroutine_threadsafe(asyncio.wait_for(check, timeout), back.loop).result()
+            return asyncio.run_coroutine_threadsafe(asyncio.wait_for(check, timeout), bridge.loop).result()
 
         options: dict[str, Any] = {
             "wait_for_resolution": wait_for_resolution,
-            "check": check and (lambda state: beside.call(check, state)),
-            "prepare": prepare and (lambda state, request: beside.call(prepare, state, request)),
+            "check": check and (lambda state: callback_bridge.call(check, state)),
+            "prepare": prepare and (lambda state, request: callback_bridge.call(prepare, state, request)),
             "vitals": Vitals(self.sync.agent(name), checks, failover, step_limit, finish),
         }
         runner = Runner(self.sync, name, on_thread, start, ttl, once, step_limit, transient, schema, migrations or {}, **options)
 
         def stop() -> None:
-            back.close()
+            bridge.close()
             runner.stop()
-            beside.close()
+            callback_bridge.close()
 
         return await _wait(runner.run, stop)

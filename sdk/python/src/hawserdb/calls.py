@@ -21,7 +21,7 @@ import time
 from collections.abc import Callable, Collection, Generator
 from typing import Any, TypeVar, cast
 
-from . import _pulse
+from . import _hang
 from .errors import CallFailed, Done, Invalid, NotDone
 from .transient import BUSY, NOT_EXECUTED, causes, field, retry_after, status_of, verdict
 
@@ -32,10 +32,10 @@ Work = Generator[tuple[Collection[Future], float], None, T]
 """Yields futures and seconds, and goes on when one of the futures is done or the time is over."""
 
 FAILURES, OPEN_FOR = 5, 3.0  # so many failures in a row open the breaker for so many seconds
-MOST_PAUSES = 3  # a pause grows to so many times the first
-MOST_ASKED = 60.0  # seconds of a Retry-After
-MOST_LEFT_BEHIND = 256  # threads of attempts that were given up and have not returned
-LOOK = 0.02  # seconds between two looks for a free place
+MAX_BACKOFF_FACTOR = 3  # a pause grows to so many times the first
+MAX_RETRY_AFTER = 60.0  # seconds of a Retry-After
+MAX_ABANDONED = 256  # threads of attempts that were given up and have not returned
+POLL_INTERVAL = 0.02  # seconds between two looks for a free place
 BUGS = (TypeError, NameError, AttributeError, ImportError, AssertionError, NotImplementedError, RecursionError)
 
 
@@ -94,81 +94,81 @@ class CallPolicy:
         self._running = self._failures = 0
         self._next = self._open_until = -math.inf
         self._is_trying = False  # the one attempt that decides about an open breaker is under way
-        self._left_behind: set[Future] = set()
+        self._abandoned: set[Future] = set()
 
     def __call__(self, function: F) -> F:
         """Return the function under this policy. All functions of one policy share its breaker and its limits."""
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError("a policy cannot repeat a generator; read the whole stream within the function")
 
-        async def awaited(*args: Any, **more: Any) -> Any:
-            return await on_loop(self._work(lambda end: self._once(as_task(functools.partial(function, *args, **more)), end)))
+        async def awaited(*args: Any, **kwargs: Any) -> Any:
+            return await on_loop(self._work(lambda end: self._once(as_task(functools.partial(function, *args, **kwargs)), end)))
 
-        def plain(*args: Any, **more: Any) -> Any:
-            return on_thread(self._work(lambda end: self._once(self._start(functools.partial(function, *args, **more)), end)))
+        def plain(*args: Any, **kwargs: Any) -> Any:
+            return on_thread(self._work(lambda end: self._once(self._start(functools.partial(function, *args, **kwargs)), end)))
 
         return cast("F", functools.wraps(function)(awaited if inspect.iscoroutinefunction(function) else plain))
 
     def _work(self, attempt: Callable[[float], Work[T]]) -> Work[T]:
         """Make a call. It is no hang of the calling step if its attempts have a timeout."""
-        pulse = _pulse.current.get()
+        pulse = _hang.current.get()
         with pulse.waiting() if pulse and self._timeout < math.inf else contextlib.nullcontext():
             return (yield from self._repeat(attempt))
 
     def _repeat(self, attempt: Callable[[float], Work[T]]) -> Work[T]:
         """Make attempts, each of which gets the moment at which its time is over."""
-        made, last = 0, None
+        attempts, last = 0, None
         while True:
-            is_trial = yield from self._enter(made, last)
-            made, is_well = made + 1, None
+            is_trial = yield from self._enter(attempts, last)
+            attempts, is_healthy = attempts + 1, None
             try:
                 result = yield from attempt(time.monotonic() + self._timeout)
-                is_well = True
+                is_healthy = True
                 return result
             except Exception as error:
-                is_well, last = is_permanent(error), error
-                if is_well:
+                is_healthy, last = is_permanent(error), error
+                if is_healthy:
                     raise
             finally:
-                self._leave(is_trial, is_well)
-            if made >= self._attempts or not self._may_repeat(last):
-                raise self._failure(made, last) from last
-            backoff = self._pause * min(made, MOST_PAUSES) * random.uniform(0.5, 1.5)  # noqa: S311
-            yield from _sleep(max(backoff, min(retry_after(last), MOST_ASKED)))
+                self._leave(is_trial, is_healthy)
+            if attempts >= self._attempts or not self._may_repeat(last):
+                raise self._failure(attempts, last) from last
+            backoff = self._pause * min(attempts, MAX_BACKOFF_FACTOR) * random.uniform(0.5, 1.5)  # noqa: S311
+            yield from _sleep(max(backoff, min(retry_after(last), MAX_RETRY_AFTER)))
 
     def _may_repeat(self, error: BaseException) -> bool:
         return self._idempotent or any(status_of(e) in NOT_EXECUTED or field(e, "transient") is True for e in causes(error))
 
-    def _failure(self, made: int, last: Exception | None, why: str = "") -> CallFailed:
+    def _failure(self, attempts: int, last: Exception | None, why: str = "") -> CallFailed:
         reasons = [f"{type(last).__name__}: {last}" if last else "", why]
-        error = CallFailed(f"call to {self.target!r} (attempts: {made}): {'; '.join(filter(None, reasons))}")
-        error.attempts = made
+        error = CallFailed(f"call to {self.target!r} (attempts: {attempts}): {'; '.join(filter(None, reasons))}")
+        error.attempts = attempts
         return error
 
-    def _enter(self, made: int, last: Exception | None) -> Work[bool]:
+    def _enter(self, attempts: int, last: Exception | None) -> Work[bool]:
         """Wait for a place within the limits, and report whether this attempt decides about the breaker."""
         while True:
             with self._lock:
                 now, is_open = time.monotonic(), self._failures >= FAILURES
                 if is_open and (now < self._open_until or self._is_trying):
-                    raise self._failure(made, last, "the breaker is open") from last
-                self._left_behind = {future for future in self._left_behind if not future.done()}
-                if len(self._left_behind) >= MOST_LEFT_BEHIND:
-                    raise self._failure(made, last, "too many calls hang; give the function a timeout of its own") from last
+                    raise self._failure(attempts, last, "the breaker is open") from last
+                self._abandoned = {future for future in self._abandoned if not future.done()}
+                if len(self._abandoned) >= MAX_ABANDONED:
+                    raise self._failure(attempts, last, "too many calls hang; give the function a timeout of its own") from last
                 if self._running < self._concurrent and now >= self._next:
                     self._running, self._next = self._running + 1, now + self._interval
                     self._is_trying |= is_open
                     return is_open
-                rest = self._next - now if now < self._next else LOOK
-            yield (), rest
+                delay = self._next - now if now < self._next else POLL_INTERVAL
+            yield (), delay
 
-    def _leave(self, is_trial: bool, is_well: bool | None) -> None:
+    def _leave(self, is_trial: bool, is_healthy: bool | None) -> None:
         """Note what an attempt says of the target; a cancelled attempt says nothing."""
         with self._lock:
             self._running -= 1
             self._is_trying &= not is_trial
-            if is_well is not None:
-                self._failures = 0 if is_well else self._failures + 1
+            if is_healthy is not None:
+                self._failures = 0 if is_healthy else self._failures + 1
                 self._open_until = time.monotonic() + OPEN_FOR
 
     def _start(self, function: Callable[[], Any]) -> Future:
@@ -183,17 +183,17 @@ class CallPolicy:
             self._abandon(future)
 
     def _time_left(self, end: float) -> float:
-        left = end - time.monotonic()
-        if left <= 0:
+        remaining = end - time.monotonic()
+        if remaining <= 0:
             raise TimeoutError(f"no answer within the policy's timeout of {self._timeout:g} s")
-        return left
+        return remaining
 
     def _abandon(self, future: Future) -> None:
         """Cancel an attempt that has not ended. A thread cannot be cancelled, so it is counted."""
         future.add_done_callback(lambda done: done.cancelled() or done.exception())  # of no interest any more
         if not future.cancel() and not future.done():
             with self._lock:
-                self._left_behind.add(future)
+                self._abandoned.add(future)
 
 
 class _BusyAnswer(Exception):
@@ -217,8 +217,8 @@ def result_of(future: Future) -> Any:
 
 def is_permanent(error: Exception) -> bool:
     """Report whether an error says that the target is well, and that another attempt would fail too."""
-    found = verdict(error)
-    return isinstance(error, (NotDone, Done)) or found is False or (found is None and isinstance(error, BUGS))
+    transient = verdict(error)
+    return isinstance(error, (NotDone, Done)) or transient is False or (transient is None and isinstance(error, BUGS))
 
 
 def _sleep(seconds: float) -> Work[None]:

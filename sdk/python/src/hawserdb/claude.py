@@ -10,10 +10,10 @@ import logging
 from collections.abc import Iterator
 from typing import Any, cast
 
+from ._cache import LRUCache
 from ._extra import extra
+from ._jsonl import Lines, line_of, name_of
 from ._label import labels_of, text_in
-from ._lines import Lines, line_of, name_of
-from ._recent import Recent
 from ._segment import text_of
 from .agent import Agent
 from .aio import _call
@@ -46,7 +46,7 @@ class HawserSessionStore(SessionStore):
     def __init__(self, hawser: Hawser | None = None, *, prefix: str = "claude", project: str | None = None) -> None:
         self._db = client_of(hawser)
         self._prefix, self._project = prefix, project
-        self._open = Recent(lambda name: _Transcript(self._db.agent(name)))
+        self._open = LRUCache(lambda name: _Transcript(self._db.agent(name)))
 
     def _name(self, project: str, *ids: str) -> str:
         """Return the name of an agent, or the prefix of a project's agents."""
@@ -81,8 +81,10 @@ class HawserSessionStore(SessionStore):
 
     async def list_sessions(self, project_key: str) -> list[SessionStoreListEntry]:
         """Return the sessions of a project, without those of its subagents."""
-        found = await _call(lambda: list(self._below(self._name(project_key))))
-        return [{"session_id": text_of(rest[0]), "mtime": _milliseconds(version)} for rest, version in found if len(rest) == 1]
+        transcripts = await _call(lambda: list(self._below(self._name(project_key))))
+        return [
+            {"session_id": text_of(rest[0]), "mtime": _milliseconds(version)} for rest, version in transcripts if len(rest) == 1
+        ]
 
     async def list_session_summaries(self, project_key: str) -> list[SessionSummaryEntry]:
         """Return the summaries of a project's sessions, without reading these."""
@@ -109,8 +111,8 @@ class HawserSessionStore(SessionStore):
 
     async def list_subkeys(self, key: SessionListSubkeysKey) -> list[str]:
         """Return the subpaths of a session, which are the transcripts of its subagents."""
-        found = await _call(lambda: list(self._below(self._name(key["project_key"], key["session_id"]))))
-        return ["/".join(map(text_of, rest)) for rest, _ in found if rest != [""]]
+        transcripts = await _call(lambda: list(self._below(self._name(key["project_key"], key["session_id"]))))
+        return ["/".join(map(text_of, rest)) for rest, _ in transcripts if rest != [""]]
 
 
 class _Transcript(Lines):
@@ -118,7 +120,7 @@ class _Transcript(Lines):
 
     def __init__(self, agent: Agent) -> None:
         super().__init__(agent)
-        self._of: list[bytes] | None = None  # the lines that the rest is about
+        self._indexed_lines: list[bytes] | None = None  # the lines that the rest is about
         self._ids: set[Any] = set()
         self._summary: SessionSummaryEntry | None = None
 
@@ -126,13 +128,13 @@ class _Transcript(Lines):
         """Add the entries that are not there."""
 
         def add(lines: list[bytes]) -> list[bytes] | None:
-            if lines is not self._of:
+            if lines is not self._indexed_lines:
                 self._ids, self._summary = set(), None
                 self._take(key, [json.loads(line) for line in lines])
-            self._of = None  # in case an entry has no JSON form
+            self._indexed_lines = None  # in case an entry has no JSON form
             new = self._take(key, entries)
-            self._of = lines + [line_of(entry) for entry in new] if new else lines
-            return self._of if new else None
+            self._indexed_lines = lines + [line_of(entry) for entry in new] if new else lines
+            return self._indexed_lines if new else None
 
         self.change(add, self._labels)
 

@@ -15,8 +15,8 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _state
+from ._credentials import Credentials, environment
 from ._http import DEFAULT_URL, Answer, Transport
-from ._proof import Proof, environment
 from ._setting import parse_addresses
 from .agent import Agent
 from .calls import CallPolicy
@@ -70,18 +70,20 @@ class Hawser:
         tls_client_key: str | None = None,
         context: str | None = None,
     ) -> None:
-        said = environment(context, is_placed=bool(url))
-        self.namespace = namespace or said("HAWSER_NAMESPACE") or "default"
+        setting = environment(context, has_url=bool(url))
+        self.namespace = namespace or setting("HAWSER_NAMESPACE") or "default"
         if not token and not token_file:
-            token, token_file = said("HAWSER_TOKEN"), said("HAWSER_TOKEN_FILE")
-        proof = Proof(
+            token, token_file = setting("HAWSER_TOKEN"), setting("HAWSER_TOKEN_FILE")
+        credentials = Credentials(
             token,
             token_file,
-            tls_ca or said("HAWSER_TLS_CA"),
-            tls_client_cert or said("HAWSER_TLS_CLIENT_CERT"),
-            tls_client_key or said("HAWSER_TLS_CLIENT_KEY"),
+            tls_ca or setting("HAWSER_TLS_CA"),
+            tls_client_cert or setting("HAWSER_TLS_CLIENT_CERT"),
+            tls_client_key or setting("HAWSER_TLS_CLIENT_KEY"),
         )
-        self._transport = Transport(parse_addresses(url or said("HAWSER_URL") or DEFAULT_URL), timeout=timeout, proof=proof)
+        self._transport = Transport(
+            parse_addresses(url or setting("HAWSER_URL") or DEFAULT_URL), timeout=timeout, credentials=credentials
+        )
         self._keeper = Keeper(self._transport)
         self._sender = Sender(self)
         self._pid, self._instance = 0, ""
@@ -108,7 +110,7 @@ class Hawser:
             self._pid, self._instance = os.getpid(), f"{socket.gethostname()}-{os.getpid()}-{secrets.token_hex(4)}"
         return self._instance
 
-    def call(self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **more: Any) -> Answer:
+    def call(self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **kwargs: Any) -> Answer:
         """Call a route of the HTTP API within the namespace. Use it for routes that have no method in this package.
 
         Args:
@@ -123,18 +125,18 @@ class Hawser:
         Raises:
             HawserError: The node returned an error, or no node responded in time.
         """
-        return self._transport.call(method, path, query={"namespace": self.namespace, **(query or {})}, **more)
+        return self._transport.call(method, path, query={"namespace": self.namespace, **(query or {})}, **kwargs)
 
     def _pages(self, path: str, key: str, query: Mapping[str, Any], limit: int | None) -> Iterator[Any]:
         """Yield the items of a list in the HTTP API."""
-        page, left = "", limit
-        while left is None or left > 0:
-            size = 100 if left is None else min(left, 1000)
+        page, remaining = "", limit
+        while remaining is None or remaining > 0:
+            size = 100 if remaining is None else min(remaining, 1000)
             answer = self.call("GET", path, query={**query, "limit": size, "page": page}).json()
-            found = answer[key][:left]
-            yield from found
-            if left is not None:
-                left -= len(found)
+            items = answer[key][:remaining]
+            yield from items
+            if remaining is not None:
+                remaining -= len(items)
             page = answer["next"]
             if not page:
                 return

@@ -16,14 +16,14 @@ from .errors import HawserError
 
 def binary() -> str:
     """Return where the program ``hawser`` is: ``$HAWSER_BINARY``, in the package hawserdb-server, or in PATH."""
-    found = os.environ.get("HAWSER_BINARY") or _installed() or shutil.which("hawser")
-    if not found:
+    path = os.environ.get("HAWSER_BINARY") or _installed() or shutil.which("hawser")
+    if not path:
         raise HawserError(
             "the program hawser is not there; install it with `pip install ./sdk/python/server` in a checkout of Hawser, "
             "or name it in $HAWSER_BINARY",
             code="not_found",
         )
-    return found
+    return path
 
 
 def _installed() -> str | None:
@@ -32,8 +32,8 @@ def _installed() -> str | None:
         files = importlib.metadata.files("hawserdb-server") or []
     except importlib.metadata.PackageNotFoundError:
         return None
-    places = [file.locate() for file in files if file.stem == "hawser"]
-    return next((str(place) for place in places if os.path.exists(place)), None)  # noqa: PTH110
+    paths = [file.locate() for file in files if file.stem == "hawser"]
+    return next((str(path) for path in paths if os.path.exists(path)), None)  # noqa: PTH110
 
 
 def main() -> None:

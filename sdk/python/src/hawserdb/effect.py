@@ -31,7 +31,8 @@ Policy = Literal["retry", "ask", "skip"]
 log = logging.getLogger("hawserdb")
 
 RECORD_TIME = 300.0  # seconds that an outcome waits for a cluster that is away
-MOST_RESULT, MOST_REASON = 1_000_000, 256  # bytes
+MAX_RESULT, MAX_REASON = 1_000_000, 256  # bytes
+MOST_RESULT = MAX_RESULT  # deprecated alias
 NOT_KEPT = b"hawser: this effect has happened, and its result is not kept"  # recorded in place of a result
 PACKED = "hawser_result"  # the key of a result that plain JSON cannot hold
 PACKED_KEYS = {PACKED, PACKED + "_types"}
@@ -91,9 +92,9 @@ class _Effect:
     def run(self, call: Callable[[str], Any]) -> Any:
         receipt = self._receipt
         try:
-            known = self._begin()
-            if not known["run"]:
-                return self._recall(known)
+            entry = self._begin()
+            if not entry["run"]:
+                return self._recall(entry)
         except EffectResultGone:
             if receipt.stage != Stage.NOT_KEPT:
                 receipt.stage = Stage.NOTHING
@@ -102,7 +103,7 @@ class _Effect:
         self._agent._fence()  # this process may have stood still since it asked
         receipt.stage = Stage.NOTHING
         try:
-            result = call(known["key"])
+            result = call(entry["key"])
         except NotCalled:
             receipt.stage = Stage.NOT_CALLED
             raise
@@ -139,25 +140,25 @@ class _Effect:
         if receipt.stage != Stage.NOT_CALLED:  # else the journal recognises the earlier attempt
             receipt.nonce = secrets.token_hex(16)
         receipt.stage = receipt.stage or Stage.NOT_CALLED
-        known = self._call("POST", {"policy": self._policy}, {"Hawser-Instance": self._agent._db.instance}, write=True)
-        if known["run"]:
+        entry = self._call("POST", {"policy": self._policy}, {"Hawser-Instance": self._agent._db.instance}, write=True)
+        if entry["run"]:
             receipt.stage, receipt.failed, receipt.data, receipt.value = Stage.NOT_CALLED, "", None, None
         elif receipt.stage == Stage.NOT_CALLED:
             receipt.stage = Stage.NOTHING
-        return known
+        return entry
 
-    def _recall(self, known: Mapping[str, Any]) -> Any:
+    def _recall(self, entry: Mapping[str, Any]) -> Any:
         """Return the result of an effect that is not run now, or raise why there is none."""
-        if known["state"] == "done":
-            data = payload_of(known, "result")
+        if entry["state"] == "done":
+            data = payload_of(entry, "result")
             if data == NOT_KEPT:  # an upgraded node raises by itself
                 raise EffectResultGone(
                     f"{self._what} has happened and does not run again, but its result could not be kept; go on without the result"
                 )
             return _decode(data, strict=self._as is None)
-        if known["state"] == "failed":
-            raise EffectFailed(f"{self._what} did not happen and must not: {known['reason']}")
-        detail = f"{self._what} began at {known['begun_at']}, and nobody knows whether it happened"
+        if entry["state"] == "failed":
+            raise EffectFailed(f"{self._what} did not happen and must not: {entry['reason']}")
+        detail = f"{self._what} began at {entry['begun_at']}, and nobody knows whether it happened"
         if self._policy == "skip":
             raise EffectSkipped(detail)
         unknown = EffectUnknown(detail)
@@ -186,7 +187,7 @@ class _Effect:
     def _finish(self) -> None:
         """Send the outcome to the journal. A result that is too long or has no JSON form is recorded as not kept."""
         receipt = self._receipt
-        if receipt.failed or (receipt.data is not None and len(receipt.data) <= MOST_RESULT):
+        if receipt.failed or (receipt.data is not None and len(receipt.data) <= MAX_RESULT):
             with contextlib.suppress(TooLarge):  # nodes that are not upgraded take less
                 self._call("PUT", {"failed": receipt.failed} if receipt.failed else {}, {}, body=receipt.data or b"")
                 receipt.stage = Stage.NOTHING
@@ -196,10 +197,10 @@ class _Effect:
         why = "has no JSON form" if receipt.data is None else f"is too long ({len(receipt.data)} bytes)"
         log.warning("the result of %s %s: the effect is recorded without it, and other processes cannot get it", self._what, why)
 
-    def _call(self, method: str, query: Mapping[str, str], headers: Mapping[str, str], **more: Any) -> Any:
+    def _call(self, method: str, query: Mapping[str, str], headers: Mapping[str, str], **kwargs: Any) -> Any:
         headers = {"Idempotency-Key": self._receipt.nonce, **self._fence, **headers}
         path = "effects/" + self._agent.name
-        return self._agent._db.call(method, path, query={"id": self._name, **query}, headers=headers, **more).json()
+        return self._agent._db.call(method, path, query={"id": self._name, **query}, headers=headers, **kwargs).json()
 
 
 def _encode(result: Any) -> bytes | None:
@@ -232,7 +233,7 @@ def _encode_as(result: Any, as_: Any) -> bytes | None:
         if convert(_decode(data), as_) == result:
             return data
     packed = _pack(result, exact=True)
-    return packed if packed and len(packed) <= MOST_RESULT and json.loads(packed)[PACKED + "_types"] else data
+    return packed if packed and len(packed) <= MAX_RESULT and json.loads(packed)[PACKED + "_types"] else data
 
 
 def resolution_of(state: str, result: Any) -> dict[str, str]:
@@ -258,5 +259,5 @@ def _is_packed(value: Any) -> bool:
 
 def _reason_of(error: Exception) -> str:
     """Return the text of an error as a node takes it."""
-    text = "".join(c if c.isprintable() else " " for c in str(error)[:MOST_REASON])
-    return text.encode()[:MOST_REASON].decode(errors="ignore").strip() or "it did not happen"
+    text = "".join(c if c.isprintable() else " " for c in str(error)[:MAX_REASON])
+    return text.encode()[:MAX_REASON].decode(errors="ignore").strip() or "it did not happen"

@@ -15,9 +15,9 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from . import _pulse
+from . import _hang
+from ._hang import HangDetector
 from ._lease import hang, now
-from ._pulse import Pulse
 from ._scrub import scrub
 from .errors import HawserError
 from .hold import Hold, held
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from .agent import Agent
 
 FAILURES = 3  # runs in a row after which a check fails
-MOST_METRICS, MOST_NAME, MOST_PROBLEM = 16, 64, 256  # of a report; the texts in bytes
+MAX_METRICS, MAX_NAME, MAX_PROBLEM = 16, 64, 256  # of a report; the texts in bytes
 STUCK = 5.0  # seconds that a step may need to notice the loss of its claim
 
 
@@ -61,12 +61,12 @@ class Check:
 Checks = Mapping[str, "Check | Callable[[], object]"]
 
 
-def _cut(text: str, most: int) -> str:
+def _truncate(text: str, limit: int) -> str:
     """Return a text that a node takes. A report that a node refuses would cost the claim."""
-    return text.encode(errors="replace")[:most].decode(errors="ignore")
+    return text.encode(errors="replace")[:limit].decode(errors="ignore")
 
 
-class _Watch:
+class _CheckRunner:
     """Runs one check on a thread of its own, so that a check that hangs holds up no other."""
 
     def __init__(self, name: str, check: Check, finish: Callable[[Any, float], object]) -> None:
@@ -88,15 +88,15 @@ class _Watch:
 
     def _once(self) -> str:
         try:
-            found = self.check.function()
-            if inspect.iscoroutine(found):
-                found = self._finish(found, self.check.timeout)
-            values = found.items() if isinstance(found, Mapping) else [("", found)]
+            result = self.check.function()
+            if inspect.iscoroutine(result):
+                result = self._finish(result, self.check.timeout)
+            values = result.items() if isinstance(result, Mapping) else [("", result)]
             numbers = {key: value for key, value in values if isinstance(value, (int, float)) and not isinstance(value, bool)}
             self.metrics = {f"{self.name} {key}".strip(): value for key, value in numbers.items() if math.isfinite(value)}
         except Exception as error:
             return scrub(str(error)) or type(error).__name__
-        return "it returned False" if found is False else ""
+        return "it returned False" if result is False else ""
 
     def problem(self) -> str:
         """Return why the check fails, or nothing. A check that has never passed fails at once."""
@@ -124,50 +124,51 @@ class Vitals:
     ) -> None:
         self._agent, self._failover = agent, failover
         self._is_default = failover and limit is None
-        self.pulse = Pulse(None if self._is_default else limit or math.inf)
+        self.pulse = HangDetector(None if self._is_default else limit or math.inf)
         self._hold: Hold | None = None  # the claim that the process has or waits for
-        self._watches = [
-            _Watch(name, check if isinstance(check, Check) else Check(check), finish) for name, check in (checks or {}).items()
+        self._runners = [
+            _CheckRunner(name, check if isinstance(check, Check) else Check(check), finish)
+            for name, check in (checks or {}).items()
         ]
 
     def attend(self, hold: Hold) -> None:
         """Watch the steps under a claim."""
-        self._hold, hold._pulse, self.pulse.changed = hold, self.pulse, hold._tell
+        self._hold, hold._hang_detector, self.pulse.changed = hold, self.pulse, hold._sync_report
         self.pulse.is_owner = lambda: not hold._reason
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
         """Run the checks, and answer probes, for the time of a block."""
         stopped = threading.Event()
-        for work in [watch.run for watch in self._watches] + [self._stay_visible] * self._is_default:
+        for work in [runner.run for runner in self._runners] + [self._stay_visible] * self._is_default:
             threading.Thread(target=work, args=(stopped,), name="hawserdb health", daemon=True).start()
         _running.add(self)
-        before = _pulse.current.set(self.pulse)
+        before = _hang.current.set(self.pulse)
         try:
             yield
         finally:
-            _pulse.current.reset(before)
+            _hang.current.reset(before)
             _running.discard(self)
             stopped.set()
 
     def _problem(self) -> str:
-        return "; ".join(filter(None, (watch.problem() for watch in self._watches if not watch.check.ready_only)))
+        return "; ".join(filter(None, (runner.problem() for runner in self._runners if not runner.check.ready_only)))
 
     def report(self) -> dict[str, Any]:
         """Return the part of a report by which the leader decides on failover."""
-        metrics = [(_cut(name, MOST_NAME), value) for watch in self._watches for name, value in watch.metrics.items()]
+        metrics = [(_truncate(name, MAX_NAME), value) for runner in self._runners for name, value in runner.metrics.items()]
         return {
-            "problem": _cut(self._problem(), MOST_PROBLEM),
-            "metrics": dict(metrics[:MOST_METRICS]),
+            "problem": _truncate(self._problem(), MAX_PROBLEM),
+            "metrics": dict(metrics[:MAX_METRICS]),
             "yield": self._failover,
-            "silence": self.pulse.tell(),
+            "silence": self.pulse.report(),
             "by_habit": self._is_default,
         }
 
     def status(self) -> dict[str, Any]:
         """Return what a probe says."""
-        problem = hang(self.pulse.silence, by_habit=self._is_default) or self._problem()
-        is_ready = not problem and all(watch.has_passed and not watch.problem() for watch in self._watches)
+        problem = hang(self.pulse.silence, adaptive=self._is_default) or self._problem()
+        is_ready = not problem and all(runner.has_passed and not runner.problem() for runner in self._runners)
         is_active = bool(self._hold and self._hold.fence and not self._hold._reason)
         return {"agent": self._agent.name, "state": "active" if is_active else "waiting", "problem": problem, "ready": is_ready}
 
@@ -198,7 +199,7 @@ class Vitals:
         hold = Hold(db, "claims", name, self._hold.ttl, {})
         hold._report = lambda: {
             "steps": 0,
-            "problem": hang((silence[0], 0), by_habit=True) + ": it goes on after the claim was lost",
+            "problem": hang((silence[0], 0), adaptive=True) + ": it goes on after the claim was lost",
         }
         with held(hold, 0):
             while not stopped.wait(1) and self._is_stuck() and hold.left > 0 and claimants() == 1:
@@ -221,14 +222,14 @@ def probe(path: str) -> tuple[int, list[dict[str, Any]]]:
     """
     agents = [vitals.status() for vitals in list(_running)]
     is_ready = bool(agents) and all(agent["ready"] for agent in agents)
-    is_well = {
+    is_healthy = {
         "/health": not any(agent["problem"] for agent in agents),
         "/ready": is_ready,
         "/ready?active=only": is_ready and any(agent["state"] == "active" for agent in agents),
     }
-    if path not in is_well:
+    if path not in is_healthy:
         return 404, []
-    return 200 if is_well[path] else 503, agents
+    return 200 if is_healthy[path] else 503, agents
 
 
 class _Probes(http.server.BaseHTTPRequestHandler):

@@ -14,9 +14,9 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from ._lease import COVERED, DUE, ENDED, EVERY, MOST_RENEWED, OWN, SURE, Slot, renew, report_step_limit
+from ._hang import HangDetector
+from ._lease import COVERED, DUE, ENDED, MAX_RENEWALS, OWN, RENEW_FRACTION, SAFE_FRACTION, Slot, renew, report_step_limit
 from ._lease import now as now
-from ._pulse import Pulse
 from ._renewer import renewer
 from .errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
 
@@ -29,17 +29,18 @@ log = logging.getLogger("hawserdb")
 STALLED = "what it was for shows no progress"
 
 TTL = 3.0
-LEAST_TTL, MOST_TTL = 0.5, 3600.0  # the limits of the nodes
+MIN_TTL, MAX_TTL = 0.5, 3600.0  # the limits of the nodes
+LEAST_TTL, MOST_TTL = MIN_TTL, MAX_TTL  # deprecated aliases
 LONG_POLL = 20.0
-SILENT = 5.0  # seconds after which a wait without a timeout says what it waits for
-MOST_LATE = 3  # grants that come too late, after which a wait whose time is over ends
-QUEUED = 60.0  # seconds that a blocked process keeps its place in a queue: it must not hang with what it is granted
+LOG_WAIT_AFTER = 5.0  # seconds after which a wait without a timeout says what it waits for
+MAX_LATE_GRANTS = 3  # grants that come too late, after which a wait whose time is over ends
+QUEUE_TIMEOUT = 60.0  # seconds that a blocked process keeps its place in a queue: it must not hang with what it is granted
 
 
 def checked_ttl(ttl: float) -> float:
     """Return a TTL, or raise Invalid. A node takes 0 for its default, but this process would never count as the owner."""
-    if not LEAST_TTL <= ttl <= MOST_TTL:
-        raise Invalid(f"ttl must be a number of seconds from {LEAST_TTL:g} to {MOST_TTL:g}, not {ttl!r}")
+    if not MIN_TTL <= ttl <= MAX_TTL:
+        raise Invalid(f"ttl must be a number of seconds from {MIN_TTL:g} to {MAX_TTL:g}, not {ttl!r}")
     return ttl
 
 
@@ -62,12 +63,12 @@ class Hold:
         self.waits_for = ""
         """What the work waits for, for those who look at its health."""
         self._report: Callable[[], dict[str, Any]] | None = None
-        self._pulse = Pulse(math.inf)  # of the steps that run under it
+        self._hang_detector = HangDetector(math.inf)  # of the steps that run under it
         self._due = math.inf
         self._pid = os.getpid()
         self._confirmed = -math.inf  # when this process sent its last confirmed renewal
         self._slot: Slot | None = None  # what it shares with the renewer
-        self._told: dict[str, Any] = {}  # what the renewer knows
+        self._last_sent: dict[str, Any] = {}  # what the renewer knows
         self._sharing = threading.RLock()  # guards writes to the slot, which another lease gets next
         self._reason = ""
         self._released = False
@@ -80,7 +81,7 @@ class Hold:
         """
         if self._pid != os.getpid():
             raise OwnershipLost(f"{self.name!r} belongs to the process that this one was forked from")
-        self._judge()
+        self._check_expiry()
         if self._reason:
             raise OwnershipLost(f"{self.name!r} is not owned by this process any more: {self._reason}")
 
@@ -89,7 +90,7 @@ class Hold:
         """The epoch of a claim, which is part of its fence."""
         return int(self.fence) & 0xFFFFFFFF
 
-    def _judge(self) -> None:
+    def _check_expiry(self) -> None:
         """Note that the ownership is over if its time is, or if the work shows no progress."""
         if now() >= self._due:
             self._lose(STALLED)
@@ -97,7 +98,7 @@ class Hold:
             self._lose("the cluster ended it while this process was busy")
         elif self.left <= 0:
             hint = f" (no renewer covers a blocked interpreter: {renewer.absent})" if renewer.absent else ""
-            self._lose(f"no renewal was confirmed for {SURE * self.ttl:g} s{hint}")
+            self._lose(f"no renewal was confirmed for {SAFE_FRACTION * self.ttl:g} s{hint}")
 
     def _lose(self, reason: str) -> None:
         """Note that the ownership is over."""
@@ -137,16 +138,16 @@ class Hold:
             if slot:
                 renewer.remove(slot)
 
-    def _tell(self) -> dict[str, Any] | None:
+    def _sync_report(self) -> dict[str, Any] | None:
         """Return the report on the agent's health, and tell the renewer what has changed."""
         if self._pid != os.getpid():
             return None
         with self._sharing:  # or an older report might be told last
             report = self._report and {"lease": self.lease, "namespace": self._db.namespace, "agent": self.name, **self._report()}
-            told = {"lease": self.lease, "ttl": self.ttl, "report": report, "cluster": self._db._transport.settings()}
-            if self._slot and told != self._told:
-                self._told = told
-                renewer.tell(self._slot, told)
+            message = {"lease": self.lease, "ttl": self.ttl, "report": report, "cluster": self._db._transport.settings()}
+            if self._slot and message != self._last_sent:
+                self._last_sent = message
+                renewer.update(self._slot, message)
         return report
 
     def progress(self, limit: float | None) -> None:
@@ -160,8 +161,8 @@ class Hold:
         with self._sharing:
             self._due = math.inf if limit is None else now() + limit
             self._share(DUE, self._due)
-        if (self._told.get("report") or {}).get("waiting"):  # or the renewer would say so during the work that follows
-            self._tell()
+        if (self._last_sent.get("report") or {}).get("waiting"):  # or the renewer would say so during the work that follows
+            self._sync_report()
 
     @property
     def left(self) -> float:
@@ -170,7 +171,7 @@ class Hold:
         covered = self._covered()
         if self._reason or covered == ENDED or self._pid != os.getpid():
             return 0
-        return max(self._confirmed, covered) + SURE * self.ttl - at
+        return max(self._confirmed, covered) + SAFE_FRACTION * self.ttl - at
 
     def _acquire(self, timeout: float | None) -> None:
         """Wait for the ownership, by default without end. A wait that fails leaves the queue."""
@@ -178,17 +179,17 @@ class Hold:
             if self._borrow():
                 return
             try:
-                self._wait(now() + (SILENT if timeout is None else timeout))
+                self._wait(now() + (LOG_WAIT_AFTER if timeout is None else timeout))
             except Busy:
                 if timeout is not None:
                     raise
-                self._name_holders()
+                self._log_holders()
                 self._wait(None)
         except BaseException:
             self.release()
             raise
 
-    def _name_holders(self) -> None:
+    def _log_holders(self) -> None:
         """Log what a wait without an end waits for. It may be a block of the caller."""
         with contextlib.suppress(HawserError):
             holders = [holder["instance"] for holder in self._db.call("GET", self._path).json()["holders"]]
@@ -215,13 +216,13 @@ class Hold:
     def _wait(self, end: float | None) -> None:
         late = 0  # grants that came after the TTL
         while not self._released:
-            left = LONG_POLL if end is None else min(max(end - now(), 0), LONG_POLL)
+            remaining = LONG_POLL if end is None else min(max(end - now(), 0), LONG_POLL)
             if not self.lease or self.left <= 0:
                 self._open()
-            self._share(DUE, min(self._due, now() + QUEUED))
-            query = {**self._query, "lease": self.lease, "wait_ms": int(1000 * left)}
+            self._share(DUE, min(self._due, now() + QUEUE_TIMEOUT))
+            query = {**self._query, "lease": self.lease, "wait_ms": int(1000 * remaining)}
             try:
-                answer = self._db.call("POST", self._path, query=query, wait=left)
+                answer = self._db.call("POST", self._path, query=query, wait=remaining)
             except OwnershipLost:  # the process stood still while it waited
                 self._db._keeper.remove(self)
                 self.lease = ""
@@ -232,7 +233,7 @@ class Hold:
                 self._grant, self.fence, self._seen = grant, grant["fence"], answer.headers.get("Hawser-Seen")
                 return
             late += grant["granted"]
-            if late >= MOST_LATE and not left:
+            if late >= MAX_LATE_GRANTS and not remaining:
                 raise Busy(f"each grant of {self.name!r} came after its TTL of {self.ttl:g} s; set a longer one")
             if not grant["granted"] and end is not None and now() >= end:
                 raise Busy(f"{self.name!r} is owned by somebody else")
@@ -246,8 +247,8 @@ class Hold:
         self._db._transport.call(
             "PUT", "leases/" + self.lease, query={"ttl_ms": int(1000 * self.ttl), "instance": self._instance or self._db.instance}
         )
-        self._slot = renewer.add(sent, sent + QUEUED)
-        self._tell()
+        self._slot = renewer.add(sent, sent + QUEUE_TIMEOUT)
+        self._sync_report()
         self._db._keeper.add(self)
 
     def _close(self) -> None:
@@ -281,9 +282,9 @@ class Keeper:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._begin()
+        self._reset()
 
-    def _begin(self) -> None:
+    def _reset(self) -> None:
         self._pid = os.getpid()
         self._holds: dict[str, Hold] = {}
         self._changed = threading.Condition()
@@ -292,7 +293,7 @@ class Keeper:
     def add(self, hold: Hold) -> None:
         """Renew a hold from now on."""
         if self._pid != os.getpid():  # no thread comes along with a fork, and its locks may be taken
-            self._begin()
+            self._reset()
         with self._changed:
             self._holds[hold.lease] = hold
             self._changed.notify()
@@ -312,31 +313,33 @@ class Keeper:
     def _run(self, changed: threading.Condition) -> None:
         while True:
             began = now()
-            renewer.tend()
+            renewer.maintain()
             with changed:
                 holds = list(self._holds.items())
             for _, hold in holds:
-                hold._judge()
+                hold._check_expiry()
             owned = [(lease, hold) for lease, hold in holds if not hold._reason]
-            for i in range(0, len(owned), MOST_RENEWED):
-                self._renew(dict(owned[i : i + MOST_RENEWED]))
+            for i in range(0, len(owned), MAX_RENEWALS):
+                self._renew(dict(owned[i : i + MAX_RENEWALS]))
             with changed:
                 stalled = [hold for hold in self._holds.values() if hold._reason == STALLED]
                 self._holds = {lease: hold for lease, hold in self._holds.items() if not hold._reason}
             if stalled:
                 limit = min(hold.ttl / 3 for hold in [*stalled, *dict(holds).values()])  # the other holds need renewals
-                report_step_limit(self._transport, [hold._tell() for hold in stalled], limit)
+                report_step_limit(self._transport, [hold._sync_report() for hold in stalled], limit)
             with changed:
                 if not self._holds:
                     self._running = False
                     return
                 # In time for the next renewal, and to notice a hold that is over.
-                pause = min(min(began + EVERY * hold.ttl - now(), hold.left, hold._due - now()) for hold in self._holds.values())
+                pause = min(
+                    min(began + RENEW_FRACTION * hold.ttl - now(), hold.left, hold._due - now()) for hold in self._holds.values()
+                )
                 changed.wait(max(pause, 0.001))
 
     def _renew(self, holds: dict[str, Hold]) -> None:
         """Renew leases in one request. It ends in time to notice that one is over."""
-        reports = [report for hold in holds.values() if (report := hold._tell())]
+        reports = [report for hold in holds.values() if (report := hold._sync_report())]
         limit = min(min(hold.left, hold.ttl / 3) for hold in holds.values())
         sent = now()
         lost = renew(self._transport, list(holds), reports, limit)

@@ -109,7 +109,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         """Return the parts of messages that must be the same on replay. Ids change, and system prompts may, as a date does."""
         if ignores_instructions(self._blocking):
             messages = [message for message in messages if not _is_instruction(message)]
-        return [{**found, "data": {**found["data"], "id": None}} for found in messages_to_dict(messages)]
+        return [{**dumped, "data": {**dumped["data"], "id": None}} for dumped in messages_to_dict(messages)]
 
     @property
     def _blocking(self) -> Run:
@@ -166,40 +166,42 @@ def _record_other_calls() -> None:
     generate, agenerate = BaseChatModel.generate, BaseChatModel.agenerate
 
     def dump(result: LLMResult) -> Any:
-        return [messages_to_dict([one.message for one in some if isinstance(one, ChatGeneration)]) for some in result.generations]
+        return [
+            messages_to_dict([item.message for item in batch if isinstance(item, ChatGeneration)]) for batch in result.generations
+        ]
 
-    def load(found: Any) -> LLMResult:
-        return LLMResult(generations=[[ChatGeneration(message=one) for one in messages_from_dict(some)] for some in found])
+    def load(record: Any) -> LLMResult:
+        return LLMResult(generations=[[ChatGeneration(message=item) for item in messages_from_dict(batch)] for batch in record])
 
     @functools.wraps(generate)
-    def recorded(self: BaseChatModel, messages: list[list[BaseMessage]], *args: Any, **more: Any) -> LLMResult:
-        call = functools.partial(generate, self, messages, *args, **more)
-        if not (found := _other_call()):
+    def recorded(self: BaseChatModel, messages: list[list[BaseMessage]], *args: Any, **kwargs: Any) -> LLMResult:
+        call = functools.partial(generate, self, messages, *args, **kwargs)
+        if not (record := _other_call()):
             return call()
-        middleware, key = found
-        return load(middleware._blocking.step(key, lambda _: dump(call()), [middleware._compared(some) for some in messages]))
+        middleware, key = record
+        return load(middleware._blocking.step(key, lambda _: dump(call()), [middleware._compared(batch) for batch in messages]))
 
     @functools.wraps(agenerate)
-    async def arecorded(self: BaseChatModel, messages: list[list[BaseMessage]], *args: Any, **more: Any) -> LLMResult:
-        call = functools.partial(agenerate, self, messages, *args, **more)
-        if not (found := _other_call()) or not isinstance(found[0]._run, AsyncRun):
+    async def arecorded(self: BaseChatModel, messages: list[list[BaseMessage]], *args: Any, **kwargs: Any) -> LLMResult:
+        call = functools.partial(agenerate, self, messages, *args, **kwargs)
+        if not (record := _other_call()) or not isinstance(record[0]._run, AsyncRun):
             return await call()
-        middleware, key = found
+        middleware, key = record
 
         async def ask(_: Any) -> Any:
             return dump(await call())
 
-        return load(await middleware._async.step(key, ask, [middleware._compared(some) for some in messages]))
+        return load(await middleware._async.step(key, ask, [middleware._compared(batch) for batch in messages]))
 
     BaseChatModel.generate, BaseChatModel.agenerate = recorded, arecorded  # type: ignore[method-assign]
 
 
-def _answer(request: ModelRequest[Any], found: Any) -> ModelResponse[Any]:
+def _answer(request: ModelRequest[Any], recorded: Any) -> ModelResponse[Any]:
     """Return a recorded answer as the model gave it."""
-    value, wanted = found["structured"], request.response_format
+    value, wanted = recorded["structured"], request.response_format
     if isinstance(value, dict) and wanted is not None and not isinstance(wanted.schema, dict):
         value = _state.convert(value, wanted.schema)  # runs of commit bc06c10a keep it as JSON
-    return ModelResponse(messages_from_dict(found["messages"]), value)
+    return ModelResponse(messages_from_dict(recorded["messages"]), value)
 
 
 def _dump(response: ModelResponse[Any]) -> dict[str, Any]:
@@ -232,10 +234,10 @@ def _plain(result: Result) -> Any:
     return {"type": "command", "kind": kind, "data": base64.b64encode(data).decode()}
 
 
-def _result(found: dict[str, Any]) -> Result:
-    if found["type"] == "command":
-        command: Command[Any] = COMMANDS.loads_typed((found["kind"], base64.b64decode(found["data"])))
+def _result(recorded: dict[str, Any]) -> Result:
+    if recorded["type"] == "command":
+        command: Command[Any] = COMMANDS.loads_typed((recorded["kind"], base64.b64decode(recorded["data"])))
         return command
-    [message] = messages_from_dict([found])
+    [message] = messages_from_dict([recorded])
     assert isinstance(message, ToolMessage)  # noqa: S101
     return message

@@ -102,10 +102,10 @@ class Sender:
 
     def __init__(self, db: Hawser) -> None:
         self._db = db
-        self._begin()
+        self._reset()
 
-    def _begin(self) -> None:
-        self._pid, self._turn = os.getpid(), threading.Lock()
+    def _reset(self) -> None:
+        self._pid, self._lock = os.getpid(), threading.Lock()
         self._session, self._sequence = secrets.token_hex(16), 0
 
     def send(self, agent: str, payload: Any, labels: Mapping[str, str] | None) -> int:
@@ -113,8 +113,8 @@ class Sender:
         data, _ = _state.encode(payload)
         headers = {"Hawser-Instance": self._db.instance, **header_of(labels)}
         if self._pid != os.getpid():  # a fork has messages of its own
-            self._begin()
-        with self._turn:
+            self._reset()
+        with self._lock:
             is_old = self._sequence > 0
             try:
                 return self._next(agent, data, headers)

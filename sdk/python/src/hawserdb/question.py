@@ -21,8 +21,8 @@ from .version import FINISHED, header_of
 if TYPE_CHECKING:
     from .agent import Owned
 
-LOOK = 5.0  # seconds after which a question looks whether there is still somebody to answer
-MOST_CONSUMED = 100  # messages by one save
+POLL_INTERVAL = 5.0  # seconds after which a question looks whether there is still somebody to answer
+MAX_CONSUMED = 100  # messages by one save
 
 
 class Questions:
@@ -33,9 +33,9 @@ class Questions:
     question of the one that died. All languages use the same labels, not the same ids.
     """
 
-    def __init__(self, own: Owned, found: Callable[[], None] = lambda: None) -> None:
+    def __init__(self, own: Owned, ensure_version: Callable[[], None] = lambda: None) -> None:
         self._own = own
-        self._found, self._founding = found, threading.Lock()  # gives the agent a version, if it has none
+        self._ensure_version, self._version_lock = ensure_version, threading.Lock()  # gives the agent a version, if it has none
         self._answered: collections.Counter[str] = collections.Counter()
         self._sessions: set[str] = set()
         self._seen: set[int] = set()
@@ -47,24 +47,30 @@ class Questions:
         if to == own.name:
             raise Invalid("an agent that asks itself would wait for ever")
         payload, _ = _state.encode(question)
-        with self._founding:
-            self._found()
+        with self._version_lock:
+            self._ensure_version()
         what = hashlib.sha256(f"{own.name}\n{to}\n".encode() + payload).hexdigest()
         session = hashlib.sha256(f"{what} {own._last_save} {self._answered[what]}".encode()).hexdigest()[:32]
         self._sessions.add(session)
         end = None if timeout is None else now() + timeout
         after, is_sent = 0, False
         while not is_stopped():
-            left = 0.0 if not is_sent else min(LOOK, own._poll) if end is None else min(max(end - now(), 0), LOOK, own._poll)
-            found = own._inbox(after, left)
-            for message in found:
+            remaining = (
+                0.0
+                if not is_sent
+                else min(POLL_INTERVAL, own._poll)
+                if end is None
+                else min(max(end - now(), 0), POLL_INTERVAL, own._poll)
+            )
+            messages = own._inbox(after, remaining)
+            for message in messages:
                 after = message.number
                 if ANSWERS in message.labels:
                     self._seen.add(after)
                 if message.labels.get(ANSWERS) == f"{session}-1":
                     self._answered[what] += 1
                     return message
-            if found:
+            if messages:
                 continue
             if is_sent and end is not None and now() >= end:
                 break
@@ -97,7 +103,7 @@ class Questions:
 
     def settle(self, consumed: list[int]) -> list[int]:
         """Return what a save consumes: also the answers, and those that came too late."""
-        late = sorted(self._seen.difference(consumed))[: MOST_CONSUMED - len(consumed)]
+        late = sorted(self._seen.difference(consumed))[: MAX_CONSUMED - len(consumed)]
         return [*consumed, *late]
 
     def close(self) -> None:

@@ -35,13 +35,13 @@ T = TypeVar("T")
 log = logging.getLogger("hawserdb")
 
 SCHEMA = "hawser.registry/1"
-MOST_ADDRESS, MOST_LABELS, MOST_SHED, MOST_PROBLEM = 1 << 10, 16 << 10, 10, 64
-EVERY = 1.0  # seconds between two reports of an instance, and two lists of a caller
-SILENT = 10.0  # seconds after which a check that has not returned has failed
-PATIENCE = 0.25  # seconds that a call waits for a newer list than the one that it has
-FIRST_SHUN, LAST_SHUN = 1.0, 30.0
-MOST_TRIES = 3  # instances within one attempt
-LEAST_HEDGE, FIRST_HEDGE, HEDGE_FACTOR = 1.0, 2.0, 4
+MAX_ADDRESS, MAX_LABELS, MAX_SHED, MAX_PROBLEM = 1 << 10, 16 << 10, 10, 64
+REFRESH_INTERVAL = 1.0  # seconds between two reports of an instance, and two lists of a caller
+CHECK_TIMEOUT = 10.0  # seconds after which a check that has not returned has failed
+REFRESH_WAIT = 0.25  # seconds that a call waits for a newer list than the one that it has
+MIN_EJECTION, MAX_EJECTION = 1.0, 30.0
+MAX_TRIES = 3  # instances within one attempt
+MIN_HEDGE, FIRST_HEDGE, HEDGE_FACTOR = 1.0, 2.0, 4
 
 
 @dataclasses.dataclass(frozen=True)
@@ -76,12 +76,12 @@ class Registration:
             raise TypeError('the address and the labels of an instance are strings, such as "10.0.0.7:8080"')
         if inspect.iscoroutinefunction(check):  # which would never fail
             raise TypeError("check is a coroutine function; call it with AsyncHawser.register")
-        if not 0 < len(address.encode()) <= MOST_ADDRESS or len("".join((*labels, *labels.values())).encode()) > MOST_LABELS:
-            raise Invalid(f"an instance needs an address of at most {MOST_ADDRESS} bytes, and labels of at most {MOST_LABELS}")
+        if not 0 < len(address.encode()) <= MAX_ADDRESS or len("".join((*labels, *labels.values())).encode()) > MAX_LABELS:
+            raise Invalid(f"an instance needs an address of at most {MAX_ADDRESS} bytes, and labels of at most {MAX_LABELS}")
         self._db, self._service, self._load, self._check, self._ttl = db, service.removesuffix("/"), load, check, ttl
         self._name = f"{self._service}/{quote(db.instance, safe='$&+=:@')}"
         shed = os.environ.get("HAWSER_SHED", "")
-        self._record = {"address": address, "labels": dict(labels), "shed": min(int(shed), MOST_SHED) if shed.isdecimal() else 0}
+        self._record = {"address": address, "labels": dict(labels), "shed": min(int(shed), MAX_SHED) if shed.isdecimal() else 0}
         self._measured: tuple[float, dict[str, Any]] = (time.monotonic(), {})
         self._tried, self._stopped = threading.Event(), threading.Event()
         self._error: HawserError | None = None
@@ -120,7 +120,7 @@ class Registration:
                 log.warning("%r is not registered, and tries again: %s", self._name, error)
             finally:
                 self._tried.set()
-            self._stopped.wait(EVERY / 2)
+            self._stopped.wait(REFRESH_INTERVAL / 2)
 
     def _serve(self) -> None:
         """Be registered until the claim ends."""
@@ -136,7 +136,7 @@ class Registration:
             in_thread(self._sweep)
             while not self._stopped.is_set():
                 self._measured = (time.monotonic(), self._measure())
-                self._stopped.wait(EVERY)
+                self._stopped.wait(REFRESH_INTERVAL)
                 hold.check()
 
     def _measure(self) -> dict[str, Any]:
@@ -144,20 +144,20 @@ class Registration:
             load = float(self._load()) if self._load else math.nan
             problem = "its check fails" if self._check and self._check() is False else ""
         except Exception as error:
-            return {"problem": f"{type(error).__name__}: {error}"[:MOST_PROBLEM].encode(errors="replace").decode()}
+            return {"problem": f"{type(error).__name__}: {error}"[:MAX_PROBLEM].encode(errors="replace").decode()}
         return {"problem": problem, "metrics": {"load": load} if math.isfinite(load) else {}}
 
     def _report(self) -> dict[str, Any]:
         at, measured = self._measured
-        late = {"problem": "its check does not return"} if time.monotonic() > at + SILENT else {}
+        late = {"problem": "its check does not return"} if time.monotonic() > at + CHECK_TIMEOUT else {}
         return {"steps": 0, "waiting": True, **measured, **late}
 
     def _sweep(self) -> None:
         """Delete the records of instances that were killed more than a day ago."""
         before = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=1)
-        for found in self._db.agents(self._service + "/"):
-            if found.version and found.version.schema == SCHEMA and found.version.created_at < before and not found.owner:
-                with contextlib.suppress(HawserError), self._db.agent(found.name).claim(timeout=0) as own:
+        for info in self._db.agents(self._service + "/"):
+            if info.version and info.version.schema == SCHEMA and info.version.created_at < before and not info.owner:
+                with contextlib.suppress(HawserError), self._db.agent(info.name).claim(timeout=0) as own:
                     own.delete()
 
 
@@ -169,10 +169,10 @@ class Service:
         self._db, self._policy = db, policy
         self._lock = threading.Lock()  # guards what follows
         self._known: list[Instance] | None = None
-        self._trouble: HawserError | None = None
-        self._looking: Future | None = None
-        self._looked = -math.inf
-        self._shunned: dict[str, tuple[float, float]] = {}  # by name and fence: until when, and for how long
+        self._last_error: HawserError | None = None
+        self._refreshing: Future | None = None
+        self._refreshed_at = -math.inf
+        self._ejected: dict[str, tuple[float, float]] = {}  # by name and fence: until when, and for how long
         self._calls: collections.Counter[str] = collections.Counter()
         self._times: collections.deque[float] = collections.deque(maxlen=20)
 
@@ -215,21 +215,21 @@ class Service:
                     try:
                         result = result_of(future)
                     except Exception as error:
-                        self._ended(instance, is_well=is_permanent(error))
+                        self._ended(instance, is_healthy=is_permanent(error))
                         if is_permanent(error) or not policy._may_repeat(error):
                             raise
                         failure, due = error, -math.inf
                     else:
-                        self._ended(instance, is_well=True, took=time.monotonic() - began)
+                        self._ended(instance, is_healthy=True, took=time.monotonic() - began)
                         end = min(end, began)  # who was asked earlier is too slow
                         return result
                 left = policy._time_left(end)
-                may_ask = bool(instances) and tries < MOST_TRIES
+                may_ask = bool(instances) and tries < MAX_TRIES
                 if may_ask and time.monotonic() >= due:
                     instance, began = self._pick(instances, key), time.monotonic()
                     instances.remove(instance)
                     running[start(instance)] = (instance, began)
-                    tries, due = tries + 1, began + self._patience()
+                    tries, due = tries + 1, began + self._hedge_delay()
                 elif running:
                     yield list(running), min(left, due - time.monotonic()) if may_ask else left
                 else:
@@ -237,18 +237,18 @@ class Service:
         finally:
             for future, (instance, began) in running.items():
                 policy._abandon(future)
-                self._ended(instance, is_well=False if began < end <= time.monotonic() else None)
+                self._ended(instance, is_healthy=False if began < end <= time.monotonic() else None)
 
-    def _patience(self) -> float:
+    def _hedge_delay(self) -> float:
         """Return the seconds after which a second instance is asked too."""
         with self._lock:
-            usual = max(LEAST_HEDGE, HEDGE_FACTOR * max(self._times)) if self._times else FIRST_HEDGE
+            usual = max(MIN_HEDGE, HEDGE_FACTOR * max(self._times)) if self._times else FIRST_HEDGE
         return usual if self._policy._idempotent else math.inf
 
     def _pick(self, instances: list[Instance], key: str | None) -> Instance:
         with self._lock:
             healthy = [i for i in instances if i.health != "unhealthy"]
-            usable = [i for i in healthy if self._shunned.get(i.name + i._fence, (-math.inf, 0))[0] <= time.monotonic()]
+            usable = [i for i in healthy if self._ejected.get(i.name + i._fence, (-math.inf, 0))[0] <= time.monotonic()]
             usable = usable or healthy or instances
             if key is None:
                 two = random.choices(usable, k=2)  # noqa: S311
@@ -258,55 +258,57 @@ class Service:
             self._calls[chosen.name] += 1
             return chosen
 
-    def _ended(self, instance: Instance, *, is_well: bool | None, took: float | None = None) -> None:
+    def _ended(self, instance: Instance, *, is_healthy: bool | None, took: float | None = None) -> None:
         """Note the end of a call. An instance that fails is skipped for 1 s, 2 s, up to 30 s."""
         with self._lock:
             self._calls -= collections.Counter([instance.name])
-            until, pause = self._shunned.get(instance.name + instance._fence, (-math.inf, FIRST_SHUN / 2))
-            if is_well:
-                self._shunned.pop(instance.name + instance._fence, None)
-            elif is_well is False and until <= time.monotonic():
-                pause = min(2 * pause, LAST_SHUN)
-                self._shunned[instance.name + instance._fence] = (time.monotonic() + pause, pause)
+            until, pause = self._ejected.get(instance.name + instance._fence, (-math.inf, MIN_EJECTION / 2))
+            if is_healthy:
+                self._ejected.pop(instance.name + instance._fence, None)
+            elif is_healthy is False and until <= time.monotonic():
+                pause = min(2 * pause, MAX_EJECTION)
+                self._ejected[instance.name + instance._fence] = (time.monotonic() + pause, pause)
             if took is not None:
                 self._times.append(took)
 
     def _list(self, end: float) -> Work[list[Instance]]:
         """Return the instances. A list of more than a second is read again, but no call waits long for that."""
         with self._lock:
-            if not self._looking or (self._looking.done() and (time.monotonic() >= self._looked + EVERY or not self._known)):
-                self._looking, self._looked = in_thread(self._look), time.monotonic()
-            looking, enough = self._looking, self._looked + PATIENCE
-        while not looking.done() and (not self._known or time.monotonic() < enough):
-            yield [looking], max(enough - time.monotonic(), 0) if self._known else self._policy._time_left(end)
+            if not self._refreshing or (
+                self._refreshing.done() and (time.monotonic() >= self._refreshed_at + REFRESH_INTERVAL or not self._known)
+            ):
+                self._refreshing, self._refreshed_at = in_thread(self._refresh), time.monotonic()
+            refreshing, deadline = self._refreshing, self._refreshed_at + REFRESH_WAIT
+        while not refreshing.done() and (not self._known or time.monotonic() < deadline):
+            yield [refreshing], max(deadline - time.monotonic(), 0) if self._known else self._policy._time_left(end)
         if self._known is None:
-            looking.result()
-            raise cast("HawserError", self._trouble)
+            refreshing.result()
+            raise cast("HawserError", self._last_error)
         return list(self._known)
 
-    def _look(self) -> None:
+    def _refresh(self) -> None:
         try:
-            found = list(self._read())
+            instances = list(self._read())
         except HawserError as error:
-            if self._known and not self._trouble:
+            if self._known and not self._last_error:
                 log.warning("the instances of %r cannot be listed; the last list stays: %s", self.name, error)
-            self._trouble = error
+            self._last_error = error
             return
         with self._lock:
-            self._known, self._trouble = sorted(found, key=lambda i: i.name), None
-            self._shunned = {i.name + i._fence: shun for i in found if (shun := self._shunned.get(i.name + i._fence))}
+            self._known, self._last_error = sorted(instances, key=lambda i: i.name), None
+            self._ejected = {i.name + i._fence: ejection for i in instances if (ejection := self._ejected.get(i.name + i._fence))}
 
     def _read(self) -> Iterator[Instance]:
         """Yield those that own an agent of the service, with their records and reports."""
         prefix, known = self.name + "/", {(i.name, i._fence): i for i in self._known or ()}
         holdings = list(self._db._pages("claims", "holdings", {"prefix": prefix}, None))
         reports = self._db.call("GET", "health", query={"prefix": prefix}).json()["instances"]
-        told = {report["agent"]: report for report in reports if report["role"] == "owner"}
+        owner_reports = {report["agent"]: report for report in reports if report["role"] == "owner"}
         for holding in holdings:
             segment, holders = holding["name"].split("/", prefix.count("/"))[-1], holding["holders"]
             if "/" in segment or not holders or holders[0]["ending"]:
                 continue
-            name, fence, report = unquote(segment), holders[0]["fence"], told.get(holding["name"], {})
+            name, fence, report = unquote(segment), holders[0]["fence"], owner_reports.get(holding["name"], {})
             if instance := known.get((name, fence)) or self._locate(holding["name"], name, fence):
                 health = holders[0]["health"] if report.get("state", "unknown") == "unknown" else report["state"]
                 yield dataclasses.replace(instance, health=health, load=report.get("metrics", {}).get("load", instance.load))
@@ -317,7 +319,7 @@ class Service:
             version = self._db.call("GET", "agents/" + agent).json().get("version")
             if version and version["schema"] == SCHEMA and version["epoch"] == int(fence) % (1 << 32):
                 record = self._db.agent(agent).load(version=version["version"], as_=_Record)
-                return Instance(name, record.address, record.labels, _fence=fence, _shed=min(max(record.shed, 0), MOST_SHED))
+                return Instance(name, record.address, record.labels, _fence=fence, _shed=min(max(record.shed, 0), MAX_SHED))
         return None
 
 

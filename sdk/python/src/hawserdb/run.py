@@ -15,9 +15,9 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
 from . import _state
-from ._form import Form
 from ._lease import now
 from ._resolution import ResolutionWait, unknown_effect
+from ._schema import StateSchema
 from ._scrub import scrub
 from ._takeover import log_loss, log_takeover
 from .agent import Owned
@@ -40,9 +40,9 @@ S = TypeVar("S")
 T = TypeVar("T")
 log = logging.getLogger("hawserdb")
 
-FIRST_PAUSE, LAST_PAUSE = 0.05, 3.0
+MIN_BACKOFF, MAX_BACKOFF = 0.05, 3.0
 POLL = 1.0  # seconds between two checks of the claim, or of an unknown effect, during a long wait
-MOST_REASON = 64  # characters of an error for those who look at the health: a node takes 256 bytes
+MAX_REASON = 64  # characters of an error for those who look at the health: a node takes 256 bytes
 
 
 class _Moved(Exception):
@@ -69,7 +69,12 @@ class Turn(Generic[S]):
     """The argument of a step of :meth:`Hawser.run`: the agent's state, messages and effects. It is valid until the step returns."""
 
     def __init__(
-        self, own: Owned, state: S, save: Callable[[Turn[S]], None], limit: float | None, found: Callable[[], None] = lambda: None
+        self,
+        own: Owned,
+        state: S,
+        save: Callable[[Turn[S]], None],
+        limit: float | None,
+        ensure_version: Callable[[], None] = lambda: None,
     ) -> None:
         self._state = state
         self.agent = own
@@ -77,7 +82,7 @@ class Turn(Generic[S]):
         self._save = save
         self._consumed: list[int] = []
         self._sent: list[tuple[str, bytes, Mapping[str, str]]] = []
-        self._questions = Questions(own, found)
+        self._questions = Questions(own, ensure_version)
         self._voter: Voter | None = None
         own._taken = 0  # what no save has consumed comes again
         self._limit = limit
@@ -107,7 +112,7 @@ class Turn(Generic[S]):
         if self._has_failed:
             return
         self._announced = limit or 0
-        self.agent.hold._pulse.progress(limit)
+        self.agent.hold._hang_detector.progress(limit)
         self.agent.hold.progress(limit or self._limit)
 
     def receive(self, *, timeout: float | None = None) -> Message | None:
@@ -121,7 +126,7 @@ class Turn(Generic[S]):
         Returns:
             The message, or None after the timeout.
         """
-        with self._aside(), self._waiting("a message"):
+        with self._allow_transactions(), self._waiting("a message"):
             message = self.agent.receive(timeout=timeout)
         if message:
             self._consume(message)
@@ -133,7 +138,7 @@ class Turn(Generic[S]):
         self.agent.hold.progress(None)
         self.agent.hold.waits_for = what
         try:
-            with self.agent.hold._pulse.waiting():
+            with self.agent.hold._hang_detector.waiting():
                 yield
         finally:
             self.agent.hold.waits_for = ""
@@ -152,10 +157,10 @@ class Turn(Generic[S]):
             The result of ``call``.
         """
         if call:
-            with self._aside():
+            with self._allow_transactions():
                 return call(*args)
         voter, head = self._voting(), self.agent.head
-        with self._aside(is_operand=False), self._waiting("a transaction"):
+        with self._allow_transactions(is_operand=False), self._waiting("a transaction"):
             return voter.await_change(head)
 
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
@@ -163,7 +168,7 @@ class Turn(Generic[S]):
 
         A committed transaction remains if the step fails, so have ``prepare`` record it in the state.
         """
-        with self._aside(is_operand=False), self._waiting("a transaction"):
+        with self._allow_transactions(is_operand=False), self._waiting("a transaction"):
             return self.agent._db.transact(payloads, timeout=timeout)
 
     def _voting(self) -> Voter:
@@ -172,7 +177,7 @@ class Turn(Generic[S]):
         return self._voter
 
     @contextlib.contextmanager
-    def _aside(self, *, is_operand: bool = True) -> Iterator[None]:
+    def _allow_transactions(self, *, is_operand: bool = True) -> Iterator[None]:
         """Let transactions in for the time of a block, whose result may be the operand of a ``+=``."""
         if self._voter:
             self._voter.open(self.state, is_operand=is_operand)
@@ -316,7 +321,7 @@ class Turn(Generic[S]):
         try:
             yield
         finally:
-            if self.agent.hold._pulse.has_effects:
+            if self.agent.hold._hang_detector.has_effects:
                 self._renew()
             else:
                 self.progress()
@@ -355,10 +360,10 @@ class Runner(Generic[S]):
         self._transient, self._wait_for_resolution = transient, wait_for_resolution
         self._vitals = vitals or Vitals(self._agent, limit=limit)
         self._schema, self._migrations = schema, migrations
-        self._steps, self._trouble = 0, ""
-        self._begin, self._content_type = _state.encode(start)
-        self._form, self._prepare = Form(self._content_type, _state.kind_of(start), schema, check), prepare
-        self._pause = FIRST_PAUSE
+        self._steps, self._last_error = 0, ""
+        self._initial, self._content_type = _state.encode(start)
+        self._state_schema, self._prepare = StateSchema(self._content_type, _state.kind_of(start), schema, check), prepare
+        self._pause = MIN_BACKOFF
         self._hold: Hold | None = None
         self._voter: Voter | None = None
         self._stopped = threading.Event()
@@ -392,11 +397,11 @@ class Runner(Generic[S]):
             except HawserError as error:
                 if not self._transient(error):
                     raise
-                self._rest(error)
+                self._back_off(error)
 
     def _report(self) -> dict[str, Any]:
         """Return how the agent does, for `hawser agent health`."""
-        waits_for = (self._hold.waits_for if self._hold else "") or self._trouble
+        waits_for = (self._hold.waits_for if self._hold else "") or self._last_error
         return {"steps": self._steps, "waiting": bool(waits_for), "waits_for": waits_for, **self._vitals.report()}
 
     def stop(self) -> None:
@@ -410,21 +415,21 @@ class Runner(Generic[S]):
         self._check_cluster(own)
         log_takeover(own.hold)
         newest = Version.of(own.hold._grant["version"]) if own.head else None
-        self._saved = self._restore(own, newest) if newest else self._begin
+        self._saved = self._restore(own, newest) if newest else self._initial
         if newest and self._is_finished(newest):
             return self._decode()
-        pulse = self._vitals.pulse
-        pulse.own(own.hold._epoch, own.hold._grant["version"]["epoch"] if newest else 0)
+        detector = self._vitals.pulse
+        detector.own(own.hold._epoch, own.hold._grant["version"]["epoch"] if newest else 0)
         if self._prepare:
-            self._found(own)
-            self._voter = Voter(own, self._saved, self._form, self._prepare)
+            self._ensure_version(own)
+            self._voter = Voter(own, self._saved, self._state_schema, self._prepare)
         while True:
             self._between_steps(own, lambda: None)
-            turn = Turn(own, self._decode(), lambda turn: self._save(own, turn, {}), self._limit, lambda: self._found(own))
+            turn = Turn(own, self._decode(), lambda turn: self._save(own, turn, {}), self._limit, lambda: self._ensure_version(own))
             turn._voter = self._voter
             try:
-                with pulse.stepping(is_retry=bool(self._trouble)):
-                    done = self._do(turn)
+                with detector.stepping(is_retry=bool(self._last_error)):
+                    done = self._run_step(turn)
             except Exception as error:
                 self._check(own)  # what fails after the loss of the claim may fail because of it
                 turn._has_failed = True
@@ -432,7 +437,7 @@ class Runner(Generic[S]):
                 if self._wait_for_resolution and (unknown := unknown_effect(error)):
                     self._between_steps(own, functools.partial(self._await_resolution, own, unknown))
                 elif self._transient(error):
-                    self._between_steps(own, functools.partial(self._rest, error, own))
+                    self._between_steps(own, functools.partial(self._back_off, error, own))
                 else:
                     raise
                 self._check(own)
@@ -440,7 +445,7 @@ class Runner(Generic[S]):
             finally:
                 own.hold.progress(None)
             self._save(own, turn, {FINISHED: "true"} if done else {})
-            pulse.saved()
+            detector.saved()
             if done:
                 return self._decode()
 
@@ -455,7 +460,7 @@ class Runner(Generic[S]):
             )
         self._generation = generation
 
-    def _do(self, turn: Turn[S]) -> bool:
+    def _run_step(self, turn: Turn[S]) -> bool:
         """Do a step, and report whether it was the last."""
         try:
             try:
@@ -467,14 +472,14 @@ class Runner(Generic[S]):
         finally:
             turn._voter = None
 
-    def _between_steps(self, own: Owned, rest: Callable[[], None]) -> None:
+    def _between_steps(self, own: Owned, pause: Callable[[], None]) -> None:
         """Rest, and let transactions change the saved state."""
         if not self._voter:
-            rest()
+            pause()
             return
         own.hold.progress(None)
         try:
-            self._saved = self._voter.between_steps(rest)
+            self._saved = self._voter.between_steps(pause)
         except OwnershipLost as lost:
             raise _Moved(lost.detail) from lost
 
@@ -509,7 +514,7 @@ class Runner(Generic[S]):
                     code="schema",
                 )
             data, _ = _state.encode(self._migrations[version.schema](_state.decode(data, version.content_type)))
-        self._form.verify(data)
+        self._state_schema.verify(data)
         return data
 
     def _check(self, own: Owned) -> None:
@@ -520,29 +525,29 @@ class Runner(Generic[S]):
 
     def _decode(self) -> S:
         """Return the saved state, as any other process would restore it."""
-        state: S = self._form.decode(self._saved)
+        state: S = self._state_schema.decode(self._saved)
         return state
 
     def _is_finished(self, newest: Version) -> bool:
         """Report whether the agent was done by a step since this process began to wait, or ever."""
         return FINISHED in newest.labels and newest.origin is None and (self._once or newest.number > self._since)
 
-    def _found(self, own: Owned) -> None:
+    def _ensure_version(self, own: Owned) -> None:
         """Save the start as the first version, if there is none.
 
         An agent without a version ends with its process, and answers to it would be dropped.
         """
         if not own.head:
-            self._write(own, self._begin, self._content_type, {}, Messages())
+            self._write(own, self._initial, self._content_type, {}, Messages())
 
     def _save(self, own: Owned, turn: Turn[S], labels: dict[str, str]) -> None:
         """Save what a step has done. The turn keeps its messages if that fails."""
         data, content_type = _state.encode(turn.state)
         self._write(own, data, content_type, labels, turn._messages())
-        self._saved, self._pause = data, FIRST_PAUSE
+        self._saved, self._pause = data, MIN_BACKOFF
         if self._voter:
             self._voter.saved = data
-        self._steps, self._trouble = self._steps + 1, ""
+        self._steps, self._last_error = self._steps + 1, ""
         turn._forget()
 
     def _write(self, own: Owned, data: bytes, content_type: str, labels: dict[str, str], messages: Messages) -> None:
@@ -558,7 +563,7 @@ class Runner(Generic[S]):
                 if len(others) < len(messages.send):
                     messages = Messages(messages.consume, others)  # an asker is gone
                 elif error.agent and self._transient(error):
-                    self._rest(error)
+                    self._back_off(error)
                 else:
                     raise
             except HawserError as error:
@@ -570,22 +575,22 @@ class Runner(Generic[S]):
                     self._check(own)
                 if error.retry == "never" and error.code != "txn_locked":
                     raise
-                self._rest(error)
+                self._back_off(error)
             else:
                 return
 
-    def _rest(self, error: Exception, own: Owned | None = None) -> None:
+    def _back_off(self, error: Exception, own: Owned | None = None) -> None:
         """Wait before the next attempt, longer each time that no step was done, and at least as long as a service requests."""
         requested = retry_after(error)
-        when = f"in {requested:.0f} s" if requested > LAST_PAUSE else "in a moment"
+        when = f"in {requested:.0f} s" if requested > MAX_BACKOFF else "in a moment"
         message = scrub(str(error))  # the health report reaches signals and the webhook
         log.warning("agent %r goes on %s: %s", self._agent.name, when, message)
         reason = f"no agent {error.agent}" if isinstance(error, NotFound) and error.agent else message
-        self._trouble = reason[:MOST_REASON] or type(error).__name__
+        self._last_error = reason[:MAX_REASON] or type(error).__name__
         self._sleep(max(self._next_pause(), requested), own)
 
     def _next_pause(self) -> float:
-        pause, self._pause = self._pause, min(2 * self._pause, LAST_PAUSE)
+        pause, self._pause = self._pause, min(2 * self._pause, MAX_BACKOFF)
         return pause * random.uniform(0.5, 1)  # noqa: S311
 
     def _sleep(self, seconds: float, own: Owned | None) -> bool:
@@ -594,7 +599,7 @@ class Runner(Generic[S]):
         while not self._stopped.wait(max(min(end - now(), POLL), 0)) and not (own and own.hold._reason):
             if now() >= end:
                 return True
-            if own and not own.hold.lease and now() - logged > LAST_PAUSE:  # `hawser agent run` takes silence for a hang
+            if own and not own.hold.lease and now() - logged > MAX_BACKOFF:  # `hawser agent run` takes silence for a hang
                 log.warning("agent %r waits for another %.0f s", own.name, end - now())
                 logged = now()
         return False
@@ -603,7 +608,7 @@ class Runner(Generic[S]):
         """Wait until an effect with an unknown outcome is resolved, or until the claim ends."""
         log.warning("agent %r waits for a resolution: %s", own.name, unknown)
         wait = ResolutionWait(own, unknown)
-        self._trouble = wait.reason[:MOST_REASON]
+        self._last_error = wait.reason[:MAX_REASON]
         pause = self._next_pause()
         while self._sleep(pause, own) and wait.is_open():
             if wait.needs_release:

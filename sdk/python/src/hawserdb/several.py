@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from .agent import Agent
     from .client import Hawser
 
-MOST_LOADED = 1000  # states in one answer
+MAX_LOADED = 1000  # states in one answer
 HASHERS = 4  # large states that are hashed at once: that takes most of the time, and needs no interpreter lock
 LARGE = 256 << 10
 
@@ -61,10 +61,10 @@ def save_all(db: Hawser, savings: Sequence[Saving]) -> list[Version]:
     """Save all or nothing."""
     body = b"".join(json.dumps(s.head()).encode() + b"\n" + s.data for s in savings)
     headers = {"Idempotency-Key": secrets.token_hex(16), "Hawser-Instance": db.instance}
-    made = db.call("POST", "save-all", headers=headers, body=body, write=True).json()["versions"]
-    versions = [Version.of(found) for found in made]
-    for saving, version, found in zip(savings, versions, made, strict=True):
-        saving.agent._at(version.number, found["seen"], saving.data)
+    results = db.call("POST", "save-all", headers=headers, body=body, write=True).json()["versions"]
+    versions = [Version.of(result) for result in results]
+    for saving, version, result in zip(savings, versions, results, strict=True):
+        saving.agent._at(version.number, result["seen"], saving.data)
     return versions
 
 
@@ -74,14 +74,14 @@ def load_all(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float = 0) -> 
     Versions of one agent take least time together, the oldest first: then only what differs is made and sent.
     ``wait`` is the time that a node may take for a large state.
     """
-    for i in range(0, len(wanted), MOST_LOADED):
-        yield from _load_some(db, wanted[i : i + MOST_LOADED], wait)
+    for i in range(0, len(wanted), MAX_LOADED):
+        yield from _load_some(db, wanted[i : i + MAX_LOADED], wait)
 
 
 def _load_some(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float) -> Iterator[tuple[str, int, bytes]]:
     body = json.dumps({"get": [{"agent": agent, "version": version} for agent, version in wanted], "deltas": True}).encode()
-    found = db.call("POST", "states", body=body, wait=wait).body
-    for done, (head, state, digest) in enumerate(_hashed(_parts(found))):
+    response = db.call("POST", "states", body=body, wait=wait).body
+    for done, (head, state, digest) in enumerate(_hashed(_parts(response))):
         if "problem" in head:
             error = from_problem(head["problem"])
             if isinstance(error, (NotFound, VersionGone)):
@@ -98,31 +98,31 @@ def _load_some(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float) -> It
             raise Corrupt(f"version {head['version']} of {head['agent']!r} has another SHA-256 than when it was saved")
 
 
-def _parts(found: bytes) -> Iterator[tuple[Any, bytes]]:
+def _parts(body: bytes) -> Iterator[tuple[Any, bytes]]:
     """Yield the heads in an answer, each with its state. A head with a problem has an empty state."""
     at, state = 0, b""
-    while at < len(found):
-        begin = found.index(b"\n", at) + 1
-        head = json.loads(found[at:begin])
+    while at < len(body):
+        begin = body.index(b"\n", at) + 1
+        head = json.loads(body[at:begin])
         if "problem" in head:
             at = begin
             yield head, b""
             continue
         at = begin + (head.get("delta") or head["size"])
-        state = _delta.apply(state, found[begin:at]) if "delta" in head else found[begin:at]
+        state = _delta.apply(state, body[begin:at]) if "delta" in head else body[begin:at]
         yield head, state
 
 
 def _hashed(parts: Iterator[tuple[Any, bytes]]) -> Iterator[tuple[Any, bytes, str]]:
     """Yield heads and states in their order, each with the SHA-256 of its state."""
-    while some := list(itertools.islice(parts, HASHERS)):
-        states = [state for _, state in some]
+    while batch := list(itertools.islice(parts, HASHERS)):
+        states = [state for _, state in batch]
         if sum(len(state) >= LARGE for state in states) > 1:
             with ThreadPoolExecutor(HASHERS) as pool:
                 digests = list(pool.map(hashlib.sha256, states))
         else:
             digests = list(map(hashlib.sha256, states))
-        yield from ((head, state, digest.hexdigest()) for (head, state), digest in zip(some, digests, strict=True))
+        yield from ((head, state, digest.hexdigest()) for (head, state), digest in zip(batch, digests, strict=True))
 
 
 class Transaction(MutableMapping[str, Any]):

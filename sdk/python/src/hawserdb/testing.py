@@ -67,8 +67,8 @@ def server(nodes: int = 1) -> Iterator[Server]:
         ):
             pids = _await_ready(dev)
             if pids is not None:
-                with Server(",".join(f"http://127.0.0.1:{base + PORTS + STEP * i}" for i in range(nodes)), pids) as found:
-                    yield found
+                with Server(",".join(f"http://127.0.0.1:{base + PORTS + STEP * i}" for i in range(nodes)), pids) as client:
+                    yield client
                 return
             log.seek(0)
             report = log.read()

@@ -53,7 +53,7 @@ PHRASES = re.compile(
     r"(?i)service unavailable|too many requests|bad gateway|gateway time-?out|rate limit (exceeded|reached)"
     r"|(is|are|currently|server|model|service) overloaded"
 )
-MOST_CAUSES = 20
+MAX_CAUSES = 20
 MAX_TEXT = 20_000  # characters of an error message that are searched
 RETRY_DELAY = re.compile(r"retryDelay\W{1,12}?(-?[\d.]+)s|retry_delay \{\s*seconds: (\d+)")  # Google's RetryInfo
 
@@ -72,7 +72,7 @@ def verdict(error: BaseException) -> bool | None:
     """Return whether an error is transient, None if nothing in it tells."""
     chain = list(causes(error))
     is_distrusted = any(isinstance(cause, ssl.SSLCertVerificationError) for cause in chain)
-    found = None
+    result = None
     for cause in chain:
         if isinstance(mark := field(cause, "transient"), bool):
             return mark
@@ -88,8 +88,8 @@ def verdict(error: BaseException) -> bool | None:
         if status in BUSY or should_retry or (_is_broken(cause) and not is_distrusted):
             return True
         if status >= 400 or _grpc_code(cause) or is_distrusted:
-            found = False
-    return found
+            result = False
+    return result
 
 
 def retry_after(error: BaseException) -> float:
@@ -114,20 +114,20 @@ def retry_after(error: BaseException) -> float:
             delay = to_seconds(info[1] or info[2])
         if delay:
             return delay
-        if isinstance(members := field(cause, "exceptions"), tuple) and len(errors) < MOST_CAUSES:  # a task group
-            errors.extend(e for member in members[:MOST_CAUSES] if isinstance(member, BaseException) for e in causes(member))
+        if isinstance(members := field(cause, "exceptions"), tuple) and len(errors) < MAX_CAUSES:  # a task group
+            errors.extend(e for member in members[:MAX_CAUSES] if isinstance(member, BaseException) for e in causes(member))
     return 0.0
 
 
 def _headers(error: BaseException) -> dict[str, str]:
     """Return the response headers or gRPC trailers in one error, with names in lower case."""
-    found: dict[str, str] = {}
-    for place in ("response.headers", "headers", "response.ResponseMetadata.HTTPHeaders", "resp", "trailing_metadata"):
+    result: dict[str, str] = {}
+    for path in ("response.headers", "headers", "response.ResponseMetadata.HTTPHeaders", "resp", "trailing_metadata"):
         with contextlib.suppress(Exception):  # the attribute can be any object
-            headers = field(error, *place.split("."))
-            for name, value in headers() if place == "trailing_metadata" else headers.items():
-                found.setdefault(name.lower(), str(value))
-    return found
+            headers = field(error, *path.split("."))
+            for name, value in headers() if path == "trailing_metadata" else headers.items():
+                result.setdefault(name.lower(), str(value))
+    return result
 
 
 def _text(error: BaseException) -> str:
@@ -141,7 +141,7 @@ def _text(error: BaseException) -> str:
 def causes(error: BaseException) -> Iterator[BaseException]:
     """Yield an error and what it wraps."""
     cause: BaseException | None = error
-    for _ in range(MOST_CAUSES):
+    for _ in range(MAX_CAUSES):
         if cause is None:
             return
         yield cause
@@ -172,15 +172,15 @@ def status_of(error: BaseException) -> int:
 
 
 def _status_in_fields(error: BaseException) -> int:
-    for place in ("status_code", "response.status_code", "code", "status", "response.ResponseMetadata.HTTPStatusCode"):
-        if isinstance(status := field(error, *place.split(".")), int) and 400 <= status < 600:
+    for path in ("status_code", "response.status_code", "code", "status", "response.ResponseMetadata.HTTPStatusCode"):
+        if isinstance(status := field(error, *path.split(".")), int) and 400 <= status < 600:
             return status
     return 0
 
 
 def _status_of_body(error: BaseException) -> int:
-    for place in ("body.error.code", "body.code", "body.error.type", "body.type", "response.Error.Code"):
-        if isinstance(kind := field(error, *place.split(".")), (str, int)):
+    for path in ("body.error.code", "body.code", "body.error.type", "body.type", "response.Error.Code"):
+        if isinstance(kind := field(error, *path.split(".")), (str, int)):
             if kind in KINDS:
                 return KINDS[str(kind)]
             if re.fullmatch(r"[45][0-9][0-9]", str(kind)):  # gateways such as OpenRouter
@@ -190,8 +190,8 @@ def _status_of_body(error: BaseException) -> int:
 
 def _status_in_message(error: BaseException) -> int:
     text = error.args[0][:1000] if error.args and isinstance(error.args[0], str) else ""
-    if said := IN_TEXT.search(text):
-        return int(said[1])
+    if match := IN_TEXT.search(text):
+        return int(match[1])
     return 503 if PHRASES.search(text) else 0
 
 

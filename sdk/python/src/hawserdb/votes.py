@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from . import _state
-from ._form import Form
+from ._schema import StateSchema
 from ._scrub import scrub
 from .calls import in_thread
 from .errors import Aborted, Conflict, Fenced, HawserError, Invalid, NotFound, OutcomeUnknown, OwnershipLost, VoteNo
@@ -32,12 +32,13 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("hawserdb")
 
-TIMEOUT, MOST_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
+TIMEOUT, MAX_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
+MOST_TIMEOUT = MAX_TIMEOUT  # deprecated alias
 PREPARE_TIME = 30.0  # seconds; a prepare that hangs must not keep the steps from the state
 IN_STEP = "it is in the middle of a step"  # begins the no of a Go agent that is only busy
-MOST_REASON = 256  # bytes
+MAX_REASON = 256  # bytes
 OVERWRITTEN = "the step overwrote the change of a transaction; wait first, and read turn.state in the next statement"
-FIRST_LOOK, LAST_LOOK = 0.005, 0.25  # seconds between two looks for a decision
+MIN_POLL, MAX_POLL = 0.005, 0.25  # seconds between two looks for a decision
 
 
 @dataclasses.dataclass(frozen=True)
@@ -65,8 +66,8 @@ Prepare = Callable[[Any, TxnRequest], Any]
 
 def transact(db: Hawser, payloads: Mapping[str, Any], timeout: float) -> dict[str, int]:
     """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
-    if not 0 < timeout <= MOST_TIMEOUT:
-        raise Invalid(f"the timeout of a transaction is above 0 and at most {MOST_TIMEOUT:g} s, not {timeout!r}")
+    if not 0 < timeout <= MAX_TIMEOUT:
+        raise Invalid(f"the timeout of a transaction is above 0 and at most {MAX_TIMEOUT:g} s, not {timeout!r}")
     parts = [{"agent": db._name_of(name), **part_of(_state.encode(payload, "payload")[0])} for name, payload in payloads.items()]
     deadline = moment(db._transport.call("GET", "cluster").json()["machine_time"]) + datetime.timedelta(seconds=timeout)
     txn = secrets.token_hex(16)
@@ -106,8 +107,8 @@ class Voter:
     of that step, so the step stays atomic with its messages.
     """
 
-    def __init__(self, own: Owned, saved: bytes, form: Form, prepare: Prepare) -> None:
-        self._own, self._form, self._prepare = own, form, prepare
+    def __init__(self, own: Owned, saved: bytes, state_schema: StateSchema, prepare: Prepare) -> None:
+        self._own, self._state_schema, self._prepare = own, state_schema, prepare
         self.saved = saved
         """The state of the newest version."""
         self._unsaved = saved  # the state of the step that waits, with what transactions have made of it
@@ -144,7 +145,7 @@ class Voter:
         if self._before is not None and self._unsaved != self._before:
             if _state.encode(state)[0] != self._before:  # a step that catches this gets it again before any save
                 raise HawserError("the step changed its state while it waited, and so did a transaction", retry="backoff")
-            state = _patch(state, self._form.decode(self._unsaved))
+            state = _patch(state, self._state_schema.decode(self._unsaved))
             self._unread = (self._before, self._unsaved) if self._is_operand else None
         self._before = None
         return state
@@ -152,7 +153,7 @@ class Voter:
     def read(self, state: Any) -> None:
         """Fail a step that has changed a transaction's value without reading it, as ``turn.state["n"] += turn.wait(f)`` does."""
         if unread := self._unread:
-            if _overwrites(*(_state.decode(data, self._form.content_type) for data in (*unread, _state.encode(state)[0]))):
+            if _overwrites(*(_state.decode(data, self._state_schema.content_type) for data in (*unread, _state.encode(state)[0]))):
                 raise HawserError(OVERWRITTEN, retry="backoff")
             self._unread = None
 
@@ -182,14 +183,14 @@ class Voter:
             self._own.check()
             if condition():
                 return
-            self._changed.wait(LAST_LOOK)
+            self._changed.wait(MAX_POLL)
 
     def _run(self) -> None:
         """Vote until the claim ends."""
         own = self._own
         while True:
             try:
-                if self._duties(min(own._poll, LONG_POLL)).get("turn"):
+                if self._poll_requests(min(own._poll, LONG_POLL)).get("turn"):
                     self._take_turn()
             except (OwnershipLost, Fenced) as lost:
                 own.hold._lose(lost.detail)
@@ -199,13 +200,13 @@ class Voter:
                     self._failure = error
                     return
                 log.warning("agent %r votes again in a moment: %s", own.name, scrub(str(error)))
-                time.sleep(LAST_LOOK)
+                time.sleep(MAX_POLL)
             finally:
                 with self._changed:
                     self._is_wanted = False
                     self._changed.notify_all()
 
-    def _duties(self, wait: float) -> Any:
+    def _poll_requests(self, wait: float) -> Any:
         """Return what transactions want of the agent, and acknowledge what an earlier owner left open."""
         own = self._own
         own.check()
@@ -221,7 +222,7 @@ class Voter:
         with self._changed:
             self._is_wanted = True
             self._await(lambda: self._is_open)
-        duties = self._duties(0)  # the step may have outlasted the transaction
+        duties = self._poll_requests(0)  # the step may have outlasted the transaction
         if duties["head"] > self._own.head:
             raise OwnershipLost(f"version {duties['head']}, for which an earlier owner voted, has to be loaded first")
         if duties.get("turn"):
@@ -229,13 +230,13 @@ class Voter:
 
     def _change(self, data: bytes, request: TxnRequest) -> bytes:
         """Return what prepare makes of a state."""
-        state = self._form.decode(data)
+        state = self._state_schema.decode(data)
         result = in_thread(self._prepare, state, request).result(PREPARE_TIME)
         kinds = {type(state), type(result)}
         if len(kinds) > 1 and type(None) not in kinds and kinds != {int, float}:
             raise TypeError(f"prepare returns the next state or None, not {type(result).__name__}; raise VoteNo to vote no")
         data, _ = _state.encode(state if result is None else result)
-        self._form.verify(data)
+        self._state_schema.verify(data)
         return data
 
     def _vote(self, request: TxnRequest) -> None:
@@ -249,7 +250,7 @@ class Voter:
                     raise
                 log.exception("agent %r votes no, because prepare has failed", self._own.name)
             reason = str(error) if isinstance(error, VoteNo) else f"prepare has failed with {type(error).__name__}"
-            text = "".join(c if c.isprintable() else " " for c in reason).encode()[:MOST_REASON].decode(errors="ignore").strip()
+            text = "".join(c if c.isprintable() else " " for c in reason).encode()[:MAX_REASON].decode(errors="ignore").strip()
             self._cast("POST", request, {}, json.dumps({"reason": text or "for no reason given"}).encode())
             return
         self._vote_yes(request, saved)
@@ -258,8 +259,11 @@ class Voter:
 
     def _vote_yes(self, request: TxnRequest, state: bytes) -> None:
         own = self._own
-        headers = {"Content-Type": self._form.content_type, "Hawser-Instance": own._db.instance, **own._condition()}
-        headers |= {"Idempotency-Key": secrets.token_hex(16), **({"Hawser-Schema": self._form.schema} if self._form.schema else {})}
+        headers = {"Content-Type": self._state_schema.content_type, "Hawser-Instance": own._db.instance, **own._condition()}
+        headers |= {
+            "Idempotency-Key": secrets.token_hex(16),
+            **({"Hawser-Schema": self._state_schema.schema} if self._state_schema.schema else {}),
+        }
         try:
             self._cast("PUT", request, {**headers, **header_of({LAST_SAVE: str(own._last_save)})}, state)
         except Invalid:  # a node of an earlier release takes no label
@@ -270,9 +274,9 @@ class Voter:
         own = self._own
         while True:
             try:
-                every = {**headers, **own._fence()}
+                all_headers = {**headers, **own._fence()}
                 own._db.call(
-                    method, "votes/" + own.name, query={"txn": request.id}, headers=every, body=body, write=method == "PUT"
+                    method, "votes/" + own.name, query={"txn": request.id}, headers=all_headers, body=body, write=method == "PUT"
                 )
             except HawserError as error:
                 if isinstance(error, Conflict) or error.code in ("refused", "not_found", "request_mismatch", "request_expired"):
@@ -281,13 +285,13 @@ class Voter:
                     raise
                 if isinstance(error, OutcomeUnknown) and method == "PUT":
                     headers = {**headers, "Hawser-Attempt": "2"}
-                time.sleep(LAST_LOOK)
+                time.sleep(MAX_POLL)
             else:
                 return
 
     def _settle(self, request: TxnRequest) -> bool:
         """Wait for the decision, and move the handle to the version that a commit has made."""
-        own, pause = self._own, FIRST_LOOK
+        own, pause = self._own, MIN_POLL
         while True:
             own.check()
             try:
@@ -298,7 +302,7 @@ class Voter:
                 if error.retry == "never":
                     raise
             time.sleep(pause)
-            pause = min(2 * pause, LAST_LOOK)
+            pause = min(2 * pause, MAX_POLL)
         newest = Version.of(answer.json()["version"])
         if newest.number == own.head:
             return False

@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
     from .client import Hawser
 
-SILENCE = 15.0  # seconds after which a node that says nothing is left; it speaks more often
-PAUSE = 0.05  # seconds until the next connection
+READ_TIMEOUT = 15.0  # seconds after which a node that says nothing is left; it speaks more often
+RECONNECT_DELAY = 0.05  # seconds until the next connection
 
 
 @dataclass(frozen=True)
@@ -94,13 +94,13 @@ class Watch:
         """Connect, as often as that needs, and learn the place from which nothing is missed."""
         while not self._closed:
             headers = {"Last-Event-ID": self._after} if self._after else {}
-            answer = self._db.call("GET", "events", query=self._query, headers=headers, stream=SILENCE)
+            answer = self._db.call("GET", "events", query=self._query, headers=headers, stream=READ_TIMEOUT)
             if answer.stream is None:
                 raise HawserError("the node ended the watch at once")
             self._connection, self._stream = answer.stream
             if self._try_to_read():
                 return
-            time.sleep(PAUSE)
+            time.sleep(RECONNECT_DELAY)
 
     def _try_to_read(self) -> bool:
         """Read events, and report whether the connection still works."""
@@ -118,7 +118,7 @@ class Watch:
 
     def _read(self) -> None:
         """Read events until one with an id. Those before it belong together."""
-        found: list[dict[str, Any]] = []
+        events: list[dict[str, Any]] = []
         fields: dict[str, str] = {}
         while True:
             line = self._stream.readline().decode() if self._stream else ""
@@ -132,25 +132,25 @@ class Watch:
             if fields.get("event") == "error":
                 raise from_problem(data)
             if data:
-                found.append(data)
+                events.append(data)
             if "id" in fields:
                 break
             fields = {}
-        for i, event in enumerate(found, 1):
-            if i == len(found):
+        for i, event in enumerate(events, 1):
+            if i == len(events):
                 self._after = fields["id"]
             self._events.append(_event_of(event, self._after))
         self._after = fields["id"]
 
 
-def _event_of(found: Mapping[str, Any], cursor: str) -> Event:
+def _event_of(data: Mapping[str, Any], cursor: str) -> Event:
     return Event(
-        kind=found["kind"],
-        name=found["name"],
-        number=found.get("number", 0),
-        time=moment(found["time"]),
-        instance=found.get("instance", ""),
-        reason=found.get("reason", ""),
-        details=found,
+        kind=data["kind"],
+        name=data["name"],
+        number=data.get("number", 0),
+        time=moment(data["time"]),
+        instance=data.get("instance", ""),
+        reason=data.get("reason", ""),
+        details=data,
         cursor=cursor,
     )

@@ -27,7 +27,7 @@ from outages import Outages
 
 from hawserdb import Busy, Fenced, HawserError, testing
 from hawserdb.langgraph import ConcurrentRun, HawserSaver
-from hawserdb.langgraph.line import Line
+from hawserdb.langgraph._thread import CheckpointLog
 
 EXAMPLE = pathlib.Path(__file__).parents[2] / "examples/langgraph_agent.py"
 
@@ -291,7 +291,7 @@ def test_goes_on_when_retention_has_removed_the_newest_checkpoint(
     """Crash after a late write to the first of three checkpoints, and remove the third: the second is the newest."""
     first = put(saver, config(), 1)
     put(saver, put(saver, first, 2), 3)
-    monkeypatch.setattr(Line, "_raise_newest", lambda _: None)
+    monkeypatch.setattr(CheckpointLog, "_resave_newest", lambda _: None)
     saver.put_writes(first, [("n", "late")], "task")
     agent = hawser.agent(f"{saver._prefix}/thread")
     agent.remove(*[version.number for version in agent.versions(label={"checkpoint": "003"})])

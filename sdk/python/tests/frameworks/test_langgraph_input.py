@@ -15,7 +15,7 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.types import Command, interrupt
 
 from hawserdb import Hawser, Invalid, Unavailable, testing
-from hawserdb._lines import Lines, name_of
+from hawserdb._jsonl import Lines, name_of
 from hawserdb.langgraph import HawserSaver, HawserStore
 from hawserdb.langgraph import saver as module
 

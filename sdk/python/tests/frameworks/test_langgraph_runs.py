@@ -62,7 +62,7 @@ def test_a_subgraph_does_not_forget_what_was_removed(saver: HawserSaver) -> None
     for _ in range(3):
         graph.invoke(HELLO, at())
     old = [state.config for state in graph.get_state_history(at()) if state.next == ("node",)][1]
-    saver._lines[f"{saver._prefix}/t/node"].keep_newest()
+    saver._logs[f"{saver._prefix}/t/node"].keep_newest()
     with pytest.raises(CheckpointGone, match="subgraph 'node'"):
         graph.invoke(None, old)
 

@@ -15,7 +15,7 @@ from langgraph.store.base import BaseStore, GetOp, InvalidNamespaceError, ListNa
 from langgraph.store.memory import InMemoryStore
 
 from hawserdb import Invalid, testing
-from hawserdb.langgraph import HawserStore, shelf
+from hawserdb.langgraph import HawserStore, _namespace
 
 prefixes = (f"store-{n}/below" for n in itertools.count())
 
@@ -213,7 +213,7 @@ def test_the_sweeper_refuses_what_is_no_interval(store: HawserStore, minutes: An
 
 def test_expired_items_are_not_shown_and_few_reads_save(store: HawserStore, monkeypatch: pytest.MonkeyPatch) -> None:
     clock = [1e9]
-    monkeypatch.setattr(shelf, "time", lambda: clock[0])
+    monkeypatch.setattr(_namespace, "time", lambda: clock[0])
     long = ("订单" * 40,)  # only labels spell it, and each save has to keep them
     store.put(long, "read", {}, ttl=10)
     store.put(long, "left", {}, ttl=10)

@@ -25,7 +25,7 @@ from upstream import source
 from wait import until
 
 from hawserdb import Hawser, testing
-from hawserdb.langgraph import HawserStore, shelf
+from hawserdb.langgraph import HawserStore, _namespace
 
 pytestmark = pytest.mark.filterwarnings("ignore:HawserStore has no search by meaning")
 
@@ -161,7 +161,7 @@ def check_ttl(hawser: Hawser) -> None:
     suite = load("langgraph-checkpoint-sqlite", "test_ttl.py")
     suite |= {"SqliteStore": Store, "AsyncSqliteStore": types.SimpleNamespace(from_conn_string=async_store)}
     suite |= {"time": types.SimpleNamespace(sleep=sleep), "asyncio": types.SimpleNamespace(sleep=mock.AsyncMock(side_effect=sleep))}
-    with mock.patch.object(shelf, "time", side_effect=lambda: clock[0]):
+    with mock.patch.object(_namespace, "time", side_effect=lambda: clock[0]):
         for test, case in cases(suite):
             call(test, case, {"temp_db_file": str})
     assert len(stores) == 11

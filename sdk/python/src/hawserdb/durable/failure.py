@@ -10,55 +10,19 @@ import enum
 import io
 import json
 import logging
-import os
-import re
 import types
 import urllib.error
 from collections.abc import Iterator
 from typing import Any, cast
 
 from .._names import find_class, find_moved_classes, name_of
+from .._scrub import HIDDEN, MAX_TEXT, SECRET_NAME, scrub
 from .._values import Values, printable
 from ..errors import Invalid
 
 log = logging.getLogger("hawserdb")
 
-MAX_TEXT = 16_000  # characters of a message, or of an attribute as JSON
 MAX_DEPTH = 4  # of errors that are attributes or causes of errors
-HIDDEN = "[hidden]"
-NAME = (
-    r"(?:password|passwd|passphrase|pwd|secret|token|credentials?|authorization|cookie|signature"
-    r"|(?:api|access|secret|private|account|subscription)[ _-]?key)"
-)
-SECRET_NAME = re.compile(rf"(?i)(?:{NAME}|_key)$")
-SECRETS = [  # the first group stays
-    re.compile(pattern)
-    for pattern in (
-        r"(?s)()-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|$)",
-        r"(://[^\s/:@]*:)[^\s/]+(?=@)",
-        r"(://)[^\s/:@]{16,}(?=@)",
-        r"(?i)([?&](?:key|sig|code|auth)=)[^\s&'\"]+",
-        r"(?i)(\b(?:bearer|basic) )(?=[a-z]*[^a-z\s]|[a-z]{16})[\w.~+/=-]{6,}",
-        rf"(?i)({NAME}\\?['\"]?\s*[=:]\s*b?\\?(['\"]))(?:(?!\2).)+",
-        r"(?i)((?:authorization|cookie)\s*[=:]\s*)[^\s'\"][^\n'\"]*",
-        rf"(?i)((?:{NAME}|api key provided)['\"]?\s*[=:]\s*)(?!b?\\?['\"])[^\s&,;'\")}}]+",
-        rf"(?i)(--[\w-]{{0,30}}{NAME}(?:['\"], ['\"]| +))[^\s'\"]+",
-        rf"(?i)(\b{NAME} (?:is )?['\"]?)(?=[^\s'\"]*\d)[^\s'\"]{{8,}}",
-        r"()\b(?:hwt_|[sr]k[-_]|gh[pousr]_|github_pat_|glpat-|xox[a-z]-|hf_|whsec_|AKIA|ASIA|AIza)[\w-]{12,}",
-        r"()\beyJ[\w-]{8,}\.[\w-]+\.[\w-]*",
-    )
-]
-
-
-def scrub(text: str) -> str:
-    """Return a text without what looks like a secret, and without the secrets in the environment."""
-    for name, value in os.environ.items():
-        if len(value) >= 8 and SECRET_NAME.search(name) and not name.endswith("PWD"):
-            text = text.replace(value, HIDDEN)
-    text = text[: 2 * MAX_TEXT]
-    for pattern in SECRETS:
-        text = pattern.sub(rf"\1{HIDDEN}", text)
-    return text[:MAX_TEXT]
 
 
 def _scrub_part(name: str, value: Any) -> Any:

@@ -21,7 +21,7 @@ from .._values import Values
 from ..agent import Agent
 from ..client import Hawser, client_of
 from ..errors import HawserError, Invalid, NotFound
-from ..hold import SILENT, now
+from ..hold import LOG_WAIT_AFTER, now
 from ..version import Version
 from ..watch import Watch
 from .claim import log
@@ -169,7 +169,7 @@ def await_result(
         raise Invalid(f"timeout must be a number of seconds from 0 on, not {timeout!r}")
     agent, end = agent_of(id, hawser), now() + (math.inf if timeout is None else timeout)
     logged = 0  # the last version that the log has named
-    quiet = now() + SILENT if timeout is None else math.inf  # until when the wait logs nothing
+    quiet = now() + LOG_WAIT_AFTER if timeout is None else math.inf  # until when the wait logs nothing
 
     def remaining(version: Version, owner: str) -> float:
         nonlocal logged, quiet

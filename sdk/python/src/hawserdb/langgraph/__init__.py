@@ -6,7 +6,7 @@
 from .._extra import extra
 
 with extra("langgraph"):
-    from .moving import copy_threads, verify_threads
+    from ._migrate import copy_threads, verify_threads
     from .saver import CheckpointGone, ConcurrentRun, HawserSaver
     from .store import HawserStore
 

@@ -20,7 +20,7 @@ from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 
 from ..errors import HawserError, Invalid, NotFound, Unavailable
-from .moving import Report, copy_threads, verify_threads
+from ._migrate import Report, copy_threads, verify_threads
 from .saver import HawserSaver
 
 PERIOD = 5.0  # seconds between two lines about the progress
@@ -56,18 +56,18 @@ def main() -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Copy or verify, and return the exit code."""
-    more: Any = {"threads": arguments.thread, "progress": Progress()}
+    options: Any = {"threads": arguments.thread, "progress": Progress()}
     with source(arguments.source) as saver:
         target = HawserSaver()
         if arguments.encrypted:
             saver.serde = target.serde = encryption()
         if arguments.command == "copy":
-            report = copy_threads(saver, target, dry_run=arguments.dry_run, **more)
+            report = copy_threads(saver, target, dry_run=arguments.dry_run, **options)
             done = (
                 f"checkpoints {'to copy' if arguments.dry_run else 'copied'}: {report.checkpoints}, there before: {report.present}"
             )
         else:
-            report = verify_threads(saver, target, **more)
+            report = verify_threads(saver, target, **options)
             done = f"checkpoints compared: {report.checkpoints}"
     for problem in report.problems:
         sys.stderr.write(f"{problem}\n")

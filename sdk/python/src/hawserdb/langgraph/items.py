@@ -17,30 +17,30 @@ from .._state import encode
 
 def plain(value: Any) -> Any:
     """Return a value as it comes back from JSON. It shares nothing with the one that was given."""
-    return json.loads(encode({"value": tame(value)}, "item")[0])["value"]
+    return json.loads(encode({"value": sanitize(value)}, "item")[0])["value"]
 
 
-def tame(value: Any) -> Any:
+def sanitize(value: Any) -> Any:
     """Return a value that JSON can hold: NaN becomes None, and half of a character U+FFFD."""
     if isinstance(value, str):
         return value if value.isascii() else value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
     if isinstance(value, Mapping):
-        return {_key(key): tame(item) for key, item in value.items()}
+        return {_key(key): sanitize(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [tame(item) for item in value]
+        return [sanitize(item) for item in value]
     return None if isinstance(value, float) and not math.isfinite(value) else value
 
 
 def _key(key: Any) -> Any:
     """Return a key as text if it is a number, a truth value or None, as the json module does."""
-    return json.dumps(key) if key is None or isinstance(key, (int, float)) else tame(key)
+    return json.dumps(key) if key is None or isinstance(key, (int, float)) else sanitize(key)
 
 
 def fits(condition: MatchCondition, namespace: tuple[str, ...]) -> bool:
     """Report whether a namespace begins or ends as it should. ``*`` stands for any part."""
-    path = tame(condition.path)
+    path = sanitize(condition.path)
     part = namespace[: len(path)] if condition.match_type == "prefix" else namespace[max(len(namespace) - len(path), 0) :]
-    return len(part) == len(path) and all(wanted in ("*", found) for wanted, found in zip(path, part, strict=True))
+    return len(part) == len(path) and all(wanted in ("*", actual) for wanted, actual in zip(path, part, strict=True))
 
 
 _OPERATORS: dict[str, Callable[[Any, Any], bool]] = {

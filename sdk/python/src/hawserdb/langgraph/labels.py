@@ -13,9 +13,9 @@ import hashlib
 from collections.abc import Mapping
 from typing import Any
 
-LONGEST = 128  # characters; a label has up to 512 bytes
+MAX_LABEL = 128  # characters; a label has up to 512 bytes
 METADATA = "metadata"  # the label with a digest of each text and whole number in the metadata
-MOST_DIGESTS = 42  # which fit into a label
+MAX_DIGESTS = 42  # which fit into a label
 
 
 def labels_of(metadata: Mapping[str, Any], *, is_secret: bool) -> dict[str, str]:
@@ -23,13 +23,13 @@ def labels_of(metadata: Mapping[str, Any], *, is_secret: bool) -> dict[str, str]
     shown = {"step": metadata.get("step"), "source": metadata.get("source"), "run": metadata.get("run_id")}
     labels = {key: label_of(value) for key, value in shown.items() if value is not None}
     digests = sorted(filter(None, (_digest(key, value) for key, value in metadata.items())))
-    return labels if is_secret or len(digests) > MOST_DIGESTS else {**labels, METADATA: ".".join(digests)}
+    return labels if is_secret or len(digests) > MAX_DIGESTS else {**labels, METADATA: ".".join(digests)}
 
 
 def label_of(value: object) -> str:
     """Return a value as text, or its hash if a label cannot hold it."""
     text = str(value)
-    fits = len(text) <= LONGEST and not any(map(is_refused, text))
+    fits = len(text) <= MAX_LABEL and not any(map(is_refused, text))
     return text if fits else hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()
 
 
@@ -50,7 +50,7 @@ class Filter:
         """Report whether metadata matches."""
         return all(metadata.get(key) == value for key, value in self._wanted.items())
 
-    def judge(self, labels: Mapping[str, str]) -> bool | None:
+    def check_labels(self, labels: Mapping[str, str]) -> bool | None:
         """Report whether the checkpoint with these labels matches. None means that only its metadata can tell."""
         if METADATA not in labels:
             return None

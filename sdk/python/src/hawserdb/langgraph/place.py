@@ -16,7 +16,7 @@ from .._segment import is_saved_as, savable, segment_of, text_of
 from ..client import Hawser
 from ..errors import Invalid
 
-LONGEST = 200  # bytes of one segment: an agent's name may have 512
+MAX_SEGMENT = 200  # bytes of one segment: an agent's name may have 512
 HASHED = "sha256-"
 
 
@@ -89,6 +89,6 @@ def _short(text: str) -> str:
     """Return a text as a segment, or its hash if it cannot be one."""
     data = text.encode(errors="surrogatepass")
     is_whole = data.decode(errors="replace") == text
-    if not is_whole or len(segment := segment_of(text)) > LONGEST:
+    if not is_whole or len(segment := segment_of(text)) > MAX_SEGMENT:
         return HASHED + hashlib.sha256(data).hexdigest()
     return segment

@@ -70,11 +70,11 @@ class Record:
 
     def add(self, writes: Iterable[Write]) -> Record:
         """Return the record with more writes. What a task wrote stays; its errors and interrupts are replaced."""
-        every = {(write.task, write.index): write for write in self.writes}
+        by_key = {(write.task, write.index): write for write in self.writes}
         for write in writes:
-            if write.index < 0 or (write.task, write.index) not in every:
-                every[write.task, write.index] = write
-        return replace(self, writes=tuple(sorted(every.values(), key=lambda write: write.order)))
+            if write.index < 0 or (write.task, write.index) not in by_key:
+                by_key[write.task, write.index] = write
+        return replace(self, writes=tuple(sorted(by_key.values(), key=lambda write: write.order)))
 
 
 def pack(place: Place, record: Record, newest: str, last: str) -> bytes:
@@ -135,11 +135,11 @@ def unpack(state: bytes, _content_type: str = "", *, with_values: bool = True) -
     channels: dict[str, tuple[ChannelVersion, Value]] = {}
     histories: dict[str, History] = {}
     writes: list[Write] = []
-    for what, *more in head["parts"]:
+    for what, *details in head["parts"]:
         if what == "history":
-            histories[more[0]] = History()
+            histories[details[0]] = History()
             continue
-        *more, kind, sizes = more
+        *details, kind, sizes = details
         if what == "channel" and not with_values:
             at += sum(sizes) if isinstance(sizes, list) else sizes
             continue
@@ -149,14 +149,14 @@ def unpack(state: bytes, _content_type: str = "", *, with_values: bool = True) -
             at += size
         value = Value(kind, tuple(pieces))
         if what == "channel":
-            channels[more[0]] = more[1], value
+            channels[details[0]] = details[1], value
         elif what == "write":
-            writes.append(_write(more, value))
+            writes.append(_write(details, value))
         elif what == "seed":
-            histories[more[0]] = History(value)
+            histories[details[0]] = History(value)
         elif what == "past":
-            past = histories[more[0]]
-            histories[more[0]] = replace(past, writes=(*past.writes, _write(more[1:], value)))
+            past = histories[details[0]]
+            histories[details[0]] = replace(past, writes=(*past.writes, _write(details[1:], value)))
         else:
             singles[what] = value
     record = Record(

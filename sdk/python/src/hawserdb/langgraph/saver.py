@@ -33,19 +33,19 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
-from .._recent import Recent
+from .._cache import LRUCache
 from ..agent import Owned, time_for
 from ..aio import _call, _wait
 from ..client import Hawser, client_of
 from ..errors import Busy, HawserError, Invalid, NotFound, VersionGone
 from ..hold import TTL, Hold
 from ..several import load_all
-from .asking import ANSWERED, ASKS, with_question
+from ._interrupts import ANSWERED, ASKS, with_question
+from ._ownership import Ownership
+from ._thread import Change, CheckpointLog, RecordVersion, newest_first
 from .caller import hold_until_end, is_walking, read, starting_run
 from .labels import Filter, label_of, labels_of
-from .line import Change, Found, Line, newest_first
 from .listed import Listed
-from .own import Ownership
 from .place import HASHED, Place, many, place_at, place_of, thread_of
 from .record import ChannelVersion, History, Record, Value, Write, unpack
 from .transcript import KIND as TRANSCRIPT
@@ -104,28 +104,28 @@ class HawserSaver(BaseCheckpointSaver[str]):
         self.hawser = client_of(hawser)
         self._prefix = prefix
         self._writers = writers
-        self._lines = Recent(lambda name: Line(self.hawser.agent(name), place_at(prefix, name) or Place("")))
+        self._logs = LRUCache(lambda name: CheckpointLog(self.hawser.agent(name), place_at(prefix, name) or Place("")))
 
     @property
     def _is_secret(self) -> bool:
         """Whether nodes must not see what a thread says."""
         return not isinstance(self.serde, JsonPlusSerializer)
 
-    def _line(self, place: Place) -> Line:
+    def _log(self, place: Place) -> CheckpointLog:
         """Return the line of a place."""
-        line = self._lines[place.agent(self.hawser, self._prefix)]
-        line.place, line.root = place, self._line(Place(place.thread)) if place.ns else None
-        return line
+        log = self._logs[place.agent(self.hawser, self._prefix)]
+        log.place, log.root = place, self._log(Place(place.thread)) if place.ns else None
+        return log
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         """Return the checkpoint that a config names, by default the newest one of its thread."""
         place, id = place_of(config), get_checkpoint_id(config)  # noqa: A001
-        line, run = self._line(place), starting_run()
+        log, run = self._log(place), starting_run()
         if hold := self._lock_for(run, place):
-            _take(hold, place)
-        record = line.read(id)
+            _acquire_run_lock(hold, place)
+        record = log.read(id)
         if record is None:
-            if run and id and line.newest:
+            if run and id and log.newest:
                 raise _gone(place, id)
             child = config["configurable"].get(CHILD)
             return self._stand_in(place, child) if child else None
@@ -138,7 +138,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
     def _lock_for(self, run: BaseRunManager | None, place: Place) -> Hold | None:
         """Return the lock that a run has to take before it starts, if any. The end of the run releases it."""
-        if not run or self._writers == "any" or place.ns or isinstance((agent := self._line(place).agent), Owned):
+        if not run or self._writers == "any" or place.ns or isinstance((agent := self._log(place).agent), Owned):
             return None
         hold = Hold(self.hawser, "locks", f"{agent.name}/run", TTL, {"capacity": 1})
         return hold if hold_until_end(run, hold) else None
@@ -158,7 +158,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         checkpoint = self._load(record.checkpoint)
         checkpoint["channel_values"] = {name: self._load(value) for name, (_, value) in record.channels.items()}
         for versions in (checkpoint["channel_versions"], *checkpoint.get("versions_seen", {}).values()):
-            versions.update({name: _wide(version, record) for name, version in versions.items()})
+            versions.update({name: _pad_version(version, record) for name, version in versions.items()})
         return checkpoint  # type: ignore[no-any-return]
 
     def _about(self, place: Place, record: Record) -> dict[str, Any]:
@@ -181,17 +181,17 @@ class HawserSaver(BaseCheckpointSaver[str]):
         self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
     ) -> RunnableConfig:
         """Save a checkpoint that follows the one in the config, and return a config that names it."""
-        line, change, made = self._ask_put(config, checkpoint, metadata, new_versions)
-        line.wait(change)
-        return made
+        log, change, new_config = self._enqueue_put(config, checkpoint, metadata, new_versions)
+        log.wait(change)
+        return new_config
 
-    def _ask_put(
+    def _enqueue_put(
         self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
-    ) -> tuple[Line, Change, RunnableConfig]:
+    ) -> tuple[CheckpointLog, Change, RunnableConfig]:
         place = place_of(config)
-        line, change = self._line(place), self._put(config, checkpoint, metadata, new_versions)
-        line.ask(change)
-        return line, change, place.config(checkpoint["id"])
+        log, change = self._log(place), self._put(config, checkpoint, metadata, new_versions)
+        log.enqueue(change)
+        return log, change, place.config(checkpoint["id"])
 
     def _put(
         self,
@@ -213,24 +213,24 @@ class HawserSaver(BaseCheckpointSaver[str]):
         # Names and versions of channels are no secret: they stand beside the values.
         names = self.serde.serde if isinstance(self.serde, EncryptedSerializer) else self.serde
 
-        def apply(line: Line, record: Record | None) -> Record:
-            if self._writers == "one" and follows and line.newest not in (parent, checkpoint["id"]):
+        def apply(log: CheckpointLog, record: Record | None) -> Record:
+            if self._writers == "one" and follows and log.newest not in (parent, checkpoint["id"]):
                 raise ConcurrentRun(
-                    f"thread {place.thread!r} has gone on from checkpoint {parent or 'none'} to {line.newest or 'none'}"
+                    f"thread {place.thread!r} has gone on from checkpoint {parent or 'none'} to {log.newest or 'none'}"
                 )
-            before = line.find(parent)
+            before = log.find(parent)
             is_new = not is_moved and not (record and record.checkpoint)
-            if is_new and parent and not before and line.newest and not _stands_alone(checkpoint, metadata, new_versions):
+            if is_new and parent and not before and log.newest and not _stands_alone(checkpoint, metadata, new_versions):
                 raise _gone(place, parent)
             channels: dict[str, tuple[ChannelVersion, Value]] = {}
             for name, version in checkpoint["channel_versions"].items():
                 old = before.channels.get(name) if before else None
-                if name not in new_versions and before and old and _wide(old[0], before) == version:
+                if name not in new_versions and before and old and _pad_version(old[0], before) == version:
                     channels[name] = version, old[1]
                 elif name in checkpoint["channel_values"]:
                     value = checkpoint["channel_values"][name]
                     if is_transcript(value):
-                        fresh[name] = dump_transcript(self.serde, value, line.values(parent))
+                        fresh[name] = dump_transcript(self.serde, value, log.values(parent))
                     elif name not in fresh:
                         fresh[name] = dump(self.serde, value, old[1] if old else None)
                     channels[name] = version, fresh[name]
@@ -249,12 +249,12 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
     def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = "") -> None:
         """Save what a task wrote after the checkpoint in the config."""
-        line, change = self._ask_writes(config, writes, task_id, task_path)
-        line.wait(change)
+        log, change = self._enqueue_writes(config, writes, task_id, task_path)
+        log.wait(change)
 
-    def _ask_writes(
+    def _enqueue_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str
-    ) -> tuple[Line, Change]:
+    ) -> tuple[CheckpointLog, Change]:
         id = config["configurable"]["checkpoint_id"]  # noqa: A001
 
         @functools.cache
@@ -266,18 +266,18 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
         place = place_of(config)
 
-        def apply(line: Line, record: Record | None) -> Record | None:
-            if record is None and id <= line.deleted:
+        def apply(log: CheckpointLog, record: Record | None) -> Record | None:
+            if record is None and id <= log.deleted:
                 return None  # it would bring a deleted thread back
-            before = record or _ahead(id, line.find(line.newest))
+            before = record or _ahead(id, log.find(log.newest))
             after = before.add(dumped())
             if not place.ns:  # the interrupts of subgraphs stand here too
                 after = replace(after, labels=with_question(after.labels, writes, is_secret=self._is_secret))
             return record if after == before else after
 
-        line, change = self._line(place), Change(id, apply, may_be_early=True)
-        line.ask(change)
-        return line, change
+        log, change = self._log(place), Change(id, apply, may_be_early=True)
+        log.enqueue(change)
+        return log, change
 
     def list(
         self,
@@ -299,9 +299,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
         given = Place(thread_of(where.get("thread_id")), where.get("checkpoint_ns") or "")
         places = self._places(self._names(config))
         records = heapq.merge(*(newest_first(self.hawser, name, id) for name in places), reverse=True)
-        found = (one for one in records if (not end or one.id < end) and wanted.judge(one.labels) is not False)
+        candidates = (entry for entry in records if (not end or entry.id < end) and wanted.check_labels(entry.labels) is not False)
         left = limit
-        while (left is None or left > 0) and (batch := list(itertools.islice(found, min(left or BATCH, BATCH)))):
+        while (left is None or left > 0) and (batch := list(itertools.islice(candidates, min(left or BATCH, BATCH)))):
             for name, state in self._states(batch):
                 stored = unpack(state, with_values=False)
                 if not stored.record.checkpoint:
@@ -316,10 +316,10 @@ class HawserSaver(BaseCheckpointSaver[str]):
                         return
         # A subgraph with a memory looks for what it knew at an old checkpoint of its thread.
         if config and end and left == limit and starting_run():
-            line = self._line(place_of(config))
-            line.refresh()
-            if line.has_lost_its_start():
-                raise _gone(line.place, f"before {end}")
+            log = self._log(place_of(config))
+            log.refresh()
+            if log.is_truncated():
+                raise _gone(log.place, f"before {end}")
 
     def threads(self, *, filter: dict[str, Any] | None = None) -> Iterator[str]:  # noqa: A002
         """Yield the ids of the threads whose newest checkpoint has the metadata in ``filter``, such as those of one user.
@@ -332,25 +332,25 @@ class HawserSaver(BaseCheckpointSaver[str]):
             place = place_at(self._prefix, agent.name)
             if not agent.version or not place or place.ns:
                 continue
-            verdict = wanted.judge(agent.version.labels) if filter else True
+            verdict = wanted.check_labels(agent.version.labels) if filter else True
             if verdict and not place.thread.startswith(HASHED):
                 yield place.thread
             elif verdict is not False:
-                line = Line(self.hawser.agent(agent.name), place)
-                record = line.read(None)
-                if record and wanted.matches(line.place.own_metadata(self._load(record.metadata))):
-                    yield line.place.thread
+                log = CheckpointLog(self.hawser.agent(agent.name), place)
+                record = log.read(None)
+                if record and wanted.matches(log.place.own_metadata(self._load(record.metadata))):
+                    yield log.place.thread
 
     def _unpack(self, state: bytes) -> Checkpoint:
         return self._checkpoint(unpack(state).record)
 
-    def _states(self, wanted: Sequence[Found]) -> Sequence[tuple[str, bytes]]:
+    def _states(self, wanted: Sequence[RecordVersion]) -> Sequence[tuple[str, bytes]]:
         """Return the agent's name and the state for each version that exists."""
-        versions = [(one.agent, one.version) for one in wanted]
-        wait = time_for(max((one.size for one in wanted), default=0))
+        versions = [(entry.agent, entry.version) for entry in wanted]
+        wait = time_for(max((entry.size for entry in wanted), default=0))
         # A node makes a version from an earlier one that it has just sent.
-        found = {(name, version): state for name, version, state in load_all(self.hawser, sorted(versions), wait)}
-        return [(name, found[name, version]) for name, version in versions if (name, version) in found]
+        states = {(name, version): state for name, version, state in load_all(self.hawser, sorted(versions), wait)}
+        return [(name, states[name, version]) for name, version in versions if (name, version) in states]
 
     def _places(self, names: Iterable[str]) -> dict[str, Place]:
         """Return the places of agents by name, without the agents that no thread id maps to."""
@@ -387,7 +387,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         what this one still writes is refused. From then on the thread and its subgraphs take writes of
         owners only. ``timeout`` bounds the wait, which then ends with :class:`Busy`.
         """
-        return Ownership(self._line(place_of({"configurable": {"thread_id": thread_id}})), ttl, timeout)
+        return Ownership(self._log(place_of({"configurable": {"thread_id": thread_id}})), ttl, timeout)
 
     def answered(self) -> Iterator[RunnableConfig]:
         """Yield the threads whose questions people have answered in the console: those that wait, then each as it is answered.
@@ -410,13 +410,13 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def delete_thread(self, thread_id: str) -> None:
         """Delete all checkpoints of a thread, with those of its subgraphs. An empty id deletes nothing."""
         for name in self._agents_of(thread_id):
-            self._lines[name].delete()
+            self._logs[name].delete()
 
     def delete_for_runs(self, run_ids: Sequence[str]) -> None:
         """Delete the checkpoints that some runs have made. It looks for them in all threads."""
         runs = set(map(label_of, many(run_ids, "run_ids")))
         for name in self._places(self._names(None)) if runs else ():
-            self._lines[name].remove(lambda version: version["labels"].get("run") in runs)
+            self._logs[name].remove(lambda version: version["labels"].get("run") in runs)
 
     def prune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
         """Remove all checkpoints of threads except the newest one, or with ``"delete"`` all of them."""
@@ -427,35 +427,35 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 self.delete_thread(thread_id)
                 continue
             for name in self._places(self._agents_of(thread_id)):
-                self._lines[name].keep_newest()
+                self._logs[name].keep_newest()
 
     def copy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
         """Copy all checkpoints of a thread, with those of its subgraphs, to another one."""
         target = place_of({"configurable": {"thread_id": target_thread_id}}).thread
         for name, place in self._places(self._agents_of(source_thread_id)).items():
-            found = list(newest_first(self.hawser, name))[::-1]
-            for i in range(0, len(found), BATCH):
-                for _, state in self._states(found[i : i + BATCH]):
+            versions = list(newest_first(self.hawser, name))[::-1]
+            for i in range(0, len(versions), BATCH):
+                for _, state in self._states(versions[i : i + BATCH]):
                     stored = unpack(state)
-                    self._line(Place(target, place.resolve(stored.place).ns)).copy(stored.record)
+                    self._log(Place(target, place.resolve(stored.place).ns)).copy(stored.record)
 
     def get_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]) -> Mapping[str, DeltaChannelHistory]:
         """Return how delta channels came about: their last full value, and the writes since."""
-        record = self._line(place_of(config)).read(get_checkpoint_id(config))
+        record = self._log(place_of(config)).read(get_checkpoint_id(config))
         known = record.histories if record else {}
         missing = [name for name in channels if name not in known]
-        found = dict(super().get_delta_channel_history(config=config, channels=missing))
+        histories = dict(super().get_delta_channel_history(config=config, channels=missing))
         for name, history in known.items():
             if name in channels:
                 seed = {"seed": self._load(history.seed)} if history.seed else {}
-                found[name] = cast("DeltaChannelHistory", {"writes": self._pending(history.writes), **seed})
-        return found
+                histories[name] = cast("DeltaChannelHistory", {"writes": self._pending(history.writes), **seed})
+        return histories
 
     def get_transcript(self, *, config: RunnableConfig, ref: Any) -> Any:
         """Return the messages to which a checkpoint points."""
-        line, id = self._line(place_of(config)), get_checkpoint_id(config)  # noqa: A001
-        line.read(id)
-        return load_transcript(self.serde, ref, line.values(id or line.newest))
+        log, id = self._log(place_of(config)), get_checkpoint_id(config)  # noqa: A001
+        log.read(id)
+        return load_transcript(self.serde, ref, log.values(id or log.newest))
 
     async def aget_transcript(self, *, config: RunnableConfig, ref: Any) -> Any:
         """Do what :meth:`get_transcript` does."""
@@ -465,23 +465,23 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Do what :meth:`get_tuple` does."""
         place = place_of(config)
         if hold := self._lock_for(starting_run(), place):  # on a thread of its own: the run under way needs the pool
-            await _wait(functools.partial(_take, hold, place), hold.release, leave=True)
+            await _wait(functools.partial(_acquire_run_lock, hold, place), hold.release, leave=True)
         return await read(self.get_tuple, config)
 
     async def aput(
         self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
     ) -> RunnableConfig:
         """Do what :meth:`put` does."""
-        line, change, made = self._ask_put(config, checkpoint, metadata, new_versions)
-        await _call(line.wait, change)
-        return made
+        log, change, new_config = self._enqueue_put(config, checkpoint, metadata, new_versions)
+        await _call(log.wait, change)
+        return new_config
 
     async def aput_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         """Do what :meth:`put_writes` does."""
-        line, change = self._ask_writes(config, writes, task_id, task_path)
-        await _call(line.wait, change)
+        log, change = self._enqueue_writes(config, writes, task_id, task_path)
+        await _call(log.wait, change)
 
     async def alist(
         self,
@@ -537,7 +537,7 @@ def _ahead(id: str, newest: Record | None) -> Record:  # noqa: A002
     return replace(newest, id=id, parent="", checkpoint=None, writes=(), labels={}) if newest else Record(id)
 
 
-def _wide(version: ChannelVersion, record: Record) -> ChannelVersion:
+def _pad_version(version: ChannelVersion, record: Record) -> ChannelVersion:
     """Return a version that an earlier release or TypeScript has made in the form that get_next_version makes."""
     if isinstance(version, str):
         return version.zfill(DIGITS + 9) if SHORT_VERSION.fullmatch(version) else version
@@ -545,7 +545,7 @@ def _wide(version: ChannelVersion, record: Record) -> ChannelVersion:
     return f"{version:0{DIGITS}}.0" if is_typescript and isinstance(version, int) else version
 
 
-def _take(hold: Hold, place: Place) -> None:
+def _acquire_run_lock(hold: Hold, place: Place) -> None:
     try:
         hold._acquire(WAIT)
     except Busy:

@@ -34,20 +34,20 @@ from langgraph.store.base import (
 )
 from langgraph.store.base.embed import ensure_embeddings
 
+from .._cache import LRUCache
 from .._label import labels_of, text_in
-from .._recent import Recent
 from .._segment import savable, segment_of, text_of
 from ..aio import _call
 from ..client import Hawser, client_of
 from ..errors import HawserError, Invalid
 from ..several import load_all
 from ..version import Version
-from .items import fits, matches, plain, tame
-from .meaning import Vector, pack, score, texts_of, unit
-from .shelf import EXPIRES, Shelf, Stored, is_expired, is_stale, may_have_expired
+from ._namespace import EXPIRES, NamespaceItems, Stored, is_expired, is_stale, may_have_expired
+from ._vectors import Vector, pack, score, texts_of, unit
+from .items import fits, matches, plain, sanitize
 
 BATCH, SMALL = 100, 64 << 10  # namespaces of up to so many bytes are read together; larger ones are remembered
-LONGEST, LONGEST_STEM = 512, 400  # bytes of an agent's name, and of its part before a hash
+MAX_NAME, MAX_STEM = 512, 400  # bytes of an agent's name, and of its part before a hash
 HASHED = "%-"  # begins the last segment of a name that cannot spell its namespace; segment_of makes it of no text
 PATH = "namespace"  # the labels that spell such a namespace
 SWEEP = 5  # minutes between two sweeps
@@ -55,7 +55,7 @@ SWEEP = 5  # minutes between two sweeps
 log = logging.getLogger("hawserdb")
 
 
-class Found(NamedTuple):
+class LocatedItem(NamedTuple):
     """An item, and where it is."""
 
     name: str
@@ -90,13 +90,13 @@ class HawserStore(BaseStore):
         self.embeddings = ensure_embeddings(index.get("embed")) if index else None
         self._prefix = prefix
         self._omits = (ttl or {}).get("omit_expired", True)
-        self._shelves = Recent(lambda name: Shelf(self.hawser.agent(name)))
+        self._namespace_cache = LRUCache(lambda name: NamespaceItems(self.hawser.agent(name)))
         self._sweeper: tuple[threading.Thread, Future[None]] | None = None
 
     def _name(self, namespace: tuple[str, ...]) -> str:
         """Return the name of a namespace's agent. It ends in a hash if it would be too long."""
         name = "/".join([self._prefix, *_segments(namespace)])
-        if len(name.encode()) <= LONGEST and len((name := savable(self.hawser, name)).encode()) <= LONGEST:
+        if len(name.encode()) <= MAX_NAME and len((name := savable(self.hawser, name)).encode()) <= MAX_NAME:
             return name
         return f"{self._stem(namespace[:-1])}/{HASHED}{hashlib.sha256(_path(namespace).encode()).hexdigest()}"
 
@@ -104,7 +104,7 @@ class HawserStore(BaseStore):
         """Return a name for as many parts of a namespace as leave room for a hash."""
         name = self._prefix
         for segment in _segments(namespace):
-            if len(f"{name}/{segment}".encode()) > LONGEST_STEM:
+            if len(f"{name}/{segment}".encode()) > MAX_STEM:
                 break
             name += "/" + segment
         return name
@@ -155,12 +155,12 @@ class HawserStore(BaseStore):
                 results.append(self._list(op))
             elif isinstance(op, PutOp):
                 name = self._name(op.namespace)
-                puts.setdefault(name, ({}, self._labels(name, op.namespace)))[0][tame(str(op.key))] = self._stored(op, vectors)
+                puts.setdefault(name, ({}, self._labels(name, op.namespace)))[0][sanitize(str(op.key))] = self._stored(op, vectors)
                 results.append(None)
             else:
                 raise TypeError(f"the store knows no operation {type(op).__name__}")
         for name, (items, labels) in puts.items():
-            self._shelves[name].write(items, labels)
+            self._namespace_cache[name].write(items, labels)
         return results
 
     def _stored(self, op: PutOp, vectors: Mapping[str, Vector]) -> Stored | None:
@@ -179,23 +179,23 @@ class HawserStore(BaseStore):
         return item
 
     def _get(self, op: GetOp) -> Item | None:
-        name, key = self._name(op.namespace), tame(str(op.key))
-        item = self._shelves[name].read().get(key)
+        name, key = self._name(op.namespace), sanitize(str(op.key))
+        item = self._namespace_cache[name].read().get(key)
         if not item or (self._omits and is_expired(item)):
             return None
         if op.refresh_ttl:
-            self._refresh([Found(name, op.namespace, key, item)])
+            self._refresh([LocatedItem(name, op.namespace, key, item)])
         return Item(namespace=op.namespace, key=op.key, **_shown(item))
 
-    def _refresh(self, read: Sequence[Found]) -> None:
+    def _refresh(self, read: Sequence[LocatedItem]) -> None:
         """Begin the TTL of items anew, with one save for each namespace."""
-        stale = [one for one in read if is_stale(one.item)]
-        for name, namespace in {one.name: one.namespace for one in stale}.items():
-            self._shelves[name].refresh([one.key for one in stale if one.name == name], self._labels(name, namespace))
+        stale = [entry for entry in read if is_stale(entry.item)]
+        for name, namespace in {entry.name: entry.namespace for entry in stale}.items():
+            self._namespace_cache[name].refresh([entry.key for entry in stale if entry.name == name], self._labels(name, namespace))
 
     def _namespaces(self, prefix: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Version]]:
         """Yield the namespaces below a prefix that have items, with their newest versions."""
-        wanted = tuple(tame(prefix))
+        wanted = tuple(sanitize(prefix))
         for agent in self.hawser.agents(self._stem(prefix[:-1] if _path(prefix).endswith(" ") else prefix)):
             if agent.version:
                 path = agent.name[len(self._prefix) + 1 :]
@@ -206,17 +206,19 @@ class HawserStore(BaseStore):
                 if namespace[: len(prefix)] == wanted and self._name(namespace) == agent.name:
                     yield namespace, agent.version
 
-    def _items(self, namespaces: Iterable[tuple[tuple[str, ...], Version]]) -> Iterator[Found]:
+    def _items(self, namespaces: Iterable[tuple[tuple[str, ...], Version]]) -> Iterator[LocatedItem]:
         """Yield the items of namespaces that a read may return."""
-        every = {version.agent: (namespace, version.size) for namespace, version in namespaces}
-        small = [(name, 0) for name, (_, size) in every.items() if size <= SMALL]
+        candidates = {version.agent: (namespace, version.size) for namespace, version in namespaces}
+        small = [(name, 0) for name, (_, size) in candidates.items() if size <= SMALL]
         loaded = (load_all(self.hawser, small[i : i + BATCH]) for i in range(0, len(small), BATCH))
         for name, items in itertools.chain(
-            ((name, json.loads(state)) for some in loaded for name, _, state in some),
-            ((name, self._shelves[name].read()) for name, (_, size) in every.items() if size > SMALL),
+            ((name, json.loads(state)) for batch in loaded for name, _, state in batch),
+            ((name, self._namespace_cache[name].read()) for name, (_, size) in candidates.items() if size > SMALL),
         ):
             yield from (
-                Found(name, every[name][0], key, item) for key, item in items.items() if not (self._omits and is_expired(item))
+                LocatedItem(name, candidates[name][0], key, item)
+                for key, item in items.items()
+                if not (self._omits and is_expired(item))
             )
 
     def _search(self, op: SearchOp, queries: Mapping[str, Vector]) -> list[SearchItem]:
@@ -225,37 +227,44 @@ class HawserStore(BaseStore):
         if op.query and query is None:
             _warn("search() ignores the query, and returns the newest items that match the filter")
 
-        def scored() -> Iterator[tuple[float | None, Found]]:
-            for one in self._items(self._namespaces(op.namespace_prefix)):
-                if matches(one.item["value"], op.filter or {}):
-                    nearness = score(query, one.item.get("vectors", ())) if query else None
-                    if query and nearness is None and "vectors" in one.item:
+        def scored() -> Iterator[tuple[float | None, LocatedItem]]:
+            for entry in self._items(self._namespaces(op.namespace_prefix)):
+                if matches(entry.item["value"], op.filter or {}):
+                    similarity = score(query, entry.item.get("vectors", ())) if query else None
+                    if query and similarity is None and "vectors" in entry.item:
                         warnings.warn("HawserStore has items with vectors of another length: put them again", stacklevel=1)
-                    yield nearness, one
+                    yield similarity, entry
 
         best = heapq.nlargest(op.offset + op.limit, scored(), lambda s: (-2 if s[0] is None else s[0], s[1].item["updated_at"]))
         if op.refresh_ttl:
-            self._refresh([one for _, one in best[op.offset :]])
-        return [SearchItem(one.namespace, one.key, score=nearness, **_shown(one.item)) for nearness, one in best[op.offset :]]
+            self._refresh([entry for _, entry in best[op.offset :]])
+        return [
+            SearchItem(entry.namespace, entry.key, score=similarity, **_shown(entry.item))
+            for similarity, entry in best[op.offset :]
+        ]
 
     def _list(self, op: ListNamespacesOp) -> list[tuple[str, ...]]:
         """Return the namespaces that match, cut to a depth."""
         conditions = op.match_conditions or ()
         for condition in conditions:
             _segments(condition.path)
-        every = [(namespace, version) for namespace, version in self._namespaces() if all(fits(c, namespace) for c in conditions)]
-        unsure = {
-            namespace: version for namespace, version in every if EXPIRES in version.labels and may_have_expired(version.labels)
-        }
-        found = [namespace for namespace, _ in every if namespace not in unsure] + [
-            one.namespace for one in self._items(unsure.items())
+        candidates = [
+            (namespace, version) for namespace, version in self._namespaces() if all(fits(c, namespace) for c in conditions)
         ]
-        return sorted({namespace[: op.max_depth] for namespace in found})[op.offset : op.offset + op.limit]
+        unsure = {
+            namespace: version
+            for namespace, version in candidates
+            if EXPIRES in version.labels and may_have_expired(version.labels)
+        }
+        nonempty = [namespace for namespace, _ in candidates if namespace not in unsure] + [
+            entry.namespace for entry in self._items(unsure.items())
+        ]
+        return sorted({namespace[: op.max_depth] for namespace in nonempty})[op.offset : op.offset + op.limit]
 
     def sweep_ttl(self) -> int:
         """Delete the expired items, and return their number."""
         due = [(version.agent, namespace) for namespace, version in self._namespaces() if may_have_expired(version.labels)]
-        return sum(self._shelves[name].sweep(self._labels(name, namespace)) for name, namespace in due)
+        return sum(self._namespace_cache[name].sweep(self._labels(name, namespace)) for name, namespace in due)
 
     def start_ttl_sweeper(self, sweep_interval_minutes: float | None = None) -> Future[None]:
         """Call :meth:`sweep_ttl` on a thread, by default every five minutes, until the returned future is cancelled."""
@@ -302,7 +311,7 @@ def _segments(namespace: tuple[str, ...]) -> list[str]:
     """Return the parts of a namespace as segments of a name. An empty part would name the namespace above it."""
     if isinstance(namespace, str) or not all(isinstance(part, str) and part for part in namespace):
         raise InvalidNamespaceError(f"a namespace is a tuple of texts that are not empty, not {namespace!r}")
-    return [segment_of(tame(part)) for part in namespace]
+    return [segment_of(sanitize(part)) for part in namespace]
 
 
 def _path(namespace: tuple[str, ...]) -> str:

@@ -18,7 +18,7 @@ from .record import Value
 # An encrypted value is cut into pieces. One that was there before keeps its ciphertext; a new
 # one gets a new nonce. The first is short, because it has the length of a list that grows.
 FIRST, OTHERS = 64, 1024
-LEAST = 16  # bytes of a piece that is looked for
+MIN_PIECE = 16  # bytes of a piece that is looked for
 
 
 def dump(serde: SerializerProtocol, value: Any, before: Value | None = None) -> Value:
@@ -73,7 +73,7 @@ def _find(data: bytes, at: int, known: Sequence[tuple[bytes, bytes]], first: int
     while first + step < len(known):
         i = first + step
         piece = known[i][0]
-        begin = data.find(piece, at) if len(piece) >= LEAST else -1
+        begin = data.find(piece, at) if len(piece) >= MIN_PIECE else -1
         if begin >= 0:
             while i > first and data.endswith(known[i - 1][0], at, begin):
                 i -= 1

@@ -40,15 +40,18 @@ class Recorder:
         """Return the copy of an agent, and of those to which it can hand over."""
 
         async def get_mcp_tools(run_context: Any) -> list[Tool]:
-            found = await agent.get_mcp_tools(run_context)
-            return [tools.function_tool(self._steps, one, is_mcp=True) if isinstance(one, FunctionTool) else one for one in found]
+            mcp_tools = await agent.get_mcp_tools(run_context)
+            return [
+                tools.function_tool(self._steps, item, is_mcp=True) if isinstance(item, FunctionTool) else item
+                for item in mcp_tools
+            ]
 
         if id(agent) not in self._agents:
-            made = agent.clone(tools=[self._tool(tool) for tool in agent.tools])
-            self._agents[id(agent)] = self._agents[id(made)] = agent, made
-            made.model = self._model(agent.model)
-            made.handoffs = [self._handoff(to) if isinstance(to, Handoff) else self.agent(to) for to in agent.handoffs]
-            vars(made)["get_mcp_tools"] = get_mcp_tools
+            clone = agent.clone(tools=[self._tool(tool) for tool in agent.tools])
+            self._agents[id(agent)] = self._agents[id(clone)] = agent, clone
+            clone.model = self._model(agent.model)
+            clone.handoffs = [self._handoff(to) if isinstance(to, Handoff) else self.agent(to) for to in agent.handoffs]
+            vars(clone)["get_mcp_tools"] = get_mcp_tools
         return self._agents[id(agent)][1]
 
     def _handoff(self, handoff: Handoff[Any, Any]) -> Handoff[Any, Any]:
@@ -73,9 +76,9 @@ class Recorder:
         async def invoke(context: ToolContext[Any], arguments: str) -> Any:
             key = f"{self._steps.outer}{tool.name} {context.tool_call_id}"
             if key not in self._inner and "result" in (run.sync._execution.journal.step(key) or {}):  # of commit bc06c10a
-                found = await as_one_step.on_invoke_tool(context, arguments)
-                if found is not None or run.sync._is_in_old_part():  # else the agent had stopped for an approval
-                    return found
+                result = await as_one_step.on_invoke_tool(context, arguments)
+                if result is not None or run.sync._is_in_old_part():  # else the agent had stopped for an approval
+                    return result
 
             def prepare(given: dict[str, Any]) -> tuple[Agent[Any], dict[str, Any]]:
                 if key not in self._inner:
@@ -114,12 +117,12 @@ class _Runner:
         self._runner = runner
 
     def __getattr__(self, name: str) -> Any:
-        found = getattr(self._runner, name)
+        attribute = getattr(self._runner, name)
 
         def run(starting_agent: Agent[Any], input: Any, **options: Any) -> Any:  # noqa: A002
             if (tool := _agent_tool.get()) and tool[0] is starting_agent:
                 _agent_tool.set(None)  # runs that the agent's own tools start are theirs
                 starting_agent, options = tool[1](options)
-            return found(starting_agent, input, **options)
+            return attribute(starting_agent, input, **options)
 
-        return run if name in ("run", "run_streamed") else found
+        return run if name in ("run", "run_streamed") else attribute

@@ -24,7 +24,7 @@ async def run_agent(
     *,
     key: str = "",
     run_config: RunConfig | dict[str, Any] | None = None,
-    **more: Any,
+    **kwargs: Any,
 ) -> RunResult:
     """Run an agent within a durable workflow, as ``Runner.run`` does.
 
@@ -36,7 +36,7 @@ async def run_agent(
     async with _recorder(run, key or agent.name, run_config) as recorder:
         begin: str | list[TResponseInputItem] | RunState[Any] = input
         while True:
-            result = await Runner.run(recorder.agent(agent), begin, **recorder.options(more))
+            result = await Runner.run(recorder.agent(agent), begin, **recorder.options(kwargs))
             if not result.interruptions:
                 return result
             begin = await _ask(run, result)
@@ -49,7 +49,7 @@ def run_agent_streamed(
     *,
     key: str = "",
     run_config: RunConfig | dict[str, Any] | None = None,
-    **more: Any,
+    **kwargs: Any,
 ) -> StreamedRun:
     """Do what :func:`run_agent` does, as ``Runner.run_streamed`` does. The agent runs while you read ``stream_events()``."""
 
@@ -57,7 +57,7 @@ def run_agent_streamed(
         async with _recorder(run, key or agent.name, run_config) as recorder:
             begin: str | list[TResponseInputItem] | RunState[Any] = input
             while True:
-                result = Runner.run_streamed(recorder.agent(agent), begin, **recorder.options(more))
+                result = Runner.run_streamed(recorder.agent(agent), begin, **recorder.options(kwargs))
                 yield result
                 if not result.interruptions:
                     return

@@ -13,7 +13,7 @@ from agents.memory import SessionSettings
 from agents.memory.session import _await_mutation
 from agents.memory.session_settings import coerce_session_settings
 
-from .._lines import Lines, line_of, name_of
+from .._jsonl import Lines, line_of, name_of
 from ..aio import _call
 from ..client import Hawser, client_of
 from ..errors import Invalid

@@ -71,18 +71,18 @@ async def awaited(result: Any) -> Any:
 def recorded_model(steps: Steps, model: Model) -> Model:
     """Return a copy of a model whose answers are steps."""
 
-    async def get_response(system_instructions: str | None, input: Any, *args: Any, **more: Any) -> ModelResponse:  # noqa: A002
+    async def get_response(system_instructions: str | None, input: Any, *args: Any, **kwargs: Any) -> ModelResponse:  # noqa: A002
         async def ask(*_: Any) -> Any:
-            answer = await model.get_response(system_instructions, input, *args, **more)
+            answer = await model.get_response(system_instructions, input, *args, **kwargs)
             rest = ANSWER.dump_python(answer, mode="json", exclude={"output"})
             return {"output": [_plain(item) for item in answer.output], **rest}
 
-        found = await steps.run.step(steps.next("answer"), ask, *steps.compared(system_instructions, input))
-        answer = ANSWER.validate_python({**found, "output": []})
-        answer.output = [_restored(TResponseOutputItem, item) for item in found["output"]]
+        record = await steps.run.step(steps.next("answer"), ask, *steps.compared(system_instructions, input))
+        answer = ANSWER.validate_python({**record, "output": []})
+        answer.output = [_restored(TResponseOutputItem, item) for item in record["output"]]
         return answer
 
-    async def stream_response(system_instructions: str | None, input: Any, *args: Any, **more: Any) -> AsyncIterator[Any]:  # noqa: A002
+    async def stream_response(system_instructions: str | None, input: Any, *args: Any, **kwargs: Any) -> AsyncIterator[Any]:  # noqa: A002
         live: asyncio.Queue[Any] = asyncio.Queue()  # of one answer; None follows the last event
         is_live = False
 
@@ -90,7 +90,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
             nonlocal is_live
             is_live = True
             events: list[Any] = []
-            async for event in model.stream_response(system_instructions, input, *args, **more):
+            async for event in model.stream_response(system_instructions, input, *args, **kwargs):
                 _join(events, _plain(event))
                 if event.type != "response.completed":  # the agent acts on that event, so it has to be recorded first
                     live.put_nowait(event)
@@ -148,8 +148,8 @@ class RecordedSession:
         return type(self._session)
 
     def __getattr__(self, name: str) -> Any:
-        found = getattr(self._session, name)
-        return self._run_compaction if name == "run_compaction" else found
+        attribute = getattr(self._session, name)
+        return self._run_compaction if name == "run_compaction" else attribute
 
     async def _call(self, method: str, *args: Any, wrapper: Any) -> Any:
         wrapper = _get_session_wrapper(self._session, wrapper)

@@ -51,9 +51,9 @@ class _Invoker(_FailureHandlingFunctionToolInvoker):
 
 def with_invoker(tool: FunctionTool, invoke: Invoke) -> FunctionTool:
     """Return a copy of a tool that calls a function."""
-    made, original = copy.copy(tool), tool.on_invoke_tool
-    made.on_invoke_tool = _Invoker(original, invoke) if isinstance(original, _FailureHandlingFunctionToolInvoker) else invoke
-    return made
+    clone, original = copy.copy(tool), tool.on_invoke_tool
+    clone.on_invoke_tool = _Invoker(original, invoke) if isinstance(original, _FailureHandlingFunctionToolInvoker) else invoke
+    return clone
 
 
 def function_tool(steps: Steps, tool: FunctionTool, *, is_mcp: bool = False) -> FunctionTool:
@@ -68,15 +68,15 @@ def function_tool(steps: Steps, tool: FunctionTool, *, is_mcp: bool = False) -> 
 
         key = f"{steps.outer}{tool.name} {context.tool_call_id}"
         retries = None if tool.timeout_seconds is None else 0
-        found = await (steps.added if is_mcp else steps.tracked)(f"tool {tool.name!r}", key, call, arguments, retries=retries)
-        if isinstance(found, dict) and FAILED in found:
+        output = await (steps.added if is_mcp else steps.tracked)(f"tool {tool.name!r}", key, call, arguments, retries=retries)
+        if isinstance(output, dict) and FAILED in output:
             setattr(context, _DEFAULT_FAILURE_HANDLED_ATTR, True)
-            return found[FAILED]
-        return found
+            return output[FAILED]
+        return output
 
-    made = with_invoker(tool, invoke)
-    made.timeout_seconds = None
-    return made
+    clone = with_invoker(tool, invoke)
+    clone.timeout_seconds = None
+    return clone
 
 
 def _kept(result: Any) -> Any:
@@ -99,17 +99,17 @@ def native_tool(steps: Steps, tool: Tool) -> Tool:
 
     if isinstance(tool, ComputerTool):
         return dataclasses.replace(tool, computer=_provider(steps, tool.computer))
-    made: Any = copy.copy(tool)
+    clone: Any = copy.copy(tool)
     if isinstance(tool, (ShellTool, LocalShellTool)) and (execute := tool.executor):
-        made.executor = lambda request: step(execute, request, call_id=request.data.call_id, asked=request.data.action)
+        clone.executor = lambda request: step(execute, request, call_id=request.data.call_id, asked=request.data.action)
     elif isinstance(tool, CustomTool):
         invoke = tool.on_invoke_tool
-        made.on_invoke_tool = lambda context, text: step(invoke, context, text, call_id=context.tool_call_id, asked=text)
+        clone.on_invoke_tool = lambda context, text: step(invoke, context, text, call_id=context.tool_call_id, asked=text)
     elif isinstance(tool, ApplyPatchTool):
-        made.editor = _Editor(steps, tool.editor)
+        clone.editor = _Editor(steps, tool.editor)
     else:
         return tool
-    return made  # type: ignore[no-any-return]
+    return clone  # type: ignore[no-any-return]
 
 
 class _Editor:
@@ -119,15 +119,15 @@ class _Editor:
         self._steps, self._editor = steps, editor
 
     def __getattr__(self, name: str) -> Any:
-        found = getattr(self._editor, name)
+        attribute = getattr(self._editor, name)
 
         def edit(operation: Any) -> Awaitable[Any]:
             key = self._steps.next(f"{name} {operation.path}")
             return self._steps.added(
-                "tool 'apply_patch'", key, lambda: found(operation), operation.diff, operation.move_to, retries=0
+                "tool 'apply_patch'", key, lambda: attribute(operation), operation.diff, operation.move_to, retries=0
             )
 
-        return edit if name in ("create_file", "update_file", "delete_file") else found
+        return edit if name in ("create_file", "update_file", "delete_file") else attribute
 
 
 class _Computer:
@@ -137,17 +137,17 @@ class _Computer:
         self._steps, self.original = steps, computer
 
     def __getattr__(self, name: str) -> Any:
-        found = getattr(self.original, name)
+        attribute = getattr(self.original, name)
         if name not in AsyncComputer.__abstractmethods__:
-            return found
+            return attribute
 
-        @functools.wraps(found)  # the SDK passes only the keywords that the method takes
-        def act(*args: Any, **more: Any) -> Awaitable[Any]:
+        @functools.wraps(attribute)  # the SDK passes only the keywords that the method takes
+        def act(*args: Any, **kwargs: Any) -> Awaitable[Any]:
             async def call() -> Any:
-                result = await awaited(found(*args, **more))
+                result = await awaited(attribute(*args, **kwargs))
                 return result if name == "screenshot" else None
 
-            return self._steps.added("the computer tool", self._steps.next(f"computer {name}"), call, args, more, retries=0)
+            return self._steps.added("the computer tool", self._steps.next(f"computer {name}"), call, args, kwargs, retries=0)
 
         return act
 

@@ -28,8 +28,8 @@ _open: contextvars.ContextVar[tuple[Changes, ...]] = contextvars.ContextVar("haw
 
 def steady(messages: list[ModelMessage]) -> list[Any]:
     """Return what the model sees of messages, without times, which are new in each process."""
-    found = MESSAGES.dump_python(messages, mode="json")
-    return [[message.get("instructions"), *({**part, "timestamp": None} for part in message["parts"])] for message in found]
+    dumped = MESSAGES.dump_python(messages, mode="json")
+    return [[message.get("instructions"), *({**part, "timestamp": None} for part in message["parts"])] for message in dumped]
 
 
 def without_instructions(messages: list[ModelMessage]) -> list[Any]:
@@ -47,38 +47,38 @@ class History:
 
     def difference(self, messages: list[ModelMessage]) -> list[Any] | None:
         """Return the new history, or None if it is the old one. A message that has stayed as it was is only a number."""
-        places = {id(message): place for place, message in enumerate(self._messages)}
+        indexes = {id(message): index for index, message in enumerate(self._messages)}
         appended = set(map(id, self._ctx._appended_messages.messages or ()))
-        found: list[Any] = []
+        entries: list[Any] = []
         for message, dump in zip(messages, MESSAGES.dump_python(messages, mode="json"), strict=True):
-            place = places.get(id(message))
-            if place is not None and self._dumps[place] == dump:
-                found.append(place)
+            index = indexes.get(id(message))
+            if index is not None and self._dumps[index] == dump:
+                entries.append(index)
             else:
                 dump |= {name: "" for name in IDS if dump.get(name) == getattr(self._ctx, name)}
-                found.append({"message": dump, "place": place, "appended": id(message) in appended})
-        return None if found == list(range(len(self._messages))) else found
+                entries.append({"message": dump, "place": index, "appended": id(message) in appended})
+        return None if entries == list(range(len(self._messages))) else entries
 
     @staticmethod
     def restore(ctx: RunContext[Any], messages: list[ModelMessage], difference: list[Any] | None) -> list[ModelMessage]:
         """Return the history that a difference makes of messages."""
 
-        def restored(one: dict[str, Any]) -> ModelMessage:
-            ids = {name: getattr(ctx, name) for name in IDS if one["message"].get(name) == ""}
-            [message] = MESSAGES.validate_python([one["message"] | ids])
-            place: int | None = one["place"]
-            if place is not None and place < len(messages):
-                vars(messages[place]).update(vars(message))
-                return messages[place]
-            if one["appended"]:
+        def restored(item: dict[str, Any]) -> ModelMessage:
+            ids = {name: getattr(ctx, name) for name in IDS if item["message"].get(name) == ""}
+            [message] = MESSAGES.validate_python([item["message"] | ids])
+            index: int | None = item["place"]
+            if index is not None and index < len(messages):
+                vars(messages[index]).update(vars(message))
+                return messages[index]
+            if item["appended"]:
                 ctx._appended_messages.start(ctx.messages).append(message)
             return message
 
         if difference is None:
             return list(messages)
         # A person may have kept the result of a step whose history was longer.
-        known = (one for one in difference if not isinstance(one, int) or one < len(messages))
-        return [messages[one] if isinstance(one, int) else restored(one) for one in known]
+        known = (item for item in difference if not isinstance(item, int) or item < len(messages))
+        return [messages[item] if isinstance(item, int) else restored(item) for item in known]
 
 
 class Changes:
@@ -96,22 +96,22 @@ class Changes:
     def end(self) -> dict[str, Any]:
         """Return the changes as JSON."""
         self._has_ended = True
-        found: dict[str, Any] = {}
+        changes: dict[str, Any] = {}
         priorities = {pending.enqueue_id: pending.priority for pending in self._queue}
-        effects = UnitSideEffects([one for one in self._effects.enqueued if one.enqueue_id in priorities], self._effects.emitted)
+        effects = UnitSideEffects([item for item in self._effects.enqueued if item.enqueue_id in priorities], self._effects.emitted)
         if effects:
-            found["effects"] = TypeAdapter(UnitSideEffects).dump_python(effects, mode="json")
-        if moved := [one for one, was in self._waiting if priorities.get(one.enqueue_id) != was]:
-            found["moved"] = [[one.enqueue_id, steady(one.messages), priorities.get(one.enqueue_id)] for one in moved]
-        if loads := [one for one in self._queue._capability_loads if one not in self._loads]:
-            found["loads"] = LOADS.dump_python(loads, mode="json")
+            changes["effects"] = TypeAdapter(UnitSideEffects).dump_python(effects, mode="json")
+        if moved := [item for item, was in self._waiting if priorities.get(item.enqueue_id) != was]:
+            changes["moved"] = [[item.enqueue_id, steady(item.messages), priorities.get(item.enqueue_id)] for item in moved]
+        if loads := [item for item in self._queue._capability_loads if item not in self._loads]:
+            changes["loads"] = LOADS.dump_python(loads, mode="json")
         if (wanted := _compactions(self._ctx).requested) is not self._compaction:
             chosen = wanted and wanted.capabilities
-            places = [place for place, one in enumerate(_capabilities(self._ctx)) if any(one is other for other in chosen or ())]
-            found["compaction"] = wanted and [wanted.reason, wanted.focus, places, wanted.fallback]
+            indexes = [index for index, item in enumerate(_capabilities(self._ctx)) if any(item is other for other in chosen or ())]
+            changes["compaction"] = wanted and [wanted.reason, wanted.focus, indexes, wanted.fallback]
         if self._history and (difference := self._history.difference(self._ctx.messages)) is not None:
-            found["history"] = difference
-        return found
+            changes["history"] = difference
+        return changes
 
 
 async def replay(ctx: RunContext[Any], changes: dict[str, Any]) -> None:
@@ -121,7 +121,9 @@ async def replay(ctx: RunContext[Any], changes: dict[str, Any]) -> None:
         ctx.messages[:] = History.restore(ctx, ctx.messages, changes["history"])
     for enqueue_id, content, priority in changes.get("moved", ()):
         # A message that no step has queued has a new id in each process.
-        same = [one for one in queue if one.enqueue_id == enqueue_id] or [one for one in queue if steady(one.messages) == content]
+        same = [item for item in queue if item.enqueue_id == enqueue_id] or [
+            item for item in queue if steady(item.messages) == content
+        ]
         if same and priority:
             queue.set_enqueue_priority(same[0].enqueue_id, priority)
         elif same:
@@ -130,8 +132,8 @@ async def replay(ctx: RunContext[Any], changes: dict[str, Any]) -> None:
         if load not in queue._capability_loads:
             queue._capability_loads.append(load)
     if wanted := changes.get("compaction"):
-        reason, focus, places, fallback = wanted
-        chosen = tuple(one for place, one in enumerate(_capabilities(ctx)) if place in places)
+        reason, focus, indexes, fallback = wanted
+        chosen = tuple(item for index, item in enumerate(_capabilities(ctx)) if index in indexes)
         _compactions(ctx).requested = RequestedCompaction(reason, focus, chosen or None, fallback)
     elif "compaction" in changes:
         _compactions(ctx).requested = None
@@ -152,12 +154,12 @@ def _compactions(ctx: RunContext[Any]) -> Any:
 def _capabilities(ctx: RunContext[Any]) -> list[Any]:
     """Return the capabilities that a request for compaction can name: those of the agent, and their copies for the run."""
     roots = (ctx.agent and ctx.agent.root_capability, ctx.root_capability)
-    return [one for root in roots if root for one in leaf_capabilities(root)]
+    return [item for root in roots if root for item in leaf_capabilities(root)]
 
 
 def _note(ctx: RunContext[Any], what: object) -> None:
     """Tell the steps around the caller of a message or an event. An event that asks listeners to decide is not replayed."""
-    for changes in (one for one in _open.get() if not one._has_ended and one._ctx.run_id == ctx.run_id):
+    for changes in (item for item in _open.get() if not item._has_ended and item._ctx.run_id == ctx.run_id):
         if isinstance(what, PendingMessage):
             changes._effects.enqueued.append(what)
         elif isinstance(what, CustomEvent) or (isinstance(what, CapabilityEvent) and what.event_dispatch != "immediate"):
@@ -169,12 +171,12 @@ def watch_contexts() -> None:
     """Have all contexts tell what they queue and emit. Pydantic AI's own way for that forbids the other changes."""
     queue, publish = RunContext._queue_pending, RunContext._publish_event
 
-    def queued(ctx: RunContext[Any], pending: PendingMessage, *, stacklevel: int = 2, **more: Any) -> None:
-        queue(ctx, pending, stacklevel=stacklevel + 1, **more)
+    def queued(ctx: RunContext[Any], pending: PendingMessage, *, stacklevel: int = 2, **kwargs: Any) -> None:
+        queue(ctx, pending, stacklevel=stacklevel + 1, **kwargs)
         _note(ctx, pending)
 
-    async def published(ctx: RunContext[Any], event: Any, **more: Any) -> None:
+    async def published(ctx: RunContext[Any], event: Any, **kwargs: Any) -> None:
         _note(ctx, event)
-        await publish(ctx, event, **more)
+        await publish(ctx, event, **kwargs)
 
     RunContext._queue_pending, RunContext._publish_event = queued, published  # type: ignore[method-assign,assignment]

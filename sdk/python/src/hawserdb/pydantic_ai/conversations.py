@@ -25,9 +25,9 @@ from pydantic_ai.conversation_store import (
 )
 from pydantic_ai.messages import ModelMessagesTypeAdapter
 
+from .._cache import LRUCache
+from .._jsonl import Lines, id_in, line_of, name_of
 from .._label import labels_of, text_in
-from .._lines import Lines, id_in, line_of, name_of
-from .._recent import Recent
 from ..aio import _call
 from ..client import Hawser, client_of
 from ..errors import Invalid
@@ -50,7 +50,7 @@ class HawserConversationStore(ConversationStore):
         if not prefix:
             raise Invalid('the prefix is empty: name one, such as "conversations"')
         self._db, self._prefix = client_of(hawser), prefix
-        self._open = Recent(lambda name: Lines(self._db.agent(name), begins_empty=True))
+        self._open = LRUCache(lambda name: Lines(self._db.agent(name), begins_empty=True))
 
     def _lines(self, conversation_id: str) -> Lines:
         return self._open[name_of(self._prefix, conversation_id)]
@@ -62,8 +62,8 @@ class HawserConversationStore(ConversationStore):
 
     async def read_records(self, *, scope: str | None = None, limit: int | None = None) -> Sequence[ConversationRecord]:
         """Return the records of a scope, or all, the last saved first."""
-        found = await _call(lambda: [record for record in self._records() if scope in (None, record.scope)])
-        return sorted(found, key=lambda record: record.updated_at, reverse=True)[:limit]
+        records = await _call(lambda: [record for record in self._records() if scope in (None, record.scope)])
+        return sorted(records, key=lambda record: record.updated_at, reverse=True)[:limit]
 
     def _records(self) -> Iterator[ConversationRecord]:
         for agent in self._db.agents(self._prefix):
@@ -89,8 +89,8 @@ class HawserConversationStore(ConversationStore):
         likely = _last_read.get()
         others = (record.conversation_id for record in self._records())
         for conversation_id in itertools.chain([] if likely is None else [likely], others):
-            if found := list(itertools.islice(_back_from(head_id, self._lines(conversation_id).read() or []), limit)):
-                return found[::-1]
+            if lines := list(itertools.islice(_back_from(head_id, self._lines(conversation_id).read() or []), limit)):
+                return lines[::-1]
         raise KeyError(head_id)
 
     async def write_record(
@@ -171,9 +171,9 @@ def _entry_line(entry: ConversationEntry) -> bytes:
 
 
 def _entry_in(line: bytes) -> ConversationEntry:
-    found = json.loads(line)
-    [message] = ModelMessagesTypeAdapter.validate_python([found["message"]])
-    return ConversationEntry(id=found["id"], parent_id=found["parent_id"], message=message)
+    data = json.loads(line)
+    [message] = ModelMessagesTypeAdapter.validate_python([data["message"]])
+    return ConversationEntry(id=data["id"], parent_id=data["parent_id"], message=message)
 
 
 def _back_from(head_id: str, lines: list[bytes]) -> Iterator[bytes]:

@@ -171,16 +171,18 @@ class HawserDurability(BaseDurabilityCapability[Any]):
             return await outcome_of(run(), raised) | changes.end()
 
         steps, key = self._current(), f"{call.tool_name} {call.tool_call_id}"
-        found, is_replayed = await steps.step(ctx, steps.tracked(f"tool {call.tool_name!r}", ctx), key, noted, call.args_as_dict())
+        outcome, is_replayed = await steps.step(
+            ctx, steps.tracked(f"tool {call.tool_name!r}", ctx), key, noted, call.args_as_dict()
+        )
         if is_replayed:
-            await replay(ctx, found)
-        raise_recorded(found, raised)
+            await replay(ctx, outcome)
+        raise_recorded(outcome, raised)
         for kind, error in ERRORS.items():
-            if kind in found:
-                raise error(found[kind])
+            if kind in outcome:
+                raise error(outcome[kind])
         if is_replayed:
             _usage_attribution.record_tool_call(ctx.usage)  # as the handler did, for the usage and its limits
-        return RETURNED.validate_python(found)
+        return RETURNED.validate_python(outcome)
 
     async def handle_deferred_tool_calls(
         self, ctx: RunContext[Any], *, requests: DeferredToolRequests

@@ -61,39 +61,39 @@ class Request:
             return dict(ANSWER.dump_python(answers[0], mode="json"))
 
         async def call() -> dict[str, Any]:
-            found = await outcome_of(ask(), raised)
+            outcome = await outcome_of(ask(), raised)
             self._end_phase()
             if raised and self._context._usage_responses:
-                found["rejected"] = ANSWER.dump_python(self._context._usage_responses[-1], mode="json")
-            return {**found, "phases": self._phases}
+                outcome["rejected"] = ANSWER.dump_python(self._context._usage_responses[-1], mode="json")
+            return {**outcome, "phases": self._phases}
 
         token = _request.set(self)
         try:
-            found, is_replayed = await self.steps.step(self.ctx, self.tracked, self.steps.next("answer"), call, self.asked)
+            outcome, is_replayed = await self.steps.step(self.ctx, self.tracked, self.steps.next("answer"), call, self.asked)
             if is_replayed:
-                return await self._replay(found)
+                return await self._replay(outcome)
         finally:
             _request.reset(token)
-        raise_recorded(found, raised)
+        raise_recorded(outcome, raised)
         return answers[0]
 
-    async def _replay(self, found: dict[str, Any]) -> ModelResponse:
-        self._recorded, self._phases = found, found.get("phases", [{}, {}])  # commit bc06c10a recorded only the answer
+    async def _replay(self, outcome: dict[str, Any]) -> ModelResponse:
+        self._recorded, self._phases = outcome, outcome.get("phases", [{}, {}])  # commit bc06c10a recorded only the answer
         if self._phases:
             try:
                 await _bare.get()(self._context)
             except SkipModelRequest as skip:
                 return skip.response
-        return self._recorded_answer(found)
+        return self._recorded_answer(outcome)
 
-    def _recorded_answer(self, found: dict[str, Any]) -> ModelResponse:
-        if "rejected" in found:  # a hook has asked for another answer
-            rejected = ANSWER.validate_python(found["rejected"] | {"run_id": self.ctx.run_id})
+    def _recorded_answer(self, outcome: dict[str, Any]) -> ModelResponse:
+        if "rejected" in outcome:  # a hook has asked for another answer
+            rejected = ANSWER.validate_python(outcome["rejected"] | {"run_id": self.ctx.run_id})
             append_to_history(self.ctx, rejected)
             _usage_attribution.record_request(self.ctx.usage)
             _usage_attribution.record_usage(self.ctx.usage, rejected.usage)
-        raise_recorded(found, [])
-        return ANSWER.validate_python(found)
+        raise_recorded(outcome, [])
+        return ANSWER.validate_python(outcome)
 
     async def begin(self, phase: int, ctx: RunContext[Any]) -> bool:
         """Begin the first or second phase, and report whether its hooks have to run. A replay ends with its last phase."""
@@ -130,13 +130,13 @@ def surround_hooks() -> None:
         finally:
             _bare.reset(token)
 
-    async def first(self: Any, ctx: RunContext[Any], request_context: Any, **more: Any) -> Any:
+    async def first(self: Any, ctx: RunContext[Any], request_context: Any, **kwargs: Any) -> Any:
         if self is not ctx.root_capability or not (request := _request_of(ctx)):
-            return await before(self, ctx, request_context, **more)
+            return await before(self, ctx, request_context, **kwargs)
         if not resumes_suspended_response(request_context):  # what Pydantic AI's own hook does first
             request_context = deliver_asap_messages(ctx, request_context)
         if await request.begin(0, ctx):
-            request_context = await before(self, ctx, request_context, **more)
+            request_context = await before(self, ctx, request_context, **kwargs)
             request._end_phase()
         else:
             request_context.messages = list(ctx.messages)
@@ -153,10 +153,10 @@ def surround_hooks() -> None:
         return await prepare(self, ctx, request_context)
 
     def resuming(hook: Any) -> Any:
-        async def resumed(self: Any, ctx: RunContext[Any], *args: Any, **more: Any) -> Any:
+        async def resumed(self: Any, ctx: RunContext[Any], *args: Any, **kwargs: Any) -> Any:
             if request := _request_of(ctx):
                 request.tracked.resume()
-            return await hook(self, ctx, *args, **more)
+            return await hook(self, ctx, *args, **kwargs)
 
         return resumed
 
@@ -186,10 +186,10 @@ def record_history(kind: type[AbstractCapability[Any]]) -> None:
             return {"messages": history.difference(processed), **changes.end()}
 
         steps, tracked = request.steps, request.steps.tracked("a history processor", ctx)
-        found, is_replayed = await steps.step(ctx, tracked, steps.next("history"), call, request.asked, Policy())
+        outcome, is_replayed = await steps.step(ctx, tracked, steps.next("history"), call, request.asked, Policy())
         if is_replayed:
-            await replay(ctx, found)
-        return History.restore(ctx, messages, found["messages"]) if is_replayed else processed
+            await replay(ctx, outcome)
+        return History.restore(ctx, messages, outcome["messages"]) if is_replayed else processed
 
     _recording.add(recorded)
     kind.process_history = recorded  # type: ignore[method-assign]

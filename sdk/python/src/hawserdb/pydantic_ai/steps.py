@@ -21,7 +21,11 @@ from ..durable.failure import pack_error, unpack_error
 from ..durable.policy import Policy
 
 HANDLER = Policy(replays=True)  # Pydantic AI refuses a second call of a handler
-TURNS = (ModelRetry, ApprovalRequired, CallDeferred)  # errors after which the agent goes on, with what the step has changed
+CONTROL_FLOW_ERRORS = (
+    ModelRetry,
+    ApprovalRequired,
+    CallDeferred,
+)  # errors after which the agent goes on, with what the step has changed
 
 
 class _Unfinished(BaseException):
@@ -32,15 +36,15 @@ async def outcome_of(call: Awaitable[dict[str, Any]], raised: list[BaseException
     """Return the result of a call. An error after which the agent goes on is a result too, and is added to ``raised``."""
     try:
         return await call
-    except TURNS as error:
+    except CONTROL_FLOW_ERRORS as error:
         raised.append(error)
         return {"raised": pack_error(error)}
 
 
-def raise_recorded(found: dict[str, Any], raised: list[BaseException]) -> None:
+def raise_recorded(outcome: dict[str, Any], raised: list[BaseException]) -> None:
     """Raise the error of a result of outcome_of, if it has one."""
-    if "raised" in found:
-        raise raised[0] if raised else unpack_error(found["raised"])
+    if "raised" in outcome:
+        raise raised[0] if raised else unpack_error(outcome["raised"])
 
 
 @dataclasses.dataclass
@@ -97,7 +101,7 @@ class Steps:
         step = asyncio.ensure_future(tracked.acall(key, work, [args], policy))
         step.add_done_callback(lambda _: step.cancelled() or step.exception())  # nobody may look any more
         try:
-            found = await asyncio.shield(step)
+            outcome = await asyncio.shield(step)
         except _Unfinished as unfinished:
             raise unfinished.__cause__ or unfinished from None
         except asyncio.CancelledError:
@@ -106,10 +110,10 @@ class Steps:
             with anyio.CancelScope(shield=True):  # so that the step is recorded before the workflow goes on
                 await asyncio.wait([step])
             raise
-        if found.get("cancelled"):
+        if outcome.get("cancelled"):
             _cancellation(ctx).cancel()
             await anyio.sleep_forever()
-        return found, not working
+        return outcome, not working
 
 
 def _cancellation(ctx: RunContext[Any]) -> Any:

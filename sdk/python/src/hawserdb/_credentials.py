@@ -19,39 +19,39 @@ from typing import Any
 from ._setting import check_path, decode, parse_token, variable
 from .errors import Invalid
 
-LOOK_EVERY = 1.0  # seconds after which a file is looked at again
+RELOAD_INTERVAL = 1.0  # seconds after which a file is looked at again
 MAX_TOKEN_FILE = 16 << 10  # bytes
 
 
-class Watched:
+class FileCache:
     """Something made of files, which is made again when one of them has changed."""
 
     def __init__(self, make: Callable[[], Any], *files: str | None) -> None:
         self._make, self._files = make, [Path(file).expanduser() for file in files if file]
         self._lock = threading.Lock()
-        self._looked = time.monotonic()
-        self._seen = self._look()
-        self._made = make()  # which raises what is wrong with them
+        self._checked_at = time.monotonic()
+        self._stats = self._stat()
+        self._value = make()  # which raises what is wrong with them
 
-    def _look(self) -> list[tuple[int, int, int]]:
-        found = [file.stat() for file in self._files]
-        return [(each.st_mtime_ns, each.st_size, each.st_ino) for each in found]
+    def _stat(self) -> list[tuple[int, int, int]]:
+        stats = [file.stat() for file in self._files]
+        return [(info.st_mtime_ns, info.st_size, info.st_ino) for info in stats]
 
-    def now(self) -> Any:
+    def get(self) -> Any:
         """Return what the files make now, or last did while somebody replaces them."""
         with self._lock:
-            if self._files and time.monotonic() - self._looked >= LOOK_EVERY:
-                self._looked = time.monotonic()
+            if self._files and time.monotonic() - self._checked_at >= RELOAD_INTERVAL:
+                self._checked_at = time.monotonic()
                 try:
-                    seen = self._look()
-                    if seen != self._seen:
-                        self._made, self._seen = self._make(), seen
+                    stats = self._stat()
+                    if stats != self._stats:
+                        self._value, self._stats = self._make(), stats
                 except (OSError, Invalid):
                     pass
-            return self._made
+            return self._value
 
 
-class Proof:
+class Credentials:
     """A token or a certificate, and the certificates to trust."""
 
     def __init__(self, token: str | None, token_file: str | None, ca: str | None, cert: str | None, key: str | None) -> None:
@@ -62,26 +62,26 @@ class Proof:
         check_path(self._token_file, "token_file")
         self._ca, self._cert, self._key = None if ca == "system" else ca, cert, key
         try:
-            self._headers = Watched(self._make_headers, self._token_file)
+            self._headers = FileCache(self._make_headers, self._token_file)
         except OSError as error:
             raise Invalid(f"the file of the token: {error}") from error
-        self._tls: Watched | None = None
-        self._settings: tuple[float, dict[str, str | None]] = (-LOOK_EVERY, {})
+        self._tls: FileCache | None = None
+        self._settings: tuple[float, dict[str, str | None]] = (-RELOAD_INTERVAL, {})
 
     def settings(self) -> dict[str, str | None]:
         """Return the arguments for the same proof in another process, which may work in another folder."""
-        if time.monotonic() - self._settings[0] >= LOOK_EVERY:
+        if time.monotonic() - self._settings[0] >= RELOAD_INTERVAL:
             files = {"token_file": self._token_file, "ca": self._ca, "cert": self._cert, "key": self._key}
-            found = {name: _shared_path(file) for name, file in files.items()}
-            token = None if found["token_file"] else self.headers().get("Authorization", "").removeprefix("Bearer ")
+            paths = {name: _shared_path(file) for name, file in files.items()}
+            token = None if paths["token_file"] else self.headers().get("Authorization", "").removeprefix("Bearer ")
             # A file for https that is gone must fail there, not leave the default certificates in its place.
-            found |= {name: os.devnull for name in ("ca", "cert", "key") if files[name] and not found[name]}
-            self._settings = (time.monotonic(), {"token": token, **found})
+            paths |= {name: os.devnull for name in ("ca", "cert", "key") if files[name] and not paths[name]}
+            self._settings = (time.monotonic(), {"token": token, **paths})
         return self._settings[1]
 
     def headers(self) -> dict[str, str]:
         """Return the headers that prove who calls."""
-        headers: dict[str, str] = self._headers.now()
+        headers: dict[str, str] = self._headers.get()
         return headers
 
     def _make_headers(self) -> dict[str, str]:
@@ -100,10 +100,10 @@ class Proof:
             for file in (self._ca, self._cert, self._key):
                 check_path(file, "the files for https")
             try:
-                self._tls = Watched(self._make_tls, self._ca, self._cert, self._key)
+                self._tls = FileCache(self._make_tls, self._ca, self._cert, self._key)
             except OSError as error:  # also those of ssl
                 raise Invalid(f"the files for https: {error}") from error
-        context: ssl.SSLContext = self._tls.now()
+        context: ssl.SSLContext = self._tls.get()
         return context
 
     def _make_tls(self) -> ssl.SSLContext:
@@ -121,7 +121,7 @@ def _shared_path(file: str | None) -> str | None:
     return None
 
 
-def environment(name: str | None, *, is_placed: bool) -> Callable[[str], str | None]:
+def environment(name: str | None, *, has_url: bool) -> Callable[[str], str | None]:
     """Return what tells a variable, with what a context says.
 
     One that is named comes before the variables. The one in use comes after them, and only if
@@ -129,22 +129,22 @@ def environment(name: str | None, *, is_placed: bool) -> Callable[[str], str | N
     """
     name = name or variable("HAWSER_CONTEXT")
     is_named = bool(name)
-    if not is_named and (is_placed or variable("HAWSER_URL") or variable("HAWSER_ENDPOINTS")):
+    if not is_named and (has_url or variable("HAWSER_URL") or variable("HAWSER_ENDPOINTS")):
         return variable
     path, file = _read()
     name = name or file.get("use") or ""
-    said = (file.get("contexts") or {}).get(name)
-    if said is None:
+    context = (file.get("contexts") or {}).get(name)
+    if context is None:
         if name:
             raise Invalid(f'context {name!r}: {path} has none of that name; "hawser context list" shows them')
         return variable
-    if not said.get("url"):
+    if not context.get("url"):
         raise Invalid(f"context {name!r} has no addresses for HTTP; add it again with --url")
 
     def find(key: str) -> str | None:
-        if is_named and key == "HAWSER_TOKEN" and said.get("token_file"):
+        if is_named and key == "HAWSER_TOKEN" and context.get("token_file"):
             return None  # which would win over the file
-        own, other = variable(key), said.get(key.removeprefix("HAWSER_").lower())
+        own, other = variable(key), context.get(key.removeprefix("HAWSER_").lower())
         return (other or own) if is_named else (own or other)
 
     return find
@@ -161,7 +161,7 @@ def _read() -> tuple[Path, dict[str, Any]]:
             raise Invalid(f"others than its owner can write to {path}, and could lead you to another cluster; chmod 0600 it")
         data = path.read_bytes()
         text = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
-        file = json.loads(text, object_pairs_hook=_each_key_once)
+        file = json.loads(text, object_pairs_hook=_reject_duplicate_keys)
     except FileNotFoundError:
         return path, {}
     except UnicodeDecodeError as error:
@@ -173,10 +173,10 @@ def _read() -> tuple[Path, dict[str, Any]]:
     raise Invalid(f"{path}: {problem}")  # without a cause, because decoding errors contain the whole file
 
 
-def _each_key_once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    found: dict[str, Any] = {}
+def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    result: dict[str, Any] = {}
     for key, value in pairs:
-        if key in found:
+        if key in result:
             raise ValueError(f"the key {key!r} comes twice")
-        found[key] = value
-    return found
+        result[key] = value
+    return result

@@ -12,27 +12,27 @@ from types import TracebackType
 from ..agent import Owned
 from ..aio import AsyncOwned, _held
 from ..hold import Hold, held
-from .line import Line
+from ._thread import CheckpointLog
 
 
 class Ownership:
     """The ownership of a thread for the time of a block, ``with`` or ``async with``. It yields the thread's agent."""
 
-    def __init__(self, line: Line, ttl: float, timeout: float | None) -> None:
-        self._line, self._timeout = line, timeout
-        self._db = line.agent._db
-        self._hold = Hold(self._db, "claims", line.agent.name, ttl, {"priority": 0})
+    def __init__(self, log: CheckpointLog, ttl: float, timeout: float | None) -> None:
+        self._log, self._timeout = log, timeout
+        self._db = log.agent._db
+        self._hold = Hold(self._db, "claims", log.agent.name, ttl, {"priority": 0})
         self._block: contextlib.AbstractContextManager[Owned] | None = None
         self._async_block: contextlib.AbstractAsyncContextManager[AsyncOwned] | None = None
 
     @contextlib.contextmanager
     def _write(self) -> Iterator[None]:
         """Have the line write as the owner."""
-        self._line.write_as(Owned(self._db, self._hold))
+        self._log.write_as(Owned(self._db, self._hold))
         try:
             yield
         finally:
-            self._line.write_as(self._db.agent(self._hold.name))
+            self._log.write_as(self._db.agent(self._hold.name))
 
     @contextlib.contextmanager
     def _own(self) -> Iterator[Owned]:

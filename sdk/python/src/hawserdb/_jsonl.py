@@ -18,7 +18,7 @@ from .errors import Conflict, Invalid, NotFound
 from .several import Saving, save_all
 
 CONTENT_TYPE = "application/jsonl"
-MOST_NAME = 512  # bytes of an agent's name
+MAX_NAME = 512  # bytes of an agent's name
 EMPTY, HASHED = "%", "%-"  # stand for an empty id, and before the hash of an id; segment_of makes them of no text
 
 
@@ -30,7 +30,7 @@ def name_of(prefix: str, *ids: str) -> str:
             segment, data = (segment_of(text), text.encode()) if text else (EMPTY, b"")
         except UnicodeEncodeError:  # half of a character; TypeScript makes the same hash
             segment, data = "", text.encode("utf-16-le", "surrogatepass")
-        if not segment or len(f"{name}/{segment}".encode()) > MOST_NAME:
+        if not segment or len(f"{name}/{segment}".encode()) > MAX_NAME:
             segment = HASHED + hashlib.sha256(data).hexdigest()[:32]
         name += "/" + segment
     return name
@@ -100,7 +100,7 @@ class Lines:
         except NotFound:
             self._lines, self.size = [], 0
 
-    def _begin(self) -> None:
+    def _create_empty(self) -> None:
         """Create the agent without lines, or raise Conflict if there is one.
 
         If the answer to a save that expects no agent is lost, the save may still happen after
@@ -131,16 +131,16 @@ class Lines:
             if not self._agent.head:
                 self._refresh()
             while True:
-                known = self._lines
-                lines = edit(known)
+                previous = self._lines
+                lines = edit(previous)
                 if lines is None:
                     self._refresh()
-                    if self._lines == known:
+                    if self._lines == previous:
                         return
                     continue
                 try:
                     if self._begins_empty and not self._agent.head:
-                        self._begin()
+                        self._create_empty()
                     data, others = b"".join(line + b"\n" for line in lines), beside()
                     if others:
                         save_all(self._agent._db, [Saving(self._agent, data, self._content_type, labels()), *others])

@@ -12,8 +12,8 @@ import weakref
 from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
 
-MOST = 256
-MOST_BYTES = 32 << 20  # of the newest states; what is made of them may take some times as much
+MAX_ENTRIES = 256
+MAX_BYTES = 32 << 20  # of the newest states; what is made of them may take some times as much
 
 
 class Sized(Protocol):
@@ -25,7 +25,7 @@ class Sized(Protocol):
 T = TypeVar("T", bound=Sized)
 
 
-class Recent(Generic[T]):
+class LRUCache(Generic[T]):
     """One object for each agent, as long as somebody uses it, and those that were used last.
 
     ``make`` returns the one for a name.
@@ -33,9 +33,9 @@ class Recent(Generic[T]):
 
     def __init__(self, make: Callable[[str], T]) -> None:
         self._make = make
-        self._begin()
+        self._reset()
 
-    def _begin(self) -> None:
+    def _reset(self) -> None:
         self._pid = os.getpid()
         self._lock = threading.Lock()
         self._used: weakref.WeakValueDictionary[str, T] = weakref.WeakValueDictionary()
@@ -43,12 +43,12 @@ class Recent(Generic[T]):
 
     def __getitem__(self, agent: str) -> T:
         if self._pid != os.getpid():  # after a fork, when threads of the parent may have held locks
-            self._begin()
+            self._reset()
         with self._lock:
-            found = self._used.get(agent) or self._make(agent)
-            self._used[agent] = self._last[agent] = found
+            entry = self._used.get(agent) or self._make(agent)
+            self._used[agent] = self._last[agent] = entry
             self._last.move_to_end(agent)
             size = sum(other.size for other in self._last.values())
-            while len(self._last) > 1 and (len(self._last) > MOST or size > MOST_BYTES):
+            while len(self._last) > 1 and (len(self._last) > MAX_ENTRIES or size > MAX_BYTES):
                 size -= self._last.popitem(last=False)[1].size
-        return found
+        return entry

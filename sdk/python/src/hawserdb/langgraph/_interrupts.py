@@ -15,14 +15,14 @@ from .labels import is_refused
 
 ASKS = "hawser.asks"  # the label by which the cluster knows an agent that asks a person; its value is the question
 ANSWERED = "answered"  # the label of a version in which the cluster has put an answer
-LONGEST = 100  # characters of a question in a label
+MAX_QUESTION = 100  # characters of a question in a label
 
 
 def with_question(labels: Mapping[str, str], writes: Sequence[tuple[str, Any]], *, is_secret: bool) -> Mapping[str, str]:
     """Return the labels of a checkpoint after more writes: an interrupt asks, and an answer ends that."""
     written = dict(writes)
     if INTERRUPT in written:
-        return {**labels, ASKS: "" if is_secret else _line(written[INTERRUPT])}
+        return {**labels, ASKS: "" if is_secret else _summary(written[INTERRUPT])}
     return without_question(labels) if RESUME in written else labels
 
 
@@ -31,7 +31,7 @@ def without_question(labels: Mapping[str, str]) -> Mapping[str, str]:
     return {key: value for key, value in labels.items() if key != ASKS}
 
 
-def _line(interrupts: Any) -> str:
+def _summary(interrupts: Any) -> str:
     """Return what the first interrupt asks, as far as a line can say it."""
     value = getattr(next(iter(interrupts), None), "value", "") if isinstance(interrupts, Sequence) else ""
     try:
@@ -39,5 +39,5 @@ def _line(interrupts: Any) -> str:
     except (TypeError, ValueError):  # such as keys that are no text
         text = repr(value)
     first = text.strip().partition("\n")[0].rstrip()
-    line = "".join(" " if is_refused(character) else character for character in first[: LONGEST + 1])
-    return line if len(line) <= LONGEST else line[: LONGEST - 1] + "…"
+    line = "".join(" " if is_refused(character) else character for character in first[: MAX_QUESTION + 1])
+    return line if len(line) <= MAX_QUESTION else line[: MAX_QUESTION - 1] + "…"

@@ -20,7 +20,7 @@ from typing import Any
 from .._state import JSON
 from ..agent import Agent, Unchanged
 from ..errors import Conflict, NotFound
-from .line import MOST_CONFLICTS
+from ._thread import MAX_CONFLICTS
 
 EXPIRES = "expires"  # the label with the time at which the first item expires; TypeScript drops it
 SLACK = 1.01  # a refresh gives a little more than the TTL, so that most reads save nothing
@@ -43,7 +43,7 @@ def may_have_expired(labels: Mapping[str, str]) -> bool:
     return float(labels.get(EXPIRES, 0)) <= time()
 
 
-class Shelf:
+class NamespaceItems:
     """Reads and changes the items of a namespace, whoever else does so meanwhile. ``labels`` go with each save."""
 
     def __init__(self, agent: Agent) -> None:
@@ -52,11 +52,11 @@ class Shelf:
         self.size = 0
         """Bytes of the items."""
         self._items: dict[str, Stored] = {}  # of the version that the handle is at
-        self._turn = threading.RLock()
+        self._lock = threading.RLock()
 
     def read(self) -> dict[str, Stored]:
         """Return all items by their keys. They are not to be changed."""
-        with self._turn:
+        with self._lock:
             try:
                 self._items, self.size = self._agent._load(lambda s, _: (json.loads(s), len(s)), unless=self._agent.head)
             except Unchanged:
@@ -96,8 +96,8 @@ class Shelf:
 
     def _change(self, edit: Callable[[dict[str, Stored]], int], labels: Mapping[str, str]) -> int:
         """Save what ``edit`` does to the newest items. It returns how many it has changed."""
-        with self._turn:
-            for attempt in range(1, MOST_CONFLICTS + 1):
+        with self._lock:
+            for attempt in range(1, MAX_CONFLICTS + 1):
                 items = dict(self.read())
                 if not (changed := edit(items)):
                     break
@@ -109,7 +109,7 @@ class Shelf:
                     elif self._agent.head:
                         self._agent.delete()
                 except (Conflict, NotFound):
-                    if attempt == MOST_CONFLICTS:
+                    if attempt == MAX_CONFLICTS:
                         raise
                 else:
                     self._items = items

@@ -15,7 +15,7 @@ from .transient import is_transient
 
 
 @dataclass(frozen=True)
-class Form:
+class StateSchema:
     """How states are decoded, and which of them can be used."""
 
     content_type: str
@@ -31,7 +31,7 @@ class Form:
         """Raise Invalid for a state that does not decode, or that the program's check refuses."""
         state = self.decode(data)
         try:
-            is_refused = self.check is not None and (found := self.check(state)) is not None and not found
+            is_refused = self.check is not None and (result := self.check(state)) is not None and not result
         except Exception as error:
             if is_transient(error):  # which says nothing about the state
                 raise Unavailable(f"the check of the state could not finish: {error}") from error

@@ -12,17 +12,17 @@ from collections.abc import Callable, Iterator
 
 from ._lease import now
 
-QUIET = 20.0  # the least seconds of silence that are a hang
-HABIT = 4  # a hang is so many times the longest silence that has ended well
-TRIED = 60.0  # seconds that a step may need to find out that an outage lasts
-PATIENT = 600.0  # the least seconds while a takeover could do harm
-MOST_DOUBLINGS = 10
-UNPROVEN = 3  # steps of a new owner that are judged with patience
+MIN_SILENCE = 20.0  # the least seconds of silence that are a hang
+SILENCE_FACTOR = 4  # a hang is so many times the longest silence that has ended well
+RETRY_SILENCE = 60.0  # seconds that a step may need to find out that an outage lasts
+LONG_SILENCE = 600.0  # the least seconds while a takeover could do harm
+MAX_DOUBLINGS = 10
+WARMUP_STEPS = 3  # steps of a new owner that are judged with patience
 
-current: contextvars.ContextVar[Pulse | None] = contextvars.ContextVar("hawserdb pulse", default=None)
+current: contextvars.ContextVar[HangDetector | None] = contextvars.ContextVar("hawserdb pulse", default=None)
 
 
-class Pulse:
+class HangDetector:
     """The progress of the steps of one agent in this process.
 
     With ``limit`` each silence may take so many seconds. Without it the limit follows the agent's habit.
@@ -39,29 +39,29 @@ class Pulse:
         self._longest = 0.0
         self._longest_effect = 0.0  # a silence during an effect does not raise the limit outside of effects
         self._was_in_effect = False  # when the current silence began
-        self._patience = PATIENT
-        self._unproven = 1
-        self._fruitless = 0  # ownerships of this process since its last whole step
+        self._long_limit = LONG_SILENCE
+        self._warmup_steps = 1
+        self._failed_claims = 0  # ownerships of this process since its last whole step
         self._is_stepping = False
-        self._least = QUIET
-        self._announced = self._told = 0.0
+        self._min_limit = MIN_SILENCE
+        self._announced = self._reported = 0.0
         self._waits: list[None] = []  # lists, because threads append and pop at once
         self._effects: list[None] = []
 
     def own(self, epoch: int, saved_under: int) -> None:
         """Begin an ownership. Each one that has ended without a save, or here without a whole step, doubles the patience."""
-        self._patience = PATIENT * 2 ** min(max(epoch - saved_under - 1, self._fruitless), MOST_DOUBLINGS)
-        self._fruitless += 1
-        self._unproven = UNPROVEN if epoch > 1 else 1
+        self._long_limit = LONG_SILENCE * 2 ** min(max(epoch - saved_under - 1, self._failed_claims), MAX_DOUBLINGS)
+        self._failed_claims += 1
+        self._warmup_steps = WARMUP_STEPS if epoch > 1 else 1
 
     def saved(self) -> None:
         """Note that a step has ended and is saved."""
-        self._unproven, self._fruitless = max(self._unproven - 1, 0), 0
+        self._warmup_steps, self._failed_claims = max(self._warmup_steps - 1, 0), 0
 
     @contextlib.contextmanager
     def stepping(self, *, is_retry: bool) -> Iterator[None]:
         """Expect progress for the time of a step."""
-        self._is_stepping, self._least = True, TRIED if is_retry else QUIET
+        self._is_stepping, self._min_limit = True, RETRY_SILENCE if is_retry else MIN_SILENCE
         self.progress()
         try:
             yield
@@ -83,7 +83,7 @@ class Pulse:
             phase = is_watched, self._was_in_effect = latest
             due = at + max(self._allowed(), self._announced) if is_watched else math.inf
             self.silence = (at, due) if due < math.inf else None
-        if is_watched and abs((due if self.silence else 0) - self._told) > 1:
+        if is_watched and abs((due if self.silence else 0) - self._reported) > 1:
             self.changed()
 
     def _phase(self) -> tuple[bool, bool]:
@@ -95,8 +95,8 @@ class Pulse:
         if self._limit is not None:
             return self._limit
         if self._was_in_effect:
-            return max(self._patience, HABIT * self._longest, HABIT * self._longest_effect)
-        return max(self._patience if self._unproven else self._least, HABIT * self._longest)
+            return max(self._long_limit, SILENCE_FACTOR * self._longest, SILENCE_FACTOR * self._longest_effect)
+        return max(self._long_limit if self._warmup_steps else self._min_limit, SILENCE_FACTOR * self._longest)
 
     @property
     def has_effects(self) -> bool:
@@ -107,10 +107,10 @@ class Pulse:
         """Note progress that the package has seen. What the step has announced stays."""
         self.progress(self._announced)
 
-    def tell(self) -> tuple[float, float] | None:
+    def report(self) -> tuple[float, float] | None:
         """Return the silence for a report."""
         silence = self.silence
-        self._told = silence[1] if silence else 0
+        self._reported = silence[1] if silence else 0
         return silence
 
     def waiting(self) -> contextlib.AbstractContextManager[None]:

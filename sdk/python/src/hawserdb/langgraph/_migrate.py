@@ -17,8 +17,8 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
 from ..errors import HawserError
-from .asking import with_question
-from .line import ID, Change, Line, _versions
+from ._interrupts import with_question
+from ._thread import ID, Change, CheckpointLog, _versions
 from .place import Place, many
 from .record import Record, Write
 from .saver import HawserSaver
@@ -84,7 +84,7 @@ class _Copier:
         self.source, self.target = Source(saver), copy.copy(into)
         self.target._writers = "any"  # copies are no runs
         self.report, self._progress = Report(), progress
-        self._turn = threading.Lock()  # guards the report and the places that are left
+        self._lock = threading.Lock()  # guards the report and the places that are left
         self._is_stopped = False
 
     def run(self, threads: Collection[str] | None, work: Callable[[Place], None]) -> Report:
@@ -105,7 +105,7 @@ class _Copier:
 
     def _work(self, places: Iterator[Place], work: Callable[[Place], None]) -> None:
         while not self._is_stopped:
-            with self._turn:
+            with self._lock:
                 place = next(places, None)
             if place is None:
                 return
@@ -117,24 +117,24 @@ class _Copier:
                 self._note(problems=[f"{_name(place)}: {error}"])
             self._note(threads=0 if place.ns else 1)
 
-    def _note(self, **more: Any) -> None:
+    def _note(self, **counts: Any) -> None:
         """Add to the report."""
-        with self._turn:
-            for name, value in more.items():
+        with self._lock:
+            for name, value in counts.items():
                 setattr(self.report, name, getattr(self.report, name) + value)
             self._progress(self.report)
 
     def copy(self, place: Place, is_dry: bool) -> None:
         """Copy what is missing of a place, and what has changed since it was copied."""
-        line = self.target._line(place)
-        there: dict[str, str | None] = {}
-        for version in _versions(self.target.hawser, line.agent.name):
-            there.setdefault(version["labels"][ID], version["labels"].get(COPIED))
-        oldest = min(there, default="")
+        log = self.target._log(place)
+        existing: dict[str, str | None] = {}
+        for version in _versions(self.target.hawser, log.agent.name):
+            existing.setdefault(version["labels"][ID], version["labels"].get(COPIED))
+        oldest = min(existing, default="")
         entries = self.source.entries(place)
-        left = [entry for entry in entries if entry.id in there or entry.id > oldest]
-        wanted = {entry.id for entry in left if there.get(entry.id, "") not in (entry.digest, None)}
-        if wanted and None in there.values():
+        left = [entry for entry in entries if entry.id in existing or entry.id > oldest]
+        wanted = {entry.id for entry in left if existing.get(entry.id, "") not in (entry.digest, None)}
+        if wanted and None in existing.values():
             raise HawserError(
                 "it has gone on in Hawser and in the source since it was copied, so nothing was changed; "
                 "to take what the source has, delete the thread in Hawser first"
@@ -146,32 +146,32 @@ class _Copier:
         for entry in left:
             if self._is_stopped:
                 return
-            is_again = entry.parent in changed and _has_histories(line.find(entry.id))
+            is_again = entry.parent in changed and _has_histories(log.find(entry.id))
             if entry.id not in wanted and not is_again:
                 self._note(present=1)
                 continue
             if not is_dry:
-                self._copy(line, place, entry, is_again)
+                self._copy(log, place, entry, is_again)
             self._note(checkpoints=1)
-            if entry.id in there:
+            if entry.id in existing:
                 changed.add(entry.id)
 
-    def _copy(self, line: Line, place: Place, entry: Entry, is_again: bool) -> None:
+    def _copy(self, log: CheckpointLog, place: Place, entry: Entry, is_again: bool) -> None:
         """Copy a checkpoint with the writes that followed it, as one version."""
         stored = self.source.writes(place, entry.id)
-        found = self.source.read(place, entry.id)
-        if found is None:
+        original = self.source.read(place, entry.id)
+        if original is None:
             return
-        values, versions = found.checkpoint["channel_values"], found.checkpoint["channel_versions"]
+        values, versions = original.checkpoint["channel_values"], original.checkpoint["channel_versions"]
         # What has the parent's version is taken from there. Channels without a value count as new, so that they get none.
         empty = {name: version for name, version in versions.items() if name not in values}
-        put = self.target._put(place.config(entry.parent), found.checkpoint, found.metadata, empty, is_moved=True)
+        put = self.target._put(place.config(entry.parent), original.checkpoint, original.metadata, empty, is_moved=True)
         writes = [Write(*about, dump(self.target.serde, value)) for about, value in stored]
 
-        def apply(line: Line, record: Record | None) -> Record | None:
+        def apply(log: CheckpointLog, record: Record | None) -> Record | None:
             if record and record.labels.get(COPIED) == entry.digest and not is_again:
                 return record  # another process copies too
-            copied = put.apply(line, record)
+            copied = put.apply(log, record)
             assert copied  # noqa: S101
             labels: Mapping[str, str] = {**copied.labels, COPIED: entry.digest}
             if not place.ns:
@@ -180,8 +180,8 @@ class _Copier:
             return replace(copied.add(writes), labels=labels)
 
         change = Change(entry.id, apply)
-        line.ask(change)
-        line.wait(change)
+        log.enqueue(change)
+        log.wait(change)
 
     def compare(self, place: Place) -> None:
         """Compare the checkpoints of a place with their copies."""
@@ -191,10 +191,10 @@ class _Copier:
             if self._is_stopped:
                 return
             oldest = copied.checkpoint["id"]
-            found = self.source.read(place, oldest) if oldest in left else None
+            original = self.source.read(place, oldest) if oldest in left else None
             left.discard(oldest)
-            if found:
-                mine, other = self._parts(self.target, place, copied), self._parts(self.source.saver, place, found)
+            if original:
+                mine, other = self._parts(self.target, place, copied), self._parts(self.source.saver, place, original)
                 names = sorted(name for name in {*mine, *other} if mine.get(name) != other.get(name))
                 problems = [f"{_name(place)}, checkpoint {oldest}: another {', '.join(names)}"] if names else []
                 self._note(checkpoints=1, problems=problems)
@@ -203,28 +203,28 @@ class _Copier:
             self._note(problems=[f"{_name(place)}: {len(missing)} checkpoints are missing, the first is {missing[0]}"])
         self._note(removed=len(left) - len(missing))
 
-    def _parts(self, saver: BaseCheckpointSaver[Any], place: Place, found: CheckpointTuple) -> dict[str, tuple[str, bytes]]:
+    def _parts(self, saver: BaseCheckpointSaver[Any], place: Place, original: CheckpointTuple) -> dict[str, tuple[str, bytes]]:
         """Return all that a saver tells of a checkpoint, as bytes by names for people."""
         serde = self.target.serde
         plain = serde.serde if isinstance(serde, EncryptedSerializer) else serde
-        rest = {key: value for key, value in found.checkpoint.items() if key != "channel_values"}
-        values = found.checkpoint["channel_values"]
+        rest = {key: value for key, value in original.checkpoint.items() if key != "channel_values"}
+        values = original.checkpoint["channel_values"]
         parts: dict[str, Any] = {
-            "parent": found.parent_config and found.parent_config["configurable"]["checkpoint_id"],
+            "parent": original.parent_config and original.parent_config["configurable"]["checkpoint_id"],
             "checkpoint": rest,
-            "metadata": place.own_metadata(found.metadata),
-            "writes": found.pending_writes or [],
+            "metadata": place.own_metadata(original.metadata),
+            "writes": original.pending_writes or [],
             **{f"value of {name!r}": value for name, value in values.items()},
         }
-        deltas = [name for name in found.metadata.get("counters_since_delta_snapshot") or () if name not in values]
-        histories = saver.get_delta_channel_history(config=found.config, channels=deltas) if deltas else {}
+        deltas = [name for name in original.metadata.get("counters_since_delta_snapshot") or () if name not in values]
+        histories = saver.get_delta_channel_history(config=original.config, channels=deltas) if deltas else {}
         parts.update({f"history of {name!r}": history for name, history in histories.items()})
         return {name: plain.dumps_typed(part) for name, part in parts.items()}
 
 
-def _is_javascript(found: CheckpointTuple | None) -> bool:
+def _is_javascript(original: CheckpointTuple | None) -> bool:
     """Report whether LangGraph.js saved a checkpoint: its versions are numbers. So were those of Python, long before format 4."""
-    versions = found.checkpoint["channel_versions"].values() if found and found.checkpoint["v"] >= 4 else ()
+    versions = original.checkpoint["channel_versions"].values() if original and original.checkpoint["v"] >= 4 else ()
     return bool(versions) and not any(isinstance(version, str) for version in versions)
 
 

@@ -14,16 +14,16 @@ from typing import Any, NamedTuple
 from ..agent import Agent, Unchanged, time_for
 from ..client import Hawser
 from ..errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable
-from .asking import ASKS, without_question
+from ._interrupts import ASKS, without_question
 from .place import Place
 from .record import CONTENT_TYPE, Record, Unpacked, Value, pack, unpack
 
 ID = "checkpoint"  # the label of a version that says which record it is
-KEPT = 4  # records that a line remembers
-AHEAD = 32  # records
-MOST_CONFLICTS = 100
-PATIENCE = 0.2  # seconds for which writes wait for their checkpoint, to be saved with it
-MOST_REMOVED = 512  # versions in one call
+MAX_CACHED = 4  # records that a line remembers
+LOOKAHEAD = 32  # records
+MAX_CONFLICTS = 100
+BATCH_WAIT = 0.2  # seconds for which writes wait for their checkpoint, to be saved with it
+MAX_REMOVED = 512  # versions in one call
 
 
 class Change:
@@ -35,7 +35,7 @@ class Change:
     def __init__(
         self,
         id: str,  # noqa: A002
-        apply: Callable[[Line, Record | None], Record | None],
+        apply: Callable[[CheckpointLog, Record | None], Record | None],
         *,
         may_be_early: bool = False,
     ) -> None:
@@ -47,7 +47,7 @@ class Change:
         self.error: BaseException | None = None
 
 
-class Line:
+class CheckpointLog:
     """The records of one place.
 
     Each change of a record makes a version, labelled with the record's id. So the newest version
@@ -59,10 +59,10 @@ class Line:
     """
 
     def __init__(self, agent: Agent, place: Place) -> None:
-        self._turn = threading.Condition()
+        self._lock = threading.Condition()
         self.write_as(agent)
         self.place = place
-        self.root: Line | None = None
+        self.root: CheckpointLog | None = None
         """The line of the thread, if this is that of a subgraph. The owner of the thread owns its subgraphs."""
         self.newest = ""
         """The greatest id of a checkpoint, empty for none."""
@@ -76,34 +76,34 @@ class Line:
         self._records: dict[str, Record] = {}  # those of the version that agent.head names
         self._changes: list[Change] = []
 
-    def ask(self, change: Change) -> None:
+    def enqueue(self, change: Change) -> None:
         """Queue a change. Somebody has to wait for it."""
         self._changes.append(change)
 
     def wait(self, change: Change) -> None:
         """Return when a change is saved, or raise its error. Who has the turn saves all that waits for the same record."""
-        with self._turn:
+        with self._lock:
             if change.may_be_early and self._is_known:  # LangGraph has asked for its checkpoint before, or does so now
-                self._turn.wait_for(lambda: change.is_done or change.id <= self.last, PATIENCE)
+                self._lock.wait_for(lambda: change.is_done or change.id <= self.last, BATCH_WAIT)
             if not change.is_done:
                 group = [other for other in list(self._changes) if other.id == change.id]
                 for other in group:
                     self._changes.remove(other)
                 self._save_together(group)
-                self._turn.notify_all()
+                self._lock.notify_all()
         if change.error:
             raise change.error
 
     def copy(self, record: Record) -> None:
         """Save a record of another line. If this line has the checkpoint already, it only gets the writes that it lacks."""
 
-        def apply(_line: Line, there: Record | None) -> Record:
-            if there is None:
+        def apply(_log: CheckpointLog, existing: Record | None) -> Record:
+            if existing is None:
                 return record
-            return (there if there.checkpoint else record).add((*record.writes, *there.writes))
+            return (existing if existing.checkpoint else record).add((*record.writes, *existing.writes))
 
         change = Change(record.id, apply)
-        self.ask(change)
+        self.enqueue(change)
         self.wait(change)
 
     def _save_together(self, group: Sequence[Change]) -> None:
@@ -112,7 +112,7 @@ class Line:
         try:
             self._repeat(group)
             if not self._changes:  # else the last of them does it
-                self._raise_newest()
+                self._resave_newest()
         except Exception as failure:
             error, self._is_known = failure, False
         except BaseException:  # such as KeyboardInterrupt, which is for this thread alone
@@ -125,7 +125,7 @@ class Line:
 
     def _repeat(self, group: Sequence[Change]) -> None:
         """Make changes on top of what is there, until no other process was faster."""
-        for attempt in range(MOST_CONFLICTS):
+        for attempt in range(MAX_CONFLICTS):
             if not self._is_known or (self.deleted and not self.agent.head):  # a deleted thread may have been undeleted
                 self.refresh()
             before = record = self.find(group[0].id)
@@ -143,12 +143,12 @@ class Line:
                 self._save(record)
             except Conflict:
                 self._is_known = False
-                if attempt == MOST_CONFLICTS - 1:
+                if attempt == MAX_CONFLICTS - 1:
                     raise
             else:
                 return
 
-    def _raise_newest(self) -> None:
+    def _resave_newest(self) -> None:
         """Save the newest checkpoint again if this line has saved another record after it."""
         if self._is_covered and (record := self.find(self.newest)):
             try:
@@ -181,9 +181,9 @@ class Line:
 
     def refresh(self) -> None:
         """Learn what other processes have saved."""
-        with self._turn:
+        with self._lock:
             try:
-                found = self._load(unless=self.agent.head if self._is_known else 0)
+                stored = self._load(unless=self.agent.head if self._is_known else 0)
             except Unchanged:
                 return
             except NotFound:
@@ -191,9 +191,9 @@ class Line:
                 self.newest = self.last = ""
                 self._records.clear()
             else:
-                self.newest, self.last, self.size = found.newest, found.last, found.size
-                self.place = self.place.resolve(found.place)
-                self._records = {found.record.id: found.record}
+                self.newest, self.last, self.size = stored.newest, stored.last, stored.size
+                self.place = self.place.resolve(stored.place)
+                self._records = {stored.record.id: stored.record}
                 self._is_known = False  # in case the next call fails
                 self._check_newest()
             self._is_known, self._is_covered = True, False
@@ -201,7 +201,7 @@ class Line:
     def _check_newest(self) -> None:
         """Fall back to the newest checkpoint that exists. A fork, or retention, can omit the one that the state names."""
         if self.newest and not self.find(self.newest):
-            records = (self.find(found.id) for found in newest_first(self.agent._db, self.agent.name))
+            records = (self.find(version.id) for version in newest_first(self.agent._db, self.agent.name))
             self.newest = next((record.id for record in records if record and record.checkpoint), "")
 
     def _load(self, **which: Any) -> Unpacked:
@@ -216,20 +216,20 @@ class Line:
 
     def find(self, id: str) -> Record | None:  # noqa: A002
         """Return a record, as of the version that is known."""
-        with self._turn:
+        with self._lock:
             if id not in self._records:
                 if not id or id > self.last:
                     return None
                 try:
-                    found = self._load(label={ID: id})
+                    stored = self._load(label={ID: id})
                 except NotFound:
                     return None
-                self._remember(found.record)
+                self._remember(stored.record)
             return self._records.get(id)
 
     def values(self, id: str) -> Iterator[Value]:  # noqa: A002
         """Yield the values of a record, then those of others that this process remembers."""
-        with self._turn:
+        with self._lock:
             first = self.find(id)
             records = [first, *self._records.values()] if first else [*self._records.values()]
         for record in records:
@@ -237,7 +237,7 @@ class Line:
 
     def read(self, id: str | None) -> Record | None:  # noqa: A002
         """Return the newest form of a checkpoint, by default of the newest one."""
-        with self._turn:
+        with self._lock:
             self.refresh()
             if id and id != self.newest:  # it may have been removed, which makes no version
                 self._records.pop(id, None)
@@ -246,14 +246,14 @@ class Line:
             record = self.find(id or self.newest)
         return record if record and record.checkpoint else None
 
-    def has_lost_its_start(self) -> bool:
+    def is_truncated(self) -> bool:
         """Report whether checkpoints before the oldest one were removed."""
-        oldest = self.find(min((found.id for found in newest_first(self.agent._db, self.agent.name)), default=""))
+        oldest = self.find(min((version.id for version in newest_first(self.agent._db, self.agent.name)), default=""))
         return bool(oldest and oldest.parent)
 
     def delete(self) -> None:
         """Delete all records."""
-        with self._turn:
+        with self._lock:
             while True:
                 self.refresh()
                 if not self.agent.head:
@@ -264,7 +264,7 @@ class Line:
 
     def remove(self, is_gone: Callable[[dict[str, Any]], bool]) -> None:
         """Remove the records of which a version is gone. A thread that has none left is deleted."""
-        with self._turn:
+        with self._lock:
             self._as_owner(lambda: self._remove(is_gone))
 
     def _as_owner(self, work: Callable[[], None]) -> None:
@@ -281,24 +281,24 @@ class Line:
                     self.write_as(plain)
 
     def _remove(self, is_gone: Callable[[dict[str, Any]], bool]) -> None:
-        for attempt in range(MOST_CONFLICTS):
+        for attempt in range(MAX_CONFLICTS):
             self.refresh()
-            found = list(_versions(self.agent._db, self.agent.name))
-            gone = {version["labels"][ID] for version in found if is_gone(version)}
-            left = {version["labels"][ID] for version in found} - gone
+            versions = list(_versions(self.agent._db, self.agent.name))
+            gone = {version["labels"][ID] for version in versions if is_gone(version)}
+            left = {version["labels"][ID] for version in versions} - gone
             if gone and not left:
                 return self.delete()
             try:
-                if gone and gone & {found[0]["labels"][ID], self.newest}:
-                    self._go_back(left)
+                if gone and gone & {versions[0]["labels"][ID], self.newest}:
+                    self._rewind(left)
                 break
             except Conflict:
                 self._is_known = False
-                if attempt == MOST_CONFLICTS - 1:
+                if attempt == MAX_CONFLICTS - 1:
                     raise
-        numbers = [version["version"] for version in found if version["labels"][ID] in gone and not version["pinned"]]
-        for i in range(0, len(numbers), MOST_REMOVED):
-            self.agent.remove(*numbers[i : i + MOST_REMOVED])
+        numbers = [version["version"] for version in versions if version["labels"][ID] in gone and not version["pinned"]]
+        for i in range(0, len(numbers), MAX_REMOVED):
+            self.agent.remove(*numbers[i : i + MAX_REMOVED])
         for id in gone:  # noqa: A001
             self._records.pop(id, None)
         return None
@@ -307,7 +307,7 @@ class Line:
         """Remove all records before the newest checkpoint."""
         self.remove(lambda version: version["labels"][ID] < self.newest)
 
-    def _go_back(self, left: set[str]) -> None:
+    def _rewind(self, left: set[str]) -> None:
         """Make the newest of some checkpoints that of the place, by a new version of it."""
         for id in sorted(left, reverse=True):  # noqa: A001
             record = self.find(id)
@@ -319,17 +319,17 @@ class Line:
     def write_as(self, agent: Agent) -> None:
         """Write by another handle from now on, such as that of the owner."""
         agent._is_frequent = True
-        with self._turn:
+        with self._lock:
             self.agent, self._is_known = agent, False
 
     def _remember(self, record: Record) -> None:
         self._records.pop(record.id, None)
-        while len(self._records) >= KEPT:
+        while len(self._records) >= MAX_CACHED:
             del self._records[next(iter(self._records))]
         self._records[record.id] = record
 
 
-class Found(NamedTuple):
+class RecordVersion(NamedTuple):
     """The newest version of a record."""
 
     id: str
@@ -339,20 +339,20 @@ class Found(NamedTuple):
     labels: Mapping[str, str]
 
 
-def newest_first(hawser: Hawser, name: str, id: str | None = None) -> Iterator[Found]:  # noqa: A002
+def newest_first(hawser: Hawser, name: str, id: str | None = None) -> Iterator[RecordVersion]:  # noqa: A002
     """Yield the records of an agent, or only one. The greatest id comes first.
 
     Who needs a few gets them without a look at all versions. These are in the order of their ids,
     but for some that came late: so many are looked at ahead.
     """
     seen: set[str] = set()
-    ahead: list[Found] = []
+    ahead: list[RecordVersion] = []
     for version in _versions(hawser, name, label=[f"{ID}={id}"] if id else []):
-        found = version["labels"][ID]
-        if found not in seen:
-            seen.add(found)
-            bisect.insort(ahead, Found(found, name, version["version"], version["size"], version["labels"]))
-        if len(ahead) > AHEAD:
+        record_id = version["labels"][ID]
+        if record_id not in seen:
+            seen.add(record_id)
+            bisect.insort(ahead, RecordVersion(record_id, name, version["version"], version["size"], version["labels"]))
+        if len(ahead) > LOOKAHEAD:
             yield ahead.pop()
     yield from reversed(ahead)
 

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from hawserdb import _recent, testing
+from hawserdb import _cache, testing
 
 FORK = """
 import os, sys
@@ -18,8 +18,8 @@ from hawserdb.langgraph import HawserStore
 
 store = HawserStore(prefix="forked")
 store.put(("n",), "a", {"n": 1})
-shelf = store._shelves["forked/n"]
-with shelf._turn, store._shelves._lock:  # as if another thread wrote at the moment of the fork
+items = store._namespace_cache["forked/n"]
+with items._lock, store._namespace_cache._lock:  # as if another thread wrote at the moment of the fork
     child = os.fork()
     if child == 0:
         store.put(("n",), "b", {"n": 2})
@@ -35,9 +35,9 @@ class Thing:
 
 
 def test_remembers_what_was_used_last(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_recent, "MOST", 3)
-    monkeypatch.setattr(_recent, "MOST_BYTES", 10)
-    things = _recent.Recent(Thing)
+    monkeypatch.setattr(_cache, "MAX_ENTRIES", 3)
+    monkeypatch.setattr(_cache, "MAX_BYTES", 10)
+    things = _cache.LRUCache(Thing)
     used = things["a"]
     for name in ("b", "c", "d"):
         _ = things[name]
