@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The function of an effect for asyncio."""
+"""Adapts the function of an effect to asyncio."""
 
 from __future__ import annotations
 
@@ -14,9 +14,10 @@ from .effect import NotCalled
 
 
 class LoopCall:
-    """Calls a function from the thread that runs its effect; what it returns is awaited on the loop of the caller.
+    """Calls a function on the effect's thread, and awaits its result on the caller's event loop.
 
-    The thread waits until a cancelled coroutine has really ended, so a result that comes anyway is recorded.
+    The thread waits until a cancelled coroutine has finished, so a result that arrives despite the cancellation is
+    recorded.
     """
 
     def __init__(self, function: Callable[..., Any]) -> None:
@@ -41,7 +42,7 @@ class LoopCall:
         return await awaitable
 
     def cancel(self, after: float) -> None:
-        """Start nothing any more, and cancel a running coroutine after some seconds. Any thread may call it."""
+        """Refuse new calls, and cancel a running coroutine after ``after`` seconds. Any thread may call this method."""
         self._is_cancelled = True
         if task := self._task:
             self._loop.call_soon_threadsafe(lambda: self._loop.call_later(after, task.cancel))

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What adapters remember of agents, because the next call mostly needs the same ones."""
+"""Caches per-agent objects for adapters, because consecutive calls usually need the same agents."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
 
 MAX_ENTRIES = 256
-MAX_BYTES = 32 << 20  # of the newest states; what is made of them may take some times as much
+MAX_BYTES = 32 << 20  # total size of the newest states; the decoded objects may take several times as much
 
 
 class Sized(Protocol):
-    """Something that remembers a state."""
+    """An object that caches a state of ``size`` bytes."""
 
     size: int
 
@@ -26,9 +26,9 @@ T = TypeVar("T", bound=Sized)
 
 
 class LRUCache(Generic[T]):
-    """One object for each agent, as long as somebody uses it, and those that were used last.
+    """Holds one object per agent: all objects that are still referenced, and the most recently used ones.
 
-    ``make`` returns the one for a name.
+    ``make`` creates the object for an agent name.
     """
 
     def __init__(self, make: Callable[[str], T]) -> None:

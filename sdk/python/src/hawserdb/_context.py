@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Records the changes that steps make to an agent's context, and makes them again on replay.
+"""Records the changes that steps make to an agent's context, and reapplies them on replay.
 
 Parallel steps share one object, so a change cannot always be attributed to one step. Each object therefore has one chain
 of changes. A step that ends saves all changes since the last saved one with its outcome, and a replay applies the chain in order.
@@ -36,9 +36,9 @@ from .durable.journal import TAG
 from .durable.policy import Policy
 from .errors import Invalid
 
-FORMAT = 3  # the first format of runs that ignores instructions, and stops at a change that cannot be recorded
-ATTRIBUTION_BUDGET = 0.1  # seconds that a step spends on snapshots that tell its changes from those of parallel steps
-SETTLE_ITERATIONS = 20  # of the event loop, in which a framework calls its hooks for a step that has returned
+FORMAT = 3  # the first run format that ignores instructions and stops at a change that cannot be recorded
+ATTRIBUTION_BUDGET = 0.1  # seconds that a step may spend on snapshots that distinguish its changes from those of parallel steps
+SETTLE_ITERATIONS = 20  # event loop iterations in which a framework calls its hooks for a step that has returned
 CANCEL_TIMEOUT = 1.0  # seconds that a cancelled caller waits for its call to end, so that the changes are reverted first
 DEFAULT_POLICY = Policy()
 
@@ -141,7 +141,7 @@ class _Tracker:
         change: Change = {"id": secrets.token_hex(6), "after": self.last, "authors": sorted(author.key for author in authors)}
         try:
             change["patch"] = _patch.diff(baseline, current, self._contexts.values)
-        except Exception as error:  # also of the application's own __eq__ or __hash__
+        except Exception as error:  # including errors from the application's __eq__ or __hash__
             reason = str(error) if isinstance(error, _patch.Unrecordable) else f" ({type(error).__name__})"
             change["error"] = [" or ".join(sorted({author.label for author in authors})), printable(reason)]
         if change.get("patch") == []:
@@ -281,7 +281,7 @@ class TrackedStep:
             raise
         finally:
             self._has_returned = True
-            if not calling:  # else the call outlives its caller, and its changes are still saved with its outcome
+            if not calling:  # otherwise the call outlives its caller, and its changes are still saved with its outcome
                 self._leave()
             self._end_turn(loop, SETTLE_ITERATIONS if self._contexts.saving and not loop.is_closed() else 0)
 
@@ -317,7 +317,7 @@ class TrackedStep:
 
     @types.coroutine
     def _attributed(self, awaitable: Awaitable[Any]) -> Generator[Any, Any, Any]:
-        """Await a step's function, and note the changes between two of its suspensions as its own."""
+        """Await a step's function, and attribute the changes between two of its suspensions to the step."""
         generator = awaitable.__await__()
         advance: Callable[[Any], Any] = generator.send
         received: Any = None
@@ -385,7 +385,7 @@ class TrackedStep:
                 self._fail(f"cannot replay the changes of {self.label}: {name}{error.detail}")
 
     def _check(self, name: str, change: Change) -> bool:
-        """Report whether to apply a change. Stop the run if the change is incomplete, or if a person has to decide."""
+        """Report whether to apply a change. Stop the run if the change is incomplete or needs a person's decision."""
         if "error" in change:
             label, location = change["error"]
             self._fail(

@@ -104,7 +104,7 @@ def _has_fields(kind: type) -> bool:
 
 
 def _distance(value: Any, member: Any) -> int:
-    """Rank a member of a union: first the class of the value, then the classes that know most of its keys."""
+    """Rank a member of a union: the value's own class first, then the classes whose fields best match its keys."""
     if type(value) is member:
         return -1
     fields = getattr(member, "__dataclass_fields__", None) or getattr(member, "model_fields", None)

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What proves who calls, and the contexts that say where clusters are."""
+"""Loads credentials, and the contexts that contain the addresses of clusters."""
 
 from __future__ import annotations
 
@@ -19,26 +19,26 @@ from typing import Any
 from ._setting import check_path, decode, parse_token, variable
 from .errors import Invalid
 
-RELOAD_INTERVAL = 1.0  # seconds after which a file is looked at again
+RELOAD_INTERVAL = 1.0  # minimum seconds between two checks for a changed file
 MAX_TOKEN_FILE = 16 << 10  # bytes
 
 
 class FileCache:
-    """Something made of files, which is made again when one of them has changed."""
+    """Caches a value that is built from files, and rebuilds it when one of the files changes."""
 
     def __init__(self, make: Callable[[], Any], *files: str | None) -> None:
         self._make, self._files = make, [Path(file).expanduser() for file in files if file]
         self._lock = threading.Lock()
         self._checked_at = time.monotonic()
         self._stats = self._stat()
-        self._value = make()  # which raises what is wrong with them
+        self._value = make()  # raises if the files are invalid
 
     def _stat(self) -> list[tuple[int, int, int]]:
         stats = [file.stat() for file in self._files]
         return [(info.st_mtime_ns, info.st_size, info.st_ino) for info in stats]
 
     def get(self) -> Any:
-        """Return what the files make now, or last did while somebody replaces them."""
+        """Return the current value. While the files are unreadable or invalid, as during a rotation, return the previous value."""
         with self._lock:
             if self._files and time.monotonic() - self._checked_at >= RELOAD_INTERVAL:
                 self._checked_at = time.monotonic()
@@ -52,7 +52,7 @@ class FileCache:
 
 
 class Credentials:
-    """A token or a certificate, and the certificates to trust."""
+    """A token or a client certificate, and the trusted CA certificates."""
 
     def __init__(self, token: str | None, token_file: str | None, ca: str | None, cert: str | None, key: str | None) -> None:
         if bool(cert) != bool(key):
@@ -69,18 +69,18 @@ class Credentials:
         self._settings: tuple[float, dict[str, str | None]] = (-RELOAD_INTERVAL, {})
 
     def settings(self) -> dict[str, str | None]:
-        """Return the arguments for the same proof in another process, which may work in another folder."""
+        """Return the arguments that recreate these credentials in another process, whose working directory may differ."""
         if time.monotonic() - self._settings[0] >= RELOAD_INTERVAL:
             files = {"token_file": self._token_file, "ca": self._ca, "cert": self._cert, "key": self._key}
             paths = {name: _shared_path(file) for name, file in files.items()}
             token = None if paths["token_file"] else self.headers().get("Authorization", "").removeprefix("Bearer ")
-            # A file for https that is gone must fail there, not leave the default certificates in its place.
+            # A missing TLS file must cause an error in the other process, and not a fallback to the default certificates.
             paths |= {name: os.devnull for name in ("ca", "cert", "key") if files[name] and not paths[name]}
             self._settings = (time.monotonic(), {"token": token, **paths})
         return self._settings[1]
 
     def headers(self) -> dict[str, str]:
-        """Return the headers that prove who calls."""
+        """Return the authentication headers."""
         headers: dict[str, str] = self._headers.get()
         return headers
 
@@ -95,13 +95,13 @@ class Credentials:
         return {"Authorization": f"Bearer {token}"} if token else {}
 
     def tls(self) -> ssl.SSLContext:
-        """Return how to connect by https. Nothing is read before somebody does."""
+        """Return the TLS context. The files are not read before the first HTTPS connection."""
         if not self._tls:
             for file in (self._ca, self._cert, self._key):
                 check_path(file, "the files for https")
             try:
                 self._tls = FileCache(self._make_tls, self._ca, self._cert, self._key)
-            except OSError as error:  # also those of ssl
+            except OSError as error:  # including ssl.SSLError
                 raise Invalid(f"the files for https: {error}") from error
         context: ssl.SSLContext = self._tls.get()
         return context
@@ -114,7 +114,7 @@ class Credentials:
 
 
 def _shared_path(file: str | None) -> str | None:
-    """Return the path by which another process finds a file, None if the file is gone or is a pipe."""
+    """Return the path under which another process can open a file, or None if the file is missing or is a pipe."""
     with contextlib.suppress(OSError):
         if file and (path := Path(file).expanduser().absolute()).is_file():
             return None if str(path).startswith(("/dev/fd/", "/dev/stdin", "/proc/self/")) else str(path)
@@ -122,10 +122,11 @@ def _shared_path(file: str | None) -> str | None:
 
 
 def environment(name: str | None, *, has_url: bool) -> Callable[[str], str | None]:
-    """Return what tells a variable, with what a context says.
+    """Return a function that looks up a setting in the environment and in a context.
 
-    One that is named comes before the variables. The one in use comes after them, and only if
-    nothing else says where the cluster is: a token never goes to a cluster that it was not meant for.
+    An explicitly named context overrides the environment. The default context has lower priority than the
+    environment, and applies only if no address is given elsewhere, so that a token is never sent to the wrong
+    cluster.
     """
     name = name or variable("HAWSER_CONTEXT")
     is_named = bool(name)
@@ -143,7 +144,7 @@ def environment(name: str | None, *, has_url: bool) -> Callable[[str], str | Non
 
     def find(key: str) -> str | None:
         if is_named and key == "HAWSER_TOKEN" and context.get("token_file"):
-            return None  # which would win over the file
+            return None  # the variable would override the context's token file
         own, other = variable(key), context.get(key.removeprefix("HAWSER_").lower())
         return (other or own) if is_named else (own or other)
 

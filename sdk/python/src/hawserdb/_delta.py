@@ -1,31 +1,31 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Differences between two versions of a state, in the format of internal/codec/delta/FORMAT.md."""
+"""Encodes and applies deltas between two versions of a state, in the format of internal/codec/delta/FORMAT.md."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 CONTENT_TYPE = "application/vnd.hawser.delta"
-ANCHOR = 16  # bytes by which the place after a change is recognised
-REACH = 16  # bytes from a change to the first anchor, then four times as far each time
-MAX_INSERTED = 1 << 20  # bytes: their checksum takes 50 ms
-MAX_COPIES = 1000  # which take 30 ms to find
+ANCHOR = 16  # bytes that are matched to resynchronize after a change
+REACH = 16  # bytes from a change to the first anchor; each further anchor is four times as far
+MAX_INSERTED = 1 << 20  # bytes; their checksum takes 50 ms
+MAX_COPIES = 1000  # finding this many copies takes 30 ms
 
 
 def encode(base: bytes, new: bytes) -> bytes | None:
-    """Return a delta that turns ``base`` into ``new``, or None if too much differs to be worth it.
+    """Return a delta that turns ``base`` into ``new``, or None if they differ too much.
 
-    It finds what was inserted, replaced or removed, in about 1 ms for each MiB with few changes.
-    Parts that changed their order are inserted again.
+    The encoder finds insertions, replacements and deletions, in about 1 ms per MiB if there are few changes.
+    Reordered parts are encoded as insertions.
 
-    A save may send the delta instead of the state, with :data:`CONTENT_TYPE` as Content-Type, the
-    state's own in Hawser-Content-Type, the version of ``base`` in If-Match, and the Repr-Digest of
-    ``new``. The error ``keyframe_needed`` asks for the whole state.
+    A save may send the delta instead of the state. It then sends :data:`CONTENT_TYPE` as Content-Type, the state's
+    content type in Hawser-Content-Type, the version of ``base`` in If-Match, and the Repr-Digest of ``new``. The
+    error ``keyframe_needed`` requests the whole state.
     """
     operations, literals = bytearray(), bytearray()
-    at = done = copies = 0  # at is where in base the last copy ended
+    at = done = copies = 0  # at is the offset in base where the last copy ended
     while done < len(new):
         start, insert, same = _next_copy(base, at, new, done)
         copies += 1
@@ -42,12 +42,12 @@ def encode(base: bytes, new: bytes) -> bytes | None:
 
 
 def apply(base: bytes, delta: bytes) -> bytes:
-    """Return what a delta makes of ``base``. Its literals are as they are (format 0x10)."""
+    """Apply a delta to ``base`` and return the result. The literals must be uncompressed (format 0x10)."""
     numbers = _numbers(delta, 1)
     _, size, literals, operations = (next(numbers) for _ in range(4))
     begin = len(delta) - literals - operations
     numbers = _numbers(delta, begin)
-    old, new = memoryview(base), memoryview(delta)  # slices of which copy nothing
+    old, new = memoryview(base), memoryview(delta)  # slicing a view does not copy
     parts, made, inserted, copied = [], 0, len(delta) - literals, 0
     while made < size:
         insert = next(numbers)
@@ -62,7 +62,7 @@ def apply(base: bytes, delta: bytes) -> bytes:
 
 
 def _next_copy(base: bytes, at: int, new: bytes, done: int) -> tuple[int, int, int]:
-    """Return where in base the next copy begins, how much to insert before it, and its length."""
+    """Return the next copy's offset in base, the number of bytes to insert before it, and its length."""
     same = _match_length(base, at, new, done)
     if same:
         return at, 0, same
@@ -75,15 +75,15 @@ def _next_copy(base: bytes, at: int, new: bytes, done: int) -> tuple[int, int, i
             start, begin = at + reach - before, position - before
             return start, begin - done, before + _match_length(base, at + reach, new, position)
         reach *= 4
-    # Near the end of base: what follows the change may be shorter than an anchor.
+    # Near the end of base, the data after the change may be shorter than an anchor.
     same = _match_length(base[at:][::-1], 0, new[done:][::-1], 0)
     return len(base) - same, len(new) - done - same, same
 
 
 def _match_length(a: bytes, i: int, b: bytes, j: int) -> int:
-    """Return how many bytes are the same from a[i] and b[j] on."""
+    """Return the length of the common prefix of a[i:] and b[j:]."""
     same, step, is_near = 0, 32, False
-    limit, view = min(len(a) - i, len(b) - j), memoryview(b)  # slices of which copy nothing
+    limit, view = min(len(a) - i, len(b) - j), memoryview(b)  # slicing a view does not copy
     while step and same < limit:
         size = min(step, limit - same)
         if a.startswith(view[j + same : j + same + size], i + same):
@@ -104,7 +104,7 @@ def _uvarint(number: int) -> bytes:
 
 
 def _numbers(data: bytes, at: int) -> Iterator[int]:
-    """Yield the uvarints from a place on."""
+    """Yield the uvarints that start at offset ``at``."""
     number = shift = 0
     for byte in memoryview(data)[at:]:
         number |= (byte & 127) << shift

@@ -21,8 +21,8 @@ from typing import Any
 from ._fields import Default, fields_of, has_factory
 
 MAX_ATTEMPTS = 20_000
-MAX_COST = 400_000_000  # of all attempts together, in bytes hashed
-PART_COST = 100  # of rendering one part, in the same unit
+MAX_COST = 400_000_000  # total cost of all attempts, in bytes hashed
+PART_COST = 100  # cost of rendering one part, in the same unit
 
 Field = tuple[type, str]  # the class that declares the field, and the field's name
 
@@ -58,9 +58,9 @@ class Search:
         self._to_json, self._compact, self._calls_factories = to_json, compact, calls_factories
         self._comma, self._colon = (",", ":") if compact else (", ", ": ")
         self._numbers: dict[Field, int] = {}
-        self._explicit: set[Field] = set()  # fields that some instance sets to another value than the default
+        self._explicit: set[Field] = set()  # fields that have a non-default value in some instance
         self._args: list[tuple[Container | bytes, bytes]] = []
-        self._cost = 0  # of one attempt
+        self._cost = 0  # cost of one attempt
 
     def add(self, value: Any, data: Any, encoded: bytes, suffix: bytes) -> None:
         """Add an argument: its JSON data if it has any, its encoded form, and the bytes that follow that form in the digest."""

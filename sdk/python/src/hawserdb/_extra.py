@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Frameworks, which are not installed with the package."""
+"""Imports optional frameworks, which are not installed with the package."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from collections.abc import Iterator
 
 @contextlib.contextmanager
 def extra(name: str) -> Iterator[None]:
-    """Import a framework in this block. If it is missing or too old, the error says how to install it."""
+    """Wrap the imports of a framework. If the framework is missing or too old, add installation advice to the error."""
     try:
         yield
     except ImportError as error:
@@ -21,10 +21,10 @@ def extra(name: str) -> Iterator[None]:
 
 
 def _requirements(name: str) -> str:
-    """Return the releases that an extra takes."""
+    """Return the requirements of an extra."""
     try:
         requirements = importlib.metadata.requires("hawserdb") or []
-    except importlib.metadata.PackageNotFoundError:  # it runs from its source
+    except importlib.metadata.PackageNotFoundError:  # the package runs from a source tree
         requirements = []
     parts = [requirement.partition(";") for requirement in requirements]
     return " and ".join(what.strip() for what, _, when in parts if name in when.replace('"', "'").split("'")) or name

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Tells a hang from long honest work, by the rule of docs/agents.md."""
+"""Distinguishes a hung step from a slow one, by the rule in docs/agents.md."""
 
 from __future__ import annotations
 
@@ -12,55 +12,56 @@ from collections.abc import Callable, Iterator
 
 from ._lease import now
 
-MIN_SILENCE = 20.0  # the least seconds of silence that are a hang
-SILENCE_FACTOR = 4  # a hang is so many times the longest silence that has ended well
-RETRY_SILENCE = 60.0  # seconds that a step may need to find out that an outage lasts
-LONG_SILENCE = 600.0  # the least seconds while a takeover could do harm
+MIN_SILENCE = 20.0  # minimum seconds without progress that count as a hang
+SILENCE_FACTOR = 4  # a hang is this many times the longest silence that ended in progress
+RETRY_SILENCE = 60.0  # seconds that a retried step may need to detect that an outage continues
+LONG_SILENCE = 600.0  # minimum limit in seconds while a takeover could do harm
 MAX_DOUBLINGS = 10
-WARMUP_STEPS = 3  # steps of a new owner that are judged with patience
+WARMUP_STEPS = 3  # steps of a new owner that get the long limit
 
 current: contextvars.ContextVar[HangDetector | None] = contextvars.ContextVar("hawserdb pulse", default=None)
 
 
 class HangDetector:
-    """The progress of the steps of one agent in this process.
+    """Tracks the progress of one agent's steps in this process.
 
-    With ``limit`` each silence may take so many seconds. Without it the limit follows the agent's habit.
+    A silence is a period without progress. ``limit`` is the maximum silence in seconds. If it is None, the limit
+    adapts to the agent's earlier silences.
     """
 
     def __init__(self, limit: float | None = None) -> None:
         self.silence: tuple[float, float] | None = None
-        """Since when the step is silent, and when that is a hang. None while no progress is expected."""
+        """The time of the last progress, and the time at which the step counts as hung. None while no progress is expected."""
         self.changed: Callable[[], object] = lambda: None
-        """Called when the time of a hang has moved by more than a second."""
+        """Called when the hang deadline has moved by more than a second."""
         self.is_owner: Callable[[], bool] = lambda: True
-        """A silence that ends after the loss of the claim has not ended well."""
+        """Reports whether the claim is still held. A silence that ends after its loss does not raise the limit."""
         self._limit = limit
         self._longest = 0.0
         self._longest_effect = 0.0  # a silence during an effect does not raise the limit outside of effects
-        self._was_in_effect = False  # when the current silence began
+        self._was_in_effect = False  # whether an effect was in flight when the current silence began
         self._long_limit = LONG_SILENCE
         self._warmup_steps = 1
-        self._failed_claims = 0  # ownerships of this process since its last whole step
+        self._failed_claims = 0  # claims by this process since its last completed step
         self._is_stepping = False
         self._min_limit = MIN_SILENCE
         self._announced = self._reported = 0.0
-        self._waits: list[None] = []  # lists, because threads append and pop at once
+        self._waits: list[None] = []  # lists serve as counters, because append and pop are atomic
         self._effects: list[None] = []
 
     def own(self, epoch: int, saved_under: int) -> None:
-        """Begin an ownership. Each one that has ended without a save, or here without a whole step, doubles the patience."""
+        """Start a claim. The long limit doubles for each claim that ended without a save, or here without a completed step."""
         self._long_limit = LONG_SILENCE * 2 ** min(max(epoch - saved_under - 1, self._failed_claims), MAX_DOUBLINGS)
         self._failed_claims += 1
         self._warmup_steps = WARMUP_STEPS if epoch > 1 else 1
 
     def saved(self) -> None:
-        """Note that a step has ended and is saved."""
+        """Record that a step has completed and was saved."""
         self._warmup_steps, self._failed_claims = max(self._warmup_steps - 1, 0), 0
 
     @contextlib.contextmanager
     def stepping(self, *, is_retry: bool) -> Iterator[None]:
-        """Expect progress for the time of a step."""
+        """Expect progress during a step."""
         self._is_stepping, self._min_limit = True, RETRY_SILENCE if is_retry else MIN_SILENCE
         self.progress()
         try:
@@ -70,7 +71,7 @@ class HangDetector:
             self._is_stepping, self.silence = False, None
 
     def progress(self, announced: float | None = None) -> None:
-        """End a silence well. The next one may take the seconds that are announced."""
+        """Record progress. The next silence may last at least ``announced`` seconds."""
         at, before = now(), self.silence
         if before and not self._announced and self.is_owner():
             if self._was_in_effect:
@@ -104,17 +105,17 @@ class HangDetector:
         return bool(self._effects)
 
     def touch(self) -> None:
-        """Note progress that the package has seen. What the step has announced stays."""
+        """Record progress that the package has observed, and keep the limit that the step has announced."""
         self.progress(self._announced)
 
     def report(self) -> tuple[float, float] | None:
-        """Return the silence for a report."""
+        """Return the current silence for a health report, and remember its deadline."""
         silence = self.silence
         self._reported = silence[1] if silence else 0
         return silence
 
     def waiting(self) -> contextlib.AbstractContextManager[None]:
-        """Expect no progress for the time of a block."""
+        """Suspend hang detection during a block."""
         return self._during(self._waits)
 
     def in_effect(self) -> contextlib.AbstractContextManager[None]:

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Calls over HTTP: connections, and repetitions at other nodes."""
+"""The HTTP transport: connection pools, retries and failover between nodes."""
 
 from __future__ import annotations
 
@@ -25,16 +25,16 @@ from ._transfer import CHUNK_SIZE, Transfer
 from .errors import HawserError, Invalid, OutcomeUnknown, Unavailable, from_problem
 
 DEFAULT_URL = "http://127.0.0.1:7480"
-FIRST_ATTEMPT = 2.0  # seconds for the first attempt where there are other endpoints to go to
-BYTES_PER_SECOND = 10e6  # a slow node, for the time that a large state may stand still
-IDLE_TIMEOUT = 30.0  # seconds that a connection is kept; nodes close them after 60
+FIRST_ATTEMPT = 2.0  # timeout of the first attempt in seconds, if there are other endpoints to try
+BYTES_PER_SECOND = 10e6  # throughput of a slow node; determines how long the transfer of a large state may stall
+IDLE_TIMEOUT = 30.0  # seconds that an idle connection is kept; nodes close idle connections after 60
 MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
-OVERRUN = 0.25  # seconds beyond the limit of an attempt which show that this process stood still
+OVERRUN = 0.25  # an attempt that overruns its timeout by this many seconds shows that this process was paused
 
 
 @dataclass(frozen=True)
 class Answer:
-    """What a node answered."""
+    """The response of a node."""
 
     status: int
     headers: http.client.HTTPMessage
@@ -47,7 +47,7 @@ class Answer:
 
 
 class Endpoint:
-    """One node, and the idle connections to it."""
+    """The address of one node, with its pool of idle connections."""
 
     def __init__(self, url: str, credentials: Credentials) -> None:
         parts = urlsplit(url if "//" in url else "http://" + url)
@@ -65,7 +65,7 @@ class Endpoint:
         self._idle: collections.deque[tuple[float, http.client.HTTPConnection]] = collections.deque()
 
     def acquire(self) -> http.client.HTTPConnection:
-        """Return a connection that nobody else uses. A fork never shares one with its parent."""
+        """Return a connection for exclusive use. A forked process never shares a connection with its parent."""
         if self._pid != os.getpid():
             self.close()
             self._reset()
@@ -82,17 +82,17 @@ class Endpoint:
         return http.client.HTTPConnection(self._host, self._port)
 
     def release(self, connection: http.client.HTTPConnection) -> None:
-        """Keep a connection for the next call."""
+        """Return a connection to the pool."""
         self._idle.append((time.monotonic(), connection))
 
     def close(self) -> None:
-        """Close the connections that nobody uses."""
+        """Close the idle connections."""
         while self._idle:
             self._idle.pop()[1].close()
 
 
 class Transport:
-    """Calls nodes, and repeats what may be repeated until the time is over."""
+    """Sends requests to nodes, and retries retryable errors until the timeout."""
 
     def __init__(self, urls: str, *, timeout: float, credentials: Credentials) -> None:
         self._endpoints = [Endpoint(url.strip(), credentials) for url in urls.split(",") if url.strip()]
@@ -101,15 +101,15 @@ class Transport:
         self.is_local = all(endpoint.is_local for endpoint in self._endpoints)
         self._timeout = timeout
         self._credentials = credentials
-        self._preferred = 0  # the endpoint that answered last
+        self._preferred = 0  # index of the endpoint that answered last
         weakref.finalize(self, _close, self._endpoints)
 
     def close(self) -> None:
-        """Close the connections that nobody uses."""
+        """Close the idle connections."""
         _close(self._endpoints)
 
     def settings(self) -> dict[str, Any]:
-        """Return what another process needs to call the same nodes with the same proof."""
+        """Return the settings that another process needs to call the same nodes with the same credentials."""
         return {"urls": ",".join(endpoint.url for endpoint in self._endpoints), "proof": self._credentials.settings()}
 
     def call(
@@ -126,14 +126,15 @@ class Transport:
         attempt: float = FIRST_ATTEMPT,
         stream: float = 0,
     ) -> Answer:
-        """Return a node's answer, or raise the error that it gave.
+        """Send a request, and return the node's response or raise its error.
 
-        ``wait`` is how long the node itself may wait. ``write`` says that the call carries an
-        Idempotency-Key: its repetitions are counted for the node, and an answer that got lost
-        is an unknown outcome. ``attempt`` is the time after which another endpoint is asked.
-        ``stream`` leaves the body for the caller to read, who waits so long for each part.
-        A ``timeout`` of the call's own is a deadline. Without one, time does not count while a state
-        moves, and the call gets more time once if this process stood still.
+        ``wait`` is the time for which the node may hold the request. ``write`` means that the request has an
+        Idempotency-Key: its retries are counted in a header, and a lost response is an unknown outcome. ``attempt``
+        is the time after which another endpoint is tried. A nonzero ``stream`` leaves the body unread, and is the
+        timeout of each read by the caller.
+
+        An explicit ``timeout`` is a deadline. Without it, time spent transferring a state does not count, and the
+        timeout is extended once if this process was paused.
         """
         target = "/v1/" + quote(path, safe="/") + ("?" + urlencode(query, doseq=True) if query else "")
         all_headers = {**self._credentials.headers(), **(headers or {})}
@@ -146,7 +147,7 @@ class Transport:
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
         while True:
             index, _ = self._next_endpoint(not_before)
-            limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a wait is repeated whole
+            limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a retry gets the full wait again
             if len(self._endpoints) > 1:
                 limit = min(limit, attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size)
             if write and sent:
@@ -157,7 +158,7 @@ class Transport:
             exchange = _Exchange(self._endpoints[index], limit, stream, latest)
             error = exchange.run(method, target, body, all_headers)
             expected += limit + exchange.duration
-            if timeout is None:  # an attempt that breaks costs something, or a call could go on for ever
+            if timeout is None:  # a failed transfer still uses up part of the timeout, or the call could retry forever
                 end += max(exchange.duration - self._timeout / 4, 0)
             if isinstance(error, Answer):
                 return error
@@ -174,7 +175,7 @@ class Transport:
                 pause = min(2 * pause, MAX_BACKOFF)
             else:
                 sleep = 0
-            if time.monotonic() >= expected + OVERRUN and may_extend:  # the nodes have not had their time
+            if time.monotonic() >= expected + OVERRUN and may_extend:  # this process was paused, so the nodes had too little time
                 end, may_extend = max(end, time.monotonic() + min(self._timeout, attempt) + 2 * size), False
             _, delay = self._next_endpoint(not_before)
             sleep = max(sleep, delay)
@@ -214,7 +215,7 @@ def _close(endpoints: list[Endpoint]) -> None:
 
 
 class _Exchange:
-    """One request and its answer. ``sent`` says whether the node may have got the request."""
+    """One request and its response. ``sent`` is true if the node may have received the request."""
 
     def __init__(self, endpoint: Endpoint, limit: float, stream: float = 0, end: float = math.inf) -> None:
         self._endpoint, self._limit, self._stream, self._end = endpoint, limit, stream, end
@@ -224,11 +225,11 @@ class _Exchange:
 
     @property
     def duration(self) -> float:
-        """Seconds for which a state has moved."""
+        """The seconds during which the transfer of a state made progress."""
         return self._transfer.duration if self._transfer else 0
 
     def run(self, method: str, target: str, body: bytes | None, headers: Mapping[str, str]) -> Answer | HawserError:
-        """Return what a node has done, or the error that it gave or that kept it from answering."""
+        """Return the node's successful response, its error, or the error that prevented a response."""
         try:
             answer = self._exchange(method, target, body, headers)
         except (OSError, http.client.HTTPException) as cause:
@@ -253,7 +254,7 @@ class _Exchange:
             if "Progress-Id" in headers:
                 self._transfer = Transfer(connection.sock, self._limit, self._end, lambda limit: self._idle_time(headers, limit))
                 connection.response_class = self._transfer.response  # type: ignore[assignment]
-            # A node that refuses a request may answer and close before it has read all of it.
+            # A node that rejects a request may respond and close the connection before it has read the whole body.
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):
                 if self._transfer and body and len(body) > CHUNK_SIZE:
                     connection.request(method, target, None, {**headers, "Content-Length": str(len(body))})
@@ -266,7 +267,7 @@ class _Exchange:
                     connection.sock.settimeout(self._stream)
                 return Answer(200, response.headers, b"", (connection, response))
             answer = Answer(response.status, response.headers, response.read())
-        except BaseException:  # also KeyboardInterrupt: the next call would get this one's answer
+        except BaseException:  # including KeyboardInterrupt: the next call on this connection would read this call's response
             connection.close()
             raise
         finally:
@@ -277,7 +278,7 @@ class _Exchange:
         return answer
 
     def _idle_time(self, headers: Mapping[str, str], limit: float) -> float | None:
-        """Ask the node for how many seconds the request has stood still. None: the node does not tell."""
+        """Ask the node for how many seconds the request has been idle. Return None if the node does not report it."""
         credentials = {name: value for name, value in headers.items() if name == "Authorization"}
         answer = _Exchange(self._endpoint, limit).run("GET", "/v1/progress/" + headers["Progress-Id"], None, credentials)
         try:
@@ -290,7 +291,7 @@ _CONTENT_TYPES = ("application/json", "application/vnd.hawser.parts", "text/even
 
 
 def _is_result(answer: Answer) -> bool:
-    """Tell what a node has done from an error, and from the page of a proxy."""
+    """Report whether a response is a node's successful result, and not an error or a proxy's page."""
     if answer.status in (204, 304):
         return True
     kind = answer.headers.get("Content-Type", "")
@@ -305,7 +306,7 @@ def _delay_of(answer: Answer) -> float:
 
 
 def _error_of(answer: Answer) -> HawserError:
-    """Return the error in an answer. One without a code was written by something before the node."""
+    """Return the error in a response. A response without an error code comes from a proxy in front of the node."""
     try:
         problem = json.loads(answer.body)
         if isinstance(problem, dict) and "code" in problem and "retry" in problem:
@@ -313,7 +314,7 @@ def _error_of(answer: Answer) -> HawserError:
     except ValueError:
         pass
     code, _, rest = answer.headers.get("Hawser-Error", "").partition("; retry=")
-    if rest:  # of HEAD
+    if rest:  # the response to HEAD has no body
         return from_problem({"code": code, "retry": rest})
     text = answer.body[:200].decode("utf-8", "replace")
     return OutcomeUnknown(f"status {answer.status} from something that is no node: {text!r}")

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Lists that grow, as lines of JSON in the state of an agent: the histories of sessions."""
+"""Stores growing lists, such as session histories, as JSON Lines in the state of an agent."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ from .errors import Conflict, Invalid, NotFound
 from .several import Saving, save_all
 
 CONTENT_TYPE = "application/jsonl"
-MAX_NAME = 512  # bytes of an agent's name
-EMPTY, HASHED = "%", "%-"  # stand for an empty id, and before the hash of an id; segment_of makes them of no text
+MAX_NAME = 512  # bytes in an agent's name
+EMPTY, HASHED = "%", "%-"  # the segment for an empty id, and the prefix of a hashed id; segment_of never returns either
 
 
 def name_of(prefix: str, *ids: str) -> str:
-    """Return the name of an agent with one segment for each id. A hash stands for an id that does not fit into a name."""
+    """Return an agent name with one segment per id. An id that does not fit into a name is replaced by its hash."""
     name = prefix
     for text in ids:
         try:
             segment, data = (segment_of(text), text.encode()) if text else (EMPTY, b"")
-        except UnicodeEncodeError:  # half of a character; TypeScript makes the same hash
+        except UnicodeEncodeError:  # a lone surrogate; TypeScript computes the same hash
             segment, data = "", text.encode("utf-16-le", "surrogatepass")
         if not segment or len(f"{name}/{segment}".encode()) > MAX_NAME:
             segment = HASHED + hashlib.sha256(data).hexdigest()[:32]
@@ -48,7 +48,7 @@ def id_in(parent: str, name: str, *hints: str | None) -> str | None:
 
 
 def line_of(value: Any) -> bytes:
-    """Return a value as a line of JSON. Half of a character becomes an escape, and NaN is written as Python reads it."""
+    """Encode a value as a line of JSON. A lone surrogate is escaped, and NaN is written in the form that Python reads."""
     try:
         return _state.encode(value)[0]
     except Invalid:
@@ -59,33 +59,33 @@ def line_of(value: Any) -> bytes:
 
 
 class Lines:
-    """The lines of an agent, for all threads. What others add meanwhile is kept.
+    """Thread-safe access to the lines of an agent. Lines that other processes add concurrently are preserved.
 
-    ``begins_empty`` gives a new agent a first version without lines. Then several processes can
-    begin it at once during an outage, and each learns what became of its own lines.
+    With ``begins_empty``, a new agent gets an empty first version. Several processes can then create the agent
+    concurrently during an outage, and each can determine whether its own lines were saved.
     """
 
     def __init__(self, agent: Agent, *, begins_empty: bool = False, content_type: str = CONTENT_TYPE) -> None:
         self._agent, self._content_type = agent, content_type
         self._begins_empty = begins_empty
         self.turn = threading.RLock()
-        """Held during each call. Hold it to make several without other threads between them."""
-        self._lines: list[bytes] = []  # of the version on which the agent's handle stands; never changed in place
+        """Held during each call. Hold it to make several calls without interference from other threads."""
+        self._lines: list[bytes] = []  # the lines of the handle's current version; never modified in place
         self.size = 0
-        """Bytes of the lines."""
+        """The size of the lines in bytes."""
 
     @property
     def version(self) -> int:
-        """The version whose lines are known, 0 for none. It stays while the caller holds ``turn``."""
+        """The version of the cached lines, or 0 for none. It does not change while the caller holds ``turn``."""
         return self._agent.head
 
     def read(self) -> list[bytes] | None:
-        """Return the newest lines, None if there is no agent. The caller does not change them."""
+        """Return the newest lines, or None if the agent does not exist. The caller must not modify them."""
         lines, version = self.read_version()
         return lines if version else None
 
     def read_version(self) -> tuple[list[bytes], int]:
-        """Return the newest lines and the number of their version, 0 if there is no agent."""
+        """Return the newest lines and their version number, which is 0 if the agent does not exist."""
         with self.turn:
             self._refresh()
             return self._lines, self._agent.head
@@ -101,11 +101,11 @@ class Lines:
             self._lines, self.size = [], 0
 
     def _create_empty(self) -> None:
-        """Create the agent without lines, or raise Conflict if there is one.
+        """Create the agent without lines, or raise Conflict if it exists.
 
-        If the answer to a save that expects no agent is lost, the save may still happen after
-        somebody deletes the agent. Without lines that does no harm. So it needs no key either,
-        and a repetition is told at once that the agent exists.
+        If the response to a creating save is lost, the save may still be applied after another process deletes the
+        agent. That is harmless for an empty state. The request therefore needs no idempotency key, and a retry
+        fails immediately because the agent exists.
         """
         agent = self._agent
         headers = {
@@ -122,10 +122,10 @@ class Lines:
         labels: Callable[[], Mapping[str, str]] = dict,
         beside: Callable[[], Sequence[Saving]] = tuple,
     ) -> None:
-        """Save what ``edit`` makes of the lines; None leaves them. It is called again if they were not the newest.
+        """Save the lines that ``edit`` returns, or nothing for None. ``edit`` is called again if its input was stale.
 
-        ``labels`` returns those of the version that follows from the last call of ``edit``, and
-        ``beside`` what is saved of other agents in the same moment.
+        ``labels`` returns the labels for the result of the last call of ``edit``. ``beside`` returns saves of other
+        agents, which are committed atomically with this save.
         """
         with self.turn:
             if not self._agent.head:
@@ -153,7 +153,7 @@ class Lines:
                     return
 
     def delete(self, is_wanted: Callable[[list[bytes]], bool] = lambda _: True) -> bool:
-        """Delete the agent, with all that its versions say, if ``is_wanted`` agrees to its lines. Report whether it has agreed."""
+        """Delete the agent and all its versions if ``is_wanted`` accepts its lines. Report whether it accepted them."""
         with self.turn:
             self._refresh()
             while is_wanted(self._lines):

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What a process and its renewer both use: the clock, the renewal, and the memory that they share."""
+"""Code that a process shares with its renewer: the clock, the renewal request and the layout of shared memory."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from typing import Any
 from ._http import Transport
 from .errors import HawserError
 
-SAFE_FRACTION = 0.9  # the part of the TTL that is counted on, for clocks of other speeds
-RENEW_FRACTION = 1 / 6  # the part of the TTL after which a lease is renewed
-MAX_RENEWALS = 4096  # leases in one request
-MAX_REPORTS = 1024  # in one request
-UNHEALTHY_AFTER = 3  # reports with a problem in a row, after which the leader counts an instance as unhealthy
+SAFE_FRACTION = 0.9  # the fraction of the TTL that counts as guaranteed, to allow for clock drift
+RENEW_FRACTION = 1 / 6  # the fraction of the TTL after which a lease is renewed
+MAX_RENEWALS = 4096  # leases per request
+MAX_REPORTS = 1024  # reports per request
+UNHEALTHY_AFTER = 3  # consecutive reports with a problem after which the leader considers an instance unhealthy
 
 if sys.platform == "linux":
     CLOCK = time.CLOCK_BOOTTIME
@@ -27,14 +27,14 @@ elif sys.platform != "win32":
 
 
 def now() -> float:
-    """Return seconds of a clock that goes on while the machine sleeps, as time.monotonic may not."""
+    """Return the time in seconds on a clock that advances during system suspend, which time.monotonic may not do."""
     return time.monotonic() if sys.platform == "win32" else time.clock_gettime(CLOCK)
 
 
 def hang(silence: Sequence[float] | None, *, adaptive: bool = False) -> str:
-    """Return the problem of a step that is silent from one time to beyond another, or nothing.
+    """Return the problem text for a hung step, or "". ``silence`` holds the time of the last progress and the deadline.
 
-    ``by_habit`` says that the program has set no limit. Supervisors then look for the words "seems to hang".
+    ``adaptive`` means that the program has set no limit. Supervisors then match the words "seems to hang".
     """
     if not silence or now() <= silence[1]:
         return ""
@@ -42,7 +42,7 @@ def hang(silence: Sequence[float] | None, *, adaptive: bool = False) -> str:
 
 
 def _with_hang_check(report: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a report as a node takes it. So the renewer notices a hang of a blocked interpreter."""
+    """Return a report in the node's format. It checks for a hang, so that the renewer can report a blocked interpreter."""
     sent = dict(report)
     if problem := hang(sent.pop("silence", None), adaptive=sent.pop("by_habit", False)):
         sent["problem"] = problem
@@ -73,9 +73,9 @@ def report_step_limit(transport: Transport, reports: Sequence[Mapping[str, Any] 
 
 
 # The words of a slot. Each word has one writer, so neither process ever waits for the other.
-DUE = 0  # by the process: when the renewer must stop; 0 when the lease is over
-OWN = 1  # by the process: when it sent its last confirmed renewal
-COVERED = 2  # by the renewer: when it sent its last confirmed renewal, or ENDED
+DUE = 0  # written by the process: when the renewer must stop; 0 after the lease has ended
+OWN = 1  # written by the process: when it sent its last confirmed renewal
+COVERED = 2  # written by the renewer: when it sent its last confirmed renewal, or ENDED
 WORDS = 3
 
 SLOTS = 1 << 16
@@ -85,10 +85,10 @@ ENDED = (TIMES - 1) / 1000
 
 
 class Slot:
-    """The times of one lease in shared memory.
+    """The timestamps of one lease in shared memory.
 
-    A time and the tag of its lease are one 64-bit word, which is read and written at once. So a
-    late write for the previous lease in this slot never counts for this lease.
+    A timestamp and the tag of its lease form one 64-bit word, which is read and written atomically. A late write
+    for the slot's previous lease therefore never counts for the current lease.
     """
 
     def __init__(self, words: memoryview, index: int, tag: int) -> None:

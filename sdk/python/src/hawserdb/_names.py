@@ -16,7 +16,7 @@ import sys
 from collections.abc import Iterator
 
 SCRIPT = ("__main__", "__mp_main__")
-COMMON = ("main", "app", "__main__")  # names of modules that tell no program from another
+COMMON = ("main", "app", "__main__")  # module names that are too common to identify a program
 
 
 def module_of(name: str) -> str:
@@ -32,7 +32,7 @@ def module_of(name: str) -> str:
 
 
 def program_of(name: str) -> str:
-    """Return the name of a module for its workflows. A name such as main gets the name of its folder in front."""
+    """Return the module name that identifies workflows. A common name such as main is prefixed with its directory."""
     module = module_of(name)
     is_common = module in COMMON and getattr(sys.modules.get(name), "__file__", None)
     return f"{_file_of(name).parent.name}/{module}" if is_common else module
@@ -74,7 +74,7 @@ def find_moved_classes(name: str) -> list[type]:
 
 
 def _visible(qualified: str) -> Iterator[object]:
-    """Yield the objects that the callers know under a name, because each call of a function defines its local classes again."""
+    """Yield the objects with this name in the callers' frames, because each call of a function redefines its local classes."""
     short = qualified.rpartition(".")[2]
     frame = inspect.currentframe()
     while frame:

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What a process knows of its effects beyond the journal, until the journal knows it too."""
+"""Keeps the outcomes of effects in memory until the journal has recorded them."""
 
 from __future__ import annotations
 
@@ -15,23 +15,23 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-GRACE_PERIOD = 30.0  # seconds that a function of an effect gets to end when something else waits for it
+GRACE_PERIOD = 30.0  # seconds that an effect's function gets to finish while another call waits for it
 MAX_RECEIPTS, MAX_BYTES = 10_000, 64 << 20
-VALUE_BYTES = 1 << 20  # counted for a result without a JSON form, which may hold anything
+VALUE_BYTES = 1 << 20  # assumed size of a result without a JSON form, whose real size is unknown
 
 
 class Stage(enum.IntEnum):
-    """What a receipt knows. Later stages cost more to lose."""
+    """How far an effect has got. A receipt with a higher stage is more costly to lose."""
 
     NOTHING = 0
     NOT_KEPT = 1  # the effect is recorded without its result
-    NOT_CALLED = 2  # the effect may be begun, and its function has not run
-    NOT_RECORDED = 3  # the function has run, and the journal may not know
+    NOT_CALLED = 2  # the journal may have begun the effect, but its function has not run
+    NOT_RECORDED = 3  # the function has run, but the journal may lack the outcome
 
 
 @dataclass
 class Receipt:
-    """One effect. ``nonce`` began it. ``data`` is its result as JSON; without that form, ``value`` is the result."""
+    """One effect, begun with ``nonce``. ``data`` is the result as JSON, and ``value`` holds a result that has no JSON form."""
 
     stage: Stage = Stage.NOTHING
     nonce: str = field(default_factory=lambda: secrets.token_hex(16))
@@ -41,22 +41,22 @@ class Receipt:
 
     @property
     def size(self) -> int:
-        """The bytes that the result counts for."""
+        """The size in bytes that counts against the limit."""
         return len(self.data or b"") if self.value is None else VALUE_BYTES
 
 
 class Receipts:
-    """The receipts of one client in one process. They outlive claims: the next owner may be this client again."""
+    """The receipts of one client in one process. They outlive claims, because this client may be the next owner too."""
 
     def __init__(self) -> None:
         self._changed = threading.Condition()
-        self._kept: dict[tuple[str, str], Receipt] = {}  # the oldest first
+        self._kept: dict[tuple[str, str], Receipt] = {}  # oldest first
         self._running: dict[tuple[str, str], Receipt] = {}
         self._bytes = 0
 
     @contextlib.contextmanager
     def use(self, agent: str, name: str) -> Iterator[Receipt]:
-        """Lend the receipt of an effect. Wait for a call that records the effect, and for some time for one that runs it."""
+        """Yield an effect's receipt. Wait for a concurrent call: indefinitely while it records, GRACE_PERIOD while it runs."""
         key = (agent, name)
         with self._changed:
             self._changed.wait_for(lambda: key not in self._running, GRACE_PERIOD)
@@ -79,7 +79,7 @@ class Receipts:
         return receipt
 
     def _keep(self, key: tuple[str, str], receipt: Receipt) -> None:
-        """Keep a receipt. At the bounds the oldest of the lowest stage goes; its policy then decides, as after a crash."""
+        """Store a receipt. At the limits, evict the oldest of the lowest stage; its effect's policy applies, as after a crash."""
         other = self._take(key)
         self._kept[key] = receipt = other if other and other.stage > receipt.stage else receipt
         self._bytes += receipt.size
@@ -88,7 +88,7 @@ class Receipts:
 
 
 _of_clients: weakref.WeakKeyDictionary[object, Receipts] = weakref.WeakKeyDictionary()
-if hasattr(os, "register_at_fork"):  # parent and child would both take a beginning for their own
+if hasattr(os, "register_at_fork"):  # parent and child would both treat a begun effect as their own
     os.register_at_fork(after_in_child=_of_clients.clear)
 
 

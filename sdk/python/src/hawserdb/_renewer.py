@@ -1,10 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Starts and ends the renewer: a child process that renews leases while this interpreter is blocked.
+"""Starts and stops the renewer, a child process that renews leases while this interpreter is blocked.
 
-This process renews its leases itself whenever it can. So a renewer that is absent, slow or dead
-costs only the cover during a block.
+This process renews its own leases whenever it can. A missing, slow or dead renewer therefore matters only while the
+interpreter is blocked.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from ._lease import COVERED, DUE, OWN, SLOTS, TAGS, WORDS, Slot, now
 
 log = logging.getLogger("hawserdb")
 
-RESTART_INTERVAL = 1.0  # the least seconds between two starts
+RESTART_INTERVAL = 1.0  # minimum seconds between two starts
 MAX_UNSENT = 16 << 20  # bytes; a renewer that is further behind is replaced
 
 # The renewer skips the package's __init__, whose imports would double its start time.
@@ -41,19 +41,20 @@ PACKAGE_DIR = str(Path(__file__).absolute().parent)
 
 
 def _unsupported_reason() -> str:
-    """Return why no renewer can run here, or nothing."""
+    """Return the reason why no renewer can run here, or ""."""
     if os.environ.get("HAWSER_RENEWER") == "off":
         return "$HAWSER_RENEWER is off"
     if os.name != "posix":
         return "there is none for this operating system"
     is_python = Path(sys.executable or "").name.lower().startswith(("python", "pypy"))
-    if not is_python or getattr(sys, "frozen", False) or "__compiled__" in globals():  # it would start the program again
+    # sys.executable would start the application again.
+    if not is_python or getattr(sys, "frozen", False) or "__compiled__" in globals():
         return "this interpreter is frozen or embedded"
     return ""
 
 
 def _memory() -> IO[bytes]:
-    """Return a file without a name. On Linux it needs no writable folder."""
+    """Return an anonymous file. On Linux it needs no writable directory."""
     if sys.platform == "linux":
         with contextlib.suppress(AttributeError, OSError):
             return os.fdopen(os.memfd_create("hawserdb"), "r+b")
@@ -68,12 +69,12 @@ class Renewer:
 
     def _reset(self) -> None:
         self.absent = ""
-        """Why there is no renewer, and will be none."""
-        self._lock = threading.RLock()  # guards all below
+        """The reason why the renewer is permanently unavailable, or ""."""
+        self._lock = threading.RLock()  # guards the fields below
         self._file: IO[bytes] | None = None
         self._running: tuple[subprocess.Popen[bytes], socket.socket] | None = None
         self._started = -RESTART_INTERVAL
-        self._lines: dict[int, bytes] = {}  # by slot: what a new renewer must be told
+        self._lines: dict[int, bytes] = {}  # by slot: the messages that a restarted renewer needs
         self._free: list[Slot] = []
         self._unsent = bytearray()
 
@@ -90,7 +91,7 @@ class Renewer:
             return slot
 
     def update(self, slot: Slot, lease: Mapping[str, Any]) -> None:
-        """Tell the renewer how to renew the lease in a slot."""
+        """Send the renewer the settings for the lease in a slot."""
         line = json.dumps({"slot": slot.index, "tag": slot.tag, **lease}).encode() + b"\n"
         with self._lock:
             self._lines[slot.index] = line
@@ -105,7 +106,7 @@ class Renewer:
             self._free.append(slot)
 
     def maintain(self) -> None:
-        """Start the renewer unless it runs, and send it what it has not got yet."""
+        """Start the renewer if it is not running, and send it the pending messages."""
         with self._lock:
             code = self._running[0].poll() if self._running else None
             if code is not None or len(self._unsent) > MAX_UNSENT:
@@ -131,7 +132,7 @@ class Renewer:
         self._started = math.inf  # under gevent, other greenlets run during the start, and may pass the lock
         try:
             self._spawn()
-        except Exception as error:  # sandboxes and patched modules raise all kinds
+        except Exception as error:  # sandboxes and patched modules raise arbitrary exceptions
             self._give_up(f"it did not start: {error}")
         finally:
             self._started = now()
@@ -141,7 +142,7 @@ class Renewer:
             self._file = _memory()
             self._file.truncate(8 * WORDS * SLOTS)
             self._words = memoryview(mmap.mmap(self._file.fileno(), 0)).cast("q")
-            if util := sys.modules.get("multiprocessing.util"):  # its children end without atexit
+            if util := sys.modules.get("multiprocessing.util"):  # children of multiprocessing exit without running atexit handlers
                 util.Finalize(None, self.close, exitpriority=0)
         flags = "-ISB" if sys.dont_write_bytecode else "-IS"
         ours, theirs = socket.socketpair()
@@ -159,7 +160,7 @@ class Renewer:
                 stderr=subprocess.DEVNULL,
                 pass_fds=[memory],
                 cwd="/",
-                start_new_session=True,  # the program may catch Ctrl-C and work on
+                start_new_session=True,  # the program may catch Ctrl-C and continue
             )
             on_error.pop_all()
         self._running, self._unsent = (process, ours), bytearray().join(self._lines.values())
@@ -173,7 +174,7 @@ class Renewer:
                 process.wait(5)
 
     def close(self) -> None:
-        """End the renewer for good, and leave no zombie."""
+        """Stop the renewer permanently, and reap its process."""
         with self._lock:
             self.absent = "the process ends"
             self._stop()
@@ -181,7 +182,7 @@ class Renewer:
                 self._file.close()
 
     def forget(self) -> None:
-        """Leave the renewer to the parent, in a process that was just forked."""
+        """Detach from the parent's renewer. Called in the child after a fork."""
         if self._running:
             self._running[0].returncode = 0  # not a child of this process
             self._running[1].close()

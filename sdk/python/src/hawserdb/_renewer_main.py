@@ -1,10 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The program of the renewer: it renews the leases that its parent is too busy to renew.
+"""The main program of the renewer, which renews the leases that its parent is too busy to renew.
 
-It reads one line of JSON for each lease from its standard input, and answers only through shared
-memory. It ends when that input ends or its parent is gone.
+It reads one line of JSON per lease from standard input, and responds only through shared memory. It exits when the
+input is closed or the parent has exited.
 """
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ from ._credentials import Credentials
 from ._http import Transport
 from ._lease import COVERED, DUE, ENDED, MAX_RENEWALS, OWN, RENEW_FRACTION, SAFE_FRACTION, Slot, now, renew, report_step_limit
 
-LATE_FRACTION = 1 / 4  # the part of the TTL without a renewal by the parent after which the renewer steps in
-MAX_POLL = 1.0  # the most seconds between two looks at the parent
+LATE_FRACTION = 1 / 4  # the renewer takes over when the parent has not renewed for this fraction of the TTL
+MAX_POLL = 1.0  # maximum seconds between two checks of the parent
 
 
 class Lease:
@@ -37,10 +37,10 @@ class Lease:
         self.id, self.report = message["lease"], message["report"]
         self.ttl: float = message["ttl"]
         self.cluster = json.dumps(message["cluster"])
-        self.is_over_limit = False  # and its last renewal has been sent
+        self.is_over_limit = False  # the step has exceeded its limit, and the final renewal has been sent
 
     def left(self, at: float) -> float:
-        """Return the seconds for which the lease is sure."""
+        """Return the seconds for which the lease is still guaranteed."""
         covered = self.slot[COVERED]
         return 0 if covered == ENDED else max(self.slot[OWN], covered) + SAFE_FRACTION * self.ttl - at
 
@@ -53,7 +53,7 @@ class Lease:
 
 
 class Cluster:
-    """Renews leases at one cluster, on a thread, so that a silent cluster delays no other cluster."""
+    """Renews the leases of one cluster on a separate thread, so that an unresponsive cluster delays no other."""
 
     def __init__(self, settings: str) -> None:
         self._settings = json.loads(settings)
@@ -61,7 +61,7 @@ class Cluster:
         self._thread: threading.Thread | None = None
 
     def renew(self, leases: list[Lease]) -> None:
-        """Begin to renew leases, unless a renewal is under way."""
+        """Start renewing leases, unless a renewal is in flight."""
         if not self._thread or not self._thread.is_alive():
             self._thread = threading.Thread(target=self._renew, args=(leases,), daemon=True)
             self._thread.start()
@@ -97,7 +97,7 @@ def is_running(pid: int) -> bool:
 
 
 def main(parent: int, memory: int) -> None:
-    """Renew leases for the parent while it lives."""
+    """Renew the parent's leases until the parent exits."""
     words = memoryview(mmap.mmap(memory, 0)).cast("q")
     leases: dict[int, Lease] = {}
     clusters: dict[str, Cluster] = {}

@@ -28,7 +28,7 @@ class ResolutionWait:
     def __init__(self, own: Owned, unknown: EffectUnknown) -> None:
         self._own, self._effect = own, unknown._effect
         self.reason = f'the resolution of effect "{self._effect[2]}"' if self._effect else "the resolution of an effect"
-        """What the agent waits for, for its health report."""
+        """The reason for the wait, for the agent's health report."""
         self._began_here = False
 
     def is_open(self) -> bool:

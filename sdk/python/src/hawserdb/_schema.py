@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The form of the states that the steps of a run expect."""
+"""Decodes and validates the states that the steps of a run receive."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .transient import is_transient
 
 @dataclass(frozen=True)
 class StateSchema:
-    """How states are decoded, and which of them can be used."""
+    """The content type, class, schema name and check of an agent's states."""
 
     content_type: str
     kind: Any
@@ -24,16 +24,16 @@ class StateSchema:
     check: Callable[[Any], object] | None
 
     def decode(self, data: bytes) -> Any:
-        """Return a state as a step gets it."""
+        """Decode a state for a step."""
         return _state.decode(data, self.content_type, self.kind)
 
     def verify(self, data: bytes) -> None:
-        """Raise Invalid for a state that does not decode, or that the program's check refuses."""
+        """Raise Invalid if a state does not decode, or if the program's check rejects it."""
         state = self.decode(data)
         try:
             is_refused = self.check is not None and (result := self.check(state)) is not None and not result
         except Exception as error:
-            if is_transient(error):  # which says nothing about the state
+            if is_transient(error):  # a transient error does not mean that the state is invalid
                 raise Unavailable(f"the check of the state could not finish: {error}") from error
             raise Invalid(f"the check refuses the state: {type(error).__name__}: {error}") from error
         if is_refused:

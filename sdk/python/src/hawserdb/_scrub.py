@@ -8,14 +8,14 @@ from __future__ import annotations
 import os
 import re
 
-MAX_TEXT = 16_000  # characters of a message
+MAX_TEXT = 16_000  # characters in a message
 HIDDEN = "[hidden]"
 NAME = (
     r"(?:password|passwd|passphrase|pwd|secret|token|credentials?|authorization|cookie|signature"
     r"|(?:api|access|secret|private|account|subscription)[ _-]?key)"
 )
 SECRET_NAME = re.compile(rf"(?i)(?:{NAME}|_key)$")
-SECRETS = [  # the first group stays
+SECRETS = [  # the first group is preserved
     re.compile(pattern)
     for pattern in (
         r"(?s)()-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|$)",
@@ -35,7 +35,7 @@ SECRETS = [  # the first group stays
 
 
 def scrub(text: str) -> str:
-    """Return a text without what looks like a secret, and without the secrets in the environment."""
+    """Remove the secrets in the environment, and anything that looks like a secret, from a text."""
     for name, value in os.environ.items():
         if len(value) >= 8 and SECRET_NAME.search(name) and not name.endswith("PWD"):
             text = text.replace(value, HIDDEN)

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Texts of frameworks, such as ids of threads, as segments of an agent's name."""
+"""Encodes identifiers of frameworks, such as thread ids, as segments of agent names."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from urllib.parse import quote, unquote
 from .client import Hawser
 from .errors import NotFound
 
-PLAIN = " !$&'()*+,:;=@|~"  # characters that stay as they are, beside letters, digits and "_.-"
+PLAIN = " !$&'()*+,:;=@|~"  # characters that are not escaped, in addition to letters, digits and "_.-"
 
 
 def segment_of(text: str) -> str:
-    """Return a text as one segment of an agent's name."""
+    """Encode a text as one segment of an agent name."""
     name = quote(text, safe=PLAIN)
-    return name if text.strip(".") else name.replace(".", "%2E")  # "." and ".." are refused
+    return name if text.strip(".") else name.replace(".", "%2E")  # nodes reject "." and ".."
 
 
 def text_of(segment: str) -> str:
-    """Return the text that a segment stands for."""
+    """Decode a segment."""
     return unquote(segment)
 
 

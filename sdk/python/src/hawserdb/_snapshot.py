@@ -55,7 +55,7 @@ class Node:
     value: Any
     attributes: dict[str, Any]
     items: dict[Any, Any] | list[Any] | None = None
-    checksum: bytes | None = None  # of a buffer, such as an array
+    checksum: bytes | None = None  # for a buffer, such as an array
 
     def children(self) -> Iterator[tuple[str, Any, Any]]:
         """Yield each part that a path can address: "attribute" or "item", the name or key, and the value."""

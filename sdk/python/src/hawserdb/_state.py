@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""States as bytes: JSON for values, bytes as they are."""
+"""Encodes and decodes states. Bytes are stored unchanged, and other values as JSON."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ JSON, BYTES = "application/json", "application/octet-stream"
 
 
 class _Unencodable(Exception):
-    """A value that JSON cannot keep. The path is collected on the way out."""
+    """A value that JSON cannot represent. Its path is collected as the exception propagates."""
 
     def __init__(self, reason: str) -> None:
         super().__init__(reason)
@@ -30,7 +30,7 @@ class _Unencodable(Exception):
 
 
 def encode(state: Any, what: str = "state") -> tuple[bytes, str]:
-    """Return a state as bytes, and their content type. What would come back changed is refused, and called ``what``."""
+    """Return a state's bytes and content type. Raise Invalid, which calls the value ``what``, if it would not round-trip."""
     if isinstance(state, (bytes, bytearray, memoryview)):
         return bytes(state), BYTES
     try:
@@ -39,13 +39,13 @@ def encode(state: Any, what: str = "state") -> tuple[bytes, str]:
         raise Invalid(f"{what}{''.join(reversed(error.path))}: {error}") from None
     except RecursionError:
         raise Invalid("the state contains itself, or has too many levels") from None
-    except ValueError as cause:  # a number with more digits than Python writes
+    except ValueError as cause:  # an integer that exceeds Python's limit on digits
         raise Invalid(f"the state has no JSON form: {cause}") from None
     return text.encode(), JSON
 
 
 def _plain(value: Any) -> Any:
-    """Return value as dicts, lists, strings and numbers that mean the same after loading."""
+    """Convert a value to dicts, lists, strings and numbers that keep their meaning after loading."""
     if value is None or value is True or value is False:
         return value
     if isinstance(value, enum.Enum):
@@ -89,7 +89,7 @@ _HINTS: dict[type, str] = {
 
 
 def kind_of(state: Any) -> Any:
-    """Return as what a state is to be decoded to come back as it was."""
+    """Return the class as which a state must be decoded to round-trip, or None for plain JSON."""
     has_class = dataclasses.is_dataclass(state) or hasattr(state, "model_validate_json")
     return type(state) if has_class else None
 
@@ -111,7 +111,7 @@ def _key(key: Any) -> str:
 
 
 def decode(data: bytes, content_type: str, as_: Any = None) -> Any:
-    """Return the state that encode made bytes of, as an instance of ``as_`` if that is given."""
+    """Decode a state, as an instance of ``as_`` if that is given."""
     if as_ is bytes or (as_ is None and content_type.partition(";")[0].strip() != JSON):
         return data
     try:
@@ -134,7 +134,7 @@ _FROM_TEXT: dict[Any, Callable[[str], Any]] = {
 
 
 def convert(value: Any, kind: Any) -> Any:
-    """Return a loaded value as the type that the hints of a dataclass name."""
+    """Convert a JSON value to the type in a dataclass's type hint."""
     origin, args = typing.get_origin(kind), typing.get_args(kind)
     if kind in _FROM_TEXT:
         return _FROM_TEXT[kind](value)
@@ -164,7 +164,7 @@ def convert(value: Any, kind: Any) -> Any:
 
 
 def _convert_union(value: Any, kinds: tuple[Any, ...]) -> Any:
-    """Return value as the first of the types that takes it."""
+    """Convert a value to the first member of a union that accepts it."""
     if value is None and type(None) in kinds:
         return None
     for kind in kinds:

@@ -17,8 +17,8 @@ from .version import moment as parse_time
 
 log = logging.getLogger("hawserdb")
 
-TIMEOUT = 2.0  # seconds for each lookup: a log line must not hold up the agent
-LOOKBACK = datetime.timedelta(seconds=10)  # before an owner's last renewal, in which a problem explains its silence
+TIMEOUT = 2.0  # seconds per lookup; logging must not delay the agent
+LOOKBACK = datetime.timedelta(seconds=10)  # a problem this shortly before an owner's last renewal explains its silence
 
 
 def log_loss(hold: Hold, reason: str) -> None:

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Requests that carry states: they are given up when nothing moves, not when they take long."""
+"""Transfers states with an idle timeout: a request fails when it stops making progress, however long it takes."""
 
 from __future__ import annotations
 
@@ -12,34 +12,34 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-CHUNK_SIZE = 64 * 1024  # bytes that are sent at a time; a longer body is a long one
+CHUNK_SIZE = 64 * 1024  # bytes per send; a larger body counts as a transfer
 
 
 class Transfer(io.RawIOBase):
-    """The socket of one request. Each step on it may wait ``limit`` seconds, and none beyond the moment ``end``.
+    """Wraps the socket of one request. Each socket operation may wait ``limit`` seconds, but not past the deadline ``end``.
 
-    Buffers on the way hide whether a request moves, and so does a node that works on a large state. So a step
-    that has waited for half its time calls ``ask`` with the seconds that are left. It returns for how many
-    seconds the request has stood still at the node, or None.
+    A request can make progress invisibly, in network buffers or while a node processes a large state. So an
+    operation that has used half of its time calls ``query_idle`` with the remaining seconds. That function returns
+    for how many seconds the request has been idle at the node, or None.
     """
 
     def __init__(self, sock: socket.socket, limit: float, end: float, query_idle: Callable[[float], float | None]) -> None:
         self._sock, self._limit, self._end, self._query_idle = sock, limit, end, query_idle
-        self._file = sock.makefile("rb", 0)  # keeps the socket open when its connection is closed before the answer is read
+        self._file = sock.makefile("rb", 0)  # keeps the socket open if its connection is closed before the response is read
         self._started = time.monotonic()
         self._received = 0
         self.duration = 0.0
-        """Seconds from the beginning to the newest movement of a state."""
+        """Seconds from the start of the request to the last progress of the transfer."""
 
     def send(self, body: bytes) -> None:
-        """Send a long body."""
+        """Send a large body in chunks."""
         rest = memoryview(body)
         while rest:
             rest = rest[self._run_io(self._sock.send, rest[:CHUNK_SIZE]) :]
             self.duration = time.monotonic() - self._started
 
     def readinto(self, buffer: Any) -> int:
-        """Receive the next bytes of the answer."""
+        """Receive the next bytes of the response."""
         count = self._run_io(self._sock.recv_into, buffer)
         self._received += count
         if count and self._received > CHUNK_SIZE:
@@ -65,18 +65,18 @@ class Transfer(io.RawIOBase):
                 deadline, self.duration = max(deadline, moved + self._limit), max(self.duration, moved - self._started)
 
     def response(self, _sock: socket.socket, *args: Any, **kwargs: Any) -> http.client.HTTPResponse:
-        """Return an answer that is read through this object; the ``response_class`` of a connection."""
+        """Return a response that reads through this object. This method serves as a connection's ``response_class``."""
         return http.client.HTTPResponse(self, *args, **kwargs)  # type: ignore[arg-type]  # it calls only makefile
 
     def makefile(self, _mode: str) -> io.BufferedReader:
-        """Return the answer as a file, as a socket does."""
+        """Return a buffered reader for the response, as a socket does."""
         return io.BufferedReader(self)
 
     def readable(self) -> bool:
-        """Tell that the answer can be read."""
+        """Report that the response is readable."""
         return True
 
     def close(self) -> None:
-        """Let go of the socket."""
+        """Release the socket."""
         self._file.close()
         super().close()

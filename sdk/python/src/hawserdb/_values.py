@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Python values as JSON that people can read, with a list of their types beside it.
+"""Encodes Python values as readable JSON, with a separate list of their types.
 
 ``{"price": Decimal("9.99")}`` is kept as ``{"price": "9.99"}`` with ``[[["price"], "decimal"]]``.
 Each entry of the list has a path, a kind, and details. Inner values come before outer ones.
@@ -37,16 +37,16 @@ from ._names import find_class, find_moved_classes, name_of
 from .errors import Invalid
 
 Path = tuple[str | int, ...]
-MAX_BITS = 10_000  # of a number: Python refuses to write much longer ones in decimal
+MAX_BITS = 10_000  # bits in an integer; Python refuses to write much longer ones in decimal
 SCALARS = (str, int, float, bool, type(None))
-MAX_STATE_DEPTH = 3  # of subclass instances that are attributes of subclass instances
+MAX_STATE_DEPTH = 3  # nesting depth of subclass instances in the attributes of subclass instances
 
 
 def _base64(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
-# kind: the class, how to write a value, how to read it. A subclass stands before its base.
+# For each kind: the class, the encoder and the decoder. A subclass precedes its base.
 SIMPLE: dict[str, tuple[type, Callable[[Any], Any], Callable[[Any], Any]]] = {
     "str": (str, lambda text: json.dumps(text)[1:-1], lambda text: json.loads(f'"{text}"')),
     "int": (int, hex, lambda text: int(text, 16)),
@@ -68,8 +68,9 @@ SIMPLE: dict[str, tuple[type, Callable[[Any], Any], Callable[[Any], Any]]] = {
 }
 MAX_FINGERPRINTED = 32_000  # bytes of arguments for which a fingerprint has digests for older code
 MAX_OLDER_DIGESTS = 6
-FACTORIES = {kind.__name__: kind for kind in (list, set, dict, int, float, str)}  # of the defaultdicts that stay defaultdicts
-# kind: how to read a value from a list of its items and its details
+# The default factories with which a defaultdict is restored as a defaultdict.
+FACTORIES = {kind.__name__: kind for kind in (list, set, dict, int, float, str)}
+# For each kind: a function that builds the value from its items and details.
 CONTAINERS: dict[str, Callable[..., Any]] = {
     "tuple": tuple,
     "set": set,
@@ -103,9 +104,9 @@ class Values:
         self._classes = _Classes()
 
     def pack(self, name: str, value: Any, what: str, *, exact: bool = False) -> dict[str, Any]:
-        """Return the keys that keep a value under a name. With ``exact`` all tuples stay tuples.
+        """Return the dict entries that store a value under ``name``. With ``exact``, all tuples are restored as tuples.
 
-        Raise Invalid if the value would not come back. The error calls the value ``what``.
+        Raise Invalid if the value would not round-trip. The error calls the value ``what``.
         """
         if self._as_json:
             with contextlib.suppress(Invalid):
@@ -116,7 +117,7 @@ class Values:
                 self.unpack(name, packed)
         except Invalid as error:
             raise Invalid(f"{what}{error.detail}") from None
-        except Exception as error:  # of the value's own code, or the value contains itself
+        except Exception as error:  # raised by the value's own code, or the value contains itself
             raise Invalid(f"{what} cannot be kept: {type(error).__name__}") from error
         return packed
 
@@ -142,7 +143,7 @@ class Values:
         has_containers = any(isinstance(data, (dict, list)) for data, _, _ in encodings)
         if has_containers and sum(len(encoded) for _, encoded, _ in encodings) <= MAX_FINGERPRINTED:
             search = Search(self._to_json, compact=self._as_json, calls_factories=False)
-            with contextlib.suppress(Exception):  # of the arguments' own code
+            with contextlib.suppress(Exception):  # raised by the arguments' own code
                 for arg, encoding in zip(args, encodings, strict=True):
                     search.add(arg, *encoding)
                 digests += itertools.islice(search.digests(), MAX_OLDER_DIGESTS)
@@ -161,7 +162,7 @@ class Values:
             for arg, encoding in zip(args, encodings, strict=True):
                 search.add(arg, *encoding)
             return search.finds(digest)
-        except Exception:  # of the arguments' own code
+        except Exception:  # raised by the arguments' own code
             return False
 
     def _writer(self) -> _Writer:
@@ -320,7 +321,7 @@ class _Writer:
         return value is not None and bool(_subclasses.CREDENTIAL.search(name)) and name.lower() not in self.keys
 
     def _split(self, value: Any, path: Path) -> tuple[list[Any], Any]:
-        """Return the kind of a value with its details, and a simpler value that stands for it."""
+        """Return the kind of a value with its details, and a simpler value that represents it."""
         if _is_numpy(value) and value.dtype.kind in "biufcmMSU" and value.dtype.char not in "gG":
             return ["numpy", value.dtype.str, list(value.shape)], value.tolist()
         if isinstance(value, enum.Enum):
@@ -358,7 +359,7 @@ class _Writer:
         raise Invalid(f"{_place(path)}: {type(value).__name__} cannot be kept")
 
     def _split_model(self, model: Any) -> tuple[list[Any], Any]:
-        """Split a model of pydantic into its fields. If a field cannot be kept, such as a URL, the model writes itself."""
+        """Split a pydantic model into its fields. If a field, such as a URL, cannot be stored, use the model's own JSON."""
         fields = dict(model.__pydantic_extra__ or {}, **{name: getattr(model, name) for name in type(model).model_fields})
         if not self._can_keep(fields):
             with contextlib.suppress(Exception):
@@ -392,7 +393,7 @@ class _Reader:
     classes: _Classes
     strict: bool
     checks_fields: bool = False
-    items: Sequence[Any] = ()  # of the subclass instance whose state is read
+    items: Sequence[Any] = ()  # the items of the subclass instance whose state is being read
 
     def unpack(self, name: str, packed: Mapping[str, Any]) -> Any:
         """Return a new copy of a packed value."""
@@ -550,7 +551,7 @@ def _kind_of_mapping(value: Mapping[Any, Any]) -> list[Any]:
 
 
 def _is_plain(value: Any) -> bool:
-    """Report whether JSON keeps a value without parts as it is."""
+    """Report whether a value is a scalar that JSON preserves exactly."""
     if isinstance(value, str):
         return value.isascii() or printable(value) == value
     if isinstance(value, int):
@@ -571,5 +572,5 @@ def _place(path: Iterable[str | int]) -> str:
 
 
 def printable(text: str) -> str:
-    """Return a text in which an escape stands for each half of a character."""
+    """Return a text with each lone surrogate escaped."""
     return text.encode(errors="backslashreplace").decode()

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The stores of the A2A SDK for the tasks of servers, and for their push configurations."""
+"""Task stores and a push notification store for servers of the A2A SDK."""
 
 from __future__ import annotations
 
@@ -32,28 +32,28 @@ with extra("a2a"):
     from a2a.utils.task import ListTasksCursor, decode_list_tasks_cursor, decode_page_token, encode_list_tasks_cursor
     from google.protobuf.json_format import MessageToDict, Parse  # type: ignore[import-untyped]
 
-CONTEXT, STATE, UPDATED = "a2a.context", "a2a.state", "a2a.updated"  # labels, by which tasks are listed
+CONTEXT, STATE, UPDATED = "a2a.context", "a2a.state", "a2a.updated"  # labels by which listings filter and sort tasks
 ENDED = {TaskState.Value(f"TASK_STATE_{name}") for name in ("COMPLETED", "CANCELED", "FAILED", "REJECTED")}
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f]")
 
-SortKey = tuple[int, str]  # of a task in a list: when it changed, in nanoseconds, and its id
+SortKey = tuple[int, str]  # a task's update time in nanoseconds, and its id
 
 
 class _Task(Lines):
-    """The agent of a task, whose state is one line."""
+    """The agent that stores a task as a single line."""
 
     def __init__(self, agent: Agent) -> None:
         super().__init__(agent, content_type=_state.JSON)
-        self.seen = self.saved = 0  # the last versions that this store has returned or saved, and that it has saved
+        self.seen = self.saved = 0  # the last version that this store has read or saved, and the last that it has saved
 
     def get(self, task_id: str) -> StoredTask | None:
-        """Return the task with its version, None if there is none."""
+        """Return the task with its version, or None if it does not exist."""
         with self.turn:
             lines, self.seen = self.read_version()
             return StoredTask(_with_id(Parse(b"".join(lines), Task()), task_id), TaskVersion(self.seen)) if self.seen else None
 
     def save(self, task: Task, may_replace: Callable[[Task | None], bool]) -> TaskVersion:
-        """Save a task if ``may_replace`` accepts the stored task, whose number is ``version`` during that call."""
+        """Save a task if ``may_replace`` accepts the stored task. During that call, ``version`` is the stored task's version."""
         line, labels = line_of(MessageToDict(task)), {STATE: str(task.status.state), CONTEXT: _short(task.context_id)}
         if task.status.HasField("timestamp"):
             labels[UPDATED] = str(task.status.timestamp.ToNanoseconds())
@@ -71,7 +71,7 @@ class _Task(Lines):
 
 
 class _Tasks:
-    """What both stores of tasks do alike."""
+    """The common base of both task stores."""
 
     def __init__(
         self, hawser: Hawser | None = None, *, prefix: str = "a2a", owner_resolver: OwnerResolver = resolve_user_scope
@@ -84,7 +84,7 @@ class _Tasks:
         return self._open[name_of(self._prefix, self._owner_of(context), task_id)]
 
     async def list(self, params: ListTasksRequest, context: ServerCallContext) -> ListTasksResponse:
-        """Return a page of the caller's tasks, those first that have changed last."""
+        """Return a page of the caller's tasks, most recently updated first."""
         return await _call(self._list, params, name_of(self._prefix, self._owner_of(context)))
 
     def _list(self, params: ListTasksRequest, folder: str) -> ListTasksResponse:
@@ -119,9 +119,9 @@ class _Tasks:
 
 
 class HawserVersionedTaskStore(_Tasks, VersionedTaskStore):
-    """A store for several servers, whose tasks are agents of Hawser, ``a2a/<owner>/<task id>``.
+    """A task store that several servers can share. Each task is a Hawser agent, ``a2a/<owner>/<task id>``.
 
-    No server overwrites what another server has saved. Nobody sees the tasks of another owner.
+    No server overwrites another server's changes, and no caller sees the tasks of another owner.
     """
 
     async def save(
@@ -147,14 +147,14 @@ class HawserVersionedTaskStore(_Tasks, VersionedTaskStore):
         return await _call(entry.save, task, may_replace)
 
     async def get(self, task_id: str, context: ServerCallContext) -> StoredTask | None:
-        """Return a task with its version, None if the caller has none with this id."""
+        """Return a task with its version, or None if the caller has no task with this id."""
         return await _call(self._task(task_id, context).get, task_id)
 
 
 class HawserTaskStore(_Tasks, TaskStore):
-    """The tasks of HawserVersionedTaskStore behind the interface without versions.
+    """Stores the same tasks as HawserVersionedTaskStore, through the SDK's unversioned interface.
 
-    The caller of ``save`` names no version, so the store compares with the version that it has seen last.
+    ``save`` takes no version, so the store detects conflicts against the version that it has seen last.
     """
 
     async def save(self, task: Task, context: ServerCallContext) -> None:
@@ -172,13 +172,13 @@ class HawserTaskStore(_Tasks, TaskStore):
         await _call(entry.save, task, may_replace)
 
     async def get(self, task_id: str, context: ServerCallContext) -> Task | None:
-        """Return a task, None if the caller has none with this id."""
+        """Return a task, or None if the caller has no task with this id."""
         stored = await _call(self._task(task_id, context).get, task_id)
         return stored.task if stored else None
 
 
 class HawserPushNotificationConfigStore(PushNotificationConfigStore):
-    """A store whose push configurations are the lines of agents of Hawser, ``a2a-push/<task id>/<owner>``."""
+    """Stores push notification configurations as lines of the Hawser agents ``a2a-push/<task id>/<owner>``."""
 
     def __init__(
         self, hawser: Hawser | None = None, *, prefix: str = "a2a-push", owner_resolver: OwnerResolver = resolve_user_scope
@@ -241,7 +241,7 @@ def _without(lines: list[bytes], config_id: str) -> list[bytes]:
 
 
 def _short(text: str) -> str:
-    """Return a text as the value of a label, or its hash if a label cannot hold it."""
+    """Return a text as a label value, or its hash if a label cannot hold it."""
     return text if len(text.encode()) <= 500 and not CONTROL.search(text) else "sha256-" + hashlib.sha256(text.encode()).hexdigest()
 
 
@@ -250,7 +250,7 @@ def _token_after(sort_key: SortKey) -> str:
 
 
 def _page_start(token: str, sort_keys: list[SortKey]) -> int:
-    """Return where a page begins. A token is the SDK's cursor, a place as commit bc06c10a wrote it, or the SDK's encoded id."""
+    """Return the index at which a page starts. A token is the SDK's cursor, a sort key from 0.1.0, or the SDK's encoded id."""
     if not token:
         return 0
     if old := re.fullmatch(r"(?s)(-?[0-9]{1,30}) (.*)", token):

@@ -30,17 +30,17 @@ with extra("adk"):
     from google.adk.sessions import BaseSessionService, Session, State
     from google.adk.sessions.base_session_service import GetSessionConfig, ListSessionsResponse
 
-HEAD = "adk.session"  # the first line of a session, in labels, for lists
+HEAD = "adk.session"  # the labels that repeat a session's first line, for listings
 
-Head = dict[str, Any]  # of a session: its state, when it was updated, and how many events it has; its ids if its name has a hash
+Head = dict[str, Any]  # a session's state, update time and event count, and its ids if its name contains a hash
 Values = dict[str, Any]
 
 
 class HawserSessionService(BaseSessionService):
-    """A service whose sessions are agents of Hawser, ``adk/<app_name>/<user_id>/<session_id>``.
+    """A session service that stores each session as a Hawser agent, ``adk/<app_name>/<user_id>/<session_id>``.
 
-    What the sessions of a user share is the state of ``adk/<app_name>/<user_id>``, and what all
-    sessions share that of ``adk/<app_name>``.
+    User-scoped state is stored in ``adk/<app_name>/<user_id>``, and app-scoped
+    state in ``adk/<app_name>``.
 
     ADK's servers pass ``uri`` and ``agents_dir`` to a service of ``services.yaml``. The URI is
     ``hawser://`` for ``$HAWSER_URL``, ``hawser://HOST:PORT,...``, or ``hawsers://HOST:PORT,...`` for TLS.
@@ -87,7 +87,7 @@ class HawserSessionService(BaseSessionService):
     async def get_session(
         self, *, app_name: str, user_id: str, session_id: str, config: GetSessionConfig | None = None
     ) -> Session | None:
-        """Return a session with its events, or those that ``config`` asks for; None if there is none."""
+        """Return a session with the events that ``config`` selects, by default all. Return None if it does not exist."""
         session_id = session_id.strip()
         lines, version = await _call(self._lines(app_name, user_id, session_id).read_version)
         if not version:
@@ -101,7 +101,7 @@ class HawserSessionService(BaseSessionService):
         return session
 
     async def list_sessions(self, *, app_name: str, user_id: str | None = None) -> ListSessionsResponse:
-        """Return the sessions of an app, or of one of its users, without their events. The newest is the last."""
+        """Return the sessions of an app or of one user, without their events, oldest first."""
         return ListSessionsResponse(sessions=await _call(self._list, app_name, user_id))
 
     def _list(self, app_name: str, user_id: str | None) -> list[Session]:
@@ -117,7 +117,7 @@ class HawserSessionService(BaseSessionService):
         for name, head in heads.items():
             user = name.rpartition("/")[0]
             text = head or states.get(name, b"").partition(b"\n")[0]
-            if not text:  # it was deleted meanwhile
+            if not text:  # the session was deleted concurrently
                 continue
             about = json.loads(text)
             stored_user, stored_session = about.get("ids", (None, None))
@@ -129,7 +129,7 @@ class HawserSessionService(BaseSessionService):
         return sorted(sessions, key=lambda listed: (listed.last_update_time, listed.user_id, listed.id))
 
     def _load(self, names: Iterable[str]) -> dict[str, bytes]:
-        """Return the states of those agents that exist."""
+        """Return the states of the named agents, omitting agents that do not exist."""
         wanted = {self._shared_agent(name).name: name for name in names}
         return {wanted[name]: state for name, _, state in load_all(self._db, [(name, 0) for name in wanted])}
 
@@ -138,19 +138,19 @@ class HawserSessionService(BaseSessionService):
         await _call(self._lines(app_name, user_id, session_id.strip()).delete)
 
     async def get_user_state(self, *, app_name: str, user_id: str) -> Values:
-        """Return what the sessions of a user share, by keys without ``user:``."""
+        """Return the user-scoped state, without the prefix ``user:`` in its keys."""
         state: Values = await _call(lambda: self._shared_agent(self._name(app_name, user_id)).load(default={}))
         return state
 
     async def append_event(self, session: Session, event: Event) -> Event:
-        """Add an event to a session, and what it changes in the states.
+        """Append an event to a session, and apply its state changes.
 
-        Raises StaleSessionError if the session has moved on since ``session`` was loaded.
+        Raises StaleSessionError if the session has changed since ``session`` was loaded.
         """
         return (await self.append_events(session, [event]))[0]
 
     async def append_events(self, session: Session, events: list[Event]) -> list[Event]:
-        """Add events to a session: all or none. The same ones are not added again, so this can be repeated."""
+        """Append events to a session atomically. The call is safe to retry: the same events are not appended twice."""
         complete = [event for event in events if not event.partial]
         for event in complete:
             self._apply_temp_state(session, event)
@@ -163,7 +163,7 @@ class HawserSessionService(BaseSessionService):
         return events
 
     def _append(self, session: Session, events: Sequence[Event]) -> None:
-        """Save events, and note in the session on which version it stands."""
+        """Save events, and record the new version in the session."""
         dumped = [event.model_dump(mode="json", exclude_none=True) for event in events]
         new = [line_of(event) for event in dumped]
         values: Values = {}
@@ -173,19 +173,19 @@ class HawserSessionService(BaseSessionService):
         head: Head = {}
 
         def put(existing: list[bytes]) -> list[bytes] | None:
-            """Put the events behind those that count."""
+            """Append the events after the committed ones, without committing them."""
             if not existing:
                 raise SessionNotFoundError(f"Session {session.id} not found.")
             head.update(json.loads(existing[0]))
             old = existing[1 : 1 + head["events"]]
             if old[-len(new) :] == new:
-                return None  # the answer of an earlier attempt was lost
+                return None  # the response to an earlier attempt was lost
             if _is_stale(session, lines.version, head, old):
                 raise StaleSessionError("The session has changed since it was loaded. Get it again before you append to it.")
             return [existing[0], *old, *new]
 
         def add(existing: list[bytes]) -> list[bytes] | None:
-            """Put the events there, and have them count."""
+            """Append the events, and commit them by updating the first line."""
             placed = put(existing)
             if placed:
                 head["state"] |= _without_prefix(values, "")
@@ -194,12 +194,13 @@ class HawserSessionService(BaseSessionService):
             return placed
 
         labels, beside = (lambda: labels_of(HEAD, json.dumps(head))), self._shared(session.app_name, session.user_id, values)
-        with lines.turn:  # agents that run beside each other share the session
+        with lines.turn:  # parallel agents share the session
             if session._storage_update_marker != str(lines.version):
                 lines.read()
             try:
                 lines.change(add, labels, beside)
-            except TooLarge:  # for a save together with other states, which then only says that the events count
+            # Too large for a multi-agent save, so save the events first and then commit them with the other states.
+            except TooLarge:
                 lines.change(put)
                 session._storage_update_marker = str(lines.version)
                 lines.change(add, labels, beside)
@@ -207,7 +208,7 @@ class HawserSessionService(BaseSessionService):
             session.last_update_time = events[-1].timestamp
 
     def _shared(self, app_name: str, user_id: str, values: Values) -> Callable[[], Sequence[Saving]]:
-        """Return what makes of values the states that sessions share."""
+        """Return a function that builds the saves of the app-scoped and user-scoped states from ``values``."""
         scopes = [(self._name(app_name), State.APP_PREFIX), (self._name(app_name, user_id), State.USER_PREFIX)]
 
         def beside() -> Sequence[Saving]:
@@ -233,12 +234,12 @@ def _client_at(uri: str) -> Hawser:
 
 
 def _event(line: bytes) -> Event:
-    """Return a stored event. The JSON parser of pydantic refuses half of a character."""
+    """Parse a stored event. Pydantic's JSON parser rejects lone surrogates."""
     return Event.model_validate(json.loads(line)) if b"\\ud" in line else Event.model_validate_json(line)
 
 
 def _without_prefix(values: Values, prefix: str) -> Values:
-    """Return the values of a scope, by keys without its prefix; those of the session for no prefix."""
+    """Return the values of one scope, without the prefix in their keys. An empty prefix selects the session's scope."""
     if prefix:
         return {key.removeprefix(prefix): value for key, value in values.items() if key.startswith(prefix)}
     others = (State.APP_PREFIX, State.USER_PREFIX, State.TEMP_PREFIX)
@@ -254,7 +255,7 @@ def _session(app_name: str, user_id: str, session_id: str, head: Head, states: d
 
 
 def _wanted(lines: list[bytes], config: GetSessionConfig | None) -> list[bytes]:
-    """Return the events that are asked for."""
+    """Return the events that ``config`` selects."""
     if config and config.after_timestamp is not None:
         lines = [line for line in lines if json.loads(line)["timestamp"] >= config.after_timestamp]
     if config and config.num_recent_events is not None:
@@ -263,9 +264,9 @@ def _wanted(lines: list[bytes], config: GetSessionConfig | None) -> list[bytes]:
 
 
 def _is_stale(session: Session, version: int, head: Head, events: list[bytes]) -> bool:
-    """Report whether something was appended that a session does not have."""
+    """Report whether the stored session has events that ``session`` lacks."""
     if session._storage_update_marker is not None:
         return session._storage_update_marker != str(version)
-    if head["updated"] <= session.last_update_time:  # it was made by hand, or by another service
+    if head["updated"] <= session.last_update_time:  # the session was created by hand, or by another service
         return False
     return [json.loads(line)["id"] for line in events[-1:]] != [event.id for event in session.events[-1:]]

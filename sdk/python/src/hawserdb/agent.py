@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Handles to agents."""
+"""Handles that load, save and claim agents."""
 
 from __future__ import annotations
 
@@ -33,22 +33,22 @@ T = TypeVar("T")
 D = TypeVar("D")
 log = logging.getLogger("hawserdb")
 
-# A handle keeps the last state if its bytes are in this range, and sends other machines what differs.
-# Both sides together work 1 ms longer for 64 KiB and 4 ms for 1 MiB, of which some hundred bytes are sent.
+# A handle caches the last state if its size is in this range, and sends deltas to remote nodes. That adds 1 ms of work for 64
+# KiB and 4 ms for 1 MiB, client and node together, and reduces the request to a few hundred bytes.
 MIN_DELTA, MAX_DELTA = 64 << 10, 64 << 20
 
 
 def time_for(size: int) -> float:
-    """Return the whole seconds that a node may work on a state of that size before it answers."""
+    """Return the whole seconds that a node may need to process a state of ``size`` bytes."""
     return 2 * size // BYTES_PER_SECOND
 
 
 class Unchanged(Exception):
-    """The newest version is still the one that the caller has."""
+    """The caller already has the newest version."""
 
 
 class _Missing:
-    """Says that no default was given: None may be one."""
+    """Marks an omitted default, because None is a valid default."""
 
 
 MISSING = _Missing()
@@ -56,7 +56,7 @@ MISSING = _Missing()
 
 @dataclass(frozen=True)
 class _UnconfirmedSave:
-    """A save whose answer was lost. The next save finds out whether it was executed."""
+    """A save whose response was lost. The next save determines whether it was applied."""
 
     parent: int
     sha256: str
@@ -65,7 +65,7 @@ class _UnconfirmedSave:
     messages: Messages
 
     def made(self, version: Version, instance: str) -> bool:
-        """Report whether it made a version."""
+        """Report whether this save created ``version``."""
         return (self.parent, self.sha256, instance) == (version.parent, version.sha256, version.instance)
 
 
@@ -85,13 +85,13 @@ class Agent:
         self._db = db
         self.name = db._name_of(name)
         self.head = 0
-        """The version that this handle loaded or saved last, 0 for none. Its next save follows that one."""
+        """The version that this handle last loaded or saved, or 0 for none. The next save builds on it."""
         self._seen: str | None = None
         self._lost: _UnconfirmedSave | None = None
         self._is_frequent = False
-        """Whether it saves often and little, so that it sends differences of small states too, and on this machine."""
+        """Whether the handle makes frequent small changes. It then also sends deltas for small states and to local nodes."""
         self._base = (0, b"")
-        """A version and its state, to send only what differs from it."""
+        """The version and state against which the next delta is computed."""
         self._taken = 0
         """The number of the last message that receive has returned."""
 
@@ -99,7 +99,7 @@ class Agent:
         return f"<{type(self).__name__} {self.name!r} at version {self.head}>"
 
     def _fence(self) -> dict[str, str]:
-        """Return the headers that prove the ownership, if there is one."""
+        """Return the fencing header, if this process owns the agent."""
         given = self._db._given.get(f"{self._db.namespace}/{self.name}")
         return {"Hawser-Fence": given} if given else {}
 
@@ -181,12 +181,12 @@ class Agent:
                 self.head = current.number
                 if lost == this:
                     return current
-            elif not overwrite:  # else somebody has made the agent just now
+            elif not overwrite:  # otherwise another process has just created the agent
                 raise
         return self._save_encoded(data, content_type, labels=labels, schema=schema, overwrite=overwrite, messages=messages)
 
     def _put(self, data: bytes, headers: dict[str, str], overwrite: bool) -> Answer:
-        """Send a state, or only what differs from the one that it follows."""
+        """Send a state, or a delta against the previous state."""
         number, base = self._base
         delta = _delta.encode(base, data) if base and number == self.head and not overwrite else None
         if delta is None:
@@ -211,7 +211,7 @@ class Agent:
         wait: float = 0,
         query: Mapping[str, str] | None = None,
     ) -> Answer:
-        """Send a write under a new key. Conditions are what makes its repeat recognisable."""
+        """Send a write with a new idempotency key. Its conditions let the node recognize a retry."""
         condition = self._condition()
         if overwrite:
             condition = self._latest()
@@ -223,7 +223,7 @@ class Agent:
         return {**condition, "Hawser-Seen": self._seen} if self._seen else condition
 
     def _condition_part(self) -> dict[str, Any]:
-        """Return the condition of a save together with others, and the proof of ownership."""
+        """Return the condition and the fence for this agent's part of a multi-agent save."""
         part: dict[str, Any] = {"if_match": self.head}
         if self._seen:
             part["seen"] = self._seen
@@ -231,14 +231,14 @@ class Agent:
         return {**part, "fence": fence["Hawser-Fence"]} if fence else part
 
     def _at(self, head: int, seen: str, state: bytes = b"") -> None:
-        """Note the version on top of which the next save goes, and its state if that is known."""
+        """Record the version on which the next save builds, and its state if known."""
         self.head, self._seen, self._lost = head, seen, None
         use_delta = self._is_frequent or (len(state) >= MIN_DELTA and not self._db._transport.is_local)
         is_kept = use_delta and len(state) <= MAX_DELTA
         self._base = (head, state if is_kept else b"")
 
     def _latest(self) -> dict[str, str]:
-        """Return the headers of a write that follows whatever is there."""
+        """Return the condition headers for a write that overwrites the current version."""
         try:
             answer = self._db.call("GET", "agents/" + self.name)
         except NotFound:
@@ -300,7 +300,7 @@ class Agent:
         unless: int = 0,
         wait: float = 0,
     ) -> T:
-        """Return what ``read`` makes of a state and its content type, or raise Unchanged if version ``unless`` is the newest."""
+        """Call ``read`` with a state and its content type, and return the result. Raise Unchanged if ``unless`` is the newest."""
         query: dict[str, Any] = {}
         if version is not None:
             query["version"] = version
@@ -315,7 +315,7 @@ class Agent:
             raise
         if answer.status == 304:
             raise Unchanged
-        number = int(answer.headers["ETag"].strip('W/"'))  # a proxy may make it weak
+        number = int(answer.headers["ETag"].strip('W/"'))  # a proxy may turn the ETag into a weak one
         digest = base64.b64encode(hashlib.sha256(answer.body).digest()).decode()
         if f"sha-256=:{digest}:" != answer.headers["Repr-Digest"]:
             raise Corrupt(f"version {number} of {self.name!r} has another SHA-256 than when it was saved")
@@ -523,12 +523,12 @@ class Agent:
         return message
 
     def _next_message(self, timeout: float | None, is_stopped: Callable[[], bool] = lambda: False) -> Message | None:
-        """Return what receive returns, and stay where the handle is."""
+        """Return the next message as receive does, without advancing the handle's position in the inbox."""
         end, after = None if timeout is None else now() + timeout, self._taken
         while not is_stopped():
             messages = self._inbox(after, self._poll if end is None else min(max(end - now(), 0), self._poll))
             for message in messages:
-                if ANSWERS not in message.labels:  # Turn.ask takes answers, or drops them
+                if ANSWERS not in message.labels:  # Turn.ask consumes or drops answers
                     return message
                 after = message.number
             if not messages and end is not None and now() >= end:
@@ -536,7 +536,7 @@ class Agent:
         return None
 
     def _inbox(self, after: int, wait: float) -> list[Message]:
-        """Return the oldest messages after a number, or wait so many seconds for the next one."""
+        """Return the oldest messages after number ``after``, waiting up to ``wait`` seconds if there are none."""
         query = {"after": after, "wait_ms": int(1000 * wait)}
         return [Message.of(m) for m in self._db.call("GET", "messages/" + self.name, query=query, wait=wait).json()["messages"]]
 
@@ -722,14 +722,14 @@ class Owned(Agent):
         super().__init__(db, hold.name)
         self.hold = hold
         self.head, self._seen = hold._grant["head"], hold._seen
-        self._poll = hold.ttl  # so that it notices a loss while it waits for messages
+        self._poll = hold.ttl  # so that a wait for messages notices the loss of the claim
         newest = hold._grant.get("version") or {}
         label = newest["labels"].get(LAST_SAVE, "") if newest.get("txn") else ""
         self._by_txn = (self.head, int(label) if label.isdecimal() else self.head)  # a version, and its _last_save
 
     @property
     def _last_save(self) -> int:
-        """The newest version that no transaction has made. A repeated step has the same, whatever came between."""
+        """The newest version that no transaction created. A retried step sees the same value despite transactions."""
         number, last_save = self._by_txn
         return last_save if number == self.head else self.head
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The package for asyncio: the same methods, awaited. They run on threads, so that nothing is written twice."""
+"""The asyncio API. Its methods run the synchronous client on threads, so that the logic exists only once."""
 
 from __future__ import annotations
 
@@ -41,25 +41,26 @@ P = ParamSpec("P")
 T = TypeVar("T")
 S = TypeVar("S")
 
-MAX_WORKERS = 32  # at a time; more wait
+MAX_WORKERS = 32  # concurrent short calls; further calls are queued
 
 
 @functools.lru_cache(maxsize=1)
 def _pool(_pid: int) -> concurrent.futures.ThreadPoolExecutor:
-    """Return the threads for short calls. A forked process gets its own."""
+    """Return the thread pool for short calls. A forked process gets a new pool."""
     return concurrent.futures.ThreadPoolExecutor(MAX_WORKERS, thread_name_prefix="hawserdb")
 
 
 async def _call(function: Callable[..., T], *args: Any) -> T:
-    """Await a call that takes no longer than a node's answer."""
+    """Await a short call, which waits only for a node's response."""
     run = functools.partial(contextvars.copy_context().run, function, *args)
     return await asyncio.get_running_loop().run_in_executor(_pool(os.getpid()), run)
 
 
 async def _wait(function: Callable[[], T], stop: Callable[[], object], *, leave: bool = False) -> T:
-    """Await a call that may take long, on a thread of its own.
+    """Await a call that may block for long, on a dedicated thread.
 
-    When the task is cancelled, stop has the thread end. With ``leave`` nobody waits for that.
+    If the task is cancelled, ``stop`` is called to end the thread. With ``leave``, the caller does not wait for the
+    thread to end.
     """
     outcome: concurrent.futures.Future[T] = concurrent.futures.Future()
 
@@ -74,7 +75,7 @@ async def _wait(function: Callable[[], T], stop: Callable[[], object], *, leave:
     try:
         return await asyncio.shield(waiter)
     except asyncio.CancelledError:
-        waiter.add_done_callback(lambda done: done.cancelled() or done.exception())  # of no interest any more
+        waiter.add_done_callback(lambda done: done.cancelled() or done.exception())  # the outcome is no longer needed
         await _call(stop)
         if not leave:
             await asyncio.wait([waiter])
@@ -82,7 +83,7 @@ async def _wait(function: Callable[[], T], stop: Callable[[], object], *, leave:
 
 
 class _LoopBridge:
-    """Calls users' functions from a thread of this package: coroutines run on their loop."""
+    """Calls user functions from a thread of this package, and runs their coroutines on the user's event loop."""
 
     def __init__(self) -> None:
         self.loop = asyncio.get_running_loop()
@@ -101,18 +102,18 @@ class _LoopBridge:
         return self._running.result()
 
     def cancel(self) -> None:
-        """Cancel the coroutine that runs."""
+        """Cancel the running coroutine."""
         if self._running:
             self._running.cancel()
 
     def close(self) -> None:
-        """Cancel the coroutine that runs, and call nothing any more."""
+        """Cancel the running coroutine, and refuse further calls."""
         self._closed = True
         self.cancel()
 
 
 def _awaited(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
-    """Return the awaited twin of a method."""
+    """Return the async version of a method."""
 
     @functools.wraps(method)
     async def call(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> T:
@@ -122,7 +123,7 @@ def _awaited(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[A
 
 
 def _iterated(method: Callable[Concatenate[Any, P], Iterator[T]]) -> Callable[Concatenate[Any, P], AsyncIterator[T]]:
-    """Return the twin of a method that yields, for ``async for``."""
+    """Return the async version of a method that returns an iterator."""
     end = object()
 
     @functools.wraps(method)
@@ -136,7 +137,7 @@ def _iterated(method: Callable[Concatenate[Any, P], Iterator[T]]) -> Callable[Co
 
 @contextlib.asynccontextmanager
 async def _held(hold: Hold, timeout: float | None) -> AsyncIterator[None]:
-    """Own something for the time of a block. When it is lost, what runs in the block is cancelled."""
+    """Hold a claim or lock during a block. If it is lost, cancel the task that runs the block."""
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
     assert task is not None  # noqa: S101
     is_inside = is_lost = False
@@ -174,7 +175,7 @@ class AsyncAgent:
 
     @property
     def head(self) -> int:
-        """The version that this handle loaded or saved last, 0 for none. Its next save follows that one."""
+        """The version that this handle last loaded or saved, or 0 for none. The next save builds on it."""
         return self.sync.head
 
     save = _awaited(Agent.save)
@@ -276,7 +277,7 @@ class AsyncAgent:
 
     @contextlib.asynccontextmanager
     async def claim(self, *, ttl: float = TTL, timeout: float | None = None, priority: int = 0) -> AsyncIterator[AsyncOwned]:
-        """Own the agent for the time of a block. See :meth:`Agent.claim`.
+        """Own the agent during an ``async with`` block. See :meth:`Agent.claim`.
 
         When the ownership is lost, the block is cancelled and raises :class:`OwnershipLost`.
         """
@@ -321,7 +322,7 @@ class AsyncTurn(Generic[S]):
 
     @contextlib.asynccontextmanager
     async def _allow_transactions(self, *, is_operand: bool = True) -> AsyncIterator[None]:
-        """Let transactions in for the time of a block, whose result may be the operand of a ``+=``."""
+        """Allow transactions during a block. ``is_operand`` means that its result may be the operand of a ``+=``."""
         if self.sync._voter:
             self.sync._voter.open(self.state, is_operand=is_operand)
         try:
@@ -433,7 +434,7 @@ class AsyncTurn(Generic[S]):
     async def save(self) -> None:
         """Save the state in the middle of the step. See :meth:`Turn.save` for details and errors."""
         await self._resume()
-        await _wait(self.sync.save, lambda: None)  # a cancelled step must not run again while its save goes on
+        await _wait(self.sync.save, lambda: None)  # a cancelled step must not run again while its save is in flight
 
 
 class AsyncWatch:
@@ -574,7 +575,7 @@ class AsyncHawser:
         check: Callable[[], object] | None = None,
         ttl: float = TTL,
     ) -> AsyncIterator[None]:
-        """Be an instance of a service for the time of a block. See :meth:`Hawser.register`; ``check`` may be async."""
+        """Register as an instance of a service during a block. See :meth:`Hawser.register`; ``check`` may be async."""
         bridge = _LoopBridge()
         registration = Registration(self.sync, service, address, labels or {}, load, check and (lambda: bridge.call(check)), ttl)
         try:
@@ -585,7 +586,7 @@ class AsyncHawser:
             bridge.close()
 
     def service(self, name: str, **policy: Any) -> AsyncService:
-        """Return a caller of a service's instances. See :meth:`Hawser.service`."""
+        """Return a client that calls the instances of a service. See :meth:`Hawser.service`."""
         return AsyncService(self.sync.service(name, **policy))
 
     def watch(self, prefix: str = "", *, kinds: Sequence[str] = (), after: str | None = None) -> AsyncWatch:
@@ -604,7 +605,7 @@ class AsyncHawser:
 
     @contextlib.asynccontextmanager
     async def lock(self, name: str, *, ttl: float = TTL, timeout: float | None = None, capacity: int = 1) -> AsyncIterator[Hold]:
-        """Hold a lock for the time of a block. See :meth:`Hawser.lock`."""
+        """Hold a lock during an ``async with`` block. See :meth:`Hawser.lock`."""
         hold = Hold(self.sync, "locks", name, ttl, {"capacity": capacity})
         async with _held(hold, timeout):
             yield hold

@@ -1,9 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Calls to models, tools and services that survive failures on the other side.
+"""Retries, timeouts, circuit breakers and limits for calls to models, tools and services.
 
-A call is a generator that yields what it waits for, so that threads and asyncio share all rules.
+A call is a generator that yields the futures that it waits for, so that threads and asyncio share one
+implementation.
 """
 
 from __future__ import annotations
@@ -29,13 +30,13 @@ T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
 Future = concurrent.futures.Future[Any] | asyncio.Future[Any]
 Work = Generator[tuple[Collection[Future], float], None, T]
-"""Yields futures and seconds, and goes on when one of the futures is done or the time is over."""
+"""A generator that yields futures and a timeout. It is resumed when a future is done or the timeout expires."""
 
-FAILURES, OPEN_FOR = 5, 3.0  # so many failures in a row open the breaker for so many seconds
-MAX_BACKOFF_FACTOR = 3  # a pause grows to so many times the first
-MAX_RETRY_AFTER = 60.0  # seconds of a Retry-After
-MAX_ABANDONED = 256  # threads of attempts that were given up and have not returned
-POLL_INTERVAL = 0.02  # seconds between two looks for a free place
+FAILURES, OPEN_FOR = 5, 3.0  # consecutive failures that open the breaker, and the seconds for which it stays open
+MAX_BACKOFF_FACTOR = 3  # the backoff grows to this multiple of the first pause
+MAX_RETRY_AFTER = 60.0  # longest Retry-After that is honored, in seconds
+MAX_ABANDONED = 256  # threads of abandoned attempts that have not returned
+POLL_INTERVAL = 0.02  # seconds between two checks for a free slot
 BUGS = (TypeError, NameError, AttributeError, ImportError, AssertionError, NotImplementedError, RecursionError)
 
 
@@ -90,10 +91,10 @@ class CallPolicy:
         self.target = target
         self._idempotent, self._attempts, self._pause, self._timeout = idempotent, attempts, pause, timeout or math.inf
         self._concurrent, self._interval = concurrent, 1 / (per_second or math.inf)
-        self._lock = threading.Lock()  # guards what follows
+        self._lock = threading.Lock()  # guards the fields below
         self._running = self._failures = 0
         self._next = self._open_until = -math.inf
-        self._is_trying = False  # the one attempt that decides about an open breaker is under way
+        self._is_trying = False  # the single trial attempt of an open breaker is in flight
         self._abandoned: set[Future] = set()
 
     def __call__(self, function: F) -> F:
@@ -110,13 +111,13 @@ class CallPolicy:
         return cast("F", functools.wraps(function)(awaited if inspect.iscoroutinefunction(function) else plain))
 
     def _work(self, attempt: Callable[[float], Work[T]]) -> Work[T]:
-        """Make a call. It is no hang of the calling step if its attempts have a timeout."""
+        """Make a call. If its attempts have a timeout, suspend hang detection for the calling step."""
         pulse = _hang.current.get()
         with pulse.waiting() if pulse and self._timeout < math.inf else contextlib.nullcontext():
             return (yield from self._repeat(attempt))
 
     def _repeat(self, attempt: Callable[[float], Work[T]]) -> Work[T]:
-        """Make attempts, each of which gets the moment at which its time is over."""
+        """Run attempts until one succeeds or no retry is allowed. Each attempt receives its deadline."""
         attempts, last = 0, None
         while True:
             is_trial = yield from self._enter(attempts, last)
@@ -146,7 +147,7 @@ class CallPolicy:
         return error
 
     def _enter(self, attempts: int, last: Exception | None) -> Work[bool]:
-        """Wait for a place within the limits, and report whether this attempt decides about the breaker."""
+        """Wait until the limits allow an attempt, and report whether it is the trial of an open breaker."""
         while True:
             with self._lock:
                 now, is_open = time.monotonic(), self._failures >= FAILURES
@@ -163,7 +164,7 @@ class CallPolicy:
             yield (), delay
 
     def _leave(self, is_trial: bool, is_healthy: bool | None) -> None:
-        """Note what an attempt says of the target; a cancelled attempt says nothing."""
+        """Release an attempt's slot, and update the breaker. ``is_healthy`` is None for a cancelled attempt."""
         with self._lock:
             self._running -= 1
             self._is_trying &= not is_trial
@@ -189,15 +190,15 @@ class CallPolicy:
         return remaining
 
     def _abandon(self, future: Future) -> None:
-        """Cancel an attempt that has not ended. A thread cannot be cancelled, so it is counted."""
-        future.add_done_callback(lambda done: done.cancelled() or done.exception())  # of no interest any more
+        """Cancel an unfinished attempt. A thread cannot be cancelled, so it is counted as abandoned."""
+        future.add_done_callback(lambda done: done.cancelled() or done.exception())  # the outcome is no longer needed
         if not future.cancel() and not future.done():
             with self._lock:
                 self._abandoned.add(future)
 
 
 class _BusyAnswer(Exception):
-    """A response of requests or httpx that a function has returned although its status says "later"."""
+    """A response of requests or httpx that a function returned, and whose status is retryable."""
 
     def __init__(self, response: Any) -> None:
         super().__init__(f"HTTP {response.status_code}")
@@ -205,7 +206,7 @@ class _BusyAnswer(Exception):
 
 
 def result_of(future: Future) -> Any:
-    """Return what an attempt has returned, or raise its failure."""
+    """Return the result of an attempt, or raise its error."""
     result = future.result()
     if inspect.isawaitable(result):
         getattr(result, "close", lambda: None)()
@@ -216,7 +217,7 @@ def result_of(future: Future) -> Any:
 
 
 def is_permanent(error: Exception) -> bool:
-    """Report whether an error says that the target is well, and that another attempt would fail too."""
+    """Report whether an error shows that the target is healthy and that a retry would fail too."""
     transient = verdict(error)
     return isinstance(error, (NotDone, Done)) or transient is False or (transient is None and isinstance(error, BUGS))
 
@@ -226,7 +227,7 @@ def _sleep(seconds: float) -> Work[None]:
 
 
 def in_thread(function: Callable[..., Any], *args: Any, is_here: bool = False) -> concurrent.futures.Future[Any]:
-    """Call a function on a thread that does not keep the process alive, or on this one."""
+    """Call a function on a daemon thread, or on the current thread if ``is_here`` is set."""
     future: concurrent.futures.Future[Any] = concurrent.futures.Future()
     future.set_running_or_notify_cancel()
 
@@ -244,7 +245,7 @@ def in_thread(function: Callable[..., Any], *args: Any, is_here: bool = False) -
 
 
 def as_task(function: Callable[[], Any]) -> Future:
-    """Await what a function returns in a task of its own."""
+    """Await a function's result in a new task."""
 
     async def run() -> Any:
         return await function()
@@ -253,7 +254,7 @@ def as_task(function: Callable[[], Any]) -> Future:
 
 
 def on_thread(work: Work[T]) -> T:
-    """Do work, and block while it waits."""
+    """Run a Work generator to completion, blocking the current thread while it waits."""
     with contextlib.closing(work):
         while True:
             try:
@@ -267,7 +268,7 @@ def on_thread(work: Work[T]) -> T:
 
 
 async def on_loop(work: Work[T]) -> T:
-    """Do work, and await what it waits for."""
+    """Run a Work generator to completion on the event loop."""
     with contextlib.closing(work):
         while True:
             try:

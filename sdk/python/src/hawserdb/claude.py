@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The store of the Claude Agent SDK for the transcripts of its sessions."""
+"""A session store for the Claude Agent SDK."""
 
 from __future__ import annotations
 
@@ -31,16 +31,16 @@ with extra("claude"):
         fold_session_summary,
     )
 
-SUMMARY = "claude.summary"  # in labels, as JSON; one that is too long is left out, and the SDK reads the transcript
+SUMMARY = "claude.summary"  # labels with the summary as JSON; if it is too long, it is omitted and the SDK reads the transcript
 
 log = logging.getLogger("hawserdb")
 
 
 class HawserSessionStore(SessionStore):
-    """A store whose transcripts are agents of Hawser, ``claude/<project_key>/<session_id>``.
+    """Stores each transcript as a Hawser agent, ``claude/<project_key>/<session_id>``.
 
-    Entries that come again are recognised by their uuid. The SDK makes the project key from the
-    working folder; ``project`` replaces that key, so that a session continues in any folder.
+    Duplicate entries are detected by their uuid. The SDK derives the project key from the working directory.
+    ``project`` overrides that key, so that a session can be resumed in any directory.
     """
 
     def __init__(self, hawser: Hawser | None = None, *, prefix: str = "claude", project: str | None = None) -> None:
@@ -61,18 +61,18 @@ class HawserSessionStore(SessionStore):
         return self._open[self._name_of(key)]
 
     def _below(self, name: str) -> Iterator[tuple[list[str], Version]]:
-        """Yield the transcripts below a name: what follows it in theirs, and the newest version."""
+        """Yield the remaining name segments and the newest version of each transcript at or below ``name``."""
         for agent in self._db.agents(name):
             if agent.version:
                 yield agent.name.removeprefix(name).strip("/").split("/"), agent.version
 
     async def append(self, key: SessionKey, entries: list[SessionStoreEntry]) -> None:
-        """Add entries to a transcript: all or none."""
+        """Append entries to a transcript atomically."""
         if entries:
             await _call(self._transcript(key).append, key, entries)
 
     async def load(self, key: SessionKey) -> list[SessionStoreEntry] | None:
-        """Return a transcript, None if there is none."""
+        """Return a transcript, or None if it does not exist."""
         lines = await _call(self._transcript(key).read)
         if lines is None and not self._project and not key.get("subpath"):
             hint = "if it began in another folder, give HawserSessionStore the project key of that folder as project="
@@ -87,7 +87,7 @@ class HawserSessionStore(SessionStore):
         ]
 
     async def list_session_summaries(self, project_key: str) -> list[SessionSummaryEntry]:
-        """Return the summaries of a project's sessions, without reading these."""
+        """Return the summaries of a project's sessions, without reading their transcripts."""
         summaries: list[SessionSummaryEntry] = []
         for rest, version in await _call(lambda: list(self._below(self._name(project_key)))):
             summary = text_in(version.labels, SUMMARY)
@@ -97,12 +97,12 @@ class HawserSessionStore(SessionStore):
         return summaries
 
     async def delete(self, key: SessionKey) -> None:
-        """Delete a transcript with all of its versions; that of a session with those of its subagents."""
+        """Delete a transcript with all of its versions. For a session, also delete the transcripts of its subagents."""
         await _call(self._delete, key)
 
     def _delete(self, key: SessionKey) -> None:
         if key.get("subpath") == "":
-            return  # it names no subagent, and must not mean all of them
+            return  # an empty subpath names no subagent, and must not match all of them
         names = [self._name_of(key)]
         if not key.get("subpath"):
             names += [version.agent for _, version in self._below(names[0])]
@@ -116,16 +116,16 @@ class HawserSessionStore(SessionStore):
 
 
 class _Transcript(Lines):
-    """The transcript of a session or a subagent, and what follows from it."""
+    """The transcript of a session or subagent, with its entry ids and summary."""
 
     def __init__(self, agent: Agent) -> None:
         super().__init__(agent)
-        self._indexed_lines: list[bytes] | None = None  # the lines that the rest is about
+        self._indexed_lines: list[bytes] | None = None  # the lines from which _ids and _summary were computed
         self._ids: set[Any] = set()
         self._summary: SessionSummaryEntry | None = None
 
     def append(self, key: SessionKey, entries: list[SessionStoreEntry]) -> None:
-        """Add the entries that are not there."""
+        """Append the entries that the transcript does not contain yet."""
 
         def add(lines: list[bytes]) -> list[bytes] | None:
             if lines is not self._indexed_lines:
@@ -139,7 +139,7 @@ class _Transcript(Lines):
         self.change(add, self._labels)
 
     def _take(self, key: SessionKey, entries: list[SessionStoreEntry]) -> list[SessionStoreEntry]:
-        """Note entries, and return those that are new."""
+        """Add entries to the ids and the summary, and return the new entries."""
         new = []
         for entry in entries:
             id = entry.get("uuid")  # noqa: A001

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The client: where the nodes are, and what is there."""
+"""The synchronous client of a Hawser cluster."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 S = TypeVar("S")
-ASKER_TTL = 30.0  # seconds that a program may stand still without losing its answer
+ASKER_TTL = 30.0  # seconds for which a program may be paused without losing its answer
 
 
 class Hawser:
@@ -87,7 +87,7 @@ class Hawser:
         self._keeper = Keeper(self._transport)
         self._sender = Sender(self)
         self._pid, self._instance = 0, ""
-        # "hawser agent run" owns an agent for its command, and says so.
+        # "hawser agent run" claims an agent for its command, and passes the name and fence in the environment.
         self._given = {os.environ.get("HAWSER_AGENT"): os.environ.get("HAWSER_FENCE")}
 
     def __enter__(self) -> Self:
@@ -423,7 +423,7 @@ class Hawser:
         return agent.removeprefix(self.namespace + "/") if self._given.get(agent) else agent
 
     def _asker(self) -> Agent:
-        """Return an agent for the inbox that the answer to a program needs."""
+        """Return a temporary agent whose inbox receives the answer to a program's question."""
         return self.agent(f"questions/{secrets.token_hex(16)}")
 
     def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
@@ -470,7 +470,7 @@ class Hawser:
 
 
 def client_of(given: Hawser | None) -> Hawser:
-    """Return the client that an adapter of a framework was given, or a new one for $HAWSER_URL."""
+    """Return the client that was passed to a framework adapter, or a new client for $HAWSER_URL."""
     if given is None:
         return Hawser()
     if not isinstance(given, Hawser):

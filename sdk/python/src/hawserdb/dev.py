@@ -15,7 +15,7 @@ from .errors import HawserError
 
 
 def binary() -> str:
-    """Return where the program ``hawser`` is: ``$HAWSER_BINARY``, in the package hawserdb-server, or in PATH."""
+    """Return the path of the ``hawser`` binary, from ``$HAWSER_BINARY``, the package hawserdb-server, or PATH."""
     path = os.environ.get("HAWSER_BINARY") or _installed() or shutil.which("hawser")
     if not path:
         raise HawserError(
@@ -27,7 +27,7 @@ def binary() -> str:
 
 
 def _installed() -> str | None:
-    """Return the program that hawserdb-server has brought."""
+    """Return the path of the binary that hawserdb-server has installed, or None."""
     try:
         files = importlib.metadata.files("hawserdb-server") or []
     except importlib.metadata.PackageNotFoundError:
@@ -37,12 +37,12 @@ def _installed() -> str | None:
 
 
 def main() -> None:
-    """Run ``hawser dev`` in the place of this process."""
+    """Replace this process with ``hawser dev``."""
     try:
         command = [binary(), "dev", *sys.argv[1:]]
     except HawserError as error:
         sys.exit(str(error))
-    if os.name == "nt":  # where a process cannot be replaced
+    if os.name == "nt":  # Windows cannot replace a process
         sys.exit(subprocess.call(command))  # noqa: S603
     os.execv(command[0], command)  # noqa: S606
 

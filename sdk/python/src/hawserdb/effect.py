@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Calls to the outside that must not happen twice."""
+"""Effects: external calls that must not happen twice."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ Scalar = TypeVar("Scalar", bool, int, float, str, bytes, None)
 Policy = Literal["retry", "ask", "skip"]
 log = logging.getLogger("hawserdb")
 
-RECORD_TIME = 300.0  # seconds that an outcome waits for a cluster that is away
+RECORD_TIME = 300.0  # seconds for which recording an outcome is retried while the cluster is unavailable
 MAX_RESULT, MAX_REASON = 1_000_000, 256  # bytes
 MOST_RESULT = MAX_RESULT  # deprecated alias
 NOT_KEPT = b"hawser: this effect has happened, and its result is not kept"  # recorded in place of a result
@@ -67,7 +67,7 @@ def bind(
 def run_once(
     agent: Agent, name: str, call: Callable[..., Any], args: Sequence[Any], on_unknown: Policy | None, key_as: str | None, as_: Any
 ) -> Any:
-    """Make a call unless the journal has its result, and return that. See :meth:`Agent.effect`."""
+    """Make a call unless the journal has its result, and return the result. See :meth:`Agent.effect`."""
     if inspect.iscoroutinefunction(call):
         raise TypeError(f"the function of effect {name!r} is a coroutine function; use AsyncHawser")
     if isinstance(as_, str):
@@ -87,7 +87,7 @@ class _Effect:
     def __init__(self, agent: Agent, name: str, policy: Policy, receipt: Receipt, as_: Any) -> None:
         self._agent, self._name, self._policy, self._receipt, self._as = agent, name, policy, receipt, as_
         self._what = f"effect {name!r} of {agent.name!r}"
-        self._fence = agent._fence()  # the end is recorded with it, even if the claim is over by then
+        self._fence = agent._fence()  # the outcome is recorded with this fence, even if the claim has ended by then
 
     def run(self, call: Callable[[str], Any]) -> Any:
         receipt = self._receipt
@@ -100,7 +100,7 @@ class _Effect:
                 receipt.stage = Stage.NOTHING
                 raise
             return self._result()
-        self._agent._fence()  # this process may have stood still since it asked
+        self._agent._fence()  # this process may have been paused since it began the effect
         receipt.stage = Stage.NOTHING
         try:
             result = call(entry["key"])
@@ -119,7 +119,7 @@ class _Effect:
         return self._result()
 
     def _refuse(self, awaitable: object) -> NoReturn:
-        """Refuse a result that has yet to be awaited: its call may never be made."""
+        """Reject an awaitable result, because its call may never be made."""
         if inspect.iscoroutine(awaitable):
             awaitable.close()
         raise TypeError(
@@ -128,7 +128,7 @@ class _Effect:
         )
 
     def _begin(self) -> Any:
-        """Begin the effect, after telling the journal what an earlier attempt could not."""
+        """Begin the effect. First record any outcome that an earlier attempt could not record."""
         receipt = self._receipt
         if receipt.stage == Stage.NOT_RECORDED:
             try:
@@ -136,8 +136,8 @@ class _Effect:
             except HawserError as error:
                 if error.code not in ("request_mismatch", "not_found", "invalid"):
                     raise
-                receipt.stage = Stage.NOTHING  # the journal has another outcome, or will never take this one
-        if receipt.stage != Stage.NOT_CALLED:  # else the journal recognises the earlier attempt
+                receipt.stage = Stage.NOTHING  # the journal has a different outcome, or will never accept this one
+        if receipt.stage != Stage.NOT_CALLED:  # otherwise keep the nonce, by which the journal recognizes the earlier attempt
             receipt.nonce = secrets.token_hex(16)
         receipt.stage = receipt.stage or Stage.NOT_CALLED
         entry = self._call("POST", {"policy": self._policy}, {"Hawser-Instance": self._agent._db.instance}, write=True)
@@ -148,10 +148,10 @@ class _Effect:
         return entry
 
     def _recall(self, entry: Mapping[str, Any]) -> Any:
-        """Return the result of an effect that is not run now, or raise why there is none."""
+        """Return the recorded result of an effect that must not run again, or raise the error that explains its absence."""
         if entry["state"] == "done":
             data = payload_of(entry, "result")
-            if data == NOT_KEPT:  # an upgraded node raises by itself
+            if data == NOT_KEPT:  # an upgraded node returns this error itself
                 raise EffectResultGone(
                     f"{self._what} has happened and does not run again, but its result could not be kept; go on without the result"
                 )
@@ -166,14 +166,14 @@ class _Effect:
         raise unknown
 
     def _result(self) -> Any:
-        """Return the result of this process's call as other processes get it."""
+        """Return the result of this process's call in the form in which other processes read it."""
         receipt = self._receipt
-        if isinstance(receipt.value, (Iterator, AsyncIterator)):  # a repeated step would find it empty
+        if isinstance(receipt.value, (Iterator, AsyncIterator)):  # a retried step would find the iterator exhausted
             receipt.stage = Stage.NOTHING
         return receipt.value if receipt.data is None else _decode(receipt.data)
 
     def _record(self) -> None:
-        """Record the outcome, and wait for the cluster if that is away."""
+        """Record the outcome, retrying while the cluster is unavailable."""
         end = time.monotonic() + RECORD_TIME
         while True:
             try:
@@ -188,7 +188,7 @@ class _Effect:
         """Send the outcome to the journal. A result that is too long or has no JSON form is recorded as not kept."""
         receipt = self._receipt
         if receipt.failed or (receipt.data is not None and len(receipt.data) <= MAX_RESULT):
-            with contextlib.suppress(TooLarge):  # nodes that are not upgraded take less
+            with contextlib.suppress(TooLarge):  # nodes that are not upgraded have a lower limit
                 self._call("PUT", {"failed": receipt.failed} if receipt.failed else {}, {}, body=receipt.data or b"")
                 receipt.stage = Stage.NOTHING
                 return
@@ -204,7 +204,7 @@ class _Effect:
 
 
 def _encode(result: Any) -> bytes | None:
-    """Return a result as JSON, None if it has no such form. The call was made, so nothing is raised."""
+    """Encode a result as JSON, or return None. This function never raises, because the call has already happened."""
     with contextlib.suppress(Exception):
         data, kind = _state.encode(result)
         if kind == _state.JSON and not _is_packed(json.loads(data)):
@@ -237,7 +237,7 @@ def _encode_as(result: Any, as_: Any) -> bytes | None:
 
 
 def resolution_of(state: str, result: Any) -> dict[str, str]:
-    """Return the part of a resolution that has its result."""
+    """Return the fields of a resolution that contain its result."""
     if state != "done":
         if result is not None:
             raise Invalid(f'only an effect that is "done" has a result, not one that is {state!r}')
@@ -258,6 +258,6 @@ def _is_packed(value: Any) -> bool:
 
 
 def _reason_of(error: Exception) -> str:
-    """Return the text of an error as a node takes it."""
+    """Return an error's message as printable text within the node's length limit."""
     text = "".join(c if c.isprintable() else " " for c in str(error)[:MAX_REASON])
     return text.encode()[:MAX_REASON].decode(errors="ignore").strip() or "it did not happen"

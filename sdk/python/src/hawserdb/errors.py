@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The errors of this package. Each says what happened and what to do next."""
+"""The exceptions of this package. Each message describes what happened and what to do next."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from .version import Version
 
 
 class HawserError(Exception):
-    """An error of a node or of this package.
+    """An error from a node or from this package.
 
-    ``code`` names what happened, such as ``"conflict"``; the codes are those of the HTTP API.
-    ``retry`` says whether the same call may succeed later: ``"never"``, ``"elsewhere"``,
-    ``"backoff"`` or ``"same-id"``. The package has retried before it raises.
+    ``code`` identifies the error, such as ``"conflict"``; the codes are those of the HTTP API. ``retry`` indicates
+    whether the same call may succeed later: ``"never"``, ``"elsewhere"``, ``"backoff"`` or ``"same-id"``. The
+    package has already retried when it raises the error.
     """
 
     code = "internal"
@@ -40,23 +40,23 @@ class Invalid(HawserError, ValueError):
 
 
 class NotFound(HawserError):
-    """There is no such agent or version. ``agent`` names one to which a message could not be sent."""
+    """The agent or version does not exist. If a message could not be sent, ``agent`` names its recipient."""
 
     code = "not_found"
     agent: str = ""
 
 
 class VersionGone(HawserError):
-    """The version was removed, mostly by retention."""
+    """The version was removed, usually by retention."""
 
     code = "version_gone"
     advice = "versions() lists those that are left; pin the ones to keep"
 
 
 class Conflict(HawserError):
-    """Somebody else has saved since this handle loaded the agent. Nothing was saved.
+    """Another writer has saved since this handle loaded the agent. Nothing was saved.
 
-    ``head`` is the number of the version that was found, 0 for none, and ``version`` that version.
+    ``head`` is the number of the current version, or 0 for none, and ``version`` describes that version.
     """
 
     code = "conflict"
@@ -66,7 +66,7 @@ class Conflict(HawserError):
 
 
 class OwnershipLost(HawserError):
-    """The claim or lock is over, so nothing was written."""
+    """The claim or lock has ended, so nothing was written."""
 
     code = "ownership_lost"
     advice = "Claim the agent again and load it: somebody else may have continued"
@@ -81,13 +81,13 @@ class Fenced(HawserError):
 
 
 class Busy(HawserError):
-    """Somebody else owns the agent or the lock, and did not give it back in time."""
+    """Another owner holds the agent or the lock, and did not release it in time."""
 
     code = "busy"
 
 
 class TooLarge(HawserError):
-    """A state, message or result is above its limit."""
+    """A state, message or result exceeds its size limit."""
 
     code = "too_large"
 
@@ -100,9 +100,9 @@ class Unavailable(HawserError):
 
 
 class OutcomeUnknown(HawserError):
-    """A write was sent and its answer was lost: it may have been executed.
+    """A write was sent but its response was lost, so it may have been applied.
 
-    The handle finds out at its next save. To know now, load the agent.
+    The handle determines the outcome at its next save. To find out immediately, load the agent.
     """
 
     code = "outcome_unknown"
@@ -110,14 +110,14 @@ class OutcomeUnknown(HawserError):
 
 
 class Corrupt(HawserError):
-    """What came back does not have the SHA-256 with which it was saved."""
+    """A loaded state does not match the SHA-256 with which it was saved."""
 
     code = "corrupt"
     advice = "load(version=...) has the versions before"
 
 
 class EffectUnknown(HawserError):
-    """An effect began and nobody knows whether it happened. It is not run again."""
+    """An effect began, but its outcome is unknown. It is not run again."""
 
     code = "effect_unknown"
     advice = "Find out at the other side, then record it with `hawser effect resolve` or agent.resolve_effect"
@@ -131,23 +131,23 @@ class EffectSkipped(HawserError):
 
 
 class NotDone(Exception):
-    """Raised by the function of an effect to say that the call did not happen, and must not."""
+    """Raised by the function of an effect to report that the call did not happen and must not be retried."""
 
 
 class EffectFailed(HawserError):
-    """An effect has failed for good: the journal says that it did not happen and must not."""
+    """An effect has failed permanently: the journal records that it did not happen and must not be retried."""
 
     code = "effect_failed"
 
 
 class EffectResultGone(HawserError):
-    """An effect has happened and is not run again, but its result was dropped as old or could not be kept."""
+    """An effect has happened and is not run again, but its result has expired or could not be stored."""
 
     code = "effect_result_gone"
 
 
 class Done(Exception):
-    """Raised or returned by a step to say that it was the last one. What it has done to the state is saved."""
+    """Raised or returned by a step to finish the agent. The step's changes to the state are saved."""
 
 
 class CallFailed(HawserError):
@@ -162,11 +162,11 @@ class CallFailed(HawserError):
 
 
 class VoteNo(Exception):
-    """Raised by ``prepare`` to abort a transaction. Whoever began the transaction gets the text."""
+    """Raised by ``prepare`` to abort a transaction. The initiator of the transaction receives the message."""
 
 
 class Aborted(HawserError):
-    """A transaction has changed nothing. ``agent`` voted no for a ``reason``; both are empty if an owner was away or busy."""
+    """A transaction changed nothing. ``agent`` voted no for ``reason``; both are empty if an owner was down or busy."""
 
     code = "txn_aborted"
     agent: str = ""
@@ -184,7 +184,7 @@ _BY_CODE["lease_expired"] = OwnershipLost
 
 
 def from_problem(problem: Mapping[str, Any]) -> HawserError:
-    """Return the error for what a node answered."""
+    """Convert a node's problem document to an exception."""
     code = str(problem["code"])
     detail = str(problem.get("detail") or problem.get("title") or code)
     error = _BY_CODE.get(code, HawserError)(detail, code=code, retry=str(problem.get("retry", "never")))

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Checks of a process, what it reports about its agents, and probes for Kubernetes."""
+"""Health checks, health reports for agents, and Kubernetes probes."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ from .hold import Hold, held
 if TYPE_CHECKING:
     from .agent import Agent
 
-FAILURES = 3  # runs in a row after which a check fails
-MAX_METRICS, MAX_NAME, MAX_PROBLEM = 16, 64, 256  # of a report; the texts in bytes
+FAILURES = 3  # consecutive failed runs after which a check counts as failing
+MAX_METRICS, MAX_NAME, MAX_PROBLEM = 16, 64, 256  # limits of a report; text lengths are in bytes
 STUCK = 5.0  # seconds that a step may need to notice the loss of its claim
 
 
@@ -62,12 +62,12 @@ Checks = Mapping[str, "Check | Callable[[], object]"]
 
 
 def _truncate(text: str, limit: int) -> str:
-    """Return a text that a node takes. A report that a node refuses would cost the claim."""
+    """Truncate a text to ``limit`` bytes of valid UTF-8. A report that a node rejects would lose the claim."""
     return text.encode(errors="replace")[:limit].decode(errors="ignore")
 
 
 class _CheckRunner:
-    """Runs one check on a thread of its own, so that a check that hangs holds up no other."""
+    """Runs one check on a dedicated thread, so that a hung check does not delay the others."""
 
     def __init__(self, name: str, check: Check, finish: Callable[[Any, float], object]) -> None:
         self.name, self.check, self._finish = name, check, finish
@@ -99,7 +99,7 @@ class _CheckRunner:
         return "it returned False" if result is False else ""
 
     def problem(self) -> str:
-        """Return why the check fails, or nothing. A check that has never passed fails at once."""
+        """Return the reason why the check fails, or "". A check that has never passed counts as failing at its first error."""
         if now() - self._began > FAILURES * self.check.timeout:
             return f"{self.name}: no answer for {now() - self._began:.0f}s"
         is_failing = self._failures >= (FAILURES if self.has_passed else 1)
@@ -112,7 +112,7 @@ def _no_loop(coroutine: Any, _timeout: float) -> object:
 
 
 class Vitals:
-    """How an agent does in this process, for the cluster and for probes."""
+    """The health of an agent in this process, for reports to the cluster and for probes."""
 
     def __init__(
         self,
@@ -132,13 +132,13 @@ class Vitals:
         ]
 
     def attend(self, hold: Hold) -> None:
-        """Watch the steps under a claim."""
+        """Monitor the steps that run under a claim."""
         self._hold, hold._hang_detector, self.pulse.changed = hold, self.pulse, hold._sync_report
         self.pulse.is_owner = lambda: not hold._reason
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        """Run the checks, and answer probes, for the time of a block."""
+        """Run the checks, and include the agent in probes, during a block."""
         stopped = threading.Event()
         for work in [runner.run for runner in self._runners] + [self._stay_visible] * self._is_default:
             threading.Thread(target=work, args=(stopped,), name="hawserdb health", daemon=True).start()
@@ -155,7 +155,7 @@ class Vitals:
         return "; ".join(filter(None, (runner.problem() for runner in self._runners if not runner.check.ready_only)))
 
     def report(self) -> dict[str, Any]:
-        """Return the part of a report by which the leader decides on failover."""
+        """Return the fields of a health report that the leader uses to decide on failover."""
         metrics = [(_truncate(name, MAX_NAME), value) for runner in self._runners for name, value in runner.metrics.items()]
         return {
             "problem": _truncate(self._problem(), MAX_PROBLEM),
@@ -166,28 +166,28 @@ class Vitals:
         }
 
     def status(self) -> dict[str, Any]:
-        """Return what a probe says."""
+        """Return the agent's entry in a probe response."""
         problem = hang(self.pulse.silence, adaptive=self._is_default) or self._problem()
         is_ready = not problem and all(runner.has_passed and not runner.problem() for runner in self._runners)
         is_active = bool(self._hold and self._hold.fence and not self._hold._reason)
         return {"agent": self._agent.name, "state": "active" if is_active else "waiting", "problem": problem, "ready": is_ready}
 
     def _is_stuck(self) -> bool:
-        """Report whether a step goes on although its claim is lost."""
+        """Report whether a step is still running although its claim is lost."""
         return bool(self._hold and self._hold._reason and self.pulse.silence)
 
     def _stay_visible(self, stopped: threading.Event) -> None:
-        """Keep the agent in the lists while its step hangs and no other process wants it."""
+        """Keep the agent in health listings while its step hangs and no other process claims it."""
         since = now()
         while not stopped.wait(1):
             if not self._is_stuck():
                 since = now()
             elif now() - since > STUCK:
-                with contextlib.suppress(HawserError):  # the cluster is away, or another process was faster
+                with contextlib.suppress(HawserError):  # the cluster is unavailable, or another process claimed the agent first
                     self._stand_in(stopped)
 
     def _stand_in(self, stopped: threading.Event) -> None:
-        """Hold a claim under which nothing runs, only to report the hang."""
+        """Hold a claim that runs no steps, only to report the hang."""
         db, name, silence = self._agent._db, self._agent.name, self.pulse.silence
 
         def claimants() -> int:
@@ -245,7 +245,7 @@ class _Probes(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_message(self, *_: object) -> None:
-        """Log no probe."""
+        """Suppress the access log."""
 
 
 def serve_probes(address: int | str) -> http.server.HTTPServer:

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Ownership of agents and locks, which lasts while this process renews it."""
+"""Acquires, renews and releases claims on agents and locks."""
 
 from __future__ import annotations
 
@@ -32,13 +32,13 @@ TTL = 3.0
 MIN_TTL, MAX_TTL = 0.5, 3600.0  # the limits of the nodes
 LEAST_TTL, MOST_TTL = MIN_TTL, MAX_TTL  # deprecated aliases
 LONG_POLL = 20.0
-LOG_WAIT_AFTER = 5.0  # seconds after which a wait without a timeout says what it waits for
-MAX_LATE_GRANTS = 3  # grants that come too late, after which a wait whose time is over ends
-QUEUE_TIMEOUT = 60.0  # seconds that a blocked process keeps its place in a queue: it must not hang with what it is granted
+LOG_WAIT_AFTER = 5.0  # seconds after which a wait without a timeout logs the current holders
+MAX_LATE_GRANTS = 3  # expired grants after which a wait that is past its timeout fails
+QUEUE_TIMEOUT = 60.0  # seconds that a blocked process stays in a queue; a hung process must not keep what it is granted
 
 
 def checked_ttl(ttl: float) -> float:
-    """Return a TTL, or raise Invalid. A node takes 0 for its default, but this process would never count as the owner."""
+    """Return ``ttl``, or raise Invalid. A node treats 0 as its default, but this process would never consider itself the owner."""
     if not MIN_TTL <= ttl <= MAX_TTL:
         raise Invalid(f"ttl must be a number of seconds from {MIN_TTL:g} to {MAX_TTL:g}, not {ttl!r}")
     return ttl
@@ -51,25 +51,25 @@ class Hold:
         self._db, self._path, self._query = db, f"{kind}/{name}", query
         self.name = name
         self.ttl = checked_ttl(ttl)
-        self._instance = ""  # the name under which it waits, if not that of the process
+        self._instance = ""  # overrides the process's instance name for this lease
         self.lease = ""
         self.fence = ""
-        """Proves the ownership to others: a later owner has a higher one."""
+        """The fencing token, which proves ownership to other systems. A later owner has a higher token."""
         self._grant: Any = None
         self._seen: str | None = None
         self.on_lost: Callable[[], object] | None = None
         """Called once on a thread of the package when the ownership is lost."""
         self._log_loss: Callable[[str], None] | None = None  # gets the reason when a granted ownership is lost
         self.waits_for = ""
-        """What the work waits for, for those who look at its health."""
+        """What the owner is waiting for, as shown in health reports."""
         self._report: Callable[[], dict[str, Any]] | None = None
-        self._hang_detector = HangDetector(math.inf)  # of the steps that run under it
+        self._hang_detector = HangDetector(math.inf)  # monitors the steps that run under this hold
         self._due = math.inf
         self._pid = os.getpid()
         self._confirmed = -math.inf  # when this process sent its last confirmed renewal
-        self._slot: Slot | None = None  # what it shares with the renewer
-        self._last_sent: dict[str, Any] = {}  # what the renewer knows
-        self._sharing = threading.RLock()  # guards writes to the slot, which another lease gets next
+        self._slot: Slot | None = None  # the memory shared with the renewer
+        self._last_sent: dict[str, Any] = {}  # the last message sent to the renewer
+        self._sharing = threading.RLock()  # guards writes to the slot, which another lease reuses later
         self._reason = ""
         self._released = False
 
@@ -91,7 +91,7 @@ class Hold:
         return int(self.fence) & 0xFFFFFFFF
 
     def _check_expiry(self) -> None:
-        """Note that the ownership is over if its time is, or if the work shows no progress."""
+        """Mark the ownership as lost if the lease has expired or the work shows no progress."""
         if now() >= self._due:
             self._lose(STALLED)
         elif self._covered() == ENDED:
@@ -101,7 +101,7 @@ class Hold:
             self._lose(f"no renewal was confirmed for {SAFE_FRACTION * self.ttl:g} s{hint}")
 
     def _lose(self, reason: str) -> None:
-        """Note that the ownership is over."""
+        """Mark the ownership as lost, and call the callbacks once."""
         with self._sharing:
             if self._reason:
                 return
@@ -116,7 +116,7 @@ class Hold:
                 log.exception("on_lost of %r failed", self.name)
 
     def _renewed(self, sent: float) -> None:
-        """Note that a renewal was confirmed which was sent at that time."""
+        """Record the confirmation of a renewal that was sent at time ``sent``."""
         self._confirmed = sent
         self._share(OWN, sent)
 
@@ -126,23 +126,23 @@ class Hold:
         return (slot[COVERED] if slot else 0) or -math.inf
 
     def _share(self, word: int, seconds: float) -> None:
-        """Let the renewer see a time at once."""
+        """Write a timestamp to the memory shared with the renewer."""
         with self._sharing:
             if self._slot:
                 self._slot[word] = seconds
 
     def _unshare(self) -> None:
-        """Have the renewer renew the lease no more."""
+        """Stop the renewer from renewing the lease."""
         with self._sharing:
             slot, self._slot = self._slot, None
             if slot:
                 renewer.remove(slot)
 
     def _sync_report(self) -> dict[str, Any] | None:
-        """Return the report on the agent's health, and tell the renewer what has changed."""
+        """Return the agent's health report, and send any changes to the renewer."""
         if self._pid != os.getpid():
             return None
-        with self._sharing:  # or an older report might be told last
+        with self._sharing:  # otherwise an older report could be sent last
             report = self._report and {"lease": self.lease, "namespace": self._db.namespace, "agent": self.name, **self._report()}
             message = {"lease": self.lease, "ttl": self.ttl, "report": report, "cluster": self._db._transport.settings()}
             if self._slot and message != self._last_sent:
@@ -161,20 +161,21 @@ class Hold:
         with self._sharing:
             self._due = math.inf if limit is None else now() + limit
             self._share(DUE, self._due)
-        if (self._last_sent.get("report") or {}).get("waiting"):  # or the renewer would say so during the work that follows
+        # Update the report, or the renewer would keep reporting the wait during the following work.
+        if (self._last_sent.get("report") or {}).get("waiting"):
             self._sync_report()
 
     @property
     def left(self) -> float:
         """The seconds for which the ownership is still guaranteed."""
-        at = now()  # first: if another thread blocks this one here, the renewals of that time count
+        at = now()  # read the clock first, so that renewals count if another thread blocks this one here
         covered = self._covered()
         if self._reason or covered == ENDED or self._pid != os.getpid():
             return 0
         return max(self._confirmed, covered) + SAFE_FRACTION * self.ttl - at
 
     def _acquire(self, timeout: float | None) -> None:
-        """Wait for the ownership, by default without end. A wait that fails leaves the queue."""
+        """Wait for the ownership, indefinitely if ``timeout`` is None. A failed wait leaves the queue."""
         try:
             if self._borrow():
                 return
@@ -190,7 +191,7 @@ class Hold:
             raise
 
     def _log_holders(self) -> None:
-        """Log what a wait without an end waits for. It may be a block of the caller."""
+        """Log the current holders during a wait without a timeout. The caller itself may be one of them."""
         with contextlib.suppress(HawserError):
             holders = [holder["instance"] for holder in self._db.call("GET", self._path).json()["holders"]]
             if self._db.instance in holders:
@@ -199,7 +200,7 @@ class Hold:
                 log.info("waiting for %r, which %s holds", self.name, ", ".join(holders))
 
     def _borrow(self) -> bool:
-        """Use the claim that `hawser agent run` holds for this process, which would wait for it for ever."""
+        """Use the claim that `hawser agent run` holds for this process, if any. Waiting for that claim would deadlock."""
         fence = self._db._given.get(f"{self._db.namespace}/{self.name}") if self._path.startswith("claims/") else None
         if not fence or not any(
             h["fence"] == fence and not h["ending"] for h in self._db.call("GET", self._path).json()["holders"]
@@ -210,11 +211,11 @@ class Hold:
             answer = self._db.call("GET", "agents/" + self.name)
             if newest := answer.json().get("version"):
                 self._grant, self._seen = {"head": newest["version"], "version": newest}, answer.headers["Hawser-Seen"]
-        self.fence, self._confirmed = fence, math.inf  # the command ends this process with its claim
+        self.fence, self._confirmed = fence, math.inf  # the command terminates this process when the claim ends
         return True
 
     def _wait(self, end: float | None) -> None:
-        late = 0  # grants that came after the TTL
+        late = 0  # grants that arrived after the lease had expired
         while not self._released:
             remaining = LONG_POLL if end is None else min(max(end - now(), 0), LONG_POLL)
             if not self.lease or self.left <= 0:
@@ -223,13 +224,13 @@ class Hold:
             query = {**self._query, "lease": self.lease, "wait_ms": int(1000 * remaining)}
             try:
                 answer = self._db.call("POST", self._path, query=query, wait=remaining)
-            except OwnershipLost:  # the process stood still while it waited
+            except OwnershipLost:  # the process was paused while it waited
                 self._db._keeper.remove(self)
                 self.lease = ""
                 continue
             grant = answer.json()
             self._share(DUE, self._due)
-            if grant["granted"] and self.left > 0 and not self._released:  # else the next process may own it by now
+            if grant["granted"] and self.left > 0 and not self._released:  # otherwise another process may be the owner by now
                 self._grant, self.fence, self._seen = grant, grant["fence"], answer.headers.get("Hawser-Seen")
                 return
             late += grant["granted"]
@@ -240,7 +241,7 @@ class Hold:
         raise OwnershipLost(f"{self.name!r} is not waited for any more")
 
     def _open(self) -> None:
-        """Open a lease, and have it renewed."""
+        """Open a lease, and start renewing it."""
         self._close()
         sent = now()
         self._confirmed, self.lease, self._reason = sent, secrets.token_hex(16), ""
@@ -255,7 +256,7 @@ class Hold:
         """End the lease, if there is one."""
         self._db._keeper.remove(self)
         if self.lease:
-            with contextlib.suppress(HawserError):  # else it ends with its TTL
+            with contextlib.suppress(HawserError):  # on failure, the lease expires after its TTL
                 self._db._transport.call("DELETE", "leases/" + self.lease, timeout=self.ttl)
 
     def release(self) -> None:
@@ -263,13 +264,13 @@ class Hold:
         self._released = True
         if not (self.lease or self.fence) or self._pid != os.getpid():
             return
-        self._reason = self._reason or "it was given back"  # before the next process can get it
+        self._reason = self._reason or "it was given back"  # set before another process can acquire the ownership
         self._close()
 
 
 @contextlib.contextmanager
 def held(hold: Hold, timeout: float | None) -> Iterator[Hold]:
-    """Own something for the time of a block."""
+    """Acquire a hold, and release it at the end of the block."""
     hold._acquire(timeout)
     try:
         yield hold
@@ -278,7 +279,7 @@ def held(hold: Hold, timeout: float | None) -> Iterator[Hold]:
 
 
 class Keeper:
-    """Renews what a client holds, on one thread that runs while there is something."""
+    """Renews all holds of a client on one thread, which exits when no hold is left."""
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
@@ -291,8 +292,8 @@ class Keeper:
         self._running = False
 
     def add(self, hold: Hold) -> None:
-        """Renew a hold from now on."""
-        if self._pid != os.getpid():  # no thread comes along with a fork, and its locks may be taken
+        """Start renewing a hold."""
+        if self._pid != os.getpid():  # a fork does not copy the thread, and its locks may be held
             self._reset()
         with self._changed:
             self._holds[hold.lease] = hold
@@ -303,7 +304,7 @@ class Keeper:
             threading.Thread(target=self._run, args=(self._changed,), name="hawserdb renewals", daemon=True).start()
 
     def remove(self, hold: Hold) -> None:
-        """Renew a hold no more."""
+        """Stop renewing a hold."""
         hold._unshare()
         if self._pid == os.getpid():
             with self._changed:
@@ -331,20 +332,20 @@ class Keeper:
                 if not self._holds:
                     self._running = False
                     return
-                # In time for the next renewal, and to notice a hold that is over.
+                # Wake up in time for the next renewal, and to detect an expired hold.
                 pause = min(
                     min(began + RENEW_FRACTION * hold.ttl - now(), hold.left, hold._due - now()) for hold in self._holds.values()
                 )
                 changed.wait(max(pause, 0.001))
 
     def _renew(self, holds: dict[str, Hold]) -> None:
-        """Renew leases in one request. It ends in time to notice that one is over."""
+        """Renew leases in one request, whose timeout is short enough to detect an expiry in time."""
         reports = [report for hold in holds.values() if (report := hold._sync_report())]
         limit = min(min(hold.left, hold.ttl / 3) for hold in holds.values())
         sent = now()
         lost = renew(self._transport, list(holds), reports, limit)
         for lease, hold in holds.items():
-            if lost is None or hold.lease != lease:  # a hold that waits may have a new lease by now
+            if lost is None or hold.lease != lease:  # a waiting hold may have a new lease by now
                 continue
             if lease in lost:
                 hold._lose(lost[lease])

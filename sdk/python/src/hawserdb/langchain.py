@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Agents of LangChain within durable runs."""
+"""Runs LangChain agents inside durable runs."""
 
 from __future__ import annotations
 
@@ -35,29 +35,29 @@ with extra("langchain"):
     from typing_extensions import NotRequired, TypedDict
 
 COMMANDS = JsonPlusSerializer()
-FIELD = "hawser_middleware"  # of an agent's state; it has the token of the middleware, and is in no input, output or checkpoint
-MODEL = "the middleware after HawserMiddleware"  # in errors; the only code in a model's step that gets the context
+FIELD = "hawser_middleware"  # a state field with the middleware's token; it appears in no input, output or checkpoint
+MODEL = "the middleware after HawserMiddleware"  # the name in errors for the only code in a model step that receives the context
 
 Result = ToolMessage | Command[Any]
 
 _by_token: weakref.WeakValueDictionary[str, HawserMiddleware] = weakref.WeakValueDictionary()
-_patching = threading.Lock()  # a worker begins runs on several threads, and a method that is wrapped twice records twice
+_patching = threading.Lock()  # a worker starts runs on several threads, and a method that is wrapped twice records twice
 
 
 class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
-    """Makes each answer of the model and each result of a tool a step of a durable run.
+    """Records each model response and each tool result as a step of a durable run.
 
-    Put it last in the list of an agent that is invoked within the run. ``ask`` names tools that
-    a person has to allow, and ``key`` tells two agents of a run apart. The calls that other
-    middleware makes to chat models, such as summaries, are steps too. Changes that tools make
-    in place to ``runtime.context`` or to the values of the state are recorded with their results.
+    Put it last in the middleware list of an agent that is invoked within the run. ``ask`` names the tools that need
+    a person's approval, and ``key`` distinguishes two agents in one run. Calls that other middleware makes to chat
+    models, such as summaries, are steps too. Changes that tools make in place to ``runtime.context`` or to the
+    values of the state are recorded with their results.
     """
 
     def __init__(self, run: Run | AsyncRun, *, ask: Collection[str] = (), key: str = "agent") -> None:
         self._run, self._ask, self._key = run, ask, key
         self._counts: collections.Counter[str] = collections.Counter()
         self._state: dict[str, Any] = {}  # the values of the agent's state; LangGraph passes each node a new dict of them
-        self._attempt = inside.get()  # of the step around the agent, if there is one
+        self._attempt = inside.get()  # the attempt of the step that encloses the agent, if any
         token = secrets.token_hex(8)
         _by_token[token] = self
         self.state_schema = _schema_with(token)
@@ -65,14 +65,14 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
             _record_other_calls()
 
     def wrap_model_call(self, request: ModelRequest[Any], handler: Callable[..., ModelResponse[Any]]) -> ModelResponse[Any]:
-        """Return the recorded answer, or ask the model."""
+        """Return the recorded response, or call the model."""
         step = self._tracked(self._sync, MODEL, request)
         return _answer(request, step.call(self._next("answer"), lambda _: _dump(handler(request)), [self._asked(request)]))
 
     async def awrap_model_call(
         self, request: ModelRequest[Any], handler: Callable[..., Awaitable[ModelResponse[Any]]]
     ) -> ModelResponse[Any]:
-        """Return the recorded answer, or ask the model."""
+        """Return the recorded response, or call the model."""
 
         async def ask(_: Any) -> Any:
             return _dump(await handler(request))
@@ -133,7 +133,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
 
 
 def _schema_with(token: str) -> Any:
-    """Return a part of an agent's state by which each node of that agent finds the middleware."""
+    """Return a state schema through which each node of the agent can find the middleware."""
 
     class Token(ManagedValue[str]):
         @staticmethod
@@ -145,7 +145,7 @@ def _schema_with(token: str) -> Any:
 
 
 def _other_call() -> tuple[HawserMiddleware, str] | None:
-    """Return the middleware and the key for a call of a model that an agent makes outside of any step of its own."""
+    """Return the middleware and the step key for a model call that an agent makes outside its own steps, or None."""
     config = var_child_runnable_config.get() or {}
     try:
         middleware = _by_token[config["configurable"][CONFIG_KEY_READ]([FIELD])[FIELD]]
@@ -197,10 +197,10 @@ def _record_other_calls() -> None:
 
 
 def _answer(request: ModelRequest[Any], recorded: Any) -> ModelResponse[Any]:
-    """Return a recorded answer as the model gave it."""
+    """Rebuild the model's response from its record."""
     value, wanted = recorded["structured"], request.response_format
     if isinstance(value, dict) and wanted is not None and not isinstance(wanted.schema, dict):
-        value = _state.convert(value, wanted.schema)  # runs of commit bc06c10a keep it as JSON
+        value = _state.convert(value, wanted.schema)  # runs of 0.1.0 store the value as JSON
     return ModelResponse(messages_from_dict(recorded["messages"]), value)
 
 
@@ -227,7 +227,7 @@ def _refusal(request: ToolCallRequest) -> ToolMessage:
 
 
 def _plain(result: Result) -> Any:
-    """Return what a tool returned as JSON. Commands have no JSON form but that of LangGraph's checkpoints."""
+    """Convert a tool's result to JSON. A Command can only be serialized in LangGraph's checkpoint format."""
     if isinstance(result, ToolMessage):
         return messages_to_dict([result])[0]
     kind, data = COMMANDS.dumps_typed(result)

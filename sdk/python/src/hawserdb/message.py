@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 ANSWER_TO = "hawser.answer-to"  # the label of a question: the agent that waits for the answer
 ANSWERS = "hawser.answers"  # the label of an answer: the id of the question
-# Errors after which the next number of a session may be used up, or the session over.
+# Errors after which the session's next sequence number may be used up, or the session may have expired.
 IN_DOUBT = ("outcome_unknown", "request_expired", "request_mismatch")
 
 
@@ -33,18 +33,18 @@ class Message:
     """A message that waits in an agent's inbox until a save consumes it."""
 
     number: int
-    """Its place in the inbox."""
+    """The message's position in the inbox."""
     payload: bytes
     sender: tuple[str, int] | None
-    """The agent and the version that was saved with it, None for other programs."""
+    """The sending agent and the version that was saved with the message, or None if no agent sent it."""
     labels: Mapping[str, str]
     sent_at: datetime.datetime
     id: str
-    """The same in all places where the message is named."""
+    """The message's identifier, which is the same in every API."""
 
     @classmethod
     def of(cls, found: Mapping[str, Any]) -> Message:
-        """Return the message in a node's answer."""
+        """Parse a message from a node's response."""
         sender = found.get("from")
         return cls(
             number=found["number"],
@@ -69,11 +69,11 @@ class Message:
 
 @dataclass(frozen=True)
 class Messages:
-    """What a save takes from its agent's inbox, and sends to others."""
+    """The messages that a save consumes from its agent's inbox and sends to other agents."""
 
     consume: Sequence[int] = ()
     send: Sequence[tuple[str, bytes, Mapping[str, str]]] = ()
-    """Agents, with what they get and its labels."""
+    """The recipient, payload and labels of each message."""
 
     def __bool__(self) -> bool:
         return bool(self.consume or self.send)
@@ -83,14 +83,14 @@ NO_MESSAGES = Messages()
 
 
 def payload_of(found: Mapping[str, Any], key: str) -> bytes:
-    """Return bytes that a node gives as text where they are that."""
+    """Return the bytes of a response field, which a node sends as text or as base64."""
     if key in found:
         return str(found[key]).encode()
     return base64.b64decode(found.get(key + "_base64", ""))
 
 
 def part_of(payload: bytes) -> dict[str, str]:
-    """Return a payload as JSON takes it."""
+    """Return the JSON field for a payload: text if it is valid UTF-8, otherwise base64."""
     try:
         return {"payload": payload.decode()}
     except UnicodeDecodeError:
@@ -98,7 +98,7 @@ def part_of(payload: bytes) -> dict[str, str]:
 
 
 class Sender:
-    """Sends messages in order, each once, whatever is repeated."""
+    """Sends messages in order and exactly once, even if requests are retried."""
 
     def __init__(self, db: Hawser) -> None:
         self._db = db
@@ -112,7 +112,7 @@ class Sender:
         """Send a message, and return its number in the inbox."""
         data, _ = _state.encode(payload)
         headers = {"Hawser-Instance": self._db.instance, **header_of(labels)}
-        if self._pid != os.getpid():  # a fork has messages of its own
+        if self._pid != os.getpid():  # a forked process needs its own session
             self._reset()
         with self._lock:
             is_old = self._sequence > 0
@@ -121,10 +121,10 @@ class Sender:
             except HawserError as error:
                 if error.code != "request_expired" or not is_old:
                     raise
-            return self._next(agent, data, headers)  # a session ends when nobody has used it for a day
+            return self._next(agent, data, headers)  # a session expires after a day without use
 
     def _next(self, agent: str, data: bytes, headers: Mapping[str, str]) -> int:
-        """Send a message as the next one of the session. One that is refused takes no number."""
+        """Send a message with the session's next sequence number. A rejected message does not use up a number."""
         query = {"session": self._session, "sequence": self._sequence + 1}
         try:
             answer = self._db.call("POST", "messages/" + agent, query=query, headers=headers, body=data, write=True)

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Questions between agents. Each is asked once, whichever process runs the step that asks."""
+"""Questions between agents. Each question is sent once, even if another process retries the step."""
 
 from __future__ import annotations
 
@@ -21,27 +21,28 @@ from .version import FINISHED, header_of
 if TYPE_CHECKING:
     from .agent import Owned
 
-POLL_INTERVAL = 5.0  # seconds after which a question looks whether there is still somebody to answer
-MAX_CONSUMED = 100  # messages by one save
+POLL_INTERVAL = 5.0  # seconds between two checks that the recipient can still answer
+MAX_CONSUMED = 100  # messages per save
 
 
 class Questions:
-    """What an agent asks between two of its saves.
+    """Tracks the questions that an agent asks between two saves.
 
-    The id of a question follows from the version on which the step rests, from the question, and
-    from how many equal ones were answered since. So a process that repeats the step finds the
-    question of the one that died. All languages use the same labels, not the same ids.
+    A question's id is derived from the version on which the step builds, from its content, and from the number of
+    equal questions answered since that version. A process that retries the step therefore finds the question that
+    the failed process sent. All languages use the same labels, but not the same ids.
     """
 
     def __init__(self, own: Owned, ensure_version: Callable[[], None] = lambda: None) -> None:
         self._own = own
-        self._ensure_version, self._version_lock = ensure_version, threading.Lock()  # gives the agent a version, if it has none
+        # ensure_version saves the agent's first version, if it has none.
+        self._ensure_version, self._version_lock = ensure_version, threading.Lock()
         self._answered: collections.Counter[str] = collections.Counter()
         self._sessions: set[str] = set()
         self._seen: set[int] = set()
 
     def ask(self, to: str, question: Any, timeout: float | None, is_stopped: Callable[[], bool] = lambda: False) -> Message | None:
-        """Return the answer, None when the time is over."""
+        """Send a question, and return the answer, or None after the timeout."""
         own = self._own
         to = own._db._name_of(to)
         if to == own.name:
@@ -81,7 +82,7 @@ class Questions:
         return None
 
     def _send(self, to: str, payload: bytes, session: str) -> None:
-        """Send a question, unless that was done before."""
+        """Send a question. The session id deduplicates a question that was already sent."""
         headers = {"Hawser-Instance": self._own._db.instance, **header_of({ANSWER_TO: self._own.name})}
         query = {"session": session, "sequence": 1}
         try:
@@ -90,19 +91,19 @@ class Questions:
             raise _absent(to, "there is no such agent, and nobody runs it") from error
 
     def _check_answerer(self, to: str) -> None:
-        """Raise NotFound if the agent is done and nobody runs it."""
+        """Raise NotFound if the agent is done and no process runs it."""
         db = self._own._db
         try:
             newest = db.agent(to).show().version
         except NotFound:
-            return  # it may have an owner; else it takes no messages
+            return  # the agent may have an owner; otherwise sending to it fails
         if newest and FINISHED in newest.labels and newest.origin is None:
             claim = db.call("GET", "claims/" + to).json()
             if not claim["holders"] and not claim["waiters"]:
                 raise _absent(to, "the agent is done, and nobody runs it")
 
     def settle(self, consumed: list[int]) -> list[int]:
-        """Return what a save consumes: also the answers, and those that came too late."""
+        """Return the messages that a save consumes: ``consumed`` and the answers, including late ones."""
         late = sorted(self._seen.difference(consumed))[: MAX_CONSUMED - len(consumed)]
         return [*consumed, *late]
 
@@ -111,10 +112,10 @@ class Questions:
         self._answered.clear()
         self._seen.clear()
         while self._sessions:
-            with contextlib.suppress(HawserError):  # else it ends after a day
+            with contextlib.suppress(HawserError):  # on failure, the session expires after a day
                 self._own._db.call("DELETE", "sessions/" + self._sessions.pop(), timeout=1)
 
 
 def _absent(agent: str, why: str) -> NotFound:
-    """Return the error of a question that nobody answers now. Agents of a crew do not start at once."""
+    """Return the error for a question without a recipient. It is retryable, because agents start at different times."""
     return NotFound(f"ask {agent!r}: {why}", retry="backoff")

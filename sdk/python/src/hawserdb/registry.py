@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Services whose instances all work at once. Records, loads and the choice by key are those of Go's client/registry."""
+"""Registers and calls load-balanced services. Records, loads and routing by key are compatible with Go's client/registry."""
 
 from __future__ import annotations
 
@@ -36,11 +36,11 @@ log = logging.getLogger("hawserdb")
 
 SCHEMA = "hawser.registry/1"
 MAX_ADDRESS, MAX_LABELS, MAX_SHED, MAX_PROBLEM = 1 << 10, 16 << 10, 10, 64
-REFRESH_INTERVAL = 1.0  # seconds between two reports of an instance, and two lists of a caller
-CHECK_TIMEOUT = 10.0  # seconds after which a check that has not returned has failed
-REFRESH_WAIT = 0.25  # seconds that a call waits for a newer list than the one that it has
+REFRESH_INTERVAL = 1.0  # seconds between two reports of an instance, and between two refreshes of a caller's list
+CHECK_TIMEOUT = 10.0  # seconds after which a check that has not returned counts as failed
+REFRESH_WAIT = 0.25  # seconds that a call waits for a refresh before it uses the cached list
 MIN_EJECTION, MAX_EJECTION = 1.0, 30.0
-MAX_TRIES = 3  # instances within one attempt
+MAX_TRIES = 3  # instances per attempt
 MIN_HEDGE, FIRST_HEDGE, HEDGE_FACTOR = 1.0, 2.0, 4
 
 
@@ -52,7 +52,7 @@ class Instance:
     address: str
     labels: Mapping[str, str]
     load: float = 0
-    """How busy the instance said it was."""
+    """The load that the instance last reported."""
     health: str = "unknown"
     """``"healthy"``, ``"degrading"``, ``"unhealthy"`` or ``"unknown"``."""
     _fence: str = dataclasses.field(default="", repr=False)
@@ -60,7 +60,7 @@ class Instance:
 
 
 class Registration:
-    """Keeps an instance registered, on a thread of its own."""
+    """Keeps an instance registered, on a dedicated thread."""
 
     def __init__(
         self,
@@ -74,7 +74,7 @@ class Registration:
     ) -> None:
         if not all(isinstance(text, str) for text in (address, *labels, *labels.values())):
             raise TypeError('the address and the labels of an instance are strings, such as "10.0.0.7:8080"')
-        if inspect.iscoroutinefunction(check):  # which would never fail
+        if inspect.iscoroutinefunction(check):  # an unawaited coroutine would never fail
             raise TypeError("check is a coroutine function; call it with AsyncHawser.register")
         if not 0 < len(address.encode()) <= MAX_ADDRESS or len("".join((*labels, *labels.values())).encode()) > MAX_LABELS:
             raise Invalid(f"an instance needs an address of at most {MAX_ADDRESS} bytes, and labels of at most {MAX_LABELS}")
@@ -89,16 +89,16 @@ class Registration:
         self._hold: Hold | None = None
 
     def start(self) -> None:
-        """Return after the first attempt to register. Raise what no further attempt would mend."""
+        """Start registering, and return after the first attempt. Raise its error if a retry cannot succeed."""
         threading.Thread(target=self._run, name="hawserdb registration", daemon=True).start()
         self._tried.wait()
         if self._error:
             raise self._error
 
     def stop(self) -> None:
-        """Take the instance off the list, without waiting for a check that hangs."""
+        """Deregister the instance, without waiting for a hung check."""
         if self._own:
-            with contextlib.suppress(HawserError):  # else a later instance does
+            with contextlib.suppress(HawserError):  # on failure, a later instance deletes the record
                 self._own.delete()
         self._stopped.set()
         if self._hold:
@@ -123,10 +123,10 @@ class Registration:
             self._stopped.wait(REFRESH_INTERVAL / 2)
 
     def _serve(self) -> None:
-        """Be registered until the claim ends."""
+        """Register the instance, and update its report until the claim ends."""
         self._hold = hold = Hold(self._db, "claims", self._name, self._ttl, {})
         hold._report = self._report
-        with held(hold, self._ttl + 2):  # a killed instance of this name holds it for a TTL
+        with held(hold, self._ttl + 2):  # a killed instance with this name holds the claim for one TTL
             if self._stopped.is_set():
                 return
             own = Owned(self._db, hold)
@@ -167,12 +167,12 @@ class Service:
     def __init__(self, db: Hawser, name: str, policy: CallPolicy) -> None:
         self.name = name.removesuffix("/")
         self._db, self._policy = db, policy
-        self._lock = threading.Lock()  # guards what follows
+        self._lock = threading.Lock()  # guards the fields below
         self._known: list[Instance] | None = None
         self._last_error: HawserError | None = None
         self._refreshing: Future | None = None
         self._refreshed_at = -math.inf
-        self._ejected: dict[str, tuple[float, float]] = {}  # by name and fence: until when, and for how long
+        self._ejected: dict[str, tuple[float, float]] = {}  # by name and fence: the end and the duration of the ejection
         self._calls: collections.Counter[str] = collections.Counter()
         self._times: collections.deque[float] = collections.deque(maxlen=20)
 
@@ -202,7 +202,7 @@ class Service:
         return cast("T", on_thread(self._policy._work(lambda end: self._attempt(start, key, end))))
 
     def _attempt(self, start: Callable[[Instance], Future], key: str | None, end: float) -> Work[Any]:
-        """Ask up to three instances: the next when one has failed, or is slow and the call may happen twice."""
+        """Try up to three instances. Start the next when one fails, or when one is slow and the call is idempotent."""
         instances = yield from self._list(end)
         policy, running = self._policy, dict[Future, tuple[Instance, float]]()
         tries, due = 0, -math.inf
@@ -221,7 +221,7 @@ class Service:
                         failure, due = error, -math.inf
                     else:
                         self._ended(instance, is_healthy=True, took=time.monotonic() - began)
-                        end = min(end, began)  # who was asked earlier is too slow
+                        end = min(end, began)  # instances that were called earlier count as too slow
                         return result
                 left = policy._time_left(end)
                 may_ask = bool(instances) and tries < MAX_TRIES
@@ -240,7 +240,7 @@ class Service:
                 self._ended(instance, is_healthy=False if began < end <= time.monotonic() else None)
 
     def _hedge_delay(self) -> float:
-        """Return the seconds after which a second instance is asked too."""
+        """Return the seconds after which a hedged call goes to another instance."""
         with self._lock:
             usual = max(MIN_HEDGE, HEDGE_FACTOR * max(self._times)) if self._times else FIRST_HEDGE
         return usual if self._policy._idempotent else math.inf
@@ -259,7 +259,7 @@ class Service:
             return chosen
 
     def _ended(self, instance: Instance, *, is_healthy: bool | None, took: float | None = None) -> None:
-        """Note the end of a call. An instance that fails is skipped for 1 s, 2 s, up to 30 s."""
+        """Record the end of a call. A failing instance is skipped for 1 s, then 2 s, doubling up to 30 s."""
         with self._lock:
             self._calls -= collections.Counter([instance.name])
             until, pause = self._ejected.get(instance.name + instance._fence, (-math.inf, MIN_EJECTION / 2))
@@ -272,7 +272,7 @@ class Service:
                 self._times.append(took)
 
     def _list(self, end: float) -> Work[list[Instance]]:
-        """Return the instances. A list of more than a second is read again, but no call waits long for that."""
+        """Return the instances. Refresh a list that is older than a second, but wait only briefly for the refresh."""
         with self._lock:
             if not self._refreshing or (
                 self._refreshing.done() and (time.monotonic() >= self._refreshed_at + REFRESH_INTERVAL or not self._known)
@@ -299,7 +299,7 @@ class Service:
             self._ejected = {i.name + i._fence: ejection for i in instances if (ejection := self._ejected.get(i.name + i._fence))}
 
     def _read(self) -> Iterator[Instance]:
-        """Yield those that own an agent of the service, with their records and reports."""
+        """Yield the instances that own an agent of the service, with their records and health reports."""
         prefix, known = self.name + "/", {(i.name, i._fence): i for i in self._known or ()}
         holdings = list(self._db._pages("claims", "holdings", {"prefix": prefix}, None))
         reports = self._db.call("GET", "health", query={"prefix": prefix}).json()["instances"]
@@ -314,7 +314,7 @@ class Service:
                 yield dataclasses.replace(instance, health=health, load=report.get("metrics", {}).get("load", instance.load))
 
     def _locate(self, agent: str, name: str, fence: str) -> Instance | None:
-        """Return an instance by its record, None if this registration has no usable record."""
+        """Load an instance from its record. Return None if this registration has no usable record."""
         with contextlib.suppress(NotFound, VersionGone, Corrupt, Invalid):
             version = self._db.call("GET", "agents/" + agent).json().get("version")
             if version and version["schema"] == SCHEMA and version["epoch"] == int(fence) % (1 << 32):
@@ -348,10 +348,10 @@ class _Record:
 
 
 class _NoInstance(Unavailable):
-    transient = True  # nothing was sent, so every call may be repeated
+    transient = True  # nothing was sent, so any call may be retried
 
 
 def _weight(key: str, instance: Instance) -> tuple[bool, int]:
-    """Return the weight of rendezvous hashing. An instance that was told to do less counts for fewer keys."""
+    """Return the weight for rendezvous hashing. An instance that sheds load receives fewer keys."""
     weight = int.from_bytes(hashlib.sha256(f"{instance.name}\0{key}".encode()).digest()[:8], "little")
     return weight % 2**instance._shed == 0, weight

@@ -42,11 +42,11 @@ log = logging.getLogger("hawserdb")
 
 MIN_BACKOFF, MAX_BACKOFF = 0.05, 3.0
 POLL = 1.0  # seconds between two checks of the claim, or of an unknown effect, during a long wait
-MAX_REASON = 64  # characters of an error for those who look at the health: a node takes 256 bytes
+MAX_REASON = 64  # characters of an error in a health report; a node accepts 256 bytes
 
 
 class _Moved(Exception):
-    """This process may not own the agent any more."""
+    """This process may no longer own the agent."""
 
 
 class _Reclaim(Exception):
@@ -54,14 +54,14 @@ class _Reclaim(Exception):
 
 
 def require_functions(**functions: object) -> None:
-    """Refuse what cannot be called. Such a check would refuse every version, but only after a restart."""
+    """Raise TypeError for an argument that is not callable. Such a check would reject every version after a restart."""
     for name, function in functions.items():
         if function is not None and not callable(function):
             raise TypeError(f"{name}= takes one function, not {function!r}")
 
 
 def _generation(seen: str | None) -> int:
-    """Return the cluster's generation in a header Hawser-Seen, 0 for none."""
+    """Return the cluster's generation from a Hawser-Seen header, or 0 if there is no header."""
     return int((seen or "0").partition(".")[0])
 
 
@@ -84,10 +84,10 @@ class Turn(Generic[S]):
         self._sent: list[tuple[str, bytes, Mapping[str, str]]] = []
         self._questions = Questions(own, ensure_version)
         self._voter: Voter | None = None
-        own._taken = 0  # what no save has consumed comes again
+        own._taken = 0  # redeliver the messages that no save has consumed
         self._limit = limit
         self._announced = 0.0
-        self._has_failed = False  # then an effect that is still running must not set a deadline for the pause
+        self._has_failed = False  # after a failure, an effect that is still running must not set a deadline for the backoff
         self.progress()
 
     @property
@@ -134,7 +134,7 @@ class Turn(Generic[S]):
 
     @contextlib.contextmanager
     def _waiting(self, what: str) -> Iterator[None]:
-        """Expect no progress for the time of a block."""
+        """Suspend hang detection during a block, and report ``what`` as the reason for the wait."""
         self.agent.hold.progress(None)
         self.agent.hold.waits_for = what
         try:
@@ -178,7 +178,7 @@ class Turn(Generic[S]):
 
     @contextlib.contextmanager
     def _allow_transactions(self, *, is_operand: bool = True) -> Iterator[None]:
-        """Let transactions in for the time of a block, whose result may be the operand of a ``+=``."""
+        """Allow transactions during a block. ``is_operand`` means that its result may be the operand of a ``+=``."""
         if self._voter:
             self._voter.open(self.state, is_operand=is_operand)
         try:
@@ -187,13 +187,13 @@ class Turn(Generic[S]):
             self._resume()
 
     def _resume(self) -> None:
-        """Wait for a decision that is due, and have the state be the step's again."""
+        """Wait for a pending transaction's decision, and return control of the state to the step."""
         if voter := self._voter:
             with self._waiting("a transaction"):
                 self._state = voter.resume(self.state)
 
     def _consume(self, message: Message) -> None:
-        """Have the save after this step consume a message that was received in another way."""
+        """Mark a message as consumed by the next save."""
         self._consumed.append(message.number)
 
     def send(self, agent: str, payload: Any) -> None:
@@ -238,11 +238,11 @@ class Turn(Generic[S]):
             self._sent.append((question.labels[ANSWER_TO], _state.encode(payload)[0], {ANSWERS: question.id}))
 
     def _messages(self) -> Messages:
-        """Return what the next save consumes and sends."""
+        """Return the messages that the next save consumes and sends."""
         return Messages(self._questions.settle(self._consumed), list(self._sent))
 
     def _forget(self) -> None:
-        """Forget what a save has carried."""
+        """Clear the messages and questions after a save."""
         self._consumed, self._sent = [], []
         self._questions.close()
 
@@ -367,10 +367,10 @@ class Runner(Generic[S]):
         self._hold: Hold | None = None
         self._voter: Voter | None = None
         self._stopped = threading.Event()
-        self._generation = 0  # of the cluster; 0 while it is not known
+        self._generation = 0  # the cluster's generation, or 0 while it is unknown
 
     def run(self) -> S:
-        """Do steps, or wait while another process does them, until the agent is done."""
+        """Run steps, or wait while another process runs them, until the agent is done."""
         with self._vitals.running():
             return self._run()
 
@@ -400,18 +400,18 @@ class Runner(Generic[S]):
                 self._back_off(error)
 
     def _report(self) -> dict[str, Any]:
-        """Return how the agent does, for `hawser agent health`."""
+        """Return the agent's health report, which `hawser agent health` shows."""
         waits_for = (self._hold.waits_for if self._hold else "") or self._last_error
         return {"steps": self._steps, "waiting": bool(waits_for), "waits_for": waits_for, **self._vitals.report()}
 
     def stop(self) -> None:
-        """Have the thread in run end: give the agent back, or stop waiting for it."""
+        """Stop the thread in run: release the agent, or stop waiting for it."""
         self._stopped.set()
         if self._hold:
             self._hold.release()
 
     def _work(self, own: Owned) -> S:
-        """Do steps for as long as this process owns the agent."""
+        """Run steps for as long as this process owns the agent."""
         self._check_cluster(own)
         log_takeover(own.hold)
         newest = Version.of(own.hold._grant["version"]) if own.head else None
@@ -431,7 +431,7 @@ class Runner(Generic[S]):
                 with detector.stepping(is_retry=bool(self._last_error)):
                     done = self._run_step(turn)
             except Exception as error:
-                self._check(own)  # what fails after the loss of the claim may fail because of it
+                self._check(own)  # the loss of the claim may have caused the error
                 turn._has_failed = True
                 own.hold.progress(None)  # step_limit does not apply to the pause
                 if self._wait_for_resolution and (unknown := unknown_effect(error)):
@@ -450,7 +450,7 @@ class Runner(Generic[S]):
                 return self._decode()
 
     def _check_cluster(self, own: Owned) -> None:
-        """Refuse to start the agent from the beginning in a cluster that has replaced its cluster on this machine."""
+        """Refuse to restart the agent from its initial state if the local cluster was replaced by a new one."""
         generation = _generation(own.hold._seen)
         if generation and self._generation not in (0, generation) and not own.head and own._db._transport.is_local:
             raise HawserError(
@@ -461,19 +461,19 @@ class Runner(Generic[S]):
         self._generation = generation
 
     def _run_step(self, turn: Turn[S]) -> bool:
-        """Do a step, and report whether it was the last."""
+        """Run a step, and report whether it was the last."""
         try:
             try:
                 done = self._step(turn) is Done  # returned instead of raised
             except Done:
                 done = True
-            turn._resume()  # after a wait that the step has left behind
+            turn._resume()  # the step may have left a wait unfinished
             return done
         finally:
             turn._voter = None
 
     def _between_steps(self, own: Owned, pause: Callable[[], None]) -> None:
-        """Rest, and let transactions change the saved state."""
+        """Call ``pause`` while transactions may change the saved state."""
         if not self._voter:
             pause()
             return
@@ -484,7 +484,7 @@ class Runner(Generic[S]):
             raise _Moved(lost.detail) from lost
 
     def _restore(self, own: Owned, newest: Version) -> bytes:
-        """Return the newest state that can be used. If that is not the newest, it becomes it."""
+        """Return the newest usable state. If that is an older version, roll the agent back to it."""
         try:
             return self._load(own, newest)
         except (Corrupt, Invalid) as error:
@@ -497,14 +497,14 @@ class Runner(Generic[S]):
             except (Corrupt, Invalid, VersionGone):
                 continue
             log.error("agent %r goes back from version %d to %d: %s", own.name, newest.number, version.number, scrub(str(bad)))
-            own.pin(newest.number)  # for people to look at
+            own.pin(newest.number)  # keep the unusable version for inspection
             own.head = newest.number
             own.rollback(version.number)
             return data
         raise Corrupt(f"agent {own.name!r} has no version that can be used; nothing was written") from bad
 
     def _load(self, own: Owned, version: Version) -> bytes:
-        """Return a state that decodes as what the steps expect."""
+        """Load a version, migrate it to the current schema, and validate it."""
         data = own.load(as_=bytes, version=None if version.number == own.head else version.number)
         if self._schema and version.schema != self._schema:
             if version.schema not in self._migrations:
@@ -529,19 +529,19 @@ class Runner(Generic[S]):
         return state
 
     def _is_finished(self, newest: Version) -> bool:
-        """Report whether the agent was done by a step since this process began to wait, or ever."""
+        """Report whether a step has finished the agent since this process began to wait, or at any time with ``once``."""
         return FINISHED in newest.labels and newest.origin is None and (self._once or newest.number > self._since)
 
     def _ensure_version(self, own: Owned) -> None:
-        """Save the start as the first version, if there is none.
+        """Save the initial state as the first version, if the agent has none.
 
-        An agent without a version ends with its process, and answers to it would be dropped.
+        An agent without a version disappears with its process, and answers to it would be dropped.
         """
         if not own.head:
             self._write(own, self._initial, self._content_type, {}, Messages())
 
     def _save(self, own: Owned, turn: Turn[S], labels: dict[str, str]) -> None:
-        """Save what a step has done. The turn keeps its messages if that fails."""
+        """Save the state and messages of a step. If the save fails, the turn keeps its messages."""
         data, content_type = _state.encode(turn.state)
         self._write(own, data, content_type, labels, turn._messages())
         self._saved, self._pause = data, MIN_BACKOFF
@@ -551,7 +551,7 @@ class Runner(Generic[S]):
         turn._forget()
 
     def _write(self, own: Owned, data: bytes, content_type: str, labels: dict[str, str], messages: Messages) -> None:
-        """Save until that succeeds or the claim is lost."""
+        """Retry a save until it succeeds, fails permanently, or the claim is lost."""
         while True:
             try:
                 own._save_encoded(data, content_type, labels=labels, schema=self._schema, messages=messages)
@@ -561,14 +561,14 @@ class Runner(Generic[S]):
                 self._check(own)
                 others = [sent for sent in messages.send if ANSWERS not in sent[2] or sent[0] != error.agent]
                 if len(others) < len(messages.send):
-                    messages = Messages(messages.consume, others)  # an asker is gone
+                    messages = Messages(messages.consume, others)  # drop the answers to an agent that no longer exists
                 elif error.agent and self._transient(error):
                     self._back_off(error)
                 else:
                     raise
             except HawserError as error:
                 self._check(own)
-                if error.code == "wrong_generation":  # the claim is of the cluster before
+                if error.code == "wrong_generation":  # the claim belongs to an earlier generation of the cluster
                     raise _Moved(error.detail) from error
                 if isinstance(error, Conflict) and error.version and error.version.txn:
                     own.hold._lose(f"version {error.head}, for which an earlier owner voted, has to be loaded first")
@@ -580,7 +580,7 @@ class Runner(Generic[S]):
                 return
 
     def _back_off(self, error: Exception, own: Owned | None = None) -> None:
-        """Wait before the next attempt, longer each time that no step was done, and at least as long as a service requests."""
+        """Wait before a retry. The backoff grows until a step is saved, and is at least the delay that a service requests."""
         requested = retry_after(error)
         when = f"in {requested:.0f} s" if requested > MAX_BACKOFF else "in a moment"
         message = scrub(str(error))  # the health report reaches signals and the webhook
@@ -599,7 +599,7 @@ class Runner(Generic[S]):
         while not self._stopped.wait(max(min(end - now(), POLL), 0)) and not (own and own.hold._reason):
             if now() >= end:
                 return True
-            if own and not own.hold.lease and now() - logged > MAX_BACKOFF:  # `hawser agent run` takes silence for a hang
+            if own and not own.hold.lease and now() - logged > MAX_BACKOFF:  # `hawser agent run` treats a lack of output as a hang
                 log.warning("agent %r waits for another %.0f s", own.name, end - now())
                 logged = now()
         return False

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Saves that happen together: several agents, and the messages that they take and send."""
+"""Saves and loads several agents at once, with the messages that the saves consume and send."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ if TYPE_CHECKING:
     from .agent import Agent
     from .client import Hawser
 
-MAX_LOADED = 1000  # states in one answer
-HASHERS = 4  # large states that are hashed at once: that takes most of the time, and needs no interpreter lock
+MAX_LOADED = 1000  # states per response
+HASHERS = 4  # large states that are hashed in parallel; hashing dominates the time, and releases the GIL
 LARGE = 256 << 10
 
 
 @dataclass(frozen=True)
 class Saving:
-    """What is saved of one agent."""
+    """One agent's part of a multi-agent save."""
 
     agent: Agent
     data: bytes
@@ -40,7 +40,7 @@ class Saving:
     messages: Messages = NO_MESSAGES
 
     def head(self) -> dict[str, Any]:
-        """Return what stands before the state."""
+        """Return the JSON header that precedes the state in the request."""
         head: dict[str, Any] = {
             "agent": self.agent.name,
             "size": len(self.data),
@@ -58,7 +58,7 @@ class Saving:
 
 
 def save_all(db: Hawser, savings: Sequence[Saving]) -> list[Version]:
-    """Save all or nothing."""
+    """Save several agents atomically."""
     body = b"".join(json.dumps(s.head()).encode() + b"\n" + s.data for s in savings)
     headers = {"Idempotency-Key": secrets.token_hex(16), "Hawser-Instance": db.instance}
     results = db.call("POST", "save-all", headers=headers, body=body, write=True).json()["versions"]
@@ -69,9 +69,9 @@ def save_all(db: Hawser, savings: Sequence[Saving]) -> list[Version]:
 
 
 def load_all(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float = 0) -> Iterator[tuple[str, int, bytes]]:
-    """Yield states with their agents and versions, in their order. What is not there is left out.
+    """Yield the agent, version and state of each requested version, in order. Missing versions are omitted.
 
-    Versions of one agent take least time together, the oldest first: then only what differs is made and sent.
+    Request the versions of one agent consecutively, oldest first: the node then computes and sends only deltas.
     ``wait`` is the time that a node may take for a large state.
     """
     for i in range(0, len(wanted), MAX_LOADED):
@@ -88,18 +88,18 @@ def _load_some(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float) -> It
                 continue
             if error.retry == "never" or not done:
                 raise error
-            yield from _load_some(db, wanted[done:], wait)  # which waits and asks other nodes if this is refused
+            yield from _load_some(db, wanted[done:], wait)  # a new request backs off and tries other nodes if it is refused
             return
         if digest == head["sha256"]:
             yield head["agent"], head["version"], state
-        elif "delta" in head:  # nobody has compared it before; of whole states the node looks for a sound copy
+        elif "delta" in head:  # the node does not verify deltas; for a whole state it looks for an intact copy
             yield from _load_some(db, [(head["agent"], head["version"])], wait)
         else:
             raise Corrupt(f"version {head['version']} of {head['agent']!r} has another SHA-256 than when it was saved")
 
 
 def _parts(body: bytes) -> Iterator[tuple[Any, bytes]]:
-    """Yield the heads in an answer, each with its state. A head with a problem has an empty state."""
+    """Yield each header in a response with its state. A header with a problem has an empty state."""
     at, state = 0, b""
     while at < len(body):
         begin = body.index(b"\n", at) + 1
@@ -114,7 +114,7 @@ def _parts(body: bytes) -> Iterator[tuple[Any, bytes]]:
 
 
 def _hashed(parts: Iterator[tuple[Any, bytes]]) -> Iterator[tuple[Any, bytes, str]]:
-    """Yield heads and states in their order, each with the SHA-256 of its state."""
+    """Yield each header and state in order, with the state's SHA-256."""
     while batch := list(itertools.islice(parts, HASHERS)):
         states = [state for _, state in batch]
         if sum(len(state) >= LARGE for state in states) > 1:
@@ -144,7 +144,7 @@ class Transaction(MutableMapping[str, Any]):
         return self._states[name]
 
     def __setitem__(self, name: str, state: Any) -> None:
-        _ = self[name]  # what is written over has to be known
+        _ = self[name]  # load first, because the save is conditional on the current version
         self._states[name] = state
 
     def load(self, name: str) -> Any:
@@ -177,7 +177,7 @@ class Transaction(MutableMapping[str, Any]):
         return len(self._agents)
 
     def _commit(self) -> None:
-        """Save all that was asked for, if nobody else has saved any of it since."""
+        """Save all accessed states atomically, unless another writer has changed one of the agents since it was loaded."""
         states = {agent: self._states[name] for name, agent in self._agents.items() if self._states[name] is not None}
         if states:
             self._db.save_all(states)

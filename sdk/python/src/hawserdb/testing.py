@@ -24,8 +24,8 @@ from .client import Hawser
 from .dev import binary
 from .errors import Unavailable
 
-PORTS = 60  # HTTP is so much above the port for Go clients
-STEP = 10  # between the ports of two nodes
+PORTS = 60  # offset of the HTTP port from the port for Go clients
+STEP = 10  # offset between the ports of two nodes
 
 
 class Server(Hawser):
@@ -35,7 +35,7 @@ class Server(Hawser):
         super().__init__(url)
         self.url = url
         self.pids = pids
-        """The processes of the nodes."""
+        """The process ids of the nodes."""
 
     def kill_leader(self) -> None:
         """Kill the leader. In a cluster of three nodes, the other two continue."""
@@ -78,7 +78,7 @@ def server(nodes: int = 1) -> Iterator[Server]:
 
 
 def _free_base(nodes: int) -> int:
-    """Return a port after which all that the nodes need are free now."""
+    """Return a base port for which all ports of the nodes are currently free."""
     while True:
         base = random.randrange(20000, 32000, STEP * 10)  # noqa: S311
         offsets = [STEP * node + port for node in range(nodes) for port in (0, 1, 2, PORTS)]
@@ -105,7 +105,7 @@ def _running(command: list[str], log: object) -> Iterator[subprocess.Popen[str]]
 
 
 def _await_ready(dev: subprocess.Popen[str]) -> list[int] | None:
-    """Return the processes of the nodes when all are ready, None if there are none."""
+    """Return the nodes' process ids when all are ready, or None if the command exits first."""
     pids = []
     for line in dev.stdout or ():
         words = line.split()

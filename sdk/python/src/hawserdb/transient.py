@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Tells the errors that pass by themselves, in the forms of common libraries. None of the libraries is imported."""
+"""Classifies the errors of common libraries as transient or permanent, without importing the libraries."""
 
 from __future__ import annotations
 
@@ -59,17 +59,17 @@ RETRY_DELAY = re.compile(r"retryDelay\W{1,12}?(-?[\d.]+)s|retry_delay \{\s*secon
 
 
 def is_transient(error: BaseException) -> bool:
-    """Report whether a step that failed so may succeed later.
+    """Report whether a step that raised this error may succeed on a retry.
 
-    That is the case for broken connections, timeouts, and answers of HTTP and gRPC that say so, also
-    when a library has wrapped them in an error of its own, and for a message to an agent that
-    has not started yet. An error with the attribute ``transient`` decides by itself.
+    Broken connections, timeouts, and retryable HTTP and gRPC statuses are transient, even if a library has wrapped
+    them in its own error. So is a message to an agent that has not started yet. An error's attribute ``transient``
+    overrides these rules.
     """
     return bool(verdict(error))
 
 
 def verdict(error: BaseException) -> bool | None:
-    """Return whether an error is transient, None if nothing in it tells."""
+    """Return whether an error is transient, or None if that cannot be determined."""
     chain = list(causes(error))
     is_distrusted = any(isinstance(cause, ssl.SSLCertVerificationError) for cause in chain)
     result = None
@@ -78,7 +78,7 @@ def verdict(error: BaseException) -> bool | None:
             return mark
         if isinstance(cause, HawserError):
             return cause.retry != "never" or (isinstance(cause, NotFound) and bool(cause.agent))
-        if isinstance(members := field(cause, "exceptions"), tuple) and members:  # of a task group
+        if isinstance(members := field(cause, "exceptions"), tuple) and members:  # a task group
             return all(isinstance(member, BaseException) and is_transient(member) for member in members)
         status = status_of(cause)
         if status == 413:  # the cause may be the same response with the status 429
@@ -139,13 +139,13 @@ def _text(error: BaseException) -> str:
 
 
 def causes(error: BaseException) -> Iterator[BaseException]:
-    """Yield an error and what it wraps."""
+    """Yield an error and its chain of causes."""
     cause: BaseException | None = error
     for _ in range(MAX_CAUSES):
         if cause is None:
             return
         yield cause
-        reason = field(cause, "reason")  # of urllib
+        reason = field(cause, "reason")  # urllib
         cause = cause.__cause__ or (reason if isinstance(reason, BaseException) else cause.__context__)
 
 
@@ -196,10 +196,10 @@ def _status_in_message(error: BaseException) -> int:
 
 
 def field(value: object, *path: str) -> Any:
-    """Return an attribute or a key of somebody else's object, None if there is none."""
+    """Return a nested attribute or key of an arbitrary object, or None if it is missing."""
     try:
         for name in path:
             value = value.get(name) if isinstance(value, Mapping) else getattr(value, name, None)
-    except Exception:  # of the object's own property
+    except Exception:  # raised by the object's own property
         return None
     return value

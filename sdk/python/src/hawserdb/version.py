@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What nodes say about agents and their versions."""
+"""The descriptions of agents and versions that nodes return."""
 
 from __future__ import annotations
 
@@ -12,18 +12,18 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote
 
-FINISHED = "hawser.finished"  # the label by which all languages know an agent's last version
-LAST_SAVE = "hawser.last-save"  # the label of a version that a transaction made: the newest version that none made
+FINISHED = "hawser.finished"  # the label that marks an agent's final version, in all languages
+LAST_SAVE = "hawser.last-save"  # on a version that a transaction created: the newest version that no transaction created
 
 
 def moment(text: str) -> datetime.datetime:
-    """Return a time as nodes write it. Python keeps microseconds of it."""
+    """Parse a node's timestamp, truncated to microseconds."""
     text = re.sub(r"(\.\d{1,6})\d*", lambda part: part[1].ljust(7, "0"), text.replace("Z", "+00:00"))
     return datetime.datetime.fromisoformat(text)
 
 
 def header_of(labels: Mapping[str, str] | None) -> dict[str, str]:
-    """Return labels as a header."""
+    """Encode labels as an HTTP header."""
     if not labels:
         return {}
     for key, value in labels.items():
@@ -34,17 +34,17 @@ def header_of(labels: Mapping[str, str] | None) -> dict[str, str]:
 
 @dataclass(frozen=True)
 class Version:
-    """One saved state of an agent, without the state itself."""
+    """The metadata of one saved state of an agent."""
 
     agent: str
     number: int
     size: int
-    """Bytes of the state."""
+    """The size of the state in bytes."""
     stored_size: int
-    """Bytes that the cluster stored for it: what changed."""
+    """The bytes that the cluster stored for this version, which cover only the changes."""
     sha256: str
     parent: int
-    """The version that it followed, 0 for none."""
+    """The previous version, or 0 for none."""
     created_at: datetime.datetime
     labels: Mapping[str, str]
     instance: str
@@ -55,13 +55,13 @@ class Version:
     state: str
     """``"live"``, ``"gone"`` or ``"bad"``."""
     origin: tuple[str, int] | None
-    """The agent and version whose content a fork or a rollback repeats."""
+    """The agent and version whose content a fork or a rollback copied."""
     txn: str = ""
-    """The transaction that made it, empty for none."""
+    """The transaction that created the version, or ""."""
 
     @classmethod
     def of(cls, found: Mapping[str, Any]) -> Version:
-        """Return the version in a node's answer."""
+        """Parse a version from a node's response."""
         origin = found.get("origin")
         return cls(
             agent=found["agent"], number=found["version"], size=found["size"], stored_size=found["stored_size"],
@@ -73,31 +73,31 @@ class Version:
 
 @dataclass(frozen=True)
 class Change:
-    """One difference between two states of JSON."""
+    """One difference between two JSON states."""
 
     kind: str
     """``"added"``, ``"removed"`` or ``"changed"``."""
     path: str
-    """Where, as a JSON Pointer such as ``/notes/ropes``."""
+    """The location, as a JSON Pointer such as ``/notes/ropes``."""
     old: str
-    """What was there, as JSON, shortened; empty for nothing."""
+    """The previous value as shortened JSON, or "" if there was none."""
     new: str
 
 
 @dataclass(frozen=True)
 class Diff:
-    """What differs between two versions."""
+    """The differences between two versions."""
 
     changes: Sequence[Change]
-    """For states of JSON."""
+    """The changes, if the states are JSON."""
     ranges: Sequence[tuple[int, int, int, int]]
-    """For others: begin and end of the bytes in the old state, and in the new one."""
+    """For other states: the start and end of each changed byte range in the old state and in the new state."""
     truncated: bool
-    """Whether more may differ."""
+    """Whether there may be more differences than are listed."""
 
     @classmethod
     def of(cls, found: Mapping[str, Any]) -> Diff:
-        """Return the difference in a node's answer."""
+        """Parse a diff from a node's response."""
         changes = [Change(c["change"], c["path"], c.get("old", ""), c.get("new", "")) for c in found["changes"]]
         ranges = [(r["old_start"], r["old_end"], r["new_start"], r["new_end"]) for r in found["ranges"]]
         return cls(changes, ranges, found["truncated"])
@@ -105,7 +105,7 @@ class Diff:
 
 @dataclass(frozen=True)
 class AgentInfo:
-    """An agent in a list."""
+    """The description of an agent."""
 
     name: str
     head: int
@@ -114,13 +114,13 @@ class AgentInfo:
     stored_size: int
     created_at: datetime.datetime
     owner: str
-    """The instance that owns it, empty for none."""
+    """The instance that owns the agent, or ""."""
     version: Version | None
-    """Its newest version, None for a deleted agent."""
+    """The newest version, or None for a deleted agent."""
 
     @classmethod
     def of(cls, found: Mapping[str, Any]) -> AgentInfo:
-        """Return the agent in a node's answer."""
+        """Parse an agent from a node's response."""
         head = found.get("version")
         return cls(
             name=found["agent"], head=found["head"], versions=found["versions"], stored_size=found["stored_size"],

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Transactions in which the owners of agents vote: how a program begins one, and how a run takes part."""
+"""Transactions on which the owners of agents vote: the initiator's side and the participant's side."""
 
 from __future__ import annotations
 
@@ -34,11 +34,11 @@ log = logging.getLogger("hawserdb")
 
 TIMEOUT, MAX_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
 MOST_TIMEOUT = MAX_TIMEOUT  # deprecated alias
-PREPARE_TIME = 30.0  # seconds; a prepare that hangs must not keep the steps from the state
-IN_STEP = "it is in the middle of a step"  # begins the no of a Go agent that is only busy
+PREPARE_TIME = 30.0  # seconds; a hung prepare must not lock the steps out of the state
+IN_STEP = "it is in the middle of a step"  # the prefix of the reason when a Go agent votes no only because it is busy
 MAX_REASON = 256  # bytes
 OVERWRITTEN = "the step overwrote the change of a transaction; wait first, and read turn.state in the next statement"
-MIN_POLL, MAX_POLL = 0.005, 0.25  # seconds between two looks for a decision
+MIN_POLL, MAX_POLL = 0.005, 0.25  # seconds between two polls for a decision
 
 
 @dataclasses.dataclass(frozen=True)
@@ -72,10 +72,10 @@ def transact(db: Hawser, payloads: Mapping[str, Any], timeout: float) -> dict[st
     deadline = moment(db._transport.call("GET", "cluster").json()["machine_time"]) + datetime.timedelta(seconds=timeout)
     txn = secrets.token_hex(16)
     body = json.dumps({"id": txn, "deadline": deadline.isoformat(), "participants": parts}).encode()
-    try:  # a repetition at another node joins the same transaction; none of them falls on the deadline
+    try:  # a retry at another node joins the same transaction; no attempt starts exactly at the deadline
         decided = db.call("POST", "transactions", body=body, timeout=timeout + SLACK, attempt=0.4 * timeout).json()
     except NotFound as error:
-        raise NotFound(error.detail, retry="backoff") from None  # the agents of a crew do not start at once
+        raise NotFound(error.detail, retry="backoff") from None  # agents start at different times
     except HawserError as error:
         if error.code == "txn_aborted":
             raise _aborted(db, txn, error.detail) from None
@@ -86,9 +86,9 @@ def transact(db: Hawser, payloads: Mapping[str, Any], timeout: float) -> dict[st
 
 
 def _aborted(db: Hawser, txn: str, detail: str) -> Aborted:
-    """Return the error of an aborted transaction. It is transient unless somebody was against it."""
+    """Return the error for an aborted transaction. It is transient unless a participant rejected the transaction."""
     votes = []
-    with contextlib.suppress(HawserError):  # it is forgotten after its deadline
+    with contextlib.suppress(HawserError):  # the cluster forgets a transaction after its deadline
         votes = db.call("GET", "transactions/" + txn).json()["participants"]
     against = [vote for vote in votes if vote["vote"] == "no" and not vote.get("reason", "").startswith(IN_STEP)]
     if not against:
@@ -100,29 +100,29 @@ def _aborted(db: Hawser, txn: str, detail: str) -> Aborted:
 
 
 class Voter:
-    """Votes for an agent during one ownership, on a thread of its own.
+    """Votes for an agent during one claim, on a dedicated thread.
 
-    The state belongs to the steps, except between ``open`` and ``close``. The voter sees only
-    bytes: the saved state, and a copy of the state of a step that waits. A vote carries nothing
-    of that step, so the step stays atomic with its messages.
+    The steps own the state, except between ``open`` and ``close``. The voter sees only bytes: the saved state, and
+    a copy of the state of a waiting step. A vote contains none of that step's changes, so the step stays atomic
+    with its messages.
     """
 
     def __init__(self, own: Owned, saved: bytes, state_schema: StateSchema, prepare: Prepare) -> None:
         self._own, self._state_schema, self._prepare = own, state_schema, prepare
         self.saved = saved
         """The state of the newest version."""
-        self._unsaved = saved  # the state of the step that waits, with what transactions have made of it
+        self._unsaved = saved  # the state of the waiting step, with the changes of transactions applied
         self._before: bytes | None = None  # that state when the step began to wait
-        self._is_operand = False  # the wait returns what a step may add to a value that it has read before
+        self._is_operand = False  # the step may add the wait's result to a value that it read before the wait
         self._unread: tuple[bytes, bytes] | None = None  # the state before and after such a wait, until the step reads it
-        self._changed = threading.Condition()  # guards what follows
+        self._changed = threading.Condition()  # guards the fields below
         self._is_open = False
-        self._is_wanted = False  # a transaction waits for the states, or has them
+        self._is_wanted = False  # a transaction holds the states, or is waiting for them
         self._failure: Exception | None = None
         threading.Thread(target=self._run, name="hawserdb votes", daemon=True).start()
 
     def open(self, state: Any, *, is_operand: bool) -> None:
-        """Let transactions in while a step with this state waits."""
+        """Allow transactions while a step with this state waits."""
         if self._before is None:
             self._before = self._unsaved = _state.encode(state)[0]
         self._is_operand = is_operand
@@ -134,16 +134,16 @@ class Voter:
             self._changed.notify_all()
 
     def close(self) -> None:
-        """Wait for the transaction that wants the states, and let no other one in."""
+        """Wait for the pending transaction, if any, and block further transactions."""
         with self._changed:
             self._await(lambda: not (self._is_open and self._is_wanted))
             self._is_open = False
 
     def resume(self, state: Any) -> Any:
-        """Close, and return the state of the step with what transactions have made of it."""
+        """Block transactions, and return the step's state with their changes applied."""
         self.close()
         if self._before is not None and self._unsaved != self._before:
-            if _state.encode(state)[0] != self._before:  # a step that catches this gets it again before any save
+            if _state.encode(state)[0] != self._before:  # if the step catches this error, it is raised again before any save
                 raise HawserError("the step changed its state while it waited, and so did a transaction", retry="backoff")
             state = _patch(state, self._state_schema.decode(self._unsaved))
             self._unread = (self._before, self._unsaved) if self._is_operand else None
@@ -163,7 +163,7 @@ class Voter:
             raise HawserError(OVERWRITTEN, retry="backoff")
 
     def between_steps(self, rest: Callable[[], None]) -> bytes:
-        """Let transactions in while no step runs, and return the saved state."""
+        """Allow transactions while ``rest`` runs between two steps, and return the saved state."""
         self.close()
         self._before, self._unread, self._unsaved = None, None, self.saved
         self._open()
@@ -172,7 +172,7 @@ class Voter:
         return self.saved
 
     def await_change(self, head: int, is_stopped: Callable[[], bool] = lambda: False) -> None:
-        """Wait until a transaction has made a version after this one."""
+        """Wait until a transaction has created a version after ``head``."""
         with self._changed:
             self._await(lambda: self._own.head != head or is_stopped())
 
@@ -207,7 +207,7 @@ class Voter:
                     self._changed.notify_all()
 
     def _poll_requests(self, wait: float) -> Any:
-        """Return what transactions want of the agent, and acknowledge what an earlier owner left open."""
+        """Return the agent's pending transaction requests, and acknowledge the decisions that an earlier owner left open."""
         own = self._own
         own.check()
         duties = own._db.call("GET", "votes/" + own.name, query={"wait_ms": int(1000 * wait)}, wait=wait).json()
@@ -218,7 +218,7 @@ class Voter:
         return duties
 
     def _take_turn(self) -> None:
-        """Wait for the states, and keep them from the vote to the decision."""
+        """Wait for access to the states, and hold it from the vote until the decision."""
         with self._changed:
             self._is_wanted = True
             self._await(lambda: self._is_open)
@@ -229,7 +229,7 @@ class Voter:
             self._vote(TxnRequest(duties["turn"]["txn"], payload_of(duties, "payload")))
 
     def _change(self, data: bytes, request: TxnRequest) -> bytes:
-        """Return what prepare makes of a state."""
+        """Apply prepare to a state, and return the validated result."""
         state = self._state_schema.decode(data)
         result = in_thread(self._prepare, state, request).result(PREPARE_TIME)
         kinds = {type(state), type(result)}
@@ -266,11 +266,11 @@ class Voter:
         }
         try:
             self._cast("PUT", request, {**headers, **header_of({LAST_SAVE: str(own._last_save)})}, state)
-        except Invalid:  # a node of an earlier release takes no label
+        except Invalid:  # a node of an earlier release accepts no label
             self._cast("PUT", request, headers, state)
 
     def _cast(self, method: str, request: TxnRequest, headers: Mapping[str, str], body: bytes) -> None:
-        """Send a vote until a node has taken it, or says that it comes too late."""
+        """Retry a vote until a node accepts it or rejects it as too late."""
         own = self._own
         while True:
             try:
@@ -290,7 +290,7 @@ class Voter:
                 return
 
     def _settle(self, request: TxnRequest) -> bool:
-        """Wait for the decision, and move the handle to the version that a commit has made."""
+        """Wait for the decision, and report whether it was a commit. After a commit, move the handle to the new version."""
         own, pause = self._own, MIN_POLL
         while True:
             own.check()
@@ -327,7 +327,7 @@ def _overwrites(before: Any, after: Any, now: Any) -> bool:
 
 
 def _patch(old: Any, new: Any) -> Any:
-    """Return ``new``, made of the containers of ``old``: ``turn.state["log"].append(turn.receive())`` holds one of them."""
+    """Return ``new``, reusing the containers of ``old``, because ``turn.state["log"].append(turn.receive())`` refers to one."""
     if type(old) is not type(new):
         return new
     if isinstance(old, list):

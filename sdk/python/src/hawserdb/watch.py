@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What happens in the cluster, as it happens."""
+"""Streams the events of agents and locks."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
     from .client import Hawser
 
-READ_TIMEOUT = 15.0  # seconds after which a node that says nothing is left; it speaks more often
-RECONNECT_DELAY = 0.05  # seconds until the next connection
+READ_TIMEOUT = 15.0  # seconds after which a silent node is abandoned; nodes send heartbeats more often
+RECONNECT_DELAY = 0.05  # seconds before a reconnect
 
 
 @dataclass(frozen=True)
@@ -37,15 +37,15 @@ class Event:
     name: str
     """The agent or the lock."""
     number: int
-    """The version or message, 0 for none."""
+    """The number of the version or message, or 0 for none."""
     time: datetime.datetime
     instance: str
-    """The process that did it."""
+    """The process that caused the event."""
     reason: str
     details: Mapping[str, Any]
-    """All that the HTTP API says."""
+    """All fields of the event in the HTTP API."""
     cursor: str
-    """For ``watch(after=...)``: what comes after this event."""
+    """Pass this cursor to ``watch(after=...)`` to resume after the event."""
 
 
 class Watch:
@@ -79,7 +79,7 @@ class Watch:
         if connection is not None:
             with contextlib.suppress(OSError):
                 if connection.sock:
-                    connection.sock.shutdown(socket.SHUT_RDWR)  # wakes a thread that reads
+                    connection.sock.shutdown(socket.SHUT_RDWR)  # wakes a thread that is blocked in a read
             connection.close()
 
     def __next__(self) -> Event:
@@ -91,7 +91,7 @@ class Watch:
         return self._events.popleft()
 
     def _connect(self) -> None:
-        """Connect, as often as that needs, and learn the place from which nothing is missed."""
+        """Connect with retries, and read the cursor from which the watch can resume without missing events."""
         while not self._closed:
             headers = {"Last-Event-ID": self._after} if self._after else {}
             answer = self._db.call("GET", "events", query=self._query, headers=headers, stream=READ_TIMEOUT)
@@ -109,7 +109,8 @@ class Watch:
         except HawserError as error:
             if error.retry == "never":
                 raise
-        except (OSError, http.client.HTTPException, ValueError, AttributeError):  # the last one when another thread closes it
+        # AttributeError if another thread closes the watch.
+        except (OSError, http.client.HTTPException, ValueError, AttributeError):
             pass
         else:
             return True
@@ -117,7 +118,7 @@ class Watch:
         return False
 
     def _read(self) -> None:
-        """Read events until one with an id. Those before it belong together."""
+        """Read events up to the next one with an id. They form one group, which shares that cursor."""
         events: list[dict[str, Any]] = []
         fields: dict[str, str] = {}
         while True:

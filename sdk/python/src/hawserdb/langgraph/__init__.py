@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Keeps the checkpoints and the memory of LangGraph. Install it with ``hawserdb[langgraph]``."""
+"""A checkpointer and a store for LangGraph. Install them with ``hawserdb[langgraph]``."""
 
 from .._extra import extra
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The commands for threads of LangGraph: ``python -m hawserdb.langgraph``."""
+"""Commands that copy and verify LangGraph threads: ``python -m hawserdb.langgraph``."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from ..errors import HawserError, Invalid, NotFound, Unavailable
 from ._migrate import Report, copy_threads, verify_threads
 from .saver import HawserSaver
 
-PERIOD = 5.0  # seconds between two lines about the progress
+PERIOD = 5.0  # seconds between two progress lines
 CODES = {"not_found": 3, "conflict": 4, "unavailable": 5, "outcome_unknown": 6}
 
 ADDRESS = "postgresql://USER@HOST/DATABASE, or the file of a SQLite database"
@@ -78,13 +78,13 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 class Progress:
-    """Prints a line now and then."""
+    """Prints a progress line periodically."""
 
     def __init__(self) -> None:
         self._last = time.monotonic()
 
     def __call__(self, report: Report) -> None:
-        """Take what was done so far."""
+        """Print the progress if the period has passed."""
         if time.monotonic() - self._last > PERIOD:
             self._last = time.monotonic()
             done = report.checkpoints + report.present + report.removed
@@ -100,7 +100,7 @@ def encryption() -> EncryptedSerializer:
 
 
 def source(address: str) -> contextlib.AbstractContextManager[BaseCheckpointSaver[Any]]:
-    """Open the source with LangGraph's checkpointer for it."""
+    """Open the source with the matching LangGraph checkpointer."""
     if address.startswith(("postgresql://", "postgres://")):
         return postgres(address)
     if "://" in address:
@@ -114,12 +114,12 @@ def missing(package: str) -> HawserError:
 
 
 def no_tables(where: str) -> HawserError:
-    """Return the error for a database without threads."""
+    """Return the error for a database without checkpoint tables."""
     return NotFound(f"{where} has no tables of LangGraph's checkpointer")
 
 
 def old_tables(where: str, package: str) -> HawserError:
-    """Return the error for tables that the checkpointer would migrate. That is for their owner to decide."""
+    """Return the error for tables that need a migration, which only their owner should start."""
     return Invalid(
         f"{where} has the tables of an older checkpointer. Its method setup() migrates them: "
         f"call it once with the {package} that is installed here, or install the release that your program uses"
@@ -150,7 +150,7 @@ def postgres(address: str) -> Iterator[BaseCheckpointSaver[Any]]:
 
 
 def without_password(text: str, address: str) -> str:
-    """Return a message about an address without its password, or parts of one that has characters to escape."""
+    """Remove the address's password from a message, including fragments of a password with unescaped characters."""
     secret = address.partition("://")[2].rpartition("@")[0].partition(":")[2]
     given = urllib.parse.parse_qs(address.partition("?")[2]).get("password", [])
     parts = {secret, urllib.parse.unquote(secret), *re.split(r"[:/?#@]", secret), *given} - {""}
@@ -161,7 +161,7 @@ def without_password(text: str, address: str) -> str:
 
 @contextlib.contextmanager
 def sqlite(file: pathlib.Path) -> Iterator[BaseCheckpointSaver[Any]]:
-    """Open a file of SQLite."""
+    """Open a SQLite file."""
     try:
         from langgraph.checkpoint.sqlite import SqliteSaver
     except ImportError:
@@ -174,7 +174,7 @@ def sqlite(file: pathlib.Path) -> Iterator[BaseCheckpointSaver[Any]]:
             connection.execute("SELECT checkpoint_id FROM checkpoints LIMIT 0")
             connection.execute("SELECT task_path FROM writes LIMIT 0")
             saver = SqliteSaver(connection)
-            saver.is_setup = True  # or it would change the tables
+            saver.is_setup = True  # otherwise the saver would modify the tables
             yield saver
         except sqlite3.DatabaseError as error:
             if "no such table" in str(error):

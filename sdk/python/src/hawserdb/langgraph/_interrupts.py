@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Threads that wait for the answer of a person."""
+"""Labels the threads that wait for a person's answer."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from langgraph.checkpoint.serde.types import INTERRUPT, RESUME
 
 from .labels import is_refused
 
-ASKS = "hawser.asks"  # the label by which the cluster knows an agent that asks a person; its value is the question
-ANSWERED = "answered"  # the label of a version in which the cluster has put an answer
+ASKS = "hawser.asks"  # the label that marks an agent as waiting for a person; its value is the question
+ANSWERED = "answered"  # the label of a version in which the cluster has stored an answer
 MAX_QUESTION = 100  # characters of a question in a label
 
 
 def with_question(labels: Mapping[str, str], writes: Sequence[tuple[str, Any]], *, is_secret: bool) -> Mapping[str, str]:
-    """Return the labels of a checkpoint after more writes: an interrupt asks, and an answer ends that."""
+    """Return a checkpoint's labels after more writes. An interrupt adds the question, and a resume removes it."""
     written = dict(writes)
     if INTERRUPT in written:
         return {**labels, ASKS: "" if is_secret else _summary(written[INTERRUPT])}
@@ -27,16 +27,16 @@ def with_question(labels: Mapping[str, str], writes: Sequence[tuple[str, Any]], 
 
 
 def without_question(labels: Mapping[str, str]) -> Mapping[str, str]:
-    """Return labels but for the question."""
+    """Return the labels without the question."""
     return {key: value for key, value in labels.items() if key != ASKS}
 
 
 def _summary(interrupts: Any) -> str:
-    """Return what the first interrupt asks, as far as a line can say it."""
+    """Return a one-line summary of the first interrupt's value."""
     value = getattr(next(iter(interrupts), None), "value", "") if isinstance(interrupts, Sequence) else ""
     try:
         text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
-    except (TypeError, ValueError):  # such as keys that are no text
+    except (TypeError, ValueError):  # such as keys that are not strings
         text = repr(value)
     first = text.strip().partition("\n")[0].rstrip()
     line = "".join(" " if is_refused(character) else character for character in first[: MAX_QUESTION + 1])

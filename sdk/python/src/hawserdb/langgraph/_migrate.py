@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Copies the threads of another checkpointer, and compares them."""
+"""Copies threads from another checkpointer, and verifies the copies."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ from .saver import HawserSaver
 from .source import Entry, Source, Unreadable, verbatim
 from .values import dump
 
-# The label of a version that was copied: the digest of what the source had. Later writes to that
-# checkpoint keep it, and checkpoints that follow in Hawser have none.
+# The label of a copied version, whose value is the digest of the source's entry. Later writes to that checkpoint keep the
+# label. Checkpoints that are created in Hawser do not have it.
 COPIED = "copied"
-WORKERS = 4  # threads of LangGraph at a time
+WORKERS = 4  # LangGraph threads that are processed concurrently
 
 
 @dataclass
@@ -36,16 +36,16 @@ class Report:
     """What :func:`copy_threads` or :func:`verify_threads` has done so far."""
 
     total: int = 0
-    """Checkpoints of the source when it began."""
+    """The number of checkpoints in the source at the start."""
     threads: int = 0
     checkpoints: int = 0
-    """Those that were copied, or compared."""
+    """The number of checkpoints that were copied or compared."""
     present: int = 0
     """Checkpoints that had been copied before."""
     removed: int = 0
-    """Old checkpoints that are no longer in Hawser, mostly because of retention. They are left out."""
+    """Old checkpoints that are no longer in Hawser, usually because of retention. They are skipped."""
     problems: list[str] = field(default_factory=list)
-    """Threads that were left as they are, or differences."""
+    """Messages about skipped threads, or about differences."""
 
 
 def copy_threads(
@@ -58,7 +58,7 @@ def copy_threads(
 ) -> Report:
     """Copy the threads of a ``PostgresSaver`` or ``SqliteSaver`` with all their checkpoints, or those in ``threads``.
 
-    Call it again to continue, and to take what the source has got since. The source stays as it is.
+    Call it again to resume, or to copy checkpoints that were added since. The source is not modified.
     """
     copier = _Copier(source, target, progress)
     return copier.run(threads, lambda place: copier.copy(place, dry_run))
@@ -71,24 +71,24 @@ def verify_threads(
     threads: Collection[str] | None = None,
     progress: Callable[[Report], None] = lambda _: None,
 ) -> Report:
-    """Compare each checkpoint of the source with its copy. The report has the differences as its problems."""
+    """Compare each checkpoint of the source with its copy. The report lists the differences in ``problems``."""
     copier = _Copier(source, target, progress)
     return copier.run(threads, copier.compare)
 
 
 class _Copier:
-    """Copies or compares some threads at a time."""
+    """Copies or compares several threads concurrently."""
 
     def __init__(self, source: BaseCheckpointSaver[Any], target: HawserSaver | None, progress: Callable[[Report], None]) -> None:
         saver, into = verbatim(source, target or HawserSaver())
         self.source, self.target = Source(saver), copy.copy(into)
-        self.target._writers = "any"  # copies are no runs
+        self.target._writers = "any"  # a copy is not a run, so skip the check for concurrent runs
         self.report, self._progress = Report(), progress
-        self._lock = threading.Lock()  # guards the report and the places that are left
+        self._lock = threading.Lock()  # guards the report and the iterator of places
         self._is_stopped = False
 
     def run(self, threads: Collection[str] | None, work: Callable[[Place], None]) -> Report:
-        """Do something with the threads and their subgraphs, and return what was done. None means all threads."""
+        """Call ``work`` for each thread and subgraph, and return the report. None selects all threads."""
         many(() if threads is None else threads, "threads")
         self.report.total = self.source.count(threads)
         self.report.problems = [f"the source has no thread {id!r}" for id in threads or () if not self.source.count([id])]  # noqa: A001
@@ -125,7 +125,7 @@ class _Copier:
             self._progress(self.report)
 
     def copy(self, place: Place, is_dry: bool) -> None:
-        """Copy what is missing of a place, and what has changed since it was copied."""
+        """Copy the checkpoints of a place that are missing, or that have changed since they were copied."""
         log = self.target._log(place)
         existing: dict[str, str | None] = {}
         for version in _versions(self.target.hawser, log.agent.name):
@@ -163,14 +163,15 @@ class _Copier:
         if original is None:
             return
         values, versions = original.checkpoint["channel_values"], original.checkpoint["channel_versions"]
-        # What has the parent's version is taken from there. Channels without a value count as new, so that they get none.
+        # A channel with the parent's version reuses the parent's value. Mark channels without a value as new, so that they stay
+        # empty.
         empty = {name: version for name, version in versions.items() if name not in values}
         put = self.target._put(place.config(entry.parent), original.checkpoint, original.metadata, empty, is_moved=True)
         writes = [Write(*about, dump(self.target.serde, value)) for about, value in stored]
 
         def apply(log: CheckpointLog, record: Record | None) -> Record | None:
             if record and record.labels.get(COPIED) == entry.digest and not is_again:
-                return record  # another process copies too
+                return record  # another process has already copied it
             copied = put.apply(log, record)
             assert copied  # noqa: S101
             labels: Mapping[str, str] = {**copied.labels, COPIED: entry.digest}
@@ -204,7 +205,7 @@ class _Copier:
         self._note(removed=len(left) - len(missing))
 
     def _parts(self, saver: BaseCheckpointSaver[Any], place: Place, original: CheckpointTuple) -> dict[str, tuple[str, bytes]]:
-        """Return all that a saver tells of a checkpoint, as bytes by names for people."""
+        """Return all parts of a checkpoint as bytes, keyed by the names that error messages use."""
         serde = self.target.serde
         plain = serde.serde if isinstance(serde, EncryptedSerializer) else serde
         rest = {key: value for key, value in original.checkpoint.items() if key != "channel_values"}
@@ -223,13 +224,13 @@ class _Copier:
 
 
 def _is_javascript(original: CheckpointTuple | None) -> bool:
-    """Report whether LangGraph.js saved a checkpoint: its versions are numbers. So were those of Python, long before format 4."""
+    """Report whether LangGraph.js saved a checkpoint. Its versions are numbers, as Python's were only long before format 4."""
     versions = original.checkpoint["channel_versions"].values() if original and original.checkpoint["v"] >= 4 else ()
     return bool(versions) and not any(isinstance(version, str) for version in versions)
 
 
 def _has_histories(record: Record | None) -> bool:
-    """Report whether a record repeats what was written before it."""
+    """Report whether a record contains copies of earlier writes to delta channels."""
     return bool(record and record.histories)
 
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The items of one namespace of the memory: the state of one agent.
+"""Stores the items of one namespace of the store as the state of one agent.
 
 An item has ``value``, ``created_at`` and ``updated_at``, as in TypeScript. It may also have
 ``vectors``, and ``ttl`` in minutes with ``expires`` in seconds since 1970.
@@ -23,13 +23,13 @@ from ..errors import Conflict, NotFound
 from ._thread import MAX_CONFLICTS
 
 EXPIRES = "expires"  # the label with the time at which the first item expires; TypeScript drops it
-SLACK = 1.01  # a refresh gives a little more than the TTL, so that most reads save nothing
+SLACK = 1.01  # a refresh adds slightly more than the TTL, so that most reads need no save
 
 Stored = dict[str, Any]
 
 
 def is_expired(item: Stored) -> bool:
-    """Report whether the TTL of an item is over."""
+    """Report whether an item has expired."""
     return bool(item.get("expires", math.inf) <= time())
 
 
@@ -44,18 +44,18 @@ def may_have_expired(labels: Mapping[str, str]) -> bool:
 
 
 class NamespaceItems:
-    """Reads and changes the items of a namespace, whoever else does so meanwhile. ``labels`` go with each save."""
+    """Reads and changes the items of a namespace, safely with concurrent writers. Each save stores ``labels``."""
 
     def __init__(self, agent: Agent) -> None:
         self._agent = agent
         self._agent._is_frequent = True
         self.size = 0
-        """Bytes of the items."""
-        self._items: dict[str, Stored] = {}  # of the version that the handle is at
+        """The size of the items in bytes."""
+        self._items: dict[str, Stored] = {}  # the items of the handle's current version
         self._lock = threading.RLock()
 
     def read(self) -> dict[str, Stored]:
-        """Return all items by their keys. They are not to be changed."""
+        """Return all items by key. The caller must not modify them."""
         with self._lock:
             try:
                 self._items, self.size = self._agent._load(lambda s, _: (json.loads(s), len(s)), unless=self._agent.head)
@@ -66,12 +66,12 @@ class NamespaceItems:
             return self._items
 
     def write(self, new: Mapping[str, Stored | None], labels: Mapping[str, str]) -> None:
-        """Set items, which have no times yet, and remove those that are None."""
+        """Store items and add their timestamps. A value of None removes the item."""
 
         def edit(items: dict[str, Stored]) -> int:
             now = datetime.datetime.now(datetime.timezone.utc).isoformat()
             for key, item in new.items():
-                old = items.pop(key, None)  # the newest stand last, so that a delta is short
+                old = items.pop(key, None)  # the newest items come last, which keeps deltas small
                 if item is not None:
                     expiry = {"expires": time() + 60 * item["ttl"]} if "ttl" in item else {}
                     created = old["created_at"] if old and not is_expired(old) else now
@@ -81,7 +81,7 @@ class NamespaceItems:
         self._change(edit, labels)
 
     def refresh(self, keys: Collection[str], labels: Mapping[str, str]) -> None:
-        """Begin the TTL of items anew."""
+        """Restart the TTL of items."""
 
         def edit(items: dict[str, Stored]) -> int:
             stale = [key for key in keys if is_stale(items.get(key, {}))]
@@ -95,7 +95,7 @@ class NamespaceItems:
         return self._change(lambda items: len([items.pop(key) for key in list(items) if is_expired(items[key])]), labels)
 
     def _change(self, edit: Callable[[dict[str, Stored]], int], labels: Mapping[str, str]) -> int:
-        """Save what ``edit`` does to the newest items. It returns how many it has changed."""
+        """Apply ``edit`` to the newest items, and save them. Return the number of changes that ``edit`` reports."""
         with self._lock:
             for attempt in range(1, MAX_CONFLICTS + 1):
                 items = dict(self.read())

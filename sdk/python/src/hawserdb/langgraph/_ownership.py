@@ -16,7 +16,7 @@ from ._thread import CheckpointLog
 
 
 class Ownership:
-    """The ownership of a thread for the time of a block, ``with`` or ``async with``. It yields the thread's agent."""
+    """A sync and async context manager that claims a thread, and yields the thread's agent."""
 
     def __init__(self, log: CheckpointLog, ttl: float, timeout: float | None) -> None:
         self._log, self._timeout = log, timeout
@@ -27,7 +27,7 @@ class Ownership:
 
     @contextlib.contextmanager
     def _write(self) -> Iterator[None]:
-        """Have the line write as the owner."""
+        """Make the log write as the owner during a block."""
         self._log.write_as(Owned(self._db, self._hold))
         try:
             yield

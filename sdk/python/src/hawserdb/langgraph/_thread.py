@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The agent that holds the checkpoints of one place, and the turns of those who change it."""
+"""Stores the checkpoints of one thread or subgraph in an agent, and serializes changes to them."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ from ._interrupts import ASKS, without_question
 from .place import Place
 from .record import CONTENT_TYPE, Record, Unpacked, Value, pack, unpack
 
-ID = "checkpoint"  # the label of a version that says which record it is
-MAX_CACHED = 4  # records that a line remembers
+ID = "checkpoint"  # the label with the id of a version's record
+MAX_CACHED = 4  # records that a log caches
 LOOKAHEAD = 32  # records
 MAX_CONFLICTS = 100
-BATCH_WAIT = 0.2  # seconds for which writes wait for their checkpoint, to be saved with it
-MAX_REMOVED = 512  # versions in one call
+BATCH_WAIT = 0.2  # seconds that early writes wait for their checkpoint, so that both are saved together
+MAX_REMOVED = 512  # versions per call
 
 
 class Change:
-    """A change of one record. ``apply`` gets the record, None if there is none, and returns the new one.
+    """A change to one record. ``apply`` receives the record, or None if it does not exist, and returns the new record.
 
-    It may be called again when another process was faster, and returns what it got to change nothing.
+    ``apply`` is called again after a conflict with another process. It returns its argument to change nothing.
     """
 
     def __init__(
@@ -42,20 +42,20 @@ class Change:
         self.id = id
         self.apply = apply
         self.may_be_early = may_be_early
-        """Whether it may come before the record, which then follows soon."""
+        """Whether the change may arrive shortly before its checkpoint."""
         self.is_done = False
         self.error: BaseException | None = None
 
 
 class CheckpointLog:
-    """The records of one place.
+    """The records of one thread or subgraph.
 
-    Each change of a record makes a version, labelled with the record's id. So the newest version
-    with an id is that record, whichever was changed in between. Changes of one record take effect
-    in the order in which they were asked for; those that wait together are saved together.
+    Each change to a record creates a version that is labelled with the record's id. The newest version with an id
+    is therefore the current form of that record. Changes to one record are applied in the order in which they were
+    queued, and changes that are queued together are saved together.
 
-    Retention always keeps the newest version. So after a change of any other record the line saves
-    the newest checkpoint again.
+    Retention always keeps the newest version. So after a change to any other record, the log saves the newest
+    checkpoint again.
     """
 
     def __init__(self, agent: Agent, place: Place) -> None:
@@ -63,27 +63,27 @@ class CheckpointLog:
         self.write_as(agent)
         self.place = place
         self.root: CheckpointLog | None = None
-        """The line of the thread, if this is that of a subgraph. The owner of the thread owns its subgraphs."""
+        """For a subgraph, the log of its thread. The owner of a thread also owns its subgraphs."""
         self.newest = ""
-        """The greatest id of a checkpoint, empty for none."""
+        """The greatest checkpoint id, or "" for none."""
         self.last = ""
         """The greatest id of a record. Writes may come before their checkpoint."""
         self.deleted = ""
-        """The greatest id that a deleted thread had. What is written for it comes too late."""
+        """The greatest id before the thread was deleted. Late writes up to this id are dropped."""
         self.size = 0
-        """Bytes of the newest state."""
-        self._is_covered = False  # whether this line has saved another record after the newest checkpoint
-        self._records: dict[str, Record] = {}  # those of the version that agent.head names
+        """The size of the newest state in bytes."""
+        self._is_covered = False  # whether this log has saved another record after the newest checkpoint
+        self._records: dict[str, Record] = {}  # cached records, as of version agent.head
         self._changes: list[Change] = []
 
     def enqueue(self, change: Change) -> None:
-        """Queue a change. Somebody has to wait for it."""
+        """Queue a change. The caller must then call ``wait``."""
         self._changes.append(change)
 
     def wait(self, change: Change) -> None:
-        """Return when a change is saved, or raise its error. Who has the turn saves all that waits for the same record."""
+        """Wait until a change is saved, or raise its error. The lock holder saves all queued changes to the same record."""
         with self._lock:
-            if change.may_be_early and self._is_known:  # LangGraph has asked for its checkpoint before, or does so now
+            if change.may_be_early and self._is_known:  # LangGraph has already queued the checkpoint, or is about to
                 self._lock.wait_for(lambda: change.is_done or change.id <= self.last, BATCH_WAIT)
             if not change.is_done:
                 group = [other for other in list(self._changes) if other.id == change.id]
@@ -95,7 +95,7 @@ class CheckpointLog:
             raise change.error
 
     def copy(self, record: Record) -> None:
-        """Save a record of another line. If this line has the checkpoint already, it only gets the writes that it lacks."""
+        """Save a record from another log. If this log already has the checkpoint, add only the missing writes."""
 
         def apply(_log: CheckpointLog, existing: Record | None) -> Record:
             if existing is None:
@@ -107,15 +107,15 @@ class CheckpointLog:
         self.wait(change)
 
     def _save_together(self, group: Sequence[Change]) -> None:
-        """Make the changes of one record, and note how that ended."""
+        """Apply and save the changes to one record, and store the outcome in each change."""
         error: BaseException | None = None
         try:
             self._repeat(group)
-            if not self._changes:  # else the last of them does it
+            if not self._changes:  # otherwise the last queued change does it
                 self._resave_newest()
         except Exception as failure:
             error, self._is_known = failure, False
-        except BaseException:  # such as KeyboardInterrupt, which is for this thread alone
+        except BaseException:  # such as KeyboardInterrupt, which must not be raised in other threads
             error, self._is_known = OutcomeUnknown("the process was interrupted while it saved"), False
             raise
         finally:
@@ -124,7 +124,7 @@ class CheckpointLog:
                 change.is_done = True
 
     def _repeat(self, group: Sequence[Change]) -> None:
-        """Make changes on top of what is there, until no other process was faster."""
+        """Apply changes to the current record and save it, retrying after conflicts."""
         for attempt in range(MAX_CONFLICTS):
             if not self._is_known or (self.deleted and not self.agent.head):  # a deleted thread may have been undeleted
                 self.refresh()
@@ -149,15 +149,15 @@ class CheckpointLog:
                 return
 
     def _resave_newest(self) -> None:
-        """Save the newest checkpoint again if this line has saved another record after it."""
+        """Save the newest checkpoint again if this log has saved another record after it."""
         if self._is_covered and (record := self.find(self.newest)):
             try:
                 self._save(record)
-            except Conflict:  # the process that was faster does it
+            except Conflict:  # the process that won the conflict does it
                 self._is_known = self._is_covered = False
 
     def _check_owner(self) -> None:
-        """Raise the error that a write to this line would get because of its claim."""
+        """Raise Fenced if the claim on this log's agent would reject a write."""
         fence = self.agent._fence().get("Hawser-Fence")
         claim = self.agent._db.call("GET", "claims/" + self.agent.name).json()
         owners = [holder for holder in claim["holders"] if not holder["ending"]]
@@ -171,7 +171,7 @@ class CheckpointLog:
         newest = max(self.newest, record.id) if record.checkpoint else self.newest
         state = pack(self.place, record, newest, last)
         self.size = len(state)
-        # The newest version says whether the thread asks, also if it is that of an old checkpoint, for which a write came late.
+        # The newest version must carry the thread's open question, even if it stores a late write to an old checkpoint.
         current = record if record.id >= newest else self.find(newest)
         question = current.labels.get(ASKS) if current else None
         labels = {ID: record.id, **without_question(record.labels), **({} if question is None else {ASKS: question})}
@@ -180,7 +180,7 @@ class CheckpointLog:
         self.newest, self.last, self._is_covered = newest, last, record.id != newest
 
     def refresh(self) -> None:
-        """Learn what other processes have saved."""
+        """Load the changes of other processes."""
         with self._lock:
             try:
                 stored = self._load(unless=self.agent.head if self._is_known else 0)
@@ -205,7 +205,7 @@ class CheckpointLog:
             self.newest = next((record.id for record in records if record and record.checkpoint), "")
 
     def _load(self, **which: Any) -> Unpacked:
-        """Load a state. After a timeout it asks for the size, and tries again if a state so large needs more time."""
+        """Load a state. After a timeout, look up the state's size, and retry if that size needs a longer timeout."""
         try:
             return self.agent._load(unpack, wait=time_for(self.size), **which)
         except Unavailable as error:
@@ -215,7 +215,7 @@ class CheckpointLog:
             return self.agent._load(unpack, wait=time_for(newest.size), **which)
 
     def find(self, id: str) -> Record | None:  # noqa: A002
-        """Return a record, as of the version that is known."""
+        """Return a record as of the last known version, or None."""
         with self._lock:
             if id not in self._records:
                 if not id or id > self.last:
@@ -228,7 +228,7 @@ class CheckpointLog:
             return self._records.get(id)
 
     def values(self, id: str) -> Iterator[Value]:  # noqa: A002
-        """Yield the values of a record, then those of others that this process remembers."""
+        """Yield the channel values of a record, then those of all cached records."""
         with self._lock:
             first = self.find(id)
             records = [first, *self._records.values()] if first else [*self._records.values()]
@@ -236,10 +236,10 @@ class CheckpointLog:
             yield from (value for _, value in record.channels.values())
 
     def read(self, id: str | None) -> Record | None:  # noqa: A002
-        """Return the newest form of a checkpoint, by default of the newest one."""
+        """Return the current record of a checkpoint, by default of the newest checkpoint."""
         with self._lock:
             self.refresh()
-            if id and id != self.newest:  # it may have been removed, which makes no version
+            if id and id != self.newest:  # the record may have been removed, which creates no version
                 self._records.pop(id, None)
             if not id:
                 self._check_newest()
@@ -258,17 +258,17 @@ class CheckpointLog:
                 self.refresh()
                 if not self.agent.head:
                     return
-                with contextlib.suppress(Conflict, NotFound):  # somebody was faster
+                with contextlib.suppress(Conflict, NotFound):  # another process changed or deleted the agent first
                     self._as_owner(lambda: self.agent.delete())
                 self._is_known = False
 
     def remove(self, is_gone: Callable[[dict[str, Any]], bool]) -> None:
-        """Remove the records of which a version is gone. A thread that has none left is deleted."""
+        """Remove each record that has a version for which ``is_gone`` is true. Delete the agent if no record remains."""
         with self._lock:
             self._as_owner(lambda: self._remove(is_gone))
 
     def _as_owner(self, work: Callable[[], None]) -> None:
-        """Do work that writes. An agent that was owned before takes writes of owners only, and nobody else may own it now."""
+        """Call ``work``, and retry it under a claim if the agent is fenced. The claim fails if another process owns the agent."""
         try:
             work()
         except Fenced:
@@ -308,7 +308,7 @@ class CheckpointLog:
         self.remove(lambda version: version["labels"][ID] < self.newest)
 
     def _rewind(self, left: set[str]) -> None:
-        """Make the newest of some checkpoints that of the place, by a new version of it."""
+        """Make the newest checkpoint in ``left`` the current one, by saving it as a new version."""
         for id in sorted(left, reverse=True):  # noqa: A001
             record = self.find(id)
             if record and record.checkpoint:
@@ -317,7 +317,7 @@ class CheckpointLog:
         return None
 
     def write_as(self, agent: Agent) -> None:
-        """Write by another handle from now on, such as that of the owner."""
+        """Use another handle, such as the owner's, for all further writes."""
         agent._is_frequent = True
         with self._lock:
             self.agent, self._is_known = agent, False
@@ -340,10 +340,10 @@ class RecordVersion(NamedTuple):
 
 
 def newest_first(hawser: Hawser, name: str, id: str | None = None) -> Iterator[RecordVersion]:  # noqa: A002
-    """Yield the records of an agent, or only one. The greatest id comes first.
+    """Yield the records of an agent, or only the record ``id``, in descending order of ids.
 
-    Who needs a few gets them without a look at all versions. These are in the order of their ids,
-    but for some that came late: so many are looked at ahead.
+    The versions are read lazily. They are ordered by id except for late writes, so the function reads LOOKAHEAD
+    records ahead to sort them.
     """
     seen: set[str] = set()
     ahead: list[RecordVersion] = []

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Search by meaning. An item keeps its vectors with length 1, as base64 of little-endian float32."""
+"""Semantic search. An item stores its vectors normalized to length 1, as base64 of little-endian float32."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ _dot: Callable[[Vector, Vector], float] = getattr(math, "sumprod", lambda a, b: 
 
 
 def texts_of(op: PutOp, config: IndexConfig) -> list[str]:
-    """Return the texts by which an item is found."""
+    """Return the texts of an item that are embedded."""
     if op.value is None or op.index is False:
         return []
-    default = config.get("fields") or config.get("text_fields") or ["$"]  # SqliteStore says text_fields
+    default = config.get("fields") or config.get("text_fields") or ["$"]  # SqliteStore uses the name text_fields
     paths = default if op.index is None else op.index
     return [
         text for path in (paths if isinstance(paths, (list, tuple)) else [paths]) for text in get_text_at_path(op.value, str(path))
@@ -33,7 +33,7 @@ def texts_of(op: PutOp, config: IndexConfig) -> list[str]:
 
 
 def unit(vector: Vector) -> list[float]:
-    """Return a vector with length 1, or with zeros only."""
+    """Normalize a vector to length 1. A zero vector stays zero."""
     length = math.hypot(*vector)
     if len(vector) == 0 or not math.isfinite(length):
         raise Invalid("the embedding is empty, or has NaN or infinity: check the function in index['embed']")
@@ -41,11 +41,11 @@ def unit(vector: Vector) -> list[float]:
 
 
 def pack(vector: Vector) -> str:
-    """Return a vector as an item keeps it."""
+    """Normalize and encode a vector for storage."""
     return base64.b64encode(struct.pack(f"<{len(vector)}f", *unit(vector))).decode()
 
 
 def score(query: Vector, vectors: Sequence[str]) -> float | None:
-    """Return the best cosine of a query of length 1 with an item's vectors, None if no vector has its dimensions."""
+    """Return the highest cosine similarity of a unit query with an item's vectors, or None if no vector has its dimensions."""
     form = struct.Struct(f"<{len(query)}f")
     return max((_dot(query, form.unpack(data)) for data in map(base64.b64decode, vectors) if len(data) == form.size), default=None)

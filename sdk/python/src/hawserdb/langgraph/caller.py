@@ -1,11 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Why LangGraph reads a checkpoint.
+"""Determines why LangGraph reads a checkpoint.
 
-LangGraph tells a checkpointer neither that a read starts a run, nor when a run ends. So this module
-looks for LangGraph's functions among the callers. If it finds no run, the saver can refuse that run
-only at its first checkpoint.
+LangGraph does not notify a checkpointer when a run starts or ends, so this module searches the call stack for
+LangGraph's functions. If it finds no run, the saver cannot refuse that run before its first checkpoint.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from ..aio import _call
 from ..hold import Hold
 
 T = TypeVar("T")
-DEPTH = 12  # callers that are looked at; subclasses and wrappers of the saver add some
+DEPTH = 12  # stack frames that are searched; subclasses and wrappers of the saver add some
 
 _awaiting: contextvars.ContextVar[tuple[FrameType, ...]] = contextvars.ContextVar("hawserdb callers", default=())
 
@@ -52,7 +51,7 @@ def is_walking() -> bool:
 
 
 async def read(function: Callable[..., T], *args: Any) -> T:
-    """Await a read on another thread, which sees the callers of this one."""
+    """Await a read on another thread, and pass the current call stack to that thread."""
     token = _awaiting.set(_callers())
     try:
         return await _call(function, *args)
@@ -61,7 +60,7 @@ async def read(function: Callable[..., T], *args: Any) -> T:
 
 
 class _Release(BaseCallbackHandler):
-    """Releases a lock when a run ends, also by an error, an interrupt or a cancellation."""
+    """Releases a lock when a run ends, including by an error, an interrupt or a cancellation."""
 
     def __init__(self, hold: Hold) -> None:
         self._hold = hold
@@ -74,7 +73,7 @@ class _Release(BaseCallbackHandler):
 
 
 def hold_until_end(run: BaseRunManager, hold: Hold) -> bool:
-    """Have a lock released when a run ends. Returns False if the run has a lock already."""
+    """Arrange to release a lock when a run ends. Return False if the run already has a lock."""
     is_first = not any(isinstance(handler, _Release) for handler in run.handlers)
     if is_first:
         run.handlers = [*run.handlers, _Release(hold)]

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The values of the memory as JSON, and the filters that choose items and namespaces."""
+"""Converts the store's values to JSON, and evaluates filters on items and namespaces."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from .._state import encode
 
 
 def plain(value: Any) -> Any:
-    """Return a value as it comes back from JSON. It shares nothing with the one that was given."""
+    """Return an independent copy of a value after a round trip through JSON."""
     return json.loads(encode({"value": sanitize(value)}, "item")[0])["value"]
 
 
 def sanitize(value: Any) -> Any:
-    """Return a value that JSON can hold: NaN becomes None, and half of a character U+FFFD."""
+    """Make a value valid for JSON: NaN and infinity become None, and a lone surrogate becomes U+FFFD."""
     if isinstance(value, str):
         return value if value.isascii() else value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
     if isinstance(value, Mapping):
@@ -32,12 +32,12 @@ def sanitize(value: Any) -> Any:
 
 
 def _key(key: Any) -> Any:
-    """Return a key as text if it is a number, a truth value or None, as the json module does."""
+    """Convert a key that is a number, a boolean or None to a string, as the json module does."""
     return json.dumps(key) if key is None or isinstance(key, (int, float)) else sanitize(key)
 
 
 def fits(condition: MatchCondition, namespace: tuple[str, ...]) -> bool:
-    """Report whether a namespace begins or ends as it should. ``*`` stands for any part."""
+    """Report whether a namespace matches a prefix or suffix condition. ``*`` matches any part."""
     path = sanitize(condition.path)
     part = namespace[: len(path)] if condition.match_type == "prefix" else namespace[max(len(namespace) - len(path), 0) :]
     return len(part) == len(path) and all(wanted in ("*", actual) for wanted, actual in zip(path, part, strict=True))
@@ -54,7 +54,7 @@ _OPERATORS: dict[str, Callable[[Any, Any], bool]] = {
 
 
 def matches(value: Any, wanted: Any) -> bool:
-    """Report whether a value is as a filter wants it: equal, in the parts that it names, or compared by operators."""
+    """Report whether a value matches a filter: by equality, by the named fields, or by comparison operators."""
     if not isinstance(wanted, Mapping):
         return bool(value == wanted)
     if not any(key.startswith("$") for key in wanted):
@@ -64,5 +64,5 @@ def matches(value: Any, wanted: Any) -> bool:
         raise ValueError(f"the filter has an unknown operator {min(unknown)}; there are {', '.join(_OPERATORS)}")
     try:
         return all(_OPERATORS[key](value, other) for key, other in wanted.items())
-    except TypeError:  # text and numbers have no order
+    except TypeError:  # strings and numbers are not comparable
         return False

@@ -1,9 +1,9 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The labels of a checkpoint's versions, by which lists choose checkpoints without reading them.
+"""Version labels that let listings filter checkpoints without reading them.
 
-TypeScript makes the same labels.
+The TypeScript package writes the same labels.
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from collections.abc import Mapping
 from typing import Any
 
 MAX_LABEL = 128  # characters; a label has up to 512 bytes
-METADATA = "metadata"  # the label with a digest of each text and whole number in the metadata
-MAX_DIGESTS = 42  # which fit into a label
+METADATA = "metadata"  # the label with a digest of each string and integer in the metadata
+MAX_DIGESTS = 42  # the number that fits into a label
 
 
 def labels_of(metadata: Mapping[str, Any], *, is_secret: bool) -> dict[str, str]:
@@ -34,7 +34,7 @@ def label_of(value: object) -> str:
 
 
 def is_refused(character: str) -> bool:
-    """Report whether a character is a control character or half of a character, which no label can hold."""
+    """Report whether a character is a control character or a lone surrogate, which labels cannot contain."""
     return character < " " or "\x7f" <= character <= "\x9f" or "\ud800" <= character <= "\udfff"
 
 
@@ -51,7 +51,7 @@ class Filter:
         return all(metadata.get(key) == value for key, value in self._wanted.items())
 
     def check_labels(self, labels: Mapping[str, str]) -> bool | None:
-        """Report whether the checkpoint with these labels matches. None means that only its metadata can tell."""
+        """Report whether the checkpoint with these labels matches, or return None if its metadata must be read to decide."""
         if METADATA not in labels:
             return None
         if any(digest not in labels[METADATA] for digest in self._digests):
@@ -60,7 +60,7 @@ class Filter:
 
 
 def _digest(key: object, value: object) -> str:
-    """Return 66 bits that stand for a key with a text or a whole number, and nothing for other values."""
+    """Return a 66-bit digest of a key and a string or integer value. Return "" for other values."""
     if isinstance(value, str):
         data = b"s" + value.encode(errors="surrogatepass")
     elif isinstance(value, (int, float)) and abs(value) < 2**53 and value == int(value):

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Checkpoints in lists."""
+"""Lazily decoded checkpoints for listings."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from langgraph.checkpoint.base import Checkpoint, CheckpointTuple
 
 
 class Listed(CheckpointTuple):
-    """A checkpoint in a list. It is unpacked when somebody looks at it: most of the time goes there."""
+    """A checkpoint tuple that decodes its checkpoint on first access, because decoding dominates the time of a listing."""
 
     _unpack: Callable[[], Checkpoint]
 
@@ -34,7 +34,7 @@ class Listed(CheckpointTuple):
         elements[1] = self.checkpoint
         return CheckpointTuple(*elements)
 
-    # What a tuple does with its elements it does with all of them.
+    # The tuple operations below must see the decoded checkpoint.
 
     _make = CheckpointTuple._make  # type: ignore[assignment]
 

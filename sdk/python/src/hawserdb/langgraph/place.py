@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Where checkpoints belong, in the words of LangGraph and of Hawser."""
+"""Maps LangGraph's threads and subgraphs to the names of Hawser agents."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from .._segment import is_saved_as, savable, segment_of, text_of
 from ..client import Hawser
 from ..errors import Invalid
 
-MAX_SEGMENT = 200  # bytes of one segment: an agent's name may have 512
+MAX_SEGMENT = 200  # bytes per segment; an agent name may have 512
 HASHED = "sha256-"
 
 
 @dataclass(frozen=True)
 class Place:
-    """A thread, and the graph or subgraph in it."""
+    """A thread, and the namespace of a graph or subgraph in it."""
 
     thread: str
     ns: str = ""
@@ -36,7 +36,7 @@ class Place:
         return savable(hawser, self.path(prefix))
 
     def path(self, prefix: str) -> str:
-        """Return the name that spells the place. The names of a thread's subgraphs are below it."""
+        """Return the agent name that encodes the place. The names of a thread's subgraphs are below the thread's name."""
         return "/".join([prefix, *map(_short, filter(None, (self.thread, self.ns)))])
 
     def resolve(self, hint: Place) -> Place:
@@ -66,19 +66,19 @@ def _resolve(text: str, hint: str) -> str:
 
 
 def thread_of(id: object) -> str:  # noqa: A002
-    """Return the id of a thread as text, empty for none. The number 0 names a thread."""
+    """Return a thread id as a string, or "" for None. The number 0 is a valid id."""
     return "" if id is None else str(id)
 
 
 def many(ids: Iterable[object], what: str) -> list[str]:
-    """Return ids as texts, without empty ones. A single id is refused: its letters would be taken as ids."""
+    """Return the non-empty ids as strings. Reject a single string, whose characters would be treated as ids."""
     if isinstance(ids, (str, bytes)):
         raise TypeError(f"{what} is a list of ids: write [{ids!r}]")
     return [text for text in map(thread_of, ids) if text]
 
 
 def place_of(config: RunnableConfig) -> Place:
-    """Return the place that a config is about."""
+    """Return the place that a config refers to."""
     where = config.get("configurable", {})
     if where.get("thread_id") in (None, ""):
         raise Invalid('the config needs a thread: {"configurable": {"thread_id": "..."}}')
@@ -86,7 +86,7 @@ def place_of(config: RunnableConfig) -> Place:
 
 
 def _short(text: str) -> str:
-    """Return a text as a segment, or its hash if it cannot be one."""
+    """Encode a text as a segment, or return its hash if it is too long or contains a lone surrogate."""
     data = text.encode(errors="surrogatepass")
     is_whole = data.decode(errors="replace") == text
     if not is_whole or len(segment := segment_of(text)) > MAX_SEGMENT:

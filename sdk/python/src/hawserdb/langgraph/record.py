@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""How a checkpoint is stored: as one state, which says what it consists of and has it one after the other."""
+"""The storage format of a checkpoint: one state with a JSON header that lists the parts, followed by their bytes."""
 
 from __future__ import annotations
 
@@ -19,22 +19,22 @@ ChannelVersion: TypeAlias = str | int | float
 
 @dataclass(frozen=True)
 class Value:
-    """A value as bytes. ``kind`` is the serializer's name for how to read them."""
+    """A serialized value. ``kind`` is the serializer's name for the encoding."""
 
     kind: str
     pieces: tuple[bytes, ...]
-    """One piece, or several that are encrypted each for itself."""
+    """One piece, or several separately encrypted pieces."""
     plain: tuple[bytes, ...] | None = field(default=None, compare=False, repr=False)
-    """What was encrypted, if this process knows it."""
+    """The plaintext of the pieces, if this process knows it."""
 
 
 @dataclass(frozen=True)
 class Write:
-    """What a task wrote to a channel. The next checkpoint applies it."""
+    """A task's write to a channel, which the next checkpoint applies."""
 
     task: str
     index: int
-    """Its place among the writes of the task; below 0 for errors, interrupts and the like."""
+    """The position among the task's writes. It is negative for errors, interrupts and other special writes."""
     channel: str
     path: str
     value: Value
@@ -47,7 +47,7 @@ class Write:
 
 @dataclass(frozen=True)
 class History:
-    """How a delta channel that a checkpoint has no value for came about: a value, and the writes since."""
+    """The history of a delta channel that has no value in a checkpoint: the last full value, and the writes since."""
 
     seed: Value | None = None
     writes: tuple[Write, ...] = ()
@@ -60,16 +60,16 @@ class Record:
     id: str
     parent: str = ""
     checkpoint: Value | None = None
-    """All of it but the values of the channels. None if writes came before their checkpoint."""
+    """The checkpoint without its channel values, or None if writes arrived before their checkpoint."""
     metadata: Value | None = None
     channels: Mapping[str, tuple[ChannelVersion, Value]] = field(default_factory=dict)
     writes: tuple[Write, ...] = ()
     histories: Mapping[str, History] = field(default_factory=dict)
     labels: Mapping[str, str] = field(default_factory=dict)
-    """What lists of versions show, beside the id."""
+    """The version's labels, in addition to the id."""
 
     def add(self, writes: Iterable[Write]) -> Record:
-        """Return the record with more writes. What a task wrote stays; its errors and interrupts are replaced."""
+        """Return the record with more writes. Existing writes of a task are kept, but its errors and interrupts are replaced."""
         by_key = {(write.task, write.index): write for write in self.writes}
         for write in writes:
             if write.index < 0 or (write.task, write.index) not in by_key:
@@ -78,10 +78,10 @@ class Record:
 
 
 def pack(place: Place, record: Record, newest: str, last: str) -> bytes:
-    """Return the state that holds a record.
+    """Encode a record as a state.
 
-    ``newest`` is the greatest id of a checkpoint of the place, ``last`` that of any record.
-    What rarely changes keeps its order, so that two states differ in little.
+    ``newest`` is the greatest checkpoint id of the place, and ``last`` is the greatest id of any record. The parts
+    have a stable order, so that deltas between states are small.
     """
     parts: list[Any] = []
     data: list[bytes] = []
@@ -115,10 +115,10 @@ def pack(place: Place, record: Record, newest: str, last: str) -> bytes:
 
 @dataclass(frozen=True)
 class Unpacked:
-    """What a state holds."""
+    """The decoded contents of a state."""
 
     place: Place
-    """Where the state was first saved. After a fork or a restore it is another place than that of the agent."""
+    """The place where the state was first saved. After a fork or a restore, it differs from the agent's place."""
     record: Record
     newest: str
     last: str
@@ -126,7 +126,7 @@ class Unpacked:
 
 
 def unpack(state: bytes, _content_type: str = "", *, with_values: bool = True) -> Unpacked:
-    """Return what pack made a state of. Copying the values of the channels takes most of the time."""
+    """Decode a state that pack has encoded. Copying the channel values takes most of the time."""
     at = state.index(b"\n") + 1
     head = json.loads(state[:at])
     if head["format"] != 1:

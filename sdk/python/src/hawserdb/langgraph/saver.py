@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The checkpointer."""
+"""The LangGraph checkpointer."""
 
 from __future__ import annotations
 
@@ -53,39 +53,39 @@ from .transcript import dump_transcript, is_transcript, load_transcript, ref_to
 from .values import dump, load
 
 BATCH = 16  # checkpoints that are read together
-WAIT = TTL + 1  # seconds that a run waits for another one; the lock of a crashed process ends in that time
-DIGITS = 32  # of a channel's version, as in LangGraph's Agent Server: LangGraph compares versions as text
-SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # as earlier releases made them
+WAIT = TTL + 1  # seconds that a run waits for another run; the lock of a crashed process expires in that time
+DIGITS = 32  # digits in a channel version, as in LangGraph's Agent Server; LangGraph compares versions as strings
+SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # the format of earlier releases
 
-# In the config of a run: whether it began at the newest checkpoint, and not at one that it was given.
-# It is missing where there was none.
+# A key in a run's config: whether the run started at the newest checkpoint, and not at an explicit one. The key is missing if
+# the thread had no checkpoint.
 FOLLOWS = "__hawser_follows"
-CHILD = "__hawser_child"  # in the config of a parent during a walk: the record that the walk comes from
+CHILD = "__hawser_child"  # in a parent's config during a walk over ancestors: the child's record
 REPLAYS = "__pregel_replay_state"  # in the config of a subgraph whose thread continues from an old checkpoint
 
 
 class ConcurrentRun(HawserError):
-    """Another run works on the thread, or has gone on with it since this one read it. Nothing of this step was saved."""
+    """Another run is working on the thread, or has advanced it since this run read it. Nothing of this step was saved."""
 
     code = "conflict"
     advice = "Run the graph again: it begins where the other run has got to"
 
 
 class CheckpointGone(VersionGone):
-    """A run or an update was to continue from a checkpoint that is not there. Nothing was saved."""
+    """The checkpoint from which a run or an update should continue does not exist. Nothing was saved."""
 
     advice = "Retention or prune() may have removed it. Choose a checkpoint of get_state_history(), or name none"
 
 
 class HawserSaver(BaseCheckpointSaver[str]):
-    """Keeps the checkpoints of LangGraph in Hawser, for ``invoke`` and for ``ainvoke``.
+    """Stores LangGraph checkpoints in Hawser, for ``invoke`` and for ``ainvoke``.
 
-    A thread is an agent, ``langgraph/<thread_id>``, and each checkpoint a version of it. The
-    cluster gets and keeps only what changed.
+    A thread is an agent, ``langgraph/<thread_id>``, and each checkpoint is a version of that agent. Only the
+    changes are sent and stored.
 
-    With ``writers="one"`` a run waits up to 4 s for another one that is under way on its thread,
-    and is then refused with :class:`ConcurrentRun`. With ``"any"`` both go on, as with other
-    checkpointers, and the thread continues from the newest checkpoint.
+    With ``writers="one"``, a run waits up to 4 s for another run on its thread, and then fails with
+    :class:`ConcurrentRun`. With ``"any"``, both runs proceed, as with other checkpointers, and the thread continues
+    from the newest checkpoint.
     """
 
     def __init__(
@@ -108,11 +108,11 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
     @property
     def _is_secret(self) -> bool:
-        """Whether nodes must not see what a thread says."""
+        """Whether the contents of threads must be hidden from nodes."""
         return not isinstance(self.serde, JsonPlusSerializer)
 
     def _log(self, place: Place) -> CheckpointLog:
-        """Return the line of a place."""
+        """Return the checkpoint log of a place."""
         log = self._logs[place.agent(self.hawser, self._prefix)]
         log.place, log.root = place, self._log(Place(place.thread)) if place.ns else None
         return log
@@ -144,9 +144,10 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return hold if hold_until_end(run, hold) else None
 
     def _stand_in(self, place: Place, child: Record) -> CheckpointTuple:
-        """Return what a walk over the parents of a checkpoint needs of those that are gone: the past of its delta channels.
+        """Return a substitute for a removed parent, with the history of the child's delta channels.
 
-        LangGraph's Agent Server makes this walk instead of calling get_delta_channel_history.
+        LangGraph's Agent Server walks over the parents of a checkpoint instead of calling
+        get_delta_channel_history.
         """
         checkpoint = {**self._load(child.checkpoint), "id": child.parent, "channel_versions": {}, "versions_seen": {}}
         checkpoint["channel_values"] = {name: self._load(past.seed) for name, past in child.histories.items() if past.seed}
@@ -162,7 +163,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return checkpoint  # type: ignore[no-any-return]
 
     def _about(self, place: Place, record: Record) -> dict[str, Any]:
-        """Return what LangGraph wants to know of a checkpoint beside itself."""
+        """Return the fields of a CheckpointTuple other than the checkpoint."""
         return {
             "config": place.config(record.id),
             "metadata": place.own_metadata(self._load(record.metadata)),
@@ -202,7 +203,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         *,
         is_moved: bool = False,
     ) -> Change:
-        """Return the change that puts a checkpoint. One that is moved from another checkpointer is taken as it is."""
+        """Return the change that saves a checkpoint. ``is_moved`` skips the check of the parent for a copied checkpoint."""
         place, where = place_of(config), config["configurable"]
         parent = get_checkpoint_id(config) or ""
         follows = where.get(FOLLOWS, True) and not where.get(REPLAYS) and metadata.get("source") != "fork"
@@ -210,7 +211,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         rest = {key: value for key, value in checkpoint.items() if key != "channel_values"}
         about = get_checkpoint_metadata(config, metadata)
         labels = labels_of(about, is_secret=self._is_secret)
-        # Names and versions of channels are no secret: they stand beside the values.
+        # Channel names and versions need no encryption, because the state's header contains them in plaintext.
         names = self.serde.serde if isinstance(self.serde, EncryptedSerializer) else self.serde
 
         def apply(log: CheckpointLog, record: Record | None) -> Record:
@@ -248,7 +249,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return Change(checkpoint["id"], apply)
 
     def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = "") -> None:
-        """Save what a task wrote after the checkpoint in the config."""
+        """Save a task's writes for the checkpoint in the config."""
         log, change = self._enqueue_writes(config, writes, task_id, task_path)
         log.wait(change)
 
@@ -268,10 +269,10 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
         def apply(log: CheckpointLog, record: Record | None) -> Record | None:
             if record is None and id <= log.deleted:
-                return None  # it would bring a deleted thread back
+                return None  # saving would recreate a deleted thread
             before = record or _ahead(id, log.find(log.newest))
             after = before.add(dumped())
-            if not place.ns:  # the interrupts of subgraphs stand here too
+            if not place.ns:  # the root graph also receives the interrupts of its subgraphs
                 after = replace(after, labels=with_question(after.labels, writes, is_secret=self._is_secret))
             return record if after == before else after
 
@@ -287,10 +288,10 @@ class HawserSaver(BaseCheckpointSaver[str]):
         before: RunnableConfig | None = None,
         limit: int | None = None,
     ) -> Iterator[CheckpointTuple]:
-        """Yield the checkpoints of a thread, or of all, newest first.
+        """Yield the checkpoints of one thread or of all threads, newest first.
 
-        ``filter`` has the metadata that they must have. ``before`` names a later checkpoint. A
-        checkpoint is unpacked when somebody looks at it.
+        ``filter`` contains the metadata that a checkpoint must have. ``before`` limits the list to earlier
+        checkpoints. Each checkpoint is decoded on first access.
         """
         id = get_checkpoint_id(config) if config else None  # noqa: A001
         end = get_checkpoint_id(before) if before else None
@@ -314,7 +315,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
                     left -= 1
                     if left == 0:
                         return
-        # A subgraph with a memory looks for what it knew at an old checkpoint of its thread.
+        # A subgraph with its own memory looks up its state as of an old checkpoint of its thread.
         if config and end and left == limit and starting_run():
             log = self._log(place_of(config))
             log.refresh()
@@ -324,7 +325,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def threads(self, *, filter: dict[str, Any] | None = None) -> Iterator[str]:  # noqa: A002
         """Yield the ids of the threads whose newest checkpoint has the metadata in ``filter``, such as those of one user.
 
-        A filter of texts and whole numbers reads no checkpoint, except for threads that are encrypted
+        A filter of strings and integers reads no checkpoint, except for threads that are encrypted
         or were last saved by an earlier release.
         """
         wanted = Filter(filter)
@@ -348,7 +349,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Return the agent's name and the state for each version that exists."""
         versions = [(entry.agent, entry.version) for entry in wanted]
         wait = time_for(max((entry.size for entry in wanted), default=0))
-        # A node makes a version from an earlier one that it has just sent.
+        # Request the versions in ascending order, so that the node can send each as a delta against the previous one.
         states = {(name, version): state for name, version, state in load_all(self.hawser, sorted(versions), wait)}
         return [(name, states[name, version]) for name, version in versions if (name, version) in states]
 
@@ -357,7 +358,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return {name: place for name in names if (place := place_at(self._prefix, name))}
 
     def _names(self, config: RunnableConfig | None) -> Iterator[str]:
-        """Yield the agents that hold what a config is about. Only a config without a thread_id is about all threads."""
+        """Yield the names of the agents that a config selects. Only a config without a thread_id selects all threads."""
         where = (config or {}).get("configurable", {})
         if "thread_id" in where and where.get("checkpoint_ns") is None:
             yield from self._agents_of(where["thread_id"])
@@ -374,25 +375,25 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 yield from (agent.name for agent in self.hawser.agents(name) if agent.version)
 
     def own(self, thread_id: str, *, ttl: float = TTL, timeout: float | None = None) -> Ownership:
-        """Own a thread for the time of a block: the next worker waits until it ends.
+        """Own a thread during a block. Other workers wait until the block ends.
 
         For example::
 
             with saver.own("thread-1") as own:   # or: async with
                 graph.invoke(message, {"configurable": {"thread_id": "thread-1"}})
 
-        A node of the graph can call ``own.effect`` for what must not happen twice in the thread.
+        A node of the graph can call ``own.effect`` for calls that must not happen twice in the thread.
 
-        When this process dies or stands still for ``ttl`` seconds, the next one gets the thread, and
-        what this one still writes is refused. From then on the thread and its subgraphs take writes of
-        owners only. ``timeout`` bounds the wait, which then ends with :class:`Busy`.
+        If this process dies or stalls for ``ttl`` seconds, the next worker gets the thread, and
+        further writes of this process are rejected. From then on the thread and its subgraphs accept writes from
+        owners only. ``timeout`` limits the wait, which then raises :class:`Busy`.
         """
         return Ownership(self._log(place_of({"configurable": {"thread_id": thread_id}})), ttl, timeout)
 
     def answered(self) -> Iterator[RunnableConfig]:
-        """Yield the threads whose questions people have answered in the console: those that wait, then each as it is answered.
+        """Yield the threads whose questions were answered in the console: first the existing ones, then each new one.
 
-        The graph finds the answer in the thread. Have one process go on with them::
+        The graph finds the answer in the thread. Resume the threads in a single process::
 
             for config in saver.answered():
                 graph.invoke(None, config)
@@ -413,14 +414,14 @@ class HawserSaver(BaseCheckpointSaver[str]):
             self._logs[name].delete()
 
     def delete_for_runs(self, run_ids: Sequence[str]) -> None:
-        """Delete the checkpoints that some runs have made. It looks for them in all threads."""
+        """Delete the checkpoints that the given runs have created. This method searches all threads."""
         runs = set(map(label_of, many(run_ids, "run_ids")))
         for name in self._places(self._names(None)) if runs else ():
             self._logs[name].remove(lambda version: version["labels"].get("run") in runs)
 
     def prune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
         """Remove all checkpoints of threads except the newest one, or with ``"delete"`` all of them."""
-        if strategy not in ("keep_latest", "delete", "delete_all"):  # LangGraph's Agent Server says "delete_all"
+        if strategy not in ("keep_latest", "delete", "delete_all"):  # LangGraph's Agent Server passes "delete_all"
             raise Invalid(f'strategy is "keep_latest" or "delete", not {strategy!r}')
         for thread_id in many(thread_ids, "thread_ids"):
             if strategy != "keep_latest":
@@ -440,7 +441,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
                     self._log(Place(target, place.resolve(stored.place).ns)).copy(stored.record)
 
     def get_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]) -> Mapping[str, DeltaChannelHistory]:
-        """Return how delta channels came about: their last full value, and the writes since."""
+        """Return the history of delta channels: the last full value of each, and the writes since."""
         record = self._log(place_of(config)).read(get_checkpoint_id(config))
         known = record.histories if record else {}
         missing = [name for name in channels if name not in known]
@@ -458,20 +459,20 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return load_transcript(self.serde, ref, log.values(id or log.newest))
 
     async def aget_transcript(self, *, config: RunnableConfig, ref: Any) -> Any:
-        """Do what :meth:`get_transcript` does."""
+        """Async version of :meth:`get_transcript`."""
         return await _call(functools.partial(self.get_transcript, config=config, ref=ref))
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        """Do what :meth:`get_tuple` does."""
+        """Async version of :meth:`get_tuple`."""
         place = place_of(config)
-        if hold := self._lock_for(starting_run(), place):  # on a thread of its own: the run under way needs the pool
+        if hold := self._lock_for(starting_run(), place):  # wait on a dedicated thread, because the active run needs the pool
             await _wait(functools.partial(_acquire_run_lock, hold, place), hold.release, leave=True)
         return await read(self.get_tuple, config)
 
     async def aput(
         self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
     ) -> RunnableConfig:
-        """Do what :meth:`put` does."""
+        """Async version of :meth:`put`."""
         log, change, new_config = self._enqueue_put(config, checkpoint, metadata, new_versions)
         await _call(log.wait, change)
         return new_config
@@ -479,7 +480,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
     async def aput_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
-        """Do what :meth:`put_writes` does."""
+        """Async version of :meth:`put_writes`."""
         log, change = self._enqueue_writes(config, writes, task_id, task_path)
         await _call(log.wait, change)
 
@@ -491,37 +492,37 @@ class HawserSaver(BaseCheckpointSaver[str]):
         before: RunnableConfig | None = None,
         limit: int | None = None,
     ) -> AsyncIterator[CheckpointTuple]:
-        """Do what :meth:`list` does. All is unpacked, on another thread: it would hold up the event loop."""
+        """Async version of :meth:`list`. It decodes each checkpoint on another thread, to avoid blocking the event loop."""
         found = map(CheckpointTuple._make, self.list(config, filter=filter, before=before, limit=limit))
         while (item := await read(next, found, None)) is not None:
             yield item
 
     async def adelete_thread(self, thread_id: str) -> None:
-        """Do what :meth:`delete_thread` does."""
+        """Async version of :meth:`delete_thread`."""
         await _call(self.delete_thread, thread_id)
 
     async def adelete_for_runs(self, run_ids: Sequence[str]) -> None:
-        """Do what :meth:`delete_for_runs` does."""
+        """Async version of :meth:`delete_for_runs`."""
         await _call(self.delete_for_runs, run_ids)
 
     async def aprune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
-        """Do what :meth:`prune` does."""
+        """Async version of :meth:`prune`."""
         await _call(functools.partial(self.prune, thread_ids, strategy=strategy))
 
     async def acopy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
-        """Do what :meth:`copy_thread` does."""
+        """Async version of :meth:`copy_thread`."""
         await _call(self.copy_thread, source_thread_id, target_thread_id)
 
     async def aget_delta_channel_history(
         self, *, config: RunnableConfig, channels: Sequence[str]
     ) -> Mapping[str, DeltaChannelHistory]:
-        """Do what :meth:`get_delta_channel_history` does."""
+        """Async version of :meth:`get_delta_channel_history`."""
         return await _call(functools.partial(self.get_delta_channel_history, config=config, channels=channels))
 
     def get_next_version(self, current: ChannelVersion | None, channel: None) -> Any:
         """Return a version for a new value of a channel, which no other branch of the thread uses.
 
-        A thread that has numbers as versions goes on with them: LangGraph compares versions.
+        A thread with numeric versions keeps using numbers, because LangGraph compares versions.
         """
         if isinstance(current, (int, float)):
             return current + 1
@@ -530,15 +531,15 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
 
 def _ahead(id: str, newest: Record | None) -> Record:  # noqa: A002
-    """Return a record for writes that come before their checkpoint.
+    """Return a record for writes that arrive before their checkpoint.
 
-    It has the values of the newest checkpoint, so that it differs in little from the states before and after it.
+    It contains the values of the newest checkpoint, so that the deltas to the previous and next states are small.
     """
     return replace(newest, id=id, parent="", checkpoint=None, writes=(), labels={}) if newest else Record(id)
 
 
 def _pad_version(version: ChannelVersion, record: Record) -> ChannelVersion:
-    """Return a version that an earlier release or TypeScript has made in the form that get_next_version makes."""
+    """Convert a channel version from an earlier release or from TypeScript to the format of get_next_version."""
     if isinstance(version, str):
         return version.zfill(DIGITS + 9) if SHORT_VERSION.fullmatch(version) else version
     is_typescript = record.checkpoint and record.checkpoint.kind == "json"
@@ -558,7 +559,7 @@ def _gone(place: Place, id: str) -> CheckpointGone:  # noqa: A002
 
 
 def _stands_alone(checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions) -> bool:
-    """Report whether a checkpoint is whole without its parent: its run has read the parent, and it has all values."""
+    """Report whether a checkpoint is complete without its parent: its run has read the parent, and it has all values."""
     versions = checkpoint["channel_versions"]
     deltas = (name for name in metadata.get("counters_since_delta_snapshot") or () if name in versions)
     return any(name not in new_versions for name in versions) and all(name in checkpoint["channel_values"] for name in deltas)
@@ -567,7 +568,7 @@ def _stands_alone(checkpoint: Checkpoint, metadata: CheckpointMetadata, new_vers
 def _histories(
     before: Record | None, channels: Mapping[str, tuple[ChannelVersion, Value]], metadata: CheckpointMetadata
 ) -> dict[str, History]:
-    """Return how the delta channels came about for which a checkpoint has no value."""
+    """Return the histories of the delta channels that have no value in a checkpoint."""
     histories: dict[str, History] = {}
     for name in metadata.get("counters_since_delta_snapshot") or ():
         if before is None or name in channels:
@@ -577,7 +578,7 @@ def _histories(
         elif name in before.histories or not before.parent:
             past = before.histories.get(name, History())
         else:
-            continue  # written by something that did not keep it
+            continue  # the writer of the parent did not store the history
         writes = tuple(write for write in before.writes if write.channel == name)
         histories[name] = History(past.seed, past.writes + writes)
     return histories

@@ -1,10 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What LangGraph's checkpointers for PostgreSQL and SQLite hold.
+"""Reads the data of LangGraph's PostgreSQL and SQLite checkpointers.
 
-Their methods return checkpoints. Only their tables say cheaply which there are, what changed since
-they were read, and where a write has its place.
+Their methods return whole checkpoints. This module queries their tables directly, which is the only cheap way to
+list checkpoints, detect changes, and get the index of each write.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from ..errors import HawserError, Invalid
 from .place import Place
 
-PAGE = 1000  # places that are asked for together
+PAGE = 1000  # places per query
 
 S = TypeVar("S", bound=BaseCheckpointSaver[Any])
 T = TypeVar("T", bound=BaseCheckpointSaver[Any])
@@ -39,11 +39,11 @@ class Entry:
     id: str
     parent: str
     digest: str
-    """It changes with the checkpoint, its metadata and the writes of its tasks."""
+    """A digest of the checkpoint, its metadata and the writes of its tasks."""
 
 
 class Unreadable(HawserError):
-    """A value was saved with another serializer or key than the one that reads it."""
+    """A value was saved with a different serializer or key than the reader uses."""
 
     code = "invalid"
     advice = (
@@ -53,7 +53,7 @@ class Unreadable(HawserError):
 
 
 class Source:
-    """The checkpoints of a ``PostgresSaver`` or ``SqliteSaver``. It changes nothing there."""
+    """Read-only access to the checkpoints of a ``PostgresSaver`` or ``SqliteSaver``."""
 
     def __init__(self, saver: BaseCheckpointSaver[Any]) -> None:
         kinds = {kind.__name__ for kind in type(saver).__mro__}
@@ -69,7 +69,7 @@ class Source:
         self.saver = saver
 
     def _rows(self, query: str, *values: Any) -> Iterator[tuple[Any, ...]]:
-        """Yield the rows that a query finds. Read them to the end before the next query: they hold the connection."""
+        """Yield the rows of a query. Exhaust the iterator before the next query, because it holds the connection."""
         saver: Any = self.saver
         cursors: contextlib.AbstractContextManager[Any] = saver._cursor() if self._mark == "%s" else saver.cursor(transaction=False)
         with cursors as cursor:
@@ -78,12 +78,12 @@ class Source:
                 yield tuple(row.values()) if isinstance(row, dict) else row
 
     def count(self, threads: Collection[str] | None = None) -> int:
-        """Return how many checkpoints there are, all or those of some threads."""
+        """Return the number of checkpoints in the given threads, or in all threads."""
         [[number]] = self._rows(f"SELECT count(*) FROM checkpoints WHERE {_among(threads)}", *threads or ())  # noqa: S608
         return int(number)
 
     def places(self, threads: Collection[str] | None = None) -> Iterator[Place]:
-        """Yield the threads and their subgraphs, all or those of some threads."""
+        """Yield the given threads, or all threads, with their subgraphs."""
         query = (
             "SELECT DISTINCT thread_id, checkpoint_ns FROM checkpoints "  # noqa: S608
             f"WHERE (thread_id, checkpoint_ns) > (?, ?) AND {_among(threads)} ORDER BY thread_id, checkpoint_ns LIMIT {PAGE}"
@@ -114,12 +114,12 @@ class Source:
         return [Entry(id, parents[id], digests[id].hexdigest()[:16]) for id in sorted(parents)]  # noqa: A001
 
     def read(self, place: Place, id: str) -> CheckpointTuple | None:  # noqa: A002
-        """Return a checkpoint. None if it was deleted meanwhile."""
+        """Return a checkpoint, or None if it was deleted concurrently."""
         with _reading(place, id):
             return self.saver.get_tuple(place.config(id))
 
     def writes(self, place: Place, id: str) -> list[tuple[tuple[str, int, str, str], Any]]:  # noqa: A002
-        """Return what the tasks of a checkpoint wrote, each with its task, place among its writes, channel and path."""
+        """Return the writes of a checkpoint, each with its task, index, channel and path."""
         query = (
             f"SELECT task_id, idx, channel, task_path, type, {self._value} FROM {self._writes} "  # noqa: S608
             "WHERE thread_id = ? AND checkpoint_ns = ? AND checkpoint_id = ?"
@@ -131,7 +131,7 @@ class Source:
 
 @contextlib.contextmanager
 def _reading(place: Place, id: str) -> Iterator[None]:  # noqa: A002
-    """Say what to do if a serializer cannot read its values."""
+    """Convert a serializer's errors to Unreadable, which includes advice."""
     try:
         yield
     except (NotImplementedError, ValueError) as error:
@@ -147,10 +147,10 @@ def _digest(value: str | bytes | None) -> bytes:
 
 
 def verbatim(source: S, target: T) -> tuple[S, T]:
-    """Return two savers that hand over objects as the bytes that they were saved as, if both can.
+    """Return copies of two savers that pass objects as their stored bytes, or the originals if either cannot.
 
-    A copy needs no classes of the program that saved them then. LangGraph's serializer returns something
-    else for an object whose class it does not find.
+    Copying then needs none of the application's classes. LangGraph's serializer would return a different value for
+    an object whose class it cannot find.
     """
     if not _is_known(source.serde) or not _is_known(target.serde):
         return source, target

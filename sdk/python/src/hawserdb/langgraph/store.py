@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The memory that threads share."""
+"""The LangGraph store: long-term memory that threads share."""
 
 from __future__ import annotations
 
@@ -46,17 +46,17 @@ from ._namespace import EXPIRES, NamespaceItems, Stored, is_expired, is_stale, m
 from ._vectors import Vector, pack, score, texts_of, unit
 from .items import fits, matches, plain, sanitize
 
-BATCH, SMALL = 100, 64 << 10  # namespaces of up to so many bytes are read together; larger ones are remembered
+BATCH, SMALL = 100, 64 << 10  # namespaces of up to SMALL bytes are read in batches; larger ones are cached
 MAX_NAME, MAX_STEM = 512, 400  # bytes of an agent's name, and of its part before a hash
-HASHED = "%-"  # begins the last segment of a name that cannot spell its namespace; segment_of makes it of no text
-PATH = "namespace"  # the labels that spell such a namespace
+HASHED = "%-"  # prefix of the last segment of a name that cannot encode its namespace; segment_of never returns it
+PATH = "namespace"  # the labels that store such a namespace
 SWEEP = 5  # minutes between two sweeps
 
 log = logging.getLogger("hawserdb")
 
 
 class LocatedItem(NamedTuple):
-    """An item, and where it is."""
+    """An item with its agent name, namespace and key."""
 
     name: str
     namespace: tuple[str, ...]
@@ -65,12 +65,12 @@ class LocatedItem(NamedTuple):
 
 
 class HawserStore(BaseStore):
-    """Keeps the memory of LangGraph in Hawser, for sync and async graphs.
+    """Stores LangGraph's long-term memory in Hawser, for sync and async graphs.
 
-    A namespace is an agent: the items of ``("users", "42")`` are the state of
-    ``langgraph-store/users/42``, as JSON. It is for up to some 10,000 items in a namespace, or
-    2,000 vectors of 1,536 numbers. ``index`` and ``ttl`` are the settings of LangGraph's own stores,
-    except that ``omit_expired`` is on by default. A search by meaning compares the query with every vector.
+    A namespace is an agent: the items of ``("users", "42")`` are the JSON state of ``langgraph-store/users/42``.
+    The store is designed for up to about 10,000 items per namespace, or 2,000 vectors of 1,536 dimensions.
+    ``index`` and ``ttl`` are the settings of LangGraph's own stores, except that ``omit_expired`` is on by default.
+    A semantic search compares the query with every vector.
     """
 
     supports_ttl = True
@@ -101,7 +101,7 @@ class HawserStore(BaseStore):
         return f"{self._stem(namespace[:-1])}/{HASHED}{hashlib.sha256(_path(namespace).encode()).hexdigest()}"
 
     def _stem(self, namespace: tuple[str, ...]) -> str:
-        """Return a name for as many parts of a namespace as leave room for a hash."""
+        """Return the name for the longest prefix of a namespace that leaves room for a hash."""
         name = self._prefix
         for segment in _segments(namespace):
             if len(f"{name}/{segment}".encode()) > MAX_STEM:
@@ -110,14 +110,14 @@ class HawserStore(BaseStore):
         return name
 
     def _labels(self, name: str, namespace: tuple[str, ...]) -> dict[str, str]:
-        """Return the labels that spell a namespace, if its name does not."""
+        """Return the labels that store a namespace whose name contains a hash."""
         labels: dict[str, str] = {}
         if f"/{HASHED}" in name[len(self._prefix) :] and not (labels := labels_of(PATH, _path(namespace))):
             raise InvalidNamespaceError("the namespace has more than 4,096 bytes when it is percent-encoded: shorten it")
         return labels
 
     def batch(self, ops: Iterable[Op]) -> list[Result]:
-        """Do what LangGraph asks for: first all that reads, then all that writes, one save for each namespace."""
+        """Execute operations: first all reads, then all writes, with one save per namespace."""
         ops = list(ops)
         if not self.embeddings:
             return self._batch(ops, {}, {})
@@ -126,7 +126,7 @@ class HawserStore(BaseStore):
         return self._batch(ops, _by_text(texts, vectors), {query: self.embeddings.embed_query(query) for query in queries})
 
     async def abatch(self, ops: Iterable[Op]) -> list[Result]:
-        """Do what :meth:`batch` does."""
+        """Async version of :meth:`batch`."""
         ops = list(ops)
         if not self.embeddings:
             return await _call(self._batch, ops, {}, {})
@@ -145,7 +145,7 @@ class HawserStore(BaseStore):
 
     def _batch(self, ops: Sequence[Op], vectors: Mapping[str, Vector], queries: Mapping[str, Vector]) -> list[Result]:
         results: list[Result] = []
-        puts: dict[str, tuple[dict[str, Stored | None], dict[str, str]]] = {}  # by name: a bad item fails before any write
+        puts: dict[str, tuple[dict[str, Stored | None], dict[str, str]]] = {}  # by name; an invalid item fails before any write
         for op in ops:
             if isinstance(op, GetOp):
                 results.append(self._get(op))
@@ -164,7 +164,7 @@ class HawserStore(BaseStore):
         return results
 
     def _stored(self, op: PutOp, vectors: Mapping[str, Vector]) -> Stored | None:
-        """Return what is kept of an item, None for a deleted one."""
+        """Return the stored form of an item, or None for a deletion."""
         if op.value is None:
             return None
         item = {"value": plain(op.value)}
@@ -188,7 +188,7 @@ class HawserStore(BaseStore):
         return Item(namespace=op.namespace, key=op.key, **_shown(item))
 
     def _refresh(self, read: Sequence[LocatedItem]) -> None:
-        """Begin the TTL of items anew, with one save for each namespace."""
+        """Restart the TTL of items, with one save per namespace."""
         stale = [entry for entry in read if is_stale(entry.item)]
         for name, namespace in {entry.name: entry.namespace for entry in stale}.items():
             self._namespace_cache[name].refresh([entry.key for entry in stale if entry.name == name], self._labels(name, namespace))
@@ -222,7 +222,7 @@ class HawserStore(BaseStore):
             )
 
     def _search(self, op: SearchOp, queries: Mapping[str, Vector]) -> list[SearchItem]:
-        """Return the items below a prefix that match: the nearest to the query first, then the newest."""
+        """Return the matching items below a prefix, ordered by similarity to the query and then newest first."""
         query = unit(queries[op.query]) if op.query and op.query in queries else None
         if op.query and query is None:
             _warn("search() ignores the query, and returns the newest items that match the filter")
@@ -244,7 +244,7 @@ class HawserStore(BaseStore):
         ]
 
     def _list(self, op: ListNamespacesOp) -> list[tuple[str, ...]]:
-        """Return the namespaces that match, cut to a depth."""
+        """Return the matching namespaces, truncated to the maximum depth."""
         conditions = op.match_conditions or ()
         for condition in conditions:
             _segments(condition.path)

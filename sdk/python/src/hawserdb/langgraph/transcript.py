@@ -1,11 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Transcripts: the lists of messages that a TranscriptChannel hands over message by message.
+"""Stores transcripts, the message lists that a TranscriptChannel passes incrementally.
 
-A checkpoint holds its whole transcript, as pieces of one value: first the id, then the entries. So
-two runs that append to one transcript are no conflict. LangGraph has transcripts since
-langgraph-checkpoint 4.4, as a beta.
+A checkpoint holds its whole transcript as the pieces of one value: first the id, then the entries. Two runs that
+append to one transcript therefore do not conflict. Transcripts are a beta feature since langgraph-checkpoint 4.4.
 """
 
 from __future__ import annotations
@@ -25,12 +24,12 @@ _Ref: Any = getattr(types, "_TranscriptRef", None)
 
 
 def is_transcript(value: object) -> bool:
-    """Report whether a channel hands over a transcript, or points to one."""
+    """Report whether a channel value is a transcript write or a transcript reference."""
     return _Write is not None and isinstance(value, (_Write, _Ref))
 
 
 def dump_transcript(serde: SerializerProtocol, value: Any, known: Iterable[Value]) -> Value:
-    """Return a transcript as bytes: entries of one that is known, and those that are new."""
+    """Serialize a transcript from the entries of a known value and the new entries."""
     if isinstance(value, _Ref):
         value = _Write(value.transcript_id, value.head, value.head)
     pieces = [value.transcript_id.encode()]
@@ -45,12 +44,12 @@ def dump_transcript(serde: SerializerProtocol, value: Any, known: Iterable[Value
 
 
 def ref_to(value: Value) -> Any:
-    """Return the pointer that a checkpoint has for a transcript."""
+    """Return the reference to a transcript that a checkpoint contains."""
     return _Ref(value.pieces[0].decode(), len(value.pieces) - 1)
 
 
 def load_transcript(serde: SerializerProtocol, ref: Any, known: Iterable[Value]) -> Any:
-    """Return the transcript that a pointer names."""
+    """Return the transcript for a reference."""
     entries = []
     for seq, piece in enumerate(_find(ref.transcript_id, ref.head, known), 1):
         head, _, data = piece.partition(b"\n")

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Values as bytes, and encrypted so that two versions of a value still differ in little."""
+"""Serializes values, and encrypts them in pieces so that deltas between versions stay small."""
 
 from __future__ import annotations
 
@@ -15,26 +15,26 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from ..errors import Corrupt
 from .record import Value
 
-# An encrypted value is cut into pieces. One that was there before keeps its ciphertext; a new
-# one gets a new nonce. The first is short, because it has the length of a list that grows.
+# An encrypted value is split into pieces. An unchanged piece keeps its ciphertext, and a new piece gets a new nonce. The first
+# piece is short, because it contains the length of a growing list.
 FIRST, OTHERS = 64, 1024
-MIN_PIECE = 16  # bytes of a piece that is looked for
+MIN_PIECE = 16  # shorter pieces are not searched for
 
 
 def dump(serde: SerializerProtocol, value: Any, before: Value | None = None) -> Value:
-    """Return a value as bytes. ``before`` is what it was, if that is known."""
+    """Serialize a value. ``before`` is its previous version, if known."""
     if not isinstance(serde, EncryptedSerializer):
         kind, data = serde.dumps_typed(value)
         return Value(kind, (data,))
     kind, data = serde.serde.dumps_typed(value)
-    name, seal = serde.cipher.encrypt(hashlib.sha256(data).digest())  # so that nobody drops or moves a piece
+    name, seal = serde.cipher.encrypt(hashlib.sha256(data).digest())  # detects dropped or reordered pieces
     known = _decrypt(serde.cipher, before) if before and before.kind.endswith(f"+{name}") else []
     pieces = [(piece, ciphertext or serde.cipher.encrypt(piece)[1]) for piece, ciphertext in _cut(data, known)]
     return Value(f"{kind}+{name}", (seal, *(ciphertext for _, ciphertext in pieces)), tuple(piece for piece, _ in pieces))
 
 
 def load(serde: SerializerProtocol, value: Value) -> Any:
-    """Return the value that dump made bytes of."""
+    """Deserialize a value that dump has serialized."""
     if not isinstance(serde, EncryptedSerializer) or "+" not in value.kind:
         return serde.loads_typed((value.kind, b"".join(value.pieces)))
     kind, _, name = value.kind.rpartition("+")
@@ -45,7 +45,7 @@ def load(serde: SerializerProtocol, value: Value) -> Any:
 
 
 def _decrypt(cipher: CipherProtocol, value: Value) -> list[tuple[bytes, bytes]]:
-    """Return the pieces of a value, each as it was and encrypted. It is done once."""
+    """Return the plaintext and ciphertext of each piece of a value. The plaintext is cached in the value."""
     if value.plain is None:
         name = value.kind.rpartition("+")[2]
         object.__setattr__(value, "plain", tuple(cipher.decrypt(name, piece) for piece in value.pieces[1:]))
@@ -53,7 +53,7 @@ def _decrypt(cipher: CipherProtocol, value: Value) -> list[tuple[bytes, bytes]]:
 
 
 def _cut(data: bytes, known: Sequence[tuple[bytes, bytes]]) -> Iterator[tuple[bytes, bytes | None]]:
-    """Cut data into pieces, with the ciphertext of those that are known."""
+    """Split data into pieces, and yield each with its ciphertext if it is known."""
     at = next_known = 0
     while at < len(data):
         begin, next_known = _find(data, at, known, next_known)
@@ -68,7 +68,7 @@ def _cut(data: bytes, known: Sequence[tuple[bytes, bytes]]) -> Iterator[tuple[by
 
 
 def _find(data: bytes, at: int, known: Sequence[tuple[bytes, bytes]], first: int) -> tuple[int, int]:
-    """Return where known pieces go on, and with which. Of those far away only some are looked for."""
+    """Return the offset and index of the next known piece in data. Distant pieces are sampled at doubling steps."""
     step = 0
     while first + step < len(known):
         i = first + step

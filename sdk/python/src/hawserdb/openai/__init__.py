@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Sessions of the OpenAI Agents SDK, and its agents within durable runs."""
+"""Sessions and durable runs for the OpenAI Agents SDK."""
 
 from .._extra import extra
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Copies of agents whose models, tools and sessions make steps."""
+"""Copies agents so that their models, tools and sessions record steps."""
 
 from __future__ import annotations
 
@@ -17,27 +17,27 @@ from agents.tool_context import ToolContext
 from . import tools
 from .steps import RecordedSession, Steps, recorded_model
 
-Prepare = Callable[[dict[str, Any]], tuple[Agent[Any], dict[str, Any]]]  # returns the agent and the options that are run
+Prepare = Callable[[dict[str, Any]], tuple[Agent[Any], dict[str, Any]]]  # returns the agent and the options to run
 
 _agent_tool: contextvars.ContextVar[tuple[Agent[Any], Prepare] | None] = contextvars.ContextVar("hawserdb tool", default=None)
 
 
 class Recorder:
-    """Makes the copies for one call of an agent."""
+    """Creates the recording copies for one call of an agent."""
 
     def __init__(self, steps: Steps, config: RunConfig) -> None:
         self._steps = steps
-        self._agents: dict[int, tuple[Agent[Any], Agent[Any]]] = {}  # with the original, which keeps its id taken
-        self._inner: dict[str, Recorder] = {}  # of the calls of agents that are tools
+        self._agents: dict[int, tuple[Agent[Any], Agent[Any]]] = {}  # holds the original too, so that its id is not reused
+        self._inner: dict[str, Recorder] = {}  # recorders for calls of agents that are used as tools
         self._config = dataclasses.replace(config, model=self._model(config.model), model_provider=_Provider(steps, config))
 
     def options(self, given: dict[str, Any]) -> dict[str, Any]:
-        """Return the keywords for the SDK's runner."""
+        """Return the keyword arguments for the SDK's runner."""
         session, self._steps.context = given.get("session"), given.get("context")
         return {**given, "run_config": self._config, "session": None if session is None else RecordedSession(self._steps, session)}
 
     def agent(self, agent: Agent[Any]) -> Agent[Any]:
-        """Return the copy of an agent, and of those to which it can hand over."""
+        """Return the recording copy of an agent, with copies of its handoff targets."""
 
         async def get_mcp_tools(run_context: Any) -> list[Tool]:
             mcp_tools = await agent.get_mcp_tools(run_context)
@@ -70,14 +70,14 @@ class Recorder:
         return self._agent_tool(tool) if tool._agent_instance else tools.function_tool(self._steps, tool)
 
     def _agent_tool(self, tool: FunctionTool) -> FunctionTool:
-        """Return the copy of an agent that is a tool. It is no step: the SDK calls it again after each approval."""
+        """Return the copy of an agent tool. Its call is not a step, because the SDK calls it again after each approval."""
         run, as_one_step = self._steps.run, tools.function_tool(self._steps, tool)
 
         async def invoke(context: ToolContext[Any], arguments: str) -> Any:
             key = f"{self._steps.outer}{tool.name} {context.tool_call_id}"
-            if key not in self._inner and "result" in (run.sync._execution.journal.step(key) or {}):  # of commit bc06c10a
+            if key not in self._inner and "result" in (run.sync._execution.journal.step(key) or {}):  # recorded by 0.1.0
                 result = await as_one_step.on_invoke_tool(context, arguments)
-                if result is not None or run.sync._is_in_old_part():  # else the agent had stopped for an approval
+                if result is not None or run.sync._is_in_old_part():  # otherwise the agent had stopped for an approval
                     return result
 
             def prepare(given: dict[str, Any]) -> tuple[Agent[Any], dict[str, Any]]:
@@ -101,7 +101,7 @@ class Recorder:
 
 
 class _Provider(ModelProvider):
-    """Returns the models of a configuration, recorded."""
+    """Wraps the models of a configuration, so that they record steps."""
 
     def __init__(self, steps: Steps, config: RunConfig) -> None:
         self._steps, self.config = steps, config
@@ -111,7 +111,7 @@ class _Provider(ModelProvider):
 
 
 class _Runner:
-    """The SDK's default runner, the only way to the agent inside of ``as_tool()``. Other runs pass through."""
+    """Wraps the SDK's default runner, the only way to reach the agent inside ``as_tool()``. Other runs pass through."""
 
     def __init__(self, runner: Any) -> None:
         self._runner = runner
@@ -121,7 +121,7 @@ class _Runner:
 
         def run(starting_agent: Agent[Any], input: Any, **options: Any) -> Any:  # noqa: A002
             if (tool := _agent_tool.get()) and tool[0] is starting_agent:
-                _agent_tool.set(None)  # runs that the agent's own tools start are theirs
+                _agent_tool.set(None)  # do not intercept runs that the agent's own tools start
                 starting_agent, options = tool[1](options)
             return attribute(starting_agent, input, **options)
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Agents of the OpenAI Agents SDK within durable runs."""
+"""Runs agents of the OpenAI Agents SDK inside durable runs."""
 
 from __future__ import annotations
 
@@ -28,10 +28,9 @@ async def run_agent(
 ) -> RunResult:
     """Run an agent within a durable workflow, as ``Runner.run`` does.
 
-    Each answer of a model, each result of a tool and each use of the ``session`` is a step of the
-    run, and does not happen again. Changes that tools make to ``context`` are recorded with their
-    results. Tools that need an approval ask a person. ``key`` tells two calls for the same agent
-    apart; the default is the agent's name.
+    Each model response, each tool result and each use of the ``session`` is a step of the run, and is not repeated.
+    Changes that tools make to ``context`` are recorded with their results. Tools that need an approval ask a
+    person. ``key`` distinguishes two calls of the same agent; the default is the agent's name.
     """
     async with _recorder(run, key or agent.name, run_config) as recorder:
         begin: str | list[TResponseInputItem] | RunState[Any] = input
@@ -51,7 +50,7 @@ def run_agent_streamed(
     run_config: RunConfig | dict[str, Any] | None = None,
     **kwargs: Any,
 ) -> StreamedRun:
-    """Do what :func:`run_agent` does, as ``Runner.run_streamed`` does. The agent runs while you read ``stream_events()``."""
+    """Streaming version of :func:`run_agent`, like ``Runner.run_streamed``. The agent runs while you read ``stream_events()``."""
 
     async def results() -> AsyncGenerator[RunResultStreaming, None]:
         async with _recorder(run, key or agent.name, run_config) as recorder:
@@ -67,14 +66,14 @@ def run_agent_streamed(
 
 
 class StreamedRun:
-    """A streamed run of an agent that goes on after approvals. It has the attributes of the SDK's ``RunResultStreaming``."""
+    """A streamed agent run that continues after approvals. It has the attributes of the SDK's ``RunResultStreaming``."""
 
     def __init__(self, results: AsyncGenerator[RunResultStreaming, None]) -> None:
         self._results = results
         self._result: RunResultStreaming | None = None
 
     async def stream_events(self) -> AsyncIterator[StreamEvent]:
-        """Yield the events. A continued run yields those of recorded answers again, with their deltas joined."""
+        """Yield the events. A resumed run yields the events of recorded responses again, with their deltas joined."""
         async with contextlib.aclosing(self._results):
             async for result in self._results:
                 self._result = result
@@ -99,11 +98,11 @@ async def _recorder(run: AsyncRun, key: str, given: RunConfig | dict[str, Any] |
 
 
 async def _ask(run: AsyncRun, result: RunResult | RunResultStreaming) -> RunState[Any]:
-    """Have people allow the tools that need it, and return from where the agent goes on."""
+    """Ask a person about each tool call that needs an approval, and return the state from which the agent resumes."""
     state = result.to_state()
     for item in result.interruptions:
         arguments = item.arguments
-        if arguments is None and not run.sync._execution.journal.is_old:  # old runs know their questions by the text
+        if arguments is None and not run.sync._execution.journal.is_old:  # old runs identify their questions by the text
             call = item.raw_item if isinstance(item.raw_item, dict) else item.raw_item.model_dump(mode="json", exclude_none=True)
             arguments = json.dumps(next((call[name] for name in ("action", "operation", "operations") if name in call), None))
         question = f"Agent {item.agent.name!r} wants to call {item.name} with {arguments} ({item.call_id}). Allow it?"

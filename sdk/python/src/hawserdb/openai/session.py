@@ -20,10 +20,10 @@ from ..errors import Invalid
 
 
 class HawserSession:
-    """A session whose history is an agent of Hawser, ``sessions/<session_id>``.
+    """A session whose history is stored in a Hawser agent, ``sessions/<session_id>``.
 
-    Several processes may use a session at once: what each adds is kept. What was added stays
-    added when the run that did it is cancelled.
+    Several processes may use a session concurrently without losing items. Added items remain if the run that added
+    them is cancelled.
     """
 
     session_settings: SessionSettings | None
@@ -43,7 +43,7 @@ class HawserSession:
         self._lines = Lines(client_of(hawser).agent(name_of(prefix, session_id)), begins_empty=True)
 
     async def get_items(self, limit: int | None = None) -> list[TResponseInputItem]:
-        """Return the history, or the newest items of it, the oldest first."""
+        """Return the history, or its newest ``limit`` items, oldest first."""
         if limit is None and self.session_settings:
             limit = self.session_settings.limit
         lines = await _call(self._lines.read) or []
@@ -52,13 +52,13 @@ class HawserSession:
         return [json.loads(line) for line in lines]
 
     async def add_items(self, items: list[TResponseInputItem]) -> None:
-        """Add items to the history: all or none."""
+        """Append items to the history atomically."""
         new = [line_of(item) for item in items]
         if new:
             await _await_mutation(_call(self._lines.change, lambda lines: lines + new))
 
     async def pop_item(self) -> TResponseInputItem | None:
-        """Remove the newest item, and return it; None if there is none."""
+        """Remove and return the newest item, or return None if the history is empty."""
         popped: list[bytes] = []
 
         def pop(lines: list[bytes]) -> list[bytes] | None:

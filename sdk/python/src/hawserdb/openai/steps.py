@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The steps of one call of an agent, and the models and sessions that make them."""
+"""The steps of one agent call, and the model and session wrappers that record them."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ from ..durable import AsyncRun
 from ..durable.policy import Policy
 
 ANSWER = TypeAdapter(ModelResponse)
-SESSION = "the session"  # in errors
-ALL = 2**31 - 1  # as a limit of items, because None means the limit of the session's settings
-PARTS = ("delta", "logprobs", "sequence_number", "obfuscation")  # in which two deltas of one text differ
+SESSION = "the session"  # the step's name in errors
+ALL = 2**31 - 1  # a limit that selects all items, because None selects the limit in the session's settings
+PARTS = ("delta", "logprobs", "sequence_number", "obfuscation")  # the fields in which two deltas of one text differ
 
 
 class Steps:
-    """Names the steps of one call of an agent. ``outer`` begins the keys of the tools of an agent that is a tool itself."""
+    """Names the steps of one agent call. ``outer`` is the key prefix if the agent is itself used as a tool."""
 
     def __init__(self, run: AsyncRun, key: str, outer: str = "") -> None:
         self.run, self.outer, self._key = run, outer, outer + key
@@ -47,7 +47,7 @@ class Steps:
         return await TrackedStep(self.run, label, context=context).acall(key, call, args, Policy(**policy))
 
     async def added(self, label: str, key: str, call: Callable[[], Any], *args: Any, **policy: Any) -> Any:
-        """Return the result of a step that commit bc06c10a did not record. A plain function runs on the loop, as in the SDK."""
+        """Return the result of a step that 0.1.0 did not record. A plain function runs on the event loop, as in the SDK."""
 
         async def work(*_: Any) -> Any:
             return await awaited(call())
@@ -69,7 +69,7 @@ async def awaited(result: Any) -> Any:
 
 
 def recorded_model(steps: Steps, model: Model) -> Model:
-    """Return a copy of a model whose answers are steps."""
+    """Return a copy of a model that records its responses as steps."""
 
     async def get_response(system_instructions: str | None, input: Any, *args: Any, **kwargs: Any) -> ModelResponse:  # noqa: A002
         async def ask(*_: Any) -> Any:
@@ -83,7 +83,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
         return answer
 
     async def stream_response(system_instructions: str | None, input: Any, *args: Any, **kwargs: Any) -> AsyncIterator[Any]:  # noqa: A002
-        live: asyncio.Queue[Any] = asyncio.Queue()  # of one answer; None follows the last event
+        live: asyncio.Queue[Any] = asyncio.Queue()  # the events of one response; None follows the last event
         is_live = False
 
         async def ask(*_: Any) -> list[Any]:
@@ -100,7 +100,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
             steps.run.step(steps.next("streamed answer"), ask, *steps.compared(system_instructions, input))
         )
         step.add_done_callback(lambda _: live.put_nowait(None))
-        step.add_done_callback(lambda _: step.cancelled() or step.exception())  # the reader may have left
+        step.add_done_callback(lambda _: step.cancelled() or step.exception())  # the consumer may have stopped reading
         try:
             while (event := await live.get()) is not None:
                 yield event
@@ -110,7 +110,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
         finally:
             step.cancel()
 
-    recorded = copy.copy(model)  # it keeps its class, by which the SDK chooses settings
+    recorded = copy.copy(model)  # the copy keeps its class, by which the SDK chooses settings
     vars(recorded).update(get_response=get_response, stream_response=stream_response)
     return recorded
 
@@ -121,7 +121,7 @@ def _plain(part: Any) -> Any:
 
 
 def _restored(kind: Any, plain: Any) -> Any:
-    """Return an item or an event as OpenAI's client makes it, which refuses no unknown field or type."""
+    """Rebuild an item or event as OpenAI's client does, accepting unknown fields and types."""
     return construct_type(type_=kind, value=plain)
 
 
@@ -136,15 +136,15 @@ def _join(events: list[Any], event: dict[str, Any]) -> None:
 
 
 class RecordedSession:
-    """A session whose reads and changes are steps. A continued run sees the history as it was, and adds nothing twice."""
+    """A session whose reads and changes are steps. A resumed run sees the original history, and adds nothing twice."""
 
-    _get_items_with_generation = _add_items_with_generation = None  # by these the SDK would pass by the steps
+    _get_items_with_generation = _add_items_with_generation = None  # the SDK would bypass the steps through these methods
 
     def __init__(self, steps: Steps, session: Any) -> None:
         self._steps, self._session = steps, session
 
     @property  # type: ignore[misc]
-    def __class__(self) -> Any:  # the SDK writes other items to conversations that OpenAI keeps
+    def __class__(self) -> Any:  # the SDK writes different items to conversations that OpenAI stores
         return type(self._session)
 
     def __getattr__(self, name: str) -> Any:

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Copies of the tools that run in this process, whose results are steps."""
+"""Copies local tools so that their results are recorded as steps."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from .. import _state
 from ..errors import Invalid
 from .steps import Steps, awaited
 
-FAILED = "hawser.failed"  # the only key of a result that is the SDK's text for an error, which no output schema applies to
+FAILED = "hawser.failed"  # the only key of a result that holds the SDK's error text, to which no output schema applies
 
 Invoke = Callable[[ToolContext[Any], str], Awaitable[Any]]
 
@@ -57,7 +57,7 @@ def with_invoker(tool: FunctionTool, invoke: Invoke) -> FunctionTool:
 
 
 def function_tool(steps: Steps, tool: FunctionTool, *, is_mcp: bool = False) -> FunctionTool:
-    """Return the copy of a function tool. The timeout is part of the step, so that a continued run times out alike."""
+    """Return the copy of a function tool. The timeout is part of the step, so that a replay times out in the same way."""
 
     async def invoke(context: ToolContext[Any], arguments: str) -> Any:
         async def call(*_: Any) -> Any:
@@ -80,7 +80,7 @@ def function_tool(steps: Steps, tool: FunctionTool, *, is_mcp: bool = False) -> 
 
 
 def _kept(result: Any) -> Any:
-    """Return a result, or the text that the model would see of it if it has no JSON form."""
+    """Return a result, or the text that the model would see if the result has no JSON form."""
     try:
         _state.encode(result)
     except Invalid:
@@ -89,9 +89,9 @@ def _kept(result: Any) -> Any:
 
 
 def native_tool(steps: Steps, tool: Tool) -> Tool:
-    """Return the copy of a tool that is no function tool, or the tool itself if OpenAI runs it.
+    """Return the copy of a tool other than a function tool, or the tool itself if OpenAI hosts it.
 
-    No error of these tools is retried: the SDK tells the model, or ends the run.
+    Errors of these tools are not retried: the SDK reports them to the model, or ends the run.
     """
 
     def step(call: Callable[..., Any], *args: Any, call_id: str, asked: Any) -> Awaitable[Any]:

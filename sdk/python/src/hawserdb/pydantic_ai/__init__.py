@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The conversations of Pydantic AI, and its agents within durable runs."""
+"""A conversation store and durable runs for Pydantic AI."""
 
 from .._extra import extra
 

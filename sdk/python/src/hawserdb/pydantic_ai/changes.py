@@ -1,9 +1,9 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What tools and hooks change in a run of an agent, beside their result.
+"""Records the side effects of tools and hooks on an agent run.
 
-The changes take effect at once, as without Hawser. A step records them, and a replay makes them again.
+The changes take effect immediately, as they do without Hawser. A step records them, and a replay reapplies them.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from pydantic_ai.capabilities.abstract import leaf_capabilities
 
 MESSAGES = TypeAdapter(list[ModelMessage])
 LOADS = TypeAdapter(list[CapabilityLoadRecord])
-INSTRUCTIONS = ("system-prompt", "instruction")  # prefixes of the kinds of parts
-IDS = ("run_id", "conversation_id")  # each process makes new ones, so a record has "" for those of its run
+INSTRUCTIONS = ("system-prompt", "instruction")  # prefixes of part kinds
+IDS = ("run_id", "conversation_id")  # each process generates new ids, so a record stores "" for the ids of its own run
 
 _open: contextvars.ContextVar[tuple[Changes, ...]] = contextvars.ContextVar("hawserdb changes", default=())
 
 
 def steady(messages: list[ModelMessage]) -> list[Any]:
-    """Return what the model sees of messages, without times, which are new in each process."""
+    """Return the parts of messages that the model sees, without timestamps, which differ in each process."""
     dumped = MESSAGES.dump_python(messages, mode="json")
     return [[message.get("instructions"), *({**part, "timestamp": None} for part in message["parts"])] for message in dumped]
 
@@ -39,14 +39,14 @@ def without_instructions(messages: list[ModelMessage]) -> list[Any]:
 
 
 class History:
-    """Messages as they were, to tell what has changed in them."""
+    """A snapshot of messages, for detecting changes to them."""
 
     def __init__(self, ctx: RunContext[Any], messages: list[ModelMessage]) -> None:
         self._ctx, self._messages = ctx, list(messages)
         self._dumps = MESSAGES.dump_python(messages, mode="json")
 
     def difference(self, messages: list[ModelMessage]) -> list[Any] | None:
-        """Return the new history, or None if it is the old one. A message that has stayed as it was is only a number."""
+        """Return the new history, or None if it is unchanged. An unchanged message is represented by its index."""
         indexes = {id(message): index for index, message in enumerate(self._messages)}
         appended = set(map(id, self._ctx._appended_messages.messages or ()))
         entries: list[Any] = []
@@ -61,7 +61,7 @@ class History:
 
     @staticmethod
     def restore(ctx: RunContext[Any], messages: list[ModelMessage], difference: list[Any] | None) -> list[ModelMessage]:
-        """Return the history that a difference makes of messages."""
+        """Apply a difference to messages, and return the new history."""
 
         def restored(item: dict[str, Any]) -> ModelMessage:
             ids = {name: getattr(ctx, name) for name in IDS if item["message"].get(name) == ""}
@@ -82,7 +82,7 @@ class History:
 
 
 class Changes:
-    """Notes what the caller changes in a run from now on. Tools that run beside each other leave the history alone."""
+    """Collects the caller's changes to a run from now on. Parallel tools do not track the history."""
 
     def __init__(self, ctx: RunContext[Any], *, with_history: bool) -> None:
         self._ctx, self._queue = ctx, run_queue(ctx)
@@ -115,7 +115,7 @@ class Changes:
 
 
 async def replay(ctx: RunContext[Any], changes: dict[str, Any]) -> None:
-    """Make recorded changes again. Parallel tools may each have noted the same change."""
+    """Reapply recorded changes. Parallel tools may each have recorded the same change."""
     queue = run_queue(ctx)
     if "history" in changes:
         ctx.messages[:] = History.restore(ctx, ctx.messages, changes["history"])
@@ -137,7 +137,7 @@ async def replay(ctx: RunContext[Any], changes: dict[str, Any]) -> None:
         _compactions(ctx).requested = RequestedCompaction(reason, focus, chosen or None, fallback)
     elif "compaction" in changes:
         _compactions(ctx).requested = None
-    if "effects" in changes:  # an adapter knows only the classes of events that exist when it is made
+    if "effects" in changes:  # a TypeAdapter knows only the event classes that exist when it is created
         effects = TypeAdapter(UnitSideEffects).validate_python(changes["effects"])
         for pending in effects.enqueued:
             order = ctx._tool_call_order()
@@ -158,7 +158,7 @@ def _capabilities(ctx: RunContext[Any]) -> list[Any]:
 
 
 def _note(ctx: RunContext[Any], what: object) -> None:
-    """Tell the steps around the caller of a message or an event. An event that asks listeners to decide is not replayed."""
+    """Record a message or event in the enclosing steps. An event that asks listeners for a decision is not replayed."""
     for changes in (item for item in _open.get() if not item._has_ended and item._ctx.run_id == ctx.run_id):
         if isinstance(what, PendingMessage):
             changes._effects.enqueued.append(what)
@@ -168,7 +168,7 @@ def _note(ctx: RunContext[Any], what: object) -> None:
 
 @functools.cache
 def watch_contexts() -> None:
-    """Have all contexts tell what they queue and emit. Pydantic AI's own way for that forbids the other changes."""
+    """Patch RunContext to report queued messages and events. Pydantic AI's own mechanism forbids the other changes."""
     queue, publish = RunContext._queue_pending, RunContext._publish_event
 
     def queued(ctx: RunContext[Any], pending: PendingMessage, *, stacklevel: int = 2, **kwargs: Any) -> None:

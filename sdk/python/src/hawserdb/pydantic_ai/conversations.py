@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Pydantic AI's store of conversations.
+"""A conversation store for Pydantic AI.
 
 A conversation is an agent. Its state has one line of JSON for each entry, parents first, and the
 record as its last line. The labels repeat the record, so that a list reads no messages.
@@ -35,15 +35,15 @@ from ..errors import Invalid
 RECORD = TypeAdapter(ConversationRecord)
 LABEL = "conversation"
 
-# Pydantic AI asks for entries by their ids alone, always after it has read their conversation's record in the same task.
+# Pydantic AI requests entries by id alone, always after it has read their conversation's record in the same task.
 _last_read: contextvars.ContextVar[str | None] = contextvars.ContextVar("hawserdb conversation", default=None)
 
 
 class HawserConversationStore(ConversationStore):
-    """Keeps the conversations of Pydantic AI as the agents ``conversations/<conversation_id>``.
+    """Stores Pydantic AI conversations as the agents ``conversations/<conversation_id>``.
 
-    A fork gets its own copy of the entries that it keeps, under the same ids. So ``delete`` removes
-    all messages of a conversation, and leaves its forks whole.
+    A fork gets its own copy of the entries that it keeps, under the same ids. So ``delete`` removes all messages of
+    a conversation, and leaves its forks intact.
     """
 
     def __init__(self, hawser: Hawser | None = None, *, prefix: str = "conversations") -> None:
@@ -56,12 +56,12 @@ class HawserConversationStore(ConversationStore):
         return self._open[name_of(self._prefix, conversation_id)]
 
     async def read_record(self, conversation_id: str) -> ConversationRecord | None:
-        """Return the record of a conversation, None if there is none."""
+        """Return the record of a conversation, or None if it does not exist."""
         _last_read.set(conversation_id)
         return await _call(lambda: _record_in(self._lines(conversation_id).read(), conversation_id))
 
     async def read_records(self, *, scope: str | None = None, limit: int | None = None) -> Sequence[ConversationRecord]:
-        """Return the records of a scope, or all, the last saved first."""
+        """Return the records of one scope or of all scopes, most recently saved first."""
         records = await _call(lambda: [record for record in self._records() if scope in (None, record.scope)])
         return sorted(records, key=lambda record: record.updated_at, reverse=True)[:limit]
 
@@ -96,7 +96,7 @@ class HawserConversationStore(ConversationStore):
     async def write_record(
         self, record: ConversationRecord, *, new_entries: Sequence[ConversationEntry] = (), expected_revision: str | None
     ) -> None:
-        """Save a record with its new entries in one step, if the stored record has ``expected_revision``."""
+        """Save a record with its new entries atomically, if the stored record has ``expected_revision``."""
         parent = new_entries[0].parent_id if new_entries else record.head_id
         added = [_entry_line(entry) for entry in new_entries]
 
@@ -134,7 +134,7 @@ class HawserConversationStore(ConversationStore):
     def _change(
         self, conversation_id: str, edit: Callable[[ConversationRecord | None, list[bytes]], ConversationRecord | None]
     ) -> ConversationRecord:
-        """Save the record that ``edit`` returns, with the entries that it has appended. None is a conflict."""
+        """Save the record that ``edit`` returns, with the entries that it has appended. If it returns None, raise a conflict."""
         text = ""
 
         def change(lines: list[bytes]) -> list[bytes] | None:

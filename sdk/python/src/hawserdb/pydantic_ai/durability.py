@@ -47,21 +47,21 @@ from .changes import Changes, replay, watch_contexts
 from .request import Request, record_history, surround_hooks
 from .steps import Steps, outcome_of, raise_recorded
 
-RETURNED: TypeAdapter[ToolReturn[Any]] = TypeAdapter(ToolReturn)  # without a parameter it knows images and files
-ERRORS = {"retry": ModelRetry, "failed": ToolFailed}  # what a tool may tell the model instead of a result
+RETURNED: TypeAdapter[ToolReturn[Any]] = TypeAdapter(ToolReturn)  # without a type parameter, the adapter supports images and files
+ERRORS = {"retry": ModelRetry, "failed": ToolFailed}  # the errors that a tool may report to the model instead of a result
 
 _steps: contextvars.ContextVar[Steps | None] = contextvars.ContextVar("hawserdb agent", default=None)
-_begun: weakref.WeakKeyDictionary[object, collections.Counter[str]] = weakref.WeakKeyDictionary()  # runs of agents, by replay
-_patching = threading.Lock()  # a worker begins runs on several threads, and a method that is wrapped twice records twice
+_begun: weakref.WeakKeyDictionary[object, collections.Counter[str]] = weakref.WeakKeyDictionary()  # counts agent runs per replay
+_patching = threading.Lock()  # a worker starts runs on several threads, and a method that is wrapped twice records twice
 
 
 class HawserDurability(BaseDurabilityCapability[Any]):
-    """Makes each answer of the model, result of a tool, processed history and durable operation a step of a durable run.
+    """Records each model response, tool result, processed history and durable operation as a step of a durable run.
 
-    Pass it to ``agent.run`` with the ``run``, or give it to the agent without one: then it finds the
-    run by itself, and does nothing outside of a coroutine workflow. Tools that require an approval ask a person.
-    Changes that steps make to ``deps`` are recorded with their results.
-    ``key`` tells two calls for the same agent apart; the default is the agent's name.
+    Pass it to ``agent.run`` with the ``run``, or add it to the agent without a run. In the second case it finds the
+    current run itself, and does nothing outside a coroutine workflow. Tools that require an approval ask a person.
+    Changes that steps make to ``deps`` are recorded with their results. ``key`` distinguishes two calls of the same
+    agent; the default is the agent's name.
     """
 
     # wrap_tool_execute records the tools of all toolsets, so these need no ids and may be added for one run.
@@ -79,7 +79,7 @@ class HawserDurability(BaseDurabilityCapability[Any]):
             raise TypeError(f"HawserDurability takes the run of a workflow that is an `async def`, not a {type(run).__name__}")
         super().__init__(name=key or "agent")
         self._run, self._key = run, key
-        self._counts: collections.Counter[Any] = collections.Counter()  # of all agents that get this capability with a run
+        self._counts: collections.Counter[Any] = collections.Counter()  # shared by all agents that get this capability with a run
         with _patching:
             watch_contexts()
             surround_hooks()
@@ -90,11 +90,11 @@ class HawserDurability(BaseDurabilityCapability[Any]):
         return (self._run or current.get()) is not None
 
     def get_durable_operation_backend(self) -> _Backend:
-        """Return what makes steps of Pydantic AI's operations."""
+        """Return the backend that records Pydantic AI's operations as steps."""
         return _Backend(self)
 
     def get_ordering(self) -> Any:
-        """Keep the place in the list of capabilities if there is a run: the wrap hooks of later ones are within the steps."""
+        """Keep the position in the list of capabilities if a run was given. Later capabilities' wrap hooks run inside steps."""
         return None if self._run else super().get_ordering()
 
     def external_event_waiter(self) -> Any:
@@ -136,13 +136,13 @@ class HawserDurability(BaseDurabilityCapability[Any]):
             _steps.reset(token)
 
     async def wrap_model_request(self, ctx: RunContext[Any], *, request_context: Any, handler: Any) -> ModelResponse:
-        """Return the recorded answer, or ask the model."""
+        """Return the recorded response, or call the model."""
         if not self.in_durable_context:
             return await super().wrap_model_request(ctx, request_context=request_context, handler=handler)
         return await Request(self._current(), ctx, request_context).answer(handler)
 
     async def before_model_request(self, ctx: RunContext[Any], request_context: Any) -> Any:
-        """Leave the model as it is. The base class would replace it by one that cannot stream."""
+        """Leave the model unchanged. The base class would replace it with one that cannot stream."""
         return request_context
 
     prepare_model_request = before_model_request
@@ -150,7 +150,7 @@ class HawserDurability(BaseDurabilityCapability[Any]):
     async def wrap_tool_execute(
         self, ctx: RunContext[Any], *, call: ToolCallPart, tool_def: ToolDefinition, args: dict[str, Any], handler: Any
     ) -> Any:
-        """Return the recorded result, or call the tool. What it tells the model instead is recorded too."""
+        """Return the recorded result, or call the tool. Errors that the tool reports to the model are recorded too."""
         if not self.in_durable_context:
             return await handler(args)
         raised: list[BaseException] = []
@@ -187,7 +187,7 @@ class HawserDurability(BaseDurabilityCapability[Any]):
     async def handle_deferred_tool_calls(
         self, ctx: RunContext[Any], *, requests: DeferredToolRequests
     ) -> DeferredToolResults | None:
-        """Have people allow the tools that need it."""
+        """Ask a person about each tool call that needs an approval."""
         if not self.in_durable_context:
             return None
         results = DeferredToolResults()
@@ -217,7 +217,7 @@ class HawserDurability(BaseDurabilityCapability[Any]):
 
 
 class _Backend(JournalCallableOperationBackend[None]):
-    """Makes steps of the durable operations of capabilities."""
+    """Records the durable operations of capabilities as steps."""
 
     def __init__(self, durability: HawserDurability) -> None:
         super().__init__(agent_name="", config=RoleBasedOperationConfig(model=None, event=None, capability=None, tool=None))
@@ -236,7 +236,7 @@ class _Backend(JournalCallableOperationBackend[None]):
             return await body()
 
         steps = self._durability._current()
-        call = getattr(cache_key[-1], "tool_call_id", None) if cache_key else None  # parallel tools each count for themselves
+        call = getattr(cache_key[-1], "tool_call_id", None) if cache_key else None  # each parallel tool call has its own counter
         kind = name.strip("_") if hasattr(operation_id, "capability_id") else type(operation_id).__name__.removesuffix("Id")
         key = steps.next(f"{kind} {call}" if call else kind)
         if steps.run.sync._is_in_old_part():

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 import pydantic_ai
 
 TESTED = "2.82.0"
-PRIVATE = {  # beside those that the adapter imports
+PRIVATE = {  # in addition to those that the adapter imports
     "RunContext": "_appended_messages _cancellation _compaction_requests _publish_event _queue_pending _tool_call_order",
     "capabilities.CombinedCapability": "_before_model_request_step",
     "models.Model": "_refresh_http_client _run_scope",
@@ -24,7 +24,7 @@ PRIVATE = {  # beside those that the adapter imports
 
 @contextlib.contextmanager
 def checked_release() -> Iterator[None]:
-    """Import the adapter in this block. A release that lacks a part is refused now, and not after a model was paid."""
+    """Wrap the adapter's imports, and reject a release that lacks a private part before any model call is paid for."""
     try:
         yield
         for path, names in PRIVATE.items():

@@ -1,11 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A request to the model as one step, with the hooks of all capabilities in it.
+"""Records a model request as one step, including the hooks of all capabilities.
 
-A request has two phases: the hooks before it, and the attempts with their hooks. Between them Pydantic
-AI brings its own state up to date, which it has to do in a replay too. So a replay calls Pydantic AI's
-handler, and puts the recorded changes of each phase in the place of the hooks.
+A request has two phases: the hooks before it, and the attempts with their hooks. Between the phases Pydantic AI
+updates its own state, which it must also do in a replay. So a replay calls Pydantic AI's handler, and applies the
+recorded changes of each phase instead of running the hooks.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _recording: weakref.WeakSet[object] = weakref.WeakSet()  # the methods that reco
 
 
 class Request:
-    """One request of an agent. Its record is the answer, with the changes of each phase that began."""
+    """One model request. Its record contains the response, and the changes of each phase that began."""
 
     def __init__(self, steps: Steps, ctx: RunContext[Any], request_context: Any) -> None:
         self.steps, self.ctx, self._context = steps, ctx, request_context
@@ -44,10 +44,10 @@ class Request:
         self._phases: list[dict[str, Any]] = []
         self._begun = 0
         self._changes: Changes | None = None
-        self._recorded: dict[str, Any] | None = None  # in a replay
+        self._recorded: dict[str, Any] | None = None  # set during a replay
 
     async def answer(self, handler: Any) -> ModelResponse:
-        """Return the recorded answer, or call the handler."""
+        """Return the recorded response, or call the handler."""
         raised: list[BaseException] = []
         answers: list[ModelResponse] = []
 
@@ -78,7 +78,7 @@ class Request:
         return answers[0]
 
     async def _replay(self, outcome: dict[str, Any]) -> ModelResponse:
-        self._recorded, self._phases = outcome, outcome.get("phases", [{}, {}])  # commit bc06c10a recorded only the answer
+        self._recorded, self._phases = outcome, outcome.get("phases", [{}, {}])  # 0.1.0 recorded only the response
         if self._phases:
             try:
                 await _bare.get()(self._context)
@@ -87,7 +87,7 @@ class Request:
         return self._recorded_answer(outcome)
 
     def _recorded_answer(self, outcome: dict[str, Any]) -> ModelResponse:
-        if "rejected" in outcome:  # a hook has asked for another answer
+        if "rejected" in outcome:  # a hook has requested another response
             rejected = ANSWER.validate_python(outcome["rejected"] | {"run_id": self.ctx.run_id})
             append_to_history(self.ctx, rejected)
             _usage_attribution.record_request(self.ctx.usage)
@@ -101,7 +101,7 @@ class Request:
             await replay(ctx, self._phases[phase])
             if phase == len(self._phases) - 1:
                 raise SkipModelRequest(self._recorded_answer(self._recorded))
-        elif phase == self._begun:  # else it is a further attempt
+        elif phase == self._begun:  # otherwise this is a retry
             self._begun, self._changes = phase + 1, Changes(ctx, with_history=True)
         return self._recorded is None
 
@@ -133,7 +133,7 @@ def surround_hooks() -> None:
     async def first(self: Any, ctx: RunContext[Any], request_context: Any, **kwargs: Any) -> Any:
         if self is not ctx.root_capability or not (request := _request_of(ctx)):
             return await before(self, ctx, request_context, **kwargs)
-        if not resumes_suspended_response(request_context):  # what Pydantic AI's own hook does first
+        if not resumes_suspended_response(request_context):  # Pydantic AI's own hook does this first
             request_context = deliver_asap_messages(ctx, request_context)
         if await request.begin(0, ctx):
             request_context = await before(self, ctx, request_context, **kwargs)
@@ -168,7 +168,7 @@ def surround_hooks() -> None:
 
 
 def record_history(kind: type[AbstractCapability[Any]]) -> None:
-    """Make a step of the method ``process_history`` of a class, so that a request that is cut short keeps its summary."""
+    """Record a class's ``process_history`` as a step, so that an interrupted request keeps its summary."""
     process = kind.process_history
     if process is AbstractCapability.process_history or process in _recording or get_durable_operation_marker(process):
         return

@@ -25,15 +25,15 @@ CONTROL_FLOW_ERRORS = (
     ModelRetry,
     ApprovalRequired,
     CallDeferred,
-)  # errors after which the agent goes on, with what the step has changed
+)  # errors after which the agent continues, keeping the step's changes
 
 
 class _Unfinished(BaseException):
-    """Ends a step without an outcome, because of its cause. A replay makes the call again."""
+    """Ends a step without recording an outcome; ``__cause__`` is the reason. A replay makes the call again."""
 
 
 async def outcome_of(call: Awaitable[dict[str, Any]], raised: list[BaseException]) -> dict[str, Any]:
-    """Return the result of a call. An error after which the agent goes on is a result too, and is added to ``raised``."""
+    """Return the result of a call. An error after which the agent continues becomes a result, and is added to ``raised``."""
     try:
         return await call
     except CONTROL_FLOW_ERRORS as error:
@@ -58,7 +58,7 @@ class Steps:
     deps: Any = None  # for steps that get no RunContext
 
     def next(self, kind: str) -> str:
-        """Return the key of the next step of a kind. The steps within another one count for themselves: a replay skips them."""
+        """Return the key of the next step of a kind. Nested steps have their own counters, because a replay skips them."""
         key = self.run.sync._execution.scope()[1], kind
         self.counts[key] += 1
         return f"{self.name}: {kind} {self.counts[key]}"
@@ -99,7 +99,7 @@ class Steps:
             return {"cancelled": True} if _has_cancelled_itself(ctx) else result
 
         step = asyncio.ensure_future(tracked.acall(key, work, [args], policy))
-        step.add_done_callback(lambda _: step.cancelled() or step.exception())  # nobody may look any more
+        step.add_done_callback(lambda _: step.cancelled() or step.exception())  # the caller may no longer await the step
         try:
             outcome = await asyncio.shield(step)
         except _Unfinished as unfinished:
@@ -107,7 +107,7 @@ class Steps:
         except asyncio.CancelledError:
             is_given_up = not ctx.tool_call_id or _cancellation(ctx).cancel_requested
             (working[-1] if working and is_given_up else step).cancel()
-            with anyio.CancelScope(shield=True):  # so that the step is recorded before the workflow goes on
+            with anyio.CancelScope(shield=True):  # so that the step is recorded before the workflow continues
                 await asyncio.wait([step])
             raise
         if outcome.get("cancelled"):
