@@ -25,13 +25,13 @@ def hawser() -> Iterator[testing.Server]:
 
 @pytest.fixture
 def agent(hawser: testing.Server) -> Agent:
-    """An agent that no other test has."""
+    """An agent with a name that no other test uses."""
     return hawser.agent(f"test/{next(names)}")
 
 
 @pytest.fixture
 def nobody() -> Iterator[str]:
-    """An address of this machine at which nobody answers."""
+    """A local address at which no server listens."""
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         yield f"http://127.0.0.1:{unused.getsockname()[1]}"

@@ -1,9 +1,9 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Workflows whose runs commit bc06c10a has left in old_shop.json, stuck in every way that it knew.
+"""Workflows whose runs 0.1.0 has left in old_shop.json, stuck in every way that is possible in that release.
 
-To write that file, run this one with the package of commit bc06c10a in PYTHONPATH.
+To write that file, run this one with the package of 0.1.0 (bc06c10a) in PYTHONPATH.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ trouble: dict[str, BaseException] = {}
 
 
 class Death(BaseException):
-    """Leaves a run as the death of its process does."""
+    """Leaves a run in the same state as a crash of its process."""
 
 
 @dataclasses.dataclass

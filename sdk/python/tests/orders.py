@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Workflows for the tests of durable runs. What they call is counted by a server of the test."""
+"""Workflows for the tests of durable runs. A test server counts their calls."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def chain(run: durable.Run, length: int) -> int:
 
 @durable.workflow
 async def crew(run: durable.AsyncRun, length: int) -> int:
-    """Make three calls beside each other, again and again."""
+    """Repeatedly make three calls in parallel."""
 
     async def work(member: int) -> int:
         return sum([await run.step(f"call {member}.{i}", call, f"{run.id}/call%20{member}.{i}") for i in range(length)])

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What durable runs have around them: a service that they call, and processes."""
+"""The environment of durable runs in tests: a service that they call, and worker processes."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from hawserdb.durable.workflow import WorkflowFunction
 
 
 class Outside:
-    """A service that counts its calls, and those of steps that were recorded before."""
+    """A service that counts its calls, and separately the calls of steps that were already recorded."""
 
     def __init__(self, hawser: testing.Server) -> None:
         self.calls: collections.Counter[str] = collections.Counter()
@@ -81,7 +81,7 @@ def command(*arguments: str, folder: pathlib.Path = pathlib.Path(__file__).paren
 
 
 def output(process: subprocess.Popen[str]) -> str:
-    """Return what a process prints until its end."""
+    """Return the output of a process after it has exited."""
     with process:
         try:
             return process.communicate(timeout=120)[0]
@@ -91,7 +91,7 @@ def output(process: subprocess.Popen[str]) -> str:
 
 @contextlib.contextmanager
 def working(hawser: testing.Server, *workflows: WorkflowFunction) -> Iterator[None]:
-    """Have a worker in this process."""
+    """Run a worker in this process during a block."""
     worker = Worker(hawser, {found.name: found for found in workflows}, threads=2, ttl=30)
     thread = threading.Thread(target=worker.run)
     thread.start()

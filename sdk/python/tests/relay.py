@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Something between a client and a node that can lose, replace and delay what they say."""
+"""A proxy between a client and a node that can drop, replace and delay messages."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from hawserdb import Hawser
 
 @contextlib.contextmanager
 def impatient(client: Hawser) -> Iterator[None]:
-    """Have the calls of a client give up soon: those that are to fail."""
+    """Shorten a client's timeout, for calls that are expected to fail."""
     transport = client._transport
     patience, transport._timeout = transport._timeout, 1.0
     try:
@@ -30,11 +30,11 @@ def impatient(client: Hawser) -> Iterator[None]:
 
 
 class Relay:
-    """Passes requests on to a node. ``faults`` says what happens to the next ones instead.
+    """Forwards requests to a node. ``faults`` lists the faults to inject into the next requests.
 
-    "lose" executes a request and closes the connection without an answer, "page" answers with
-    the error page of a proxy, "end" with a watch that is over at once, and bytes are a node's
-    answer of status 429. A function is called before such a page.
+    "lose" executes a request and closes the connection without a response. "page" responds with a proxy's error
+    page, and "end" with a watch that ends immediately. Bytes are sent as a node's response with status 429. A
+    function is called before the error page is sent.
     """
 
     def __init__(self, node: str = "") -> None:
@@ -78,7 +78,7 @@ class Relay:
                 return self.answer(answer.status, dict(answer.headers.items()), data)
 
             def is_abandoned(self) -> bool:
-                """Tell whether the client has closed the connection, because it waits no longer."""
+                """Report whether the client has stopped waiting and closed the connection."""
                 try:
                     return self.connection.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT) == b""
                 except BlockingIOError:
@@ -105,7 +105,7 @@ class Relay:
         self.url = f"http://127.0.0.1:{self._server.server_port}"
 
     def heal(self, *, lost: int) -> None:
-        """Pass everything on again, after so many answers in all have been lost."""
+        """Resume forwarding after a total of ``lost`` responses have been dropped."""
         end = time.monotonic() + 30
         while self.lost < lost:
             assert time.monotonic() < end, f"{self.lost} requests were executed of {lost} that were to lose their answers"

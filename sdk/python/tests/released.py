@@ -30,7 +30,7 @@ Kind = inspect.Parameter
 
 
 def offered(name):
-    """Return the lines of a list for the package as it is."""
+    """Return the lines of a recording for the current package."""
     lines = set(of_command(COMMANDS[name]))
     for suffix in MODULES[name]:
         module = importlib.import_module("hawserdb" + suffix)

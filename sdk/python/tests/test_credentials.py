@@ -21,7 +21,7 @@ seen: list[str] = []
 
 
 class Handler(BaseHTTPRequestHandler):
-    """Notes who calls."""
+    """Records the credentials of callers."""
 
     def do_GET(self) -> None:
         subject = (self.connection.getpeercert() or {}).get("subject", ())
@@ -32,12 +32,12 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(b"{}")
 
     def log_message(self, *_: object) -> None:
-        """Say nothing."""
+        """Suppress the access log."""
 
 
 @pytest.fixture
 def secure(tmp_path: Path) -> Iterator[str]:
-    """A server that takes https, with the files for it in the folder."""
+    """An HTTPS server, whose certificate files are in ``tmp_path``."""
     for words in (["create-ca"], ["create-node", "n1"], ["create-client", "ci"]):
         program = os.environ.get("HAWSER_BINARY", "hawser")
         subprocess.run([program, "cert", *words], cwd=tmp_path, check=True, capture_output=True)
@@ -91,7 +91,7 @@ def test_proves_who_calls(secure: str, tmp_path: Path, monkeypatch: pytest.Monke
 
 
 def test_contexts_as_editors_save_them(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A byte order mark is taken. Another encoding and a repeated key are refused."""
+    """A byte order mark is accepted. Another encoding and a duplicate key are rejected."""
     (tmp_path / "hawser").mkdir()
     contexts = tmp_path / "hawser" / "contexts.json"
     contexts.touch(0o600)

@@ -37,7 +37,7 @@ CASES = {
 
 
 def save_delta(agent: Agent, base: bytes, new: bytes, delta: bytes) -> None:
-    """Have a node rebuild a state, and this package too, and compare it."""
+    """Apply a delta on a node and in this package, and compare both results with the expected state."""
     assert apply(base, delta) == new
     agent.save(base, overwrite=True)
     digest = base64.b64encode(hashlib.sha256(new).digest()).decode()
@@ -56,7 +56,7 @@ def test_a_node_makes_the_state_of_a_delta(agent: Agent, name: str) -> None:
 
 
 def test_a_node_makes_the_state_of_any_delta(hawser: testing.Server, agent: Agent) -> None:
-    """Cut a state into pieces and put some of them together again, with others between them."""
+    """Cut a state into pieces, and join some of them with new data in between."""
     seed = chosen_seed()
     rng = random.Random(seed)
     found = 0

@@ -34,7 +34,7 @@ def questions(hawser: testing.Server, run: str) -> list[str]:
 
 
 def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: Outside) -> None:
-    """Kill the worker that made the last call, at a random moment. HAWSER_KILLS says how often."""
+    """Kill the worker that made the last call, at a random moment. HAWSER_KILLS sets the number of kills."""
     kills = int(os.environ.get("HAWSER_KILLS", "4"))
     outside.hook = lambda _: time.sleep(random.uniform(0, 0.02))  # so that it is killed in calls, too
     runs: dict[str, WorkflowFunction] = {}
@@ -108,7 +108,7 @@ def test_a_worker_names_a_module_that_is_not_there() -> None:
 
 
 def test_a_person_says_what_became_of_a_step(hawser: testing.Server, outside: Outside) -> None:
-    """Kill the process in a step that is to happen once."""
+    """Kill the process during an at-most-once step."""
     worker = command("work", "orders", "--ttl", "1")
     outside.hook = lambda _: worker.kill()
     orders.order.start("order-18", 18)
@@ -156,7 +156,7 @@ def test_a_changed_program_asks(hawser: testing.Server) -> None:
 
 
 def test_a_failed_run_is_tried_again(hawser: testing.Server) -> None:
-    """A broken service is waited for; another error needs a person, or somebody who calls run."""
+    """The run waits for an unavailable service. Other errors need a person, or another call of run."""
     errors: list[BaseException] = [ConnectionError(), SystemExit("bad luck"), ValueError("bad luck")]
     made: list[int] = []
 
@@ -182,7 +182,7 @@ def test_a_failed_run_is_tried_again(hawser: testing.Server) -> None:
 
 
 def test_steps_run_beside_each_other(hawser: testing.Server) -> None:
-    """Two steps wait for each other, and a question comes up while they run: what they return is recorded."""
+    """Two steps wait for each other, and a question arises while they run. Their results are recorded."""
     made: list[str] = []
 
     @durable.workflow
@@ -237,7 +237,7 @@ def test_refuses_what_it_cannot_do(hawser: testing.Server) -> None:
 
 
 def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, tmp_path: pathlib.Path) -> None:
-    """Type what the guide says, the worker in a terminal of its own."""
+    """Run the guide's commands, with the worker in a separate process."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     monkeypatch.setenv("HAWSER_NAMESPACE", "guide")
     guide = (pathlib.Path(__file__).parents[3] / "docs/durable.md").read_text()

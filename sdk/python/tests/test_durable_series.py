@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs that recur, and what runs tell the nodes for their signals."""
+"""Recurring runs, and the data that runs report to the nodes for signals."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def db(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]
 
 
 def started(db: Hawser, series: Series, days: float) -> list[str]:
-    """Return the runs that a worker starts so many days after NOON."""
+    """Return the runs that a worker starts ``days`` days after NOON."""
     ids: list[str] = []
     now = NOON + days * DAY
     while series.advance(db, lambda run, _: ids.append(run), now) <= now:

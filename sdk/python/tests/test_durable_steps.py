@@ -42,7 +42,7 @@ class Bench:
         self.execution: Any = None
 
     def call(self, name: str, *ends: Any) -> Callable[[], Any]:
-        """Return a function whose calls end so, one after the other; the last end is repeated."""
+        """Return a function whose calls have the outcomes in ``ends``, in order. The last outcome repeats."""
 
         def call() -> Any:
             self.calls.append(name)
@@ -343,7 +343,7 @@ def test_nothing_runs_after_a_question(bench: Bench) -> None:
 
 
 def test_steps_within_steps(hawser: testing.Server) -> None:
-    """Inner steps are not repeated with their outer step, and nobody misses them once that is recorded."""
+    """Inner steps are not repeated with their outer step, and are not expected after the outer step is recorded."""
     bench = Bench(hawser, False)
 
     def order(run: durable.Run) -> Any:
@@ -560,7 +560,7 @@ def test_two_programs_called_main(own_place: Any, tmp_path: pathlib.Path) -> Non
 
 
 def test_a_run_that_kills_its_worker_is_set_aside_alone(own_place: Any, tmp_path: pathlib.Path) -> None:
-    """The step of the innocent run takes longer than the killer's, so it ends only if the runs are kept apart."""
+    """The innocent run's step takes longer than the crashing run's, so it finishes only if the runs are isolated."""
     (tmp_path / "jobs.py").write_text(PROGRAM)
     innocent, killer, deaths = own_place.agent("runs/innocent"), own_place.agent("runs/killer"), 0
     for agent in (innocent, killer):

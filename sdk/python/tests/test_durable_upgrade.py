@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs that commit bc06c10a has started go on."""
+"""Runs that 0.1.0 started can continue."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs that wait for a time, and people who steer runs."""
+"""Runs that wait for a time, and commands that control runs."""
 
 from __future__ import annotations
 

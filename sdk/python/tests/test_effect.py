@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""No result and no outage costs an effect a second call."""
+"""Neither an unusual result nor an outage causes a second call of an effect."""
 
 from __future__ import annotations
 
@@ -235,7 +235,7 @@ def test_a_call_that_nobody_awaits_is_not_recorded_as_done(agent: Agent) -> None
 
 def test_any_awaitable_is_awaited(hawser: testing.Server, agent: Agent) -> None:
     class Request:
-        """Is sent when it is awaited, as in aiohttp."""
+        """A request that is sent when it is awaited, as in aiohttp."""
 
         def __await__(self) -> Generator[Any, None, str]:
             return asyncio.sleep(0, "receipt").__await__()

@@ -33,7 +33,7 @@ def blocks(page: str, language: str) -> list[str]:
 
 
 class Reader:
-    """Types one program of a page, and has a namespace of its own."""
+    """Runs one program of a page, in a separate namespace."""
 
     def __init__(self, cluster: testing.Server, folder: pathlib.Path, page: str, language: str) -> None:
         [program] = blocks(page, language)

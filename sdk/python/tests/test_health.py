@@ -32,7 +32,7 @@ def _alone(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def owner(agent: Agent) -> dict[str, Any]:
-    """Return what the leader knows of the agent's owner."""
+    """Return the leader's information about the agent's owner."""
     found = agent._db.call("GET", "health", query={"prefix": agent.name}).json()["instances"]
     return next((instance for instance in found if instance["role"] == "owner"), {})
 

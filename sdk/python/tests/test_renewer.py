@@ -83,7 +83,7 @@ Start = Callable[..., Program]
 
 @pytest.fixture
 def start(hawser: testing.Server, tmp_path: Path) -> Iterator[Start]:
-    """Starts programs, and returns when they have said their first line."""
+    """Starts programs, and returns when they have printed their first line."""
     paths = os.pathsep.join(os.path.abspath(path) for path in sys.path)  # noqa: PTH100
     with contextlib.ExitStack() as running:
 
@@ -321,7 +321,7 @@ with hawser.lock(name, ttl=ttl) as lock:
 
 
 def test_the_renewer_proves_who_calls_and_reports(start: Start, tmp_path: Path) -> None:
-    """A node over https notes the renewals of a blocked process, whose token changes. Then it ends the lease."""
+    """An HTTPS node records the renewals of a blocked process whose token changes. Then it ends the lease."""
     for words in (["create-ca"], ["create-node", "n1"], ["create-client", "ci"]):
         subprocess.run([binary(), "cert", *words], cwd=tmp_path, check=True, capture_output=True)
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=tmp_path / "ca.pem")
@@ -343,7 +343,7 @@ def test_the_renewer_proves_who_calls_and_reports(start: Start, tmp_path: Path) 
         do_PUT = do_POST = do_DELETE = answer  # noqa: N815
 
         def log_message(self, *_: object) -> None:
-            """Say nothing."""
+            """Suppress the access log."""
 
     (tmp_path / "token").write_text("hwt_one")
     with ThreadingHTTPServer(("127.0.0.1", 0), Node) as node:

@@ -85,7 +85,7 @@ print(Hawser().run(sys.argv[1], step, start=[], ttl=0.5, once=True))
 
 
 def test_loses_and_repeats_nothing_while_processes_die(tmp_path: pathlib.Path) -> None:
-    """Kill or freeze the process that works, and kill the leader, at random moments. HAWSER_KILLS says how often."""
+    """Kill or freeze the active process, and kill the leader, at random moments. HAWSER_KILLS sets the number of kills."""
     rest = int(os.environ.get("HAWSER_KILLS", "6"))
     while rest > 0:
         with testing.server(nodes=3) as cluster:

@@ -177,7 +177,7 @@ def test_states_are_asked_for_again_when_a_node_stops_between_them() -> None:
 
 
 def test_loads_a_history_by_differences(agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Load what single reads load, also after versions between were removed, and what does not fit is read whole."""
+    """A batch load equals single reads, even after intermediate versions were removed. A bad delta causes a full read."""
     states, log = {}, b"".join(b"%d " % (i * i) for i in range(2000))
     for number in range(1, 81):  # more than one chain of differences
         log += b"and %d " % number

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What the commands of durable runs give to a terminal."""
+"""The terminal output of the commands for durable runs."""
 
 from __future__ import annotations
 

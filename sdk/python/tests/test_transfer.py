@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A call that carries a state is given up when nothing moves, not when it takes long."""
+"""A call that transfers a state fails when it stops making progress, however long it takes."""
 
 from __future__ import annotations
 
@@ -23,9 +23,10 @@ TIMEOUT = 4.0  # the node has half of it to answer a question, also on a busy ma
 
 @contextlib.contextmanager
 def node(*, takes: float, moves: bool) -> Iterator[tuple[str, list[str]]]:
-    """Yield the address of a node that answers after so many seconds, and the list of its requests for states.
+    """Yield the address of a node that responds after ``takes`` seconds, and the list of its requests for states.
 
-    Until then it says of a request that it moves, or that it has never moved.
+    Until then, the node reports that the request is making progress if ``moves`` is set, and otherwise that it
+    never has.
     """
     requests: list[str] = []
     over = threading.Event()

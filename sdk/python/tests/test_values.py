@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Values and errors on their way through JSON."""
+"""Round trips of values and errors through JSON."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ VALUES = [
 
 
 def stored(kept: dict[str, Any]) -> Any:
-    """Return what comes back from strict JSON in UTF-8."""
+    """Return a value after a round trip through strict JSON in UTF-8."""
     return json.loads(json.dumps(kept, allow_nan=False, ensure_ascii=False).encode())
 
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Owners that vote, and steps that stay atomic meanwhile."""
+"""Owners vote on transactions, and their steps stay atomic."""
 
 from __future__ import annotations
 

@@ -41,7 +41,7 @@ WORDS = (pathlib.Path(__file__).parents[4] / "docs/operations.md").read_text().s
 
 
 def text(rng: random.Random, words: int) -> str:
-    """Return something like a sentence."""
+    """Return a random sentence."""
     return " ".join(rng.choices(WORDS, k=words))
 
 
@@ -81,7 +81,7 @@ def count_sent(hawser: testing.Server) -> Callable[[], int]:
 
 
 def timed(work: Callable[[], list[Any]]) -> float:
-    """Return the milliseconds that listing 10 things takes, the least of three times."""
+    """Return the milliseconds that listing 10 items takes, as the best of three runs."""
     times = []
     for _ in range(3):
         began = time.perf_counter()
@@ -104,7 +104,7 @@ def list_conversations(hawser: testing.Server) -> None:
 
 
 def earlier(rng: random.Random, turns: int) -> list[Any]:
-    """Return the messages of so many turns."""
+    """Return the messages of ``turns`` turns."""
     messages: list[Any] = []
     for _ in range(turns):
         call = {"name": "search", "args": {"query": text(rng, 5)}, "id": f"call-{rng.randrange(2000)}"}

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A PostgreSQL to compare with, and to copy from."""
+"""A PostgreSQL server for comparisons, and as a source of copies."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from collections.abc import Iterator
 
 @contextlib.contextmanager
 def postgres(folder: str) -> Iterator[str]:
-    """Run a PostgreSQL with its own settings, and yield how to connect to it: by a socket in the folder."""
+    """Run PostgreSQL with its default settings, and yield the address of its socket in ``folder``."""
     programs = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), default=None)
     assert programs, "install PostgreSQL, or set HAWSER_SKIP_POSTGRES=1"
     data, user = f"{folder}/postgres", []

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Graphs of LangGraph that need no model, and what can be told of a thread."""
+"""LangGraph graphs that need no model, and helpers that describe a thread."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def at(thread: Any = "t", **more: Any) -> Any:
 
 
 def told(graph: Any, thread: str, **more: Any) -> list[Any]:
-    """Return all that a thread tells, without what differs between two runs."""
+    """Return the observable contents of a thread, without the parts that differ between two runs."""
     return [
         (
             s.values,
@@ -90,7 +90,7 @@ def told(graph: Any, thread: str, **more: Any) -> list[Any]:
 
 
 def story(saver: BaseCheckpointSaver[Any], durability: str) -> list[Any]:
-    """Run the crew: interrupted, resumed, forked from the past, changed and copied by hand. Return what can be told."""
+    """Run the crew through an interrupt, a resume, a fork, an update and a manual copy. Return the observable results."""
     graph, where, found = crew(saver), {"configurable": {"thread_id": "story"}}, []
 
     def run(message: Any, at: Any = where) -> None:

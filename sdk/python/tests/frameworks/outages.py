@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A cluster whose leader is killed again and again."""
+"""A cluster whose leader is killed repeatedly."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ PERIOD = 5.0  # seconds from one kill to the next
 
 
 class Outages:
-    """Kills the node that leads, and starts it again at once, for the time of a block."""
+    """Repeatedly kills and immediately restarts the leader during a block."""
 
     def __init__(self, cluster: testing.Server) -> None:
         self.kills = 0
@@ -52,7 +52,7 @@ class Outages:
                     self._kill(urls.index(f"http://{member['http_address']}"))
 
     def _kill(self, node: int) -> None:
-        """Kill a node, and start it again as it was."""
+        """Kill a node, and restart it with the same arguments."""
         pid = self._cluster.pids[node]
         command = pathlib.Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[:-1]
         os.kill(pid, signal.SIGKILL)
@@ -65,7 +65,7 @@ class Outages:
 
 
 def check_in_outages(*checks: Callable[[Any], None]) -> None:
-    """Make checks while three leaders are killed, each time in a namespace of their own."""
+    """Run checks, each time in a new namespace, while three leaders are killed."""
     with testing.server(nodes=3) as cluster, Outages(cluster) as outages:
         attempts = 0
         while outages.kills < 3:

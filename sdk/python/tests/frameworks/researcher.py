@@ -22,7 +22,7 @@ run_id: contextvars.ContextVar[str] = contextvars.ContextVar("run_id")
 
 
 class Scripted(Model):
-    """Searches twice at once, publishes, and tells what came back."""
+    """Runs two searches in parallel, publishes, and reports the results."""
 
     async def get_response(self, system_instructions: Any, input: Any, *_: Any, **__: Any) -> ModelResponse:  # noqa: A002
         found = [item["output"] for item in input if item.get("type") == "function_call_output"]

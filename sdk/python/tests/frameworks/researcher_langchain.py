@@ -20,7 +20,7 @@ from hawserdb.langchain import HawserMiddleware
 
 
 class Scripted(BaseChatModel):
-    """Searches twice at once, publishes, and tells what came back."""
+    """Runs two searches in parallel, publishes, and reports the results."""
 
     run: str
 

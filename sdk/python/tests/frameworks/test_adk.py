@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What ADK's documentation says of session services, for ADK's own ones too."""
+"""Checks the documented behavior of ADK's session services, for Hawser's service and for ADK's own."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def test_creates_sessions(service: BaseSessionService) -> None:
 
 
 def test_appends_events(service: BaseSessionService) -> None:
-    """The state of each scope changes, what is temporary or partial is not kept."""
+    """Events change the state of each scope. Temporary values and partial events are not stored."""
 
     async def run() -> None:
         where: Any = {"app_name": "app", "user_id": "me"}
@@ -141,7 +141,7 @@ def test_gets_the_events_that_are_asked_for(service: BaseSessionService) -> None
 
 
 def test_lists_and_deletes(service: BaseSessionService) -> None:
-    """Lists begin with the session that was updated first, and have states without events."""
+    """Listings start with the least recently updated session, and contain states but no events."""
 
     async def run() -> None:
         sessions = []
@@ -177,7 +177,7 @@ def test_lists_and_deletes(service: BaseSessionService) -> None:
 
 @pytest.mark.parametrize("service", ["sqlite", "hawser"], indirect=True)
 def test_refuses_stale_sessions(service: BaseSessionService) -> None:
-    """One of two goes on, the other has to get the session again."""
+    """Of two copies of a session, one can append, and the other must be loaded again."""
 
     async def run() -> None:
         where: Any = {"app_name": "app", "user_id": "me", "session_id": "s"}
@@ -200,7 +200,7 @@ def test_refuses_stale_sessions(service: BaseSessionService) -> None:
 
 
 def test_tells_what_the_service_in_memory_tells(hawser: testing.Server) -> None:
-    """Do what agents do at random, with two services of Hawser in turn."""
+    """Make random calls, alternating between two Hawser services, and compare with the in-memory service."""
 
     async def run(rng: random.Random) -> None:
         prefix = f"adk/{next(numbers)}"
@@ -231,7 +231,7 @@ def test_tells_what_the_service_in_memory_tells(hawser: testing.Server) -> None:
 
 
 def test_loses_nothing_beside_others(hawser: testing.Server) -> None:
-    """Agents append to one session object at once, while other processes change the state that all share."""
+    """Agents append to one session object concurrently, while other processes change the app-scoped state."""
 
     async def run() -> None:
         services = [HawserSessionService(hawser, prefix="adk/beside") for _ in range(3)]
@@ -254,7 +254,7 @@ def test_loses_nothing_beside_others(hawser: testing.Server) -> None:
 
 
 def test_appends_what_is_long(hawser: testing.Server) -> None:
-    """An image and a change of the shared state are saved together. Then a long history costs what is new."""
+    """An image and a change of the shared state are saved together. Later appends cost only their own size."""
 
     async def run() -> None:
         service = HawserSessionService(hawser)
@@ -278,7 +278,7 @@ def test_appends_what_is_long(hawser: testing.Server) -> None:
 
 
 def test_appends_once_though_the_answer_is_lost(hawser: testing.Server) -> None:
-    """Append again what was appended, as somebody does who knows no better."""
+    """Append the same event again, as a caller does after a lost response."""
 
     async def run() -> None:
         where: Any = {"app_name": "lost", "user_id": "me", "session_id": "s"}

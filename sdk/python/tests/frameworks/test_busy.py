@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A busy service in the real errors of libraries."""
+"""Overloaded services, as the real errors of libraries report them."""
 
 from __future__ import annotations
 

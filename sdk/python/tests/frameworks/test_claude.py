@@ -63,7 +63,7 @@ def test_two_processes_add_each_entry_once(hawser: testing.Server) -> None:
 
 
 def test_lists_sessions_by_their_summaries(hawser: testing.Server) -> None:
-    """Summaries come without transcripts, but for one that is too long."""
+    """Summaries are listed without reading transcripts, except for a summary that is too long."""
     loaded = []
 
     class Store(HawserSessionStore):

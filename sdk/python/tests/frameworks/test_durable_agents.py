@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The same agent in each framework, whose process is killed again and again."""
+"""The same agent in each framework, whose process is killed repeatedly."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ CALLS = 6  # three answers of the model, two searches, and what a person has to 
 
 
 def work(framework: str, environment: dict[str, str], run: str) -> None:
-    """Do a run, in a process of its own."""
+    """Execute a run in a separate process."""
     os.environ.update(environment)
     importlib.import_module(framework).research.run(run, ttl=0.5)
 
@@ -41,7 +41,7 @@ def test_repeats_nothing_that_was_recorded(
 ) -> None:
     """Kill the process of each run during each of its calls, and again a moment after the call has returned.
 
-    New runs begin until there were so many kills. Those that began are finished.
+    New runs start until the number of kills is reached. All started runs are finished.
     """
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join(sys.path))
     context = multiprocessing.get_context("forkserver")  # which imports the frameworks once
@@ -90,7 +90,7 @@ def test_repeats_nothing_that_was_recorded(
 
 @pytest.mark.parametrize("framework", ["langchain", "pydantic_ai"])
 def test_the_example_asks_its_model_once(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, framework: str) -> None:
-    """The second time everything is recorded."""
+    """The second execution replays everything from the record."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     first, second = (output(python(f"durable_{framework}.py", folder=EXAMPLES)) for _ in range(2))
     said = ["the model is asked", "searching for", "ropes", "knots"]  # the tools print at once, and their lines may mix

@@ -20,7 +20,7 @@ TEST = re.compile(r"(?m)^(?:(?:async )?def test_|func Test|(?:it|test)\()")
 
 
 def test_the_page_says_what_is_tested() -> None:
-    """Hold the table against the tests: each number of a suite is one that they check, and of ours there are as many."""
+    """The numbers in the manual's table match the numbers that the suites check, and the number of our own tests."""
     manifests = re.sub(r'[":]', "", "".join((ROOT / file).read_text() for file in MANIFESTS))
     rows = [line.split("|")[1:-1] for line in (ROOT / "docs/frameworks.md").read_text().splitlines() if line.startswith("| ")]
     assert len(rows) > 10

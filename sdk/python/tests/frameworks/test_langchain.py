@@ -53,7 +53,7 @@ def calls(**arguments: dict[str, Any]) -> AIMessage:
 
 
 def test_keeps_what_the_agent_did(hawser: testing.Server) -> None:
-    """The model is away once, a tool changes the agent's state, a person refuses another one, and the answer has a structure."""
+    """The model fails once, a tool changes the agent's state, a person rejects another tool, and the output is structured."""
     made: list[str] = []
 
     def answer(messages: list[BaseMessage]) -> AIMessage:
@@ -98,7 +98,7 @@ def test_keeps_what_the_agent_did(hawser: testing.Server) -> None:
 
 @pytest.mark.parametrize("is_async", [False, True])
 def test_summaries_are_recorded(hawser: testing.Server, is_async: bool) -> None:
-    """Each summary has other words. Two agents that do the same beside each other keep their own summaries."""
+    """Each summary has different text. Two identical agents that run in parallel keep their own summaries."""
     made: list[str] = []
 
     def summarize(messages: list[BaseMessage]) -> AIMessage:

@@ -41,7 +41,7 @@ def saver(hawser: testing.Server) -> HawserSaver:
 
 
 def check_official_suite(hawser: testing.Server) -> None:
-    """Run the suite of LangGraph, which must find every method and no fault."""
+    """Run LangGraph's conformance suite, which must detect every method and report no failure."""
 
     @checkpointer_test(name="HawserSaver")
     async def savers() -> AsyncIterator[HawserSaver]:
@@ -134,7 +134,7 @@ def test_a_late_write_brings_no_deleted_thread_back(saver: HawserSaver, hawser: 
 
 
 def test_two_processes_write_to_one_thread(saver: HawserSaver, hawser: testing.Server) -> None:
-    """Whatever two savers write at once is there afterwards, in both branches."""
+    """The concurrent writes of two savers are all stored, in both branches."""
     other = HawserSaver(hawser, prefix=saver._prefix)
     first = put(saver, config(), 1)
 
@@ -309,7 +309,7 @@ def ask(_state: Asked) -> Asked:
 
 @pytest.mark.parametrize("is_inner", [False, True])
 def test_people_answer_interrupts(saver: HawserSaver, hawser: testing.Server, is_inner: bool) -> None:
-    """The cluster lists a thread that was interrupted, with its question, and the graph goes on with the answer given there."""
+    """The cluster lists an interrupted thread with its question, and the graph resumes with the answer that is given there."""
     node = StateGraph(Asked).add_node("ask", ask).add_edge(START, "ask").compile() if is_inner else ask
     graph = StateGraph(Asked).add_node("node", node).add_edge(START, "node").compile(checkpointer=saver)
     config: RunnableConfig = {"configurable": {"thread_id": "1 ö"}}
@@ -326,7 +326,7 @@ def test_people_answer_interrupts(saver: HawserSaver, hawser: testing.Server, is
 
 
 def test_a_late_write_hides_no_question(saver: HawserSaver, hawser: testing.Server) -> None:
-    """A write to an older checkpoint may come after the question: the thread still asks, and takes the answer."""
+    """A write to an older checkpoint may arrive after the question. The thread keeps its question, and accepts the answer."""
     graph = StateGraph(Asked).add_node("ask", ask).add_edge(START, "ask").compile(checkpointer=saver)
     config: RunnableConfig = {"configurable": {"thread_id": "late"}}
     graph.invoke({"log": []}, config)
@@ -338,7 +338,7 @@ def test_a_late_write_hides_no_question(saver: HawserSaver, hawser: testing.Serv
 
 
 def test_several_questions_and_encrypted_ones_are_for_the_program(saver: HawserSaver, hawser: testing.Server) -> None:
-    """The cluster takes no answer that it could not give to the right task, and puts no plain text into an encrypted thread."""
+    """The cluster rejects an answer that it cannot route to one task, and writes no plaintext into an encrypted thread."""
     both = StateGraph(Asked).add_node("a", ask).add_node("b", ask).add_edge(START, "a").add_edge(START, "b")
     both.compile(checkpointer=saver).invoke({"log": []}, {"configurable": {"thread_id": "two"}})
     (found,) = waiting(saver)

@@ -100,7 +100,7 @@ def fill(saver: BaseCheckpointSaver[Any], threads: int, checkpoints: int) -> Non
 
 
 def copies(target: HawserSaver) -> list[str]:
-    """Return the label of each version: a checkpoint that was copied twice is there twice."""
+    """Return the label of each version. A checkpoint that was copied twice appears twice."""
     hawser = target.hawser
     return [
         f"{agent.name} {version.labels['checkpoint']}"
@@ -112,7 +112,7 @@ def copies(target: HawserSaver) -> list[str]:
 def test_a_copy_tells_what_the_source_tells(
     address: str, target: HawserSaver, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Copy forks, interrupts, subgraphs and delta channels. The graph goes on with the copy as with the source."""
+    """Copy forks, interrupts, subgraphs and delta channels. The graph continues from the copy as it does from the source."""
     with opened(address) as source:
         story(source, "async")
         crew(source).invoke({"messages": ["another"]}, where("asks"))
@@ -139,7 +139,7 @@ def test_a_copy_tells_what_the_source_tells(
 
 
 def test_a_second_run_takes_what_is_new(address: str, target: HawserSaver) -> None:
-    """Copy while the source goes on: with a run that was waiting, and with a late write for a delta channel."""
+    """Copy while the source changes: a waiting run resumes, and a delta channel gets a late write."""
     with opened(address) as source:
         graph = crew(source)
         graph.invoke({"messages": ["first"]}, where("thread"))
@@ -245,7 +245,7 @@ def test_a_thread_that_went_on_in_both_is_left(address: str, target: HawserSaver
 
 
 def test_threads_of_javascript_are_left(address: str, target: HawserSaver) -> None:
-    """Their copy would be one that LangGraph.js cannot read."""
+    """LangGraph.js could not read a copy of its threads."""
     with opened(address) as source:
         checkpoint = {**empty_checkpoint(), "v": 4, "channel_values": {"n": 1}, "channel_versions": {"n": 1}}
         source.put(where("thread"), checkpoint, {}, {"n": 1})  # type: ignore[arg-type]
@@ -257,7 +257,7 @@ def test_threads_of_javascript_are_left(address: str, target: HawserSaver) -> No
 def test_objects_are_copied_without_their_classes(
     address: str, target: HawserSaver, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Copy an object whose class only the program of the user has. It finds the object there again."""
+    """Copy an object whose class only the user's program has. That program can load the object from the copy."""
     (tmp_path / "ropes.py").write_text("import dataclasses\n\n@dataclasses.dataclass\nclass Rope:\n    length: int\n")
     with opened(address) as source:
         with monkeypatch.context() as program:

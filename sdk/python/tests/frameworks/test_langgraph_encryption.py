@@ -30,7 +30,7 @@ def test_an_encrypted_thread_tells_the_same(hawser: testing.Server) -> None:
 
 
 def test_an_encrypted_thread_grows_by_what_is_new(hawser: testing.Server) -> None:
-    """Of 25 turns that add 1 KB each an encrypted thread takes less than five times the bytes of a plain one."""
+    """After 25 turns of 1 KB each, an encrypted thread takes less than five times the bytes of an unencrypted one."""
 
     def stored(prefix: str, **more: Any) -> int:
         builder = StateGraph(State)
@@ -45,7 +45,7 @@ def test_an_encrypted_thread_grows_by_what_is_new(hawser: testing.Server) -> Non
 
 
 def test_changed_values_keep_the_ciphertext_of_what_stayed() -> None:
-    """Change a value at random places, again and again: it comes back, and few pieces are new."""
+    """Repeatedly change a value at random positions. It round-trips, and few pieces are new."""
     rng = random.Random(7)
     value = [rng.randbytes(20).hex() for _ in range(1000)]
     before = dump(SERDE, value)

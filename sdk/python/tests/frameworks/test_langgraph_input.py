@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Ids and texts as programs and people make them."""
+"""Unusual ids and texts from programs and people."""
 
 from __future__ import annotations
 

@@ -94,7 +94,7 @@ def test_lists_large_checkpoints_although_a_delta_is_damaged(hawser: testing.Ser
 
 
 def test_a_listed_checkpoint_is_a_tuple_like_others() -> None:
-    """Whatever is done to the tuple, the checkpoint is there, and unpacked once."""
+    """Every tuple operation sees the checkpoint, which is decoded only once."""
     unpacked: list[Any] = []
 
     def unpack() -> Any:

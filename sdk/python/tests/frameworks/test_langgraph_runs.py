@@ -32,7 +32,7 @@ def saver(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> HawserSave
 
 
 def beside(saver: HawserSaver, **more: Any) -> HawserSaver:
-    """Return a saver as another process has it."""
+    """Return a second saver, as another process would create it."""
     return HawserSaver(saver.hawser, prefix=saver._prefix, **more)
 
 

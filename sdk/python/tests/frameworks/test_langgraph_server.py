@@ -32,7 +32,7 @@ class InServer(HawserSaver):
 
 
 def test_continues_threads_of_programs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The thread begins with the short versions of an earlier release, which goes on with it once more later."""
+    """The thread starts with the short versions of an earlier release, which later continues it once more."""
     prefix, expected = f"server-{uuid.uuid4()}", []
     for who in ("released", "server", "program", "released", "program", "server"):
         with monkeypatch.context() as patch:

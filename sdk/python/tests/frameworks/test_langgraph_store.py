@@ -30,7 +30,7 @@ USERS = [("users", "42"), ("users", "anna", "notes"), ("users", "a/b", "notes"),
 
 
 def use(store: BaseStore) -> list[Any]:
-    """Use all operations of a store, and return what can be told."""
+    """Use all operations of a store, and return the observable results."""
     found: list[Any] = []
 
     def tell(items: Any) -> None:
@@ -169,7 +169,7 @@ def embed(texts: Any) -> list[list[float]]:
 
 
 def test_finds_by_meaning_what_the_store_in_memory_finds(store: HawserStore) -> None:
-    """One namespace is large enough to be remembered, and another process changes it between two searches."""
+    """One namespace is large enough to be cached, and another process changes it between two searches."""
     index: Any = {"embed": embed, "dims": 384, "fields": ["title", "parts[*]"]}
     writer, reader = (HawserStore(store.hawser, prefix=store._prefix, index=index) for _ in range(2))
     reference = InMemoryStore(index=index)

@@ -71,7 +71,7 @@ def call(test: Any, case: dict[str, Any], fixtures: dict[str, Any]) -> None:
 
 
 def load(package: str, name: str) -> dict[str, Any]:
-    """Return the names of a package's file of tests."""
+    """Return the globals of a package's test file."""
     file, suite = source(package) / "tests" / name, dict[str, Any](__name__="suite")
     helpers = runpy.run_path(str(source("langgraph-checkpoint") / "tests/embed_test_utils.py"))
     modules = {"pytest_mock": types.SimpleNamespace(MockerFixture=None), "tests.embed_test_utils": types.SimpleNamespace(**helpers)}
@@ -84,7 +84,7 @@ def load(package: str, name: str) -> dict[str, Any]:
 
 
 def store_for(hawser: Hawser, stores: list[Any]) -> Any:
-    """Return a class that is made as LangGraph's stores are. Each of its stores is empty, and is appended to the list."""
+    """Return a class that is constructed like LangGraph's stores. Each instance starts empty, and is appended to ``stores``."""
 
     class Store(HawserStore):
         MIGRATIONS = ()
@@ -104,7 +104,7 @@ def store_for(hawser: Hawser, stores: list[Any]) -> Any:
 
 
 def run(hawser: Hawser, package: str, theirs: str) -> collections.Counter[str]:
-    """Run the tests of a package's store, and count the cases by what became of them."""
+    """Run the tests of a package's store, and count the cases by outcome."""
     counts: collections.Counter[str] = collections.Counter()
     stores: list[HawserStore] = []
     suite = load(package, "test_store.py")

@@ -25,7 +25,7 @@ class Talk(TypedDict):
 
 
 def talk(saver: BaseCheckpointSaver[Any], other: BaseCheckpointSaver[Any]) -> list[Any]:
-    """Talk, change what was said, go on from the past, and have two runs append at once. Return what can be told."""
+    """Talk, edit a message, resume from an old checkpoint, and append from two runs at once. Return the observable results."""
 
     def answer(state: Talk) -> Any:
         number = len(state["messages"])

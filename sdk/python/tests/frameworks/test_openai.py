@@ -28,7 +28,7 @@ def items(*numbers: int) -> list[Any]:
 
 
 async def story(session: Session) -> list[Any]:
-    """What the documentation of Session says, one thing after the other."""
+    """Exercise the documented behavior of Session, one operation after another."""
     told: list[Any] = [await session.get_items(), await session.pop_item()]
     await session.add_items([])
     await session.add_items(items(1, 2))
@@ -55,7 +55,7 @@ def test_keeps_the_contract(hawser: testing.Server) -> None:
 
 
 def test_loses_nothing_of_two_processes(hawser: testing.Server) -> None:
-    """Two sessions add at once, and a third removes: each item is there, or was returned."""
+    """Two sessions add items concurrently while a third pops. Each item is either stored or was popped."""
 
     async def run() -> None:
         one, two, three = (HawserSession("shared", hawser) for _ in range(3))
@@ -92,7 +92,7 @@ def test_keeps_the_contract_while_leaders_are_killed() -> None:
 
 
 def test_two_processes_begin_a_session_during_an_outage(hawser: testing.Server) -> None:
-    """One gets no answer to its first save, and another one adds items before the repetition."""
+    """One process gets no response to its first save, and another process adds items before the retry."""
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
         one, two = HawserSession("begun", client), HawserSession("begun", hawser)
         relay.faults = [None, lambda: asyncio.run(two.add_items(items(1)))]  # the first request reads
@@ -132,7 +132,7 @@ def test_the_example_remembers(hawser: testing.Server) -> None:
 
 
 def test_passes_the_session_tests_of_the_sdk(hawser: testing.Server) -> None:
-    """openai_suite.py says which tests are about SQLite itself."""
+    """openai_suite.py lists the tests that are specific to SQLite."""
     files = [f"tests/memory/test_session{name}.py" for name in ("", "_limit", "_pending_async_calls")]
     command = [sys.executable, "-m", "pytest", "-q", "--tb=short", "-p", "openai_suite", "-p", "no:cacheprovider", *files]
     environment = {

@@ -162,7 +162,7 @@ def test_an_agent_that_is_a_tool_asks(hawser: testing.Server, answer: str, strea
 
 
 def test_a_policy_asks_about_what_it_cannot_see(hawser: testing.Server) -> None:
-    """The policy allows small amounts, and does not see the default."""
+    """The policy allows small amounts, and cannot see the default value."""
     made: list[int] = []
 
     async def is_big(context: Any, arguments: dict[str, Any], call_id: str) -> bool:
@@ -239,7 +239,7 @@ def test_no_kind_of_tool_runs_again(hawser: testing.Server) -> None:
 
 
 def test_a_named_model_is_asked_as_by_the_runner(hawser: testing.Server) -> None:
-    """It gets the default settings for its name, and its earlier answers as it gave them."""
+    """The model gets the default settings for its name, and its earlier responses unchanged."""
     call = item("function_call", name="look", arguments="{}", **{"async": False})
     model = ScriptedModel([[call], [assistant_message("half \ud83d")]] * 2)
     agent = Agent(name="a", tools=[function_tool(lambda: "a rope", name_override="look")])

@@ -45,7 +45,7 @@ def calls(*names: str) -> ModelResponse:
 
 
 def test_keeps_what_tools_tell(hawser: testing.Server) -> None:
-    """Tools return, ask for another try, fail and ask a person. When the run continues, the model sees the same."""
+    """Tools return, request a retry, fail and ask a person. When the run resumes, the model sees the same messages."""
     made: list[str] = []
     seen: list[list[Any]] = []
 
@@ -145,7 +145,7 @@ def test_a_person_refuses_and_two_calls_have_keys(hawser: testing.Server) -> Non
 
 
 def test_errors_are_outcomes(hawser: testing.Server) -> None:
-    """The model is away once, a tool raises to get an approval, and another one fails. No continued run calls any of them again."""
+    """The model fails once, a tool raises to get an approval, and another tool fails. A resumed run repeats none of these calls."""
     made: list[str] = []
 
     async def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
@@ -204,7 +204,7 @@ KINDS = {
 
 @pytest.mark.parametrize("kind", KINDS.values(), ids=KINDS)
 def test_summaries_and_queued_context_are_recorded(hawser: testing.Server, kind: Any) -> None:
-    """Each summary has other words, and a tool queues a note. The agent has no name, and gets model and tools for one run."""
+    """Each summary has different text, and a tool queues a note. The agent has no name, and gets model and tools for one run."""
     made: list[str] = []
     seen: list[str] = []
 

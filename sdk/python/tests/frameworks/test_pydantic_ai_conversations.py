@@ -29,7 +29,7 @@ IDS = ("a", "a/b", "", "Größe ", "x" * 600)
 
 
 def processes(hawser: Hawser) -> list[ConversationStore]:
-    """Return two stores of the same conversations, of which there are none."""
+    """Return two stores that share the same, initially empty, conversations."""
     prefix = f"conversations/{uuid.uuid4()}"
     return [HawserConversationStore(hawser, prefix=prefix) for _ in range(2)]
 
@@ -68,7 +68,7 @@ async def act(store: ConversationStore, choose: random.Random, held: dict[str, C
 
 
 async def story(stores: list[ConversationStore], seed: int) -> list[Any]:
-    """Return all that can be told of random calls, which take turns among the stores."""
+    """Return the observable results of random calls that alternate between the stores."""
     choose, held, told = random.Random(seed), {}, []
     for number, store in zip(range(200), itertools.cycle(stores)):
         try:

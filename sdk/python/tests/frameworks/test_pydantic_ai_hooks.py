@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What tools and hooks of Pydantic AI can do without Hawser, they can do with it, and a continued run sees the same."""
+"""Tools and hooks of Pydantic AI can do the same with Hawser as without it, and a resumed run sees the same effects."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
 
 
 def counted(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Return a hook that notes its calls."""
+    """Return a hook that records its calls."""
 
     async def hook(ctx: RunContext[None], *args: Any, **more: Any) -> Any:
         made.append(function.__name__)
