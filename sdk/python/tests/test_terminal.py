@@ -29,7 +29,7 @@ def test_errors_are_escaped(monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(*_: object, **__: object) -> None:
         raise Invalid("name one of: \x1b[2J")
 
-    monkeypatch.setattr("hawserdb.durable.__main__.answer", refuse)
+    monkeypatch.setattr("hawserdb.durable.control.answer", refuse)
     monkeypatch.setattr(sys, "argv", ["durable", "answer", "run", "yes"])
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
     with pytest.raises(SystemExit, match=r"name one of: \\x1b\[2J"):
@@ -40,7 +40,7 @@ def test_ctrl_c_ends_a_wait_without_a_traceback(monkeypatch: pytest.MonkeyPatch)
     def interrupt(*_: object, **__: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("hawserdb.durable.steer.result", interrupt)
+    monkeypatch.setattr("hawserdb.durable.inspection.result", interrupt)
     monkeypatch.setattr(sys, "argv", ["durable", "result", "run"])
     with pytest.raises((SystemExit, KeyboardInterrupt), match="130"):
         main()
