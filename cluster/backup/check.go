@@ -14,12 +14,12 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// reread is how many bytes of an archive a node verifies again per interval, on average: a small
-// archive in every interval, a large one in every n-th.
+// reverifyBytes is the average number of bytes of an archive that a node verifies again per
+// interval. A small archive is verified in every interval, and a large one in every nth.
 const reread = 256 << 20
 
-// isCurrent reports whether an archive can stand for a new one: it has the cluster's data, the
-// node's newest key, and no damage.
+// isCurrent reports whether f makes a new archive unnecessary: f contains the cluster's current
+// data, uses the node's newest key, and is undamaged.
 func (s *Schedule) isCurrent(ctx context.Context, f backupstore.File) (_ bool, err error) {
 	secrets, err := s.cfg.Secrets(ctx)
 	if err != nil {
@@ -27,7 +27,7 @@ func (s *Schedule) isCurrent(ctx context.Context, f backupstore.File) (_ bool, e
 	}
 	content, err := s.cfg.To.Open(ctx, f.Name)
 	if err != nil {
-		return false, ctx.Err() // a new archive is the remedy, and its write tells what is wrong with the place
+		return false, ctx.Err() // write a new archive; that write reports any problem with the location
 	}
 	defer func() { err = errors.Join(err, content.Close()) }()
 	if !backupstore.HasKey(content, secrets) {
@@ -46,7 +46,8 @@ func (s *Schedule) isCurrent(ctx context.Context, f backupstore.File) (_ bool, e
 	return damage == nil, ctx.Err()
 }
 
-// check returns why a file is no good archive of everything. It reads all of it only if thorough is set.
+// check returns an error unless f is a valid archive of all namespaces. It reads the whole file
+// only if thorough is set.
 func (s *Schedule) check(ctx context.Context, f backupstore.File, secrets encryption.Secrets, thorough bool) error {
 	a, done, err := backupstore.Open(ctx, s.cfg.To, f.Name, secrets)
 	switch {
@@ -60,7 +61,7 @@ func (s *Schedule) check(ctx context.Context, f backupstore.File, secrets encryp
 	return errors.Join(err, done())
 }
 
-// verify verifies an archive, unless the node has done that of late.
+// verify verifies an archive, unless this node has verified it recently.
 func (s *Schedule) verify(ctx context.Context, f backupstore.File, a *snapshot.Archive) error {
 	if at, ok := s.verified[f.Name]; ok && time.Since(at)/time.Duration(1+f.Size/reread) < s.cfg.Every {
 		return nil

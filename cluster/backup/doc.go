@@ -1,20 +1,21 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package backup writes archives of the whole cluster by schedule, and removes old ones.
+// Package backup writes archives of the whole cluster on a schedule, and removes old archives.
 //
-// Every node has a [Schedule], which periodically lists the backup location. The first node in turn
-// writes an archive when the newest archive is old enough. Each later node waits longer, so it
-// writes only if the earlier nodes are gone or cannot write. Nodes decide by the files in the
-// location, not by what they know of each other. While an archive is growing, no other node begins
-// one.
+// Every node has a [Schedule], which periodically lists the backup location. The nodes are ranked,
+// and the first node writes an archive when the newest archive is old enough. Each later node waits
+// longer, so it writes only if the earlier nodes are down or cannot write. Nodes coordinate through
+// the files in the location, not through their view of each other. While an archive is growing, no
+// other node starts one.
 //
-// Once three archives exist, a node skips the backup if the newest archive is good and holds all
-// data of the cluster.
+// Once three archives exist, a node skips the backup if the newest archive is valid and contains
+// all of the cluster's data.
 //
 // Archives are dated by the cluster's clock. A node removes an archive as too old only if its own
-// clock agrees. It removes few archives at a time, and always keeps the newest good archives. The
-// last archive before an idle period is kept as long as the first archive after that period.
+// clock agrees. It removes only a few archives at a time, and always keeps the newest valid
+// archives. The last archive before an idle period is kept as long as the first archive after that
+// period.
 //
 // After each new archive, a node rewrites the older archives without the agents that were purged.
 // If the node stops, other nodes continue the work.

@@ -17,30 +17,31 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Purges knows the agents that were purged until a moment. Close ends it.
+// Purges is a point-in-time view of the purged agents. The caller must close it.
 type Purges interface {
-	// Purges returns how many there ever were.
+	// Purges returns the total number of purges so far.
 	Purges() (uint64, error)
-	// Purged reports whether what the cluster had of an agent at a revision was purged since.
+	// Purged reports whether the agent's data as of the given revision has since been purged.
 	Purged(agent hawser.AgentID, at hawser.Revision) (bool, error)
 	Close() error
 }
 
-// round takes agents that were purged out of archives. It begins with the newest archive, which has
-// no agent that was purged before it was current, and changes the others only.
+// round is one pass that removes purged agents from archives. The newest archive contains no agent
+// that was purged before that archive was current, so a round rewrites only the other archives.
 type round struct {
-	after   string    // the name of the newest archive
-	current time.Time // when that one held all, by the cluster's clock
+	after   string    // name of the newest archive
+	current time.Time // cluster time at which the newest archive contained all data
 	begun   time.Time
-	count   uint64             // of purges
-	left    []backupstore.File // still to be looked at, the newest first
-	// clean has, by name, how many purges there were when an archive had none of their agents.
-	// Stuck has the archives that still have some, and why.
+	count   uint64             // number of purges when the round began
+	left    []backupstore.File // archives not yet checked, newest first
+	// clean maps an archive's name to the purge count at which it was found free of purged agents.
+	// stuck maps each archive that still contains purged agents to the error that prevented the
+	// rewrite.
 	clean map[string]uint64
 	stuck map[string]error
 }
 
-// beginRound begins with the archives of the cluster, also with those from the future.
+// beginRound starts a round over the cluster's archives, including those dated in the future.
 func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 	purges, err := s.cfg.Purges(ctx)
 	if err != nil {
@@ -66,8 +67,9 @@ func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 	return nil
 }
 
-// takeOut takes agents that were purged out of one archive, and reports whether more are left.
-// IsCurrent says that the newest archive stands for a new one, which then begins a round too.
+// takeOut removes purged agents from one archive, and reports whether more archives remain.
+// isCurrent means that the newest archive made a new one unnecessary, which starts a round just as
+// a new archive does.
 func (s *Schedule) takeOut(ctx context.Context, l listing, isCurrent bool) (more bool, err error) {
 	isNew := s.round.after != l.newest().Name || isCurrent && time.Since(s.round.begun) >= s.cfg.Every
 	if len(s.round.left) == 0 && len(l.past) > 0 && isNew {
@@ -95,7 +97,7 @@ func (s *Schedule) takeOut(ctx context.Context, l listing, isCurrent bool) (more
 	switch {
 	case ctx.Err() != nil:
 		return false, err
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrExist): // another node writes it anew, or it was too old
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrExist): // another node is rewriting it, or it was removed as too old
 	case err != nil:
 		r.stuck[f.Name] = err
 		s.cfg.Logger.Warn("archive still has purged agents", "to", s.cfg.To.String(), "name", f.Name, "error", err)
@@ -109,7 +111,7 @@ func (s *Schedule) takeOut(ctx context.Context, l listing, isCurrent bool) (more
 	return len(r.left) > 0, nil
 }
 
-// tellRound says in the status what is wrong with a round.
+// tellRound records the round's progress and problems in the status.
 func (s *Schedule) tellRound() {
 	r, text := &s.round, ""
 	if names := slices.Sorted(maps.Keys(r.stuck)); len(names) > 0 {

@@ -12,22 +12,24 @@ import (
 )
 
 const (
-	// catchUp is how many intervals' worth of archives a node removes at a time. So a wrong clock of
-	// the whole cluster has to last for days to cost most of the archives.
+	// catchUp is the max time span of archives, in intervals, that a node removes at once. A
+	// cluster-wide clock error must therefore last for days before it costs most of the archives.
 	catchUp = 4
-	// usualGap is how many intervals lie between two archives at most, unless the cluster was idle or down.
+	// usualGap is the max number of intervals between two archives, unless the cluster was idle or
+	// down.
 	usualGap = 2
-	// maxApart is by how much the node's clock may differ from the cluster's without a warning.
+	// maxApart is the largest difference between the node's clock and the cluster's clock that
+	// causes no warning.
 	maxApart = time.Minute
-	// abandoned is how long an unfinished archive has not grown if nobody writes it any more.
-	// Where the place does not tell whether it grows, it is abandonedUnseen.
+	// An unfinished archive that has not grown for this long counts as abandoned. The second limit
+	// applies if the location does not report the size of unfinished archives.
 	abandoned, abandonedUnseen = 10 * time.Minute, 24 * time.Hour
-	// leastPatience is how long an upload that does not grow keeps others from writing, at least.
+	// leastPatience is the min time for which a stalled upload keeps other nodes from writing.
 	leastPatience = 30 * time.Second
 )
 
-// earlier returns the earlier of the cluster's time and the node's own. Something is too old only if
-// both clocks say so.
+// earlier returns the earlier of the cluster's time and the node's time. A file counts as too old
+// only if both clocks agree.
 func earlier(cluster time.Time) time.Time {
 	if own := time.Now(); own.Before(cluster) {
 		return own
@@ -35,7 +37,8 @@ func earlier(cluster time.Time) time.Time {
 	return cluster
 }
 
-// warnOfClocks tells of archives from the future, and of a clock that is not the cluster's.
+// warnOfClocks warns about archives dated in the future, and about skew between the node's clock
+// and the cluster's clock.
 func (s *Schedule) warnOfClocks(future []backupstore.File, now time.Time) {
 	isApart := time.Since(now).Abs() > maxApart
 	if isApart && !s.isApart {
@@ -79,19 +82,20 @@ func (s *Schedule) prune(ctx context.Context, l listing, grace time.Duration) er
 	return err
 }
 
-// upload is what a node has seen of an unfinished archive.
+// upload is the observed progress of an unfinished archive.
 type upload struct {
-	// size is what it has had since a time. Grew says that it had less before.
+	// size is the last observed size, and since is when it was first observed. grew is set if an
+	// earlier size was smaller.
 	size  int64
 	since time.Time
 	grew  bool
-	// warned says that the log has told that it cannot be removed.
+	// warned is set once a failure to remove the file has been logged.
 	warned bool
 }
 
-// tidy removes unfinished archives that nobody writes any more, and reports whether one is being
-// written. It goes by what the node has seen, because the place has a clock of its own. No leftover
-// keeps the node from writing for long, not even one that it cannot remove.
+// tidy removes abandoned unfinished archives, and reports whether an archive is being written. It
+// relies on the growth that this node has observed, because the location has its own clock. A
+// leftover file never blocks this node's writes for long, even if the file cannot be removed.
 func (s *Schedule) tidy(ctx context.Context, unfinished []backupstore.File, now time.Time) (growing bool) {
 	patience := min(max(s.cfg.Every, leastPatience), abandoned)
 	uploads := make(map[string]upload, len(unfinished))

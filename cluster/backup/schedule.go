@@ -21,82 +21,87 @@ import (
 )
 
 const (
-	// mostPause is the most time between two looks at the place.
+	// mostPause is the max time between two polls of the backup location.
 	mostPause = 5 * time.Minute
-	// looks is how many of them there are at least between two archives.
+	// looks is the min number of polls between two archives.
 	looks = 20
 )
 
-// Config configures a [Schedule]. All fields but Keep are required.
+// Config configures a [Schedule]. All fields except Keep are required.
 type Config struct {
 	To backupstore.Place
-	// Every is the time from the beginning of an archive to that of the next, Keep how long
-	// archives are kept; 0 keeps all.
+	// Every is the time between the starts of two archives. Keep is how long archives are retained;
+	// 0 retains all of them.
 	Every, Keep time.Duration
-	// Cluster returns the cluster's part of the archives' names.
+	// Cluster returns the part of the archive names that identifies the cluster.
 	Cluster func() string
-	// Turn returns how many members come before this one, and whether it can write now.
+	// Turn returns the number of members ranked before this node, and whether this node can write
+	// now.
 	Turn func() (before int, able bool)
-	// Now returns the cluster's time. It dates archives, and tells their age.
+	// Now returns the cluster's time, which dates archives and determines their age.
 	Now func(context.Context) (time.Time, error)
-	// Secrets returns the keys, the first of which encrypts, nil for none.
+	// Secrets returns the encryption keys, or nil if there are none. The first key encrypts new
+	// archives.
 	Secrets func(context.Context) (encryption.Secrets, error)
-	// Write writes an archive of all that the cluster has, which is begun at a time.
+	// Write writes an archive of all of the cluster's data, with the given start time.
 	Write func(context.Context, io.Writer, time.Time) error
-	// Unchanged reports whether a new archive would hold the same as this one.
+	// Unchanged reports whether a new archive would contain the same data as the given one.
 	Unchanged func(context.Context, *snapshot.Archive) (bool, error)
-	// Purges returns what is known of purges now. Rest is as in backupstore.Purge.
+	// Purges returns a current view of the purged agents. Rest is as in backupstore.Purge.
 	Purges func(context.Context) (Purges, error)
 	Rest   func(context.Context, int64) error
 	Logger *slog.Logger
 }
 
-// Status is what a node knows of the archives. Its zero value is that of a node without a schedule.
+// Status is a node's view of the archives. A node without a schedule has the zero Status.
 type Status struct {
 	// Newest is the newest complete archive, zero if there is none.
 	Newest backupstore.File
-	// Current is the last time at which Newest is known to have held all data of the cluster.
+	// Current is the latest time at which Newest is known to have contained all of the cluster's
+	// data.
 	Current time.Time
-	// Ahead says which archives have dates in the future, "" if none has.
+	// Ahead describes the archives dated in the future. It is empty if there are none.
 	Ahead string
-	// Took is how long the last archive took that this node has written.
+	// Took is how long this node took to write its last archive.
 	Took time.Duration
-	// Written and Failed count archives and failures of this node since its start.
+	// Written and Failed count this node's archives and failures since it started.
 	Written, Failed uint64
-	// Err is the last failure, nil once it went well again.
+	// Err is the last failure. The next success clears it.
 	Err error
-	// Purged is a time: no archive has an agent that was purged before it. It is zero until the
-	// node has looked. Unpurged says why archives still have some, "" if nothing is wrong.
+	// No archive contains an agent that was purged before Purged, which is zero until the node has
+	// checked. Unpurged explains why archives still contain purged agents, and is empty if nothing
+	// is wrong.
 	Purged   time.Time
 	Unpurged string
 }
 
-// Schedule writes archives when they are due. Make one with [Start]. Its times are readings of the
-// monotonic clock; those of [Status] are the cluster's.
+// Schedule writes archives when they are due. Create one with [Start]. Its own times come from the
+// monotonic clock, while the times in [Status] come from the cluster's clock.
 type Schedule struct {
 	cfg   Config
 	tasks async.Group
-	// seen is the list of archives at the last look, and changed is when somebody last worked on it.
+	// seen is the list of archives at the last poll. changed is when any node was last seen working
+	// on the archives.
 	seen    string
 	changed time.Time
-	// due is when the node noticed that an archive is due, zero if none is.
+	// due is when the node noticed that an archive is due, or zero if none is due.
 	due time.Time
-	// pruned is when the node last looked for archives that are too old.
+	// pruned is when the node last checked for archives that are too old.
 	pruned time.Time
-	// verified has, by name, when the node last verified an archive.
+	// verified maps an archive's name to the time when this node last verified it.
 	verified map[string]time.Time
 	uploads  map[string]upload
 	round    round
-	// isApart says that the node's clock differed from the cluster's at the last look.
+	// isApart is set if the node's clock differed from the cluster's clock at the last poll.
 	isApart bool
 
 	mu     sync.Mutex
 	status Status
-	// current is status.Current by the monotonic clock, or when the node began.
+	// current is status.Current on the monotonic clock. Initially it is the schedule's start time.
 	current time.Time
 }
 
-// Start starts a Schedule. Close ends it.
+// Start starts a Schedule. Call Close to stop it.
 func Start(cfg Config) *Schedule {
 	s := &Schedule{cfg: cfg, pruned: time.Now(), current: time.Now(), verified: map[string]time.Time{}}
 	s.tasks.Go(func(ctx context.Context) {
@@ -113,14 +118,14 @@ func Start(cfg Config) *Schedule {
 	return s
 }
 
-// Close ends the schedule and joins it. An archive that it writes is discarded.
+// Close stops the schedule and waits for its goroutine. An archive in progress is discarded.
 func (s *Schedule) Close() {
 	if s != nil {
 		s.tasks.Close()
 	}
 }
 
-// Status returns what is known now. A nil Schedule has none.
+// Status returns the current status, which is zero for a nil Schedule.
 func (s *Schedule) Status() Status {
 	if s == nil {
 		return Status{}
@@ -130,8 +135,8 @@ func (s *Schedule) Status() Status {
 	return s.status
 }
 
-// Overdue says what is wrong if the newest archive has lacked data for too long: half as long again
-// as it ever should. Otherwise, and of a nil Schedule, it is "".
+// Overdue describes the problem if the newest archive has been out of date for more than 1.5
+// intervals. Otherwise, and for a nil Schedule, it returns "".
 func (s *Schedule) Overdue() string {
 	if s == nil {
 		return ""
@@ -155,7 +160,7 @@ func (s *Schedule) Overdue() string {
 
 func (s *Schedule) pause() time.Duration { return min(s.cfg.Every/looks, mostPause) }
 
-// note remembers how a look ended.
+// note records the result of a poll.
 func (s *Schedule) note(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,7 +171,8 @@ func (s *Schedule) note(err error) {
 	}
 }
 
-// saw notes the newest archive, zero for none. IsCurrent says that it holds all data of now.
+// saw records the newest archive, which is zero if there is none. isCurrent means that the archive
+// contains all current data.
 func (s *Schedule) saw(newest backupstore.File, now time.Time, isCurrent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,15 +187,15 @@ func (s *Schedule) saw(newest backupstore.File, now time.Time, isCurrent bool) {
 	}
 }
 
-// listing is what one look has found.
+// listing is the result of one poll of the backup location.
 type listing struct {
 	// now is the cluster's time.
 	now time.Time
-	// complete has all archives, the newest first, and past those whose dates are not in the future.
+	// complete lists all finished archives, newest first. past omits those dated in the future.
 	complete, past []backupstore.File
 }
 
-// newest returns the newest archive with a date that can be true, zero if there is none.
+// newest returns the newest archive that is not dated in the future, or zero if there is none.
 func (l listing) newest() backupstore.File {
 	if len(l.past) == 0 {
 		return backupstore.File{}
@@ -197,8 +203,9 @@ func (l listing) newest() backupstore.File {
 	return l.past[0]
 }
 
-// look writes an archive if it is time for one, and this node's turn. If not, it removes old archives
-// and takes purged agents out of one. More says that there is more to do at once.
+// look writes an archive if one is due and it is this node's turn. Otherwise it removes old
+// archives, or removes purged agents from one archive. It reports whether it should be called again
+// immediately.
 func (s *Schedule) look(ctx context.Context) (more bool, err error) {
 	before, able := s.cfg.Turn()
 	if !able {
@@ -222,7 +229,7 @@ func (s *Schedule) look(ctx context.Context) (more bool, err error) {
 		err := s.write(ctx)
 		return err == nil, err
 	}
-	if time.Since(s.pruned) >= s.cfg.Every { // nobody may write archives, and some get too old
+	if time.Since(s.pruned) >= s.cfg.Every { // archives expire even while no node writes new ones
 		err = s.prune(ctx, l, time.Duration(min(before, 1))*s.cfg.Every)
 		return err == nil, err
 	}
@@ -232,7 +239,8 @@ func (s *Schedule) look(ctx context.Context) (more bool, err error) {
 	return s.takeOut(ctx, l, isCurrent)
 }
 
-// glance notes the newest archive while the node cannot ask the cluster. It judges nothing.
+// glance records the newest archive while the node cannot reach the cluster. It does not decide
+// whether an archive is due or too old.
 func (s *Schedule) glance(ctx context.Context) error {
 	complete, _, err := backupstore.List(ctx, s.cfg.To, s.cfg.Cluster())
 	s.mu.Lock()
@@ -243,7 +251,7 @@ func (s *Schedule) glance(ctx context.Context) error {
 	return err
 }
 
-// list looks at the place and at the cluster's clock.
+// list lists the backup location and reads the cluster's clock.
 func (s *Schedule) list(ctx context.Context) (l listing, unfinished []backupstore.File, err error) {
 	if l.complete, unfinished, err = backupstore.List(ctx, s.cfg.To, s.cfg.Cluster()); err != nil {
 		return l, nil, err
@@ -263,9 +271,9 @@ func (s *Schedule) list(ctx context.Context) (l listing, unfinished []backupstor
 	return l, unfinished, nil
 }
 
-// noteIfDue notes whether an archive is due, and reports whether the newest one is old and lacks nothing.
-// Until the place has as many archives as always stay, one is due also without a change: no cluster
-// is to depend on a single file.
+// noteIfDue records whether an archive is due, and reports whether the newest archive is old but
+// still up to date. Until the location holds backupstore.Spared archives, an archive is due even if
+// the data is unchanged, so that no cluster depends on a single file.
 func (s *Schedule) noteIfDue(ctx context.Context, l listing) (isCurrent bool, err error) {
 	newest := l.newest()
 	isOld := newest.Name == "" || l.now.Sub(newest.At) >= s.cfg.Every
@@ -279,13 +287,13 @@ func (s *Schedule) noteIfDue(ctx context.Context, l listing) (isCurrent bool, er
 	return isCurrent, err
 }
 
-// write writes an archive, sees that it can be opened, and removes those that are too old.
+// write writes an archive, checks that it can be opened, and removes archives that are too old.
 func (s *Schedule) write(ctx context.Context) error {
 	secrets, err := s.cfg.Secrets(ctx)
 	if err != nil {
 		return err
 	}
-	at, err := s.cfg.Now(ctx) // a look that has verified an archive is not new
+	at, err := s.cfg.Now(ctx) // the poll's time is stale if the poll verified an archive
 	if err != nil {
 		return err
 	}
@@ -304,7 +312,7 @@ func (s *Schedule) write(ctx context.Context) error {
 	}
 	made := l.complete[i]
 	if err := s.check(ctx, made, secrets, false); err != nil {
-		// It would be taken for a recent archive, and the next one would come late.
+		// Remove the file. Otherwise it would count as a recent archive and delay the next one.
 		return errors.Join(fmt.Errorf("the new archive cannot be read back: %w", err), s.cfg.To.Remove(ctx, made))
 	}
 	s.saw(made, l.now, false)

@@ -13,39 +13,39 @@ import (
 	"time"
 )
 
-// calm is how long a condition has to be gone until it has ended, so that one
-// that comes and goes is one.
+// calm is how long a condition must be absent before it ends, so that a flapping condition counts
+// only once.
 const calm = 30 * time.Second
 
-// Kind is a row of the table.
+// Kind describes one type of condition.
 type Kind struct {
 	// Name is stable: metrics and alerts use it.
 	Name string
-	// Critical conditions refuse writes or are about to. Others are warnings.
+	// Critical is set if the condition blocks writes or is about to. Other conditions are warnings.
 	Critical bool
-	// Help says when it holds.
+	// Help describes when the condition applies.
 	Help string
-	// After is how long it has to hold until it counts.
+	// After is how long the condition must last before it is reported.
 	After time.Duration
-	// Follows says what it leads to if nobody acts.
+	// Follows describes the consequence if no operator intervenes.
 	Follows string
-	// Do has the commands to type, each on a line, and More the section of the manual
-	// that says more, such as "troubleshooting.md#full-disks"; "" for none.
+	// Do lists the commands to run, one per line. More names the relevant section of the manual,
+	// such as "troubleshooting.md#full-disks". Either may be empty.
 	Do, More string
 }
 
-// Finding is one instance of a condition that holds now.
+// Finding is one current instance of a condition.
 type Finding struct {
-	// Node is the member that it is about, "" for the cluster.
+	// Node is the affected member, or "" for the whole cluster.
 	Node string
-	// Text says what is wrong and what to do.
+	// Text describes the problem and the remedy.
 	Text string
-	// Stale says that nothing new is known: a condition that held still does,
-	// and none begins.
+	// Stale means that there is no new information: an active condition stays active, and no new
+	// condition begins.
 	Stale bool
 }
 
-// String returns what is wrong, and with which node.
+// String returns the text, prefixed with the affected node if there is one.
 func (f Finding) String() string {
 	if f.Node == "" {
 		return f.Text
@@ -63,18 +63,19 @@ func WrongClock(ahead time.Duration, others []string) string {
 	return fmt.Sprintf("its clock is %v %s the clocks of %s: look at the time synchronisation of its machine", ahead.Abs(), side, strings.Join(others, " and "))
 }
 
-// Condition is one that holds.
+// Condition is an active condition.
 type Condition struct {
 	Kind
 	Finding
 	Since time.Time
 }
 
-// Board remembers what holds. Its methods may be called from any goroutine.
+// Board tracks the active conditions. It is safe for concurrent use.
 type Board struct {
 	log *slog.Logger
-	// Told hears of each condition that was logged as begun or ended. It is set before the first Tell, or
-	// nil, and must be quick: the board is locked.
+	// Told is an optional callback for each condition that is logged as begun or ended. Set it
+	// before the first call to [Board.Tell]. It runs with the board locked, so it must return
+	// quickly.
 	Told func(c Condition, ended bool)
 
 	mu   sync.Mutex
@@ -86,16 +87,16 @@ type key struct{ name, node string }
 type state struct {
 	Condition
 	seen time.Time
-	// counts: it has held for long enough, and was logged.
+	// counts is set once the condition has lasted for Kind.After and has been logged.
 	counts bool
-	// gone: it holds no longer, though not for long enough to have ended.
+	// gone is set while the condition is absent but has not yet ended.
 	gone bool
 }
 
 // NewBoard returns an empty Board.
 func NewBoard(log *slog.Logger) *Board { return &Board{log: log, held: map[key]*state{}} }
 
-// Tell takes what holds of a kind now: each node once at most.
+// Tell reports all current findings of kind k. Each node may appear at most once.
 func (b *Board) Tell(k Kind, found ...Finding) {
 	now := time.Now()
 	b.mu.Lock()
@@ -146,8 +147,8 @@ func (b *Board) tellLocked(s *state, ended bool) {
 	}
 }
 
-// Forget drops what is known of a kind without a word: who watches it now is
-// another node.
+// Forget drops all conditions of kind k without logging. Call it when another node takes over
+// monitoring that kind.
 func (b *Board) Forget(k Kind) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -158,7 +159,7 @@ func (b *Board) Forget(k Kind) {
 	}
 }
 
-// Holds returns what holds now, by name and node.
+// Holds returns the active conditions, sorted by name and node.
 func (b *Board) Holds() []Condition {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -174,8 +175,8 @@ func (b *Board) Holds() []Condition {
 	return all
 }
 
-// Count returns of how many nodes a kind holds, or did a moment ago: an alert then does not
-// come and go.
+// Count returns the number of nodes with the named condition. It includes conditions that are
+// absent but have not yet ended, so that alerts do not flap.
 func (b *Board) Count(name string) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -11,16 +11,16 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// The last sixth of a lifetime is the time to renew, but at most mostNotice. Tools that renew
-	// by themselves do so when a third or a fifth is left.
+	// Renewal is due in the last sixth of a lifetime, but at most 14 days before expiry. Automatic
+	// tools renew earlier, when a third or a fifth is left.
 	lastShare  = 6
 	mostNotice = 14 * day
 )
 
-// Lifetime is the time in which a certificate or a token is valid. Ends is zero for never.
+// Lifetime is the validity period of a certificate or a token. Ends is zero if it never expires.
 type Lifetime struct{ Begins, Ends time.Time }
 
-// IsEnding reports whether it is time to renew, or too late.
+// IsEnding reports whether renewal is due or overdue.
 func (l Lifetime) IsEnding(now time.Time) bool {
 	return !l.Ends.IsZero() && l.Ends.Sub(now) <= min(l.Ends.Sub(l.Begins)/lastShare, mostNotice)
 }
@@ -31,22 +31,23 @@ type Token struct {
 	Lifetime
 }
 
-// IsNear reports whether the token ends within a day, is ending, or has ended within the last day.
+// IsNear reports whether the token expires within a day, is still valid but due for renewal, or
+// expired within the last day.
 func (t Token) IsNear(now time.Time) bool {
 	return !t.Ends.IsZero() && (t.Ends.Sub(now).Abs() < day || now.Before(t.Ends) && t.IsEnding(now))
 }
 
-// IsDue reports whether somebody has to replace the token. A token that was made for less than a day
-// is meant to end.
+// IsDue reports whether an operator must replace the token. A token issued for less than a day is
+// meant to expire, and is never due.
 func (t Token) IsDue(now time.Time) bool {
 	return t.IsNear(now) && t.IsEnding(now) && t.Ends.Sub(t.Begins) >= day
 }
 
-// Unreplaced returns the tokens that end, in the order of their ends. It leaves out a token if its
-// identity has a newer token that lasts longer. It reorders its argument.
+// Unreplaced returns the tokens that expire, sorted by expiry. It omits a token if its identity has
+// a newer token that lasts longer. It reorders its argument.
 func Unreplaced(tokens []Token) (ending []Token) {
 	slices.SortFunc(tokens, func(a, b Token) int { return cmp.Or(b.Begins.Compare(a.Begins), cmp.Compare(a.ID, b.ID)) })
-	longest := map[string]time.Time{} // the latest end among the newer tokens of an identity
+	longest := map[string]time.Time{} // latest expiry among each identity's newer tokens
 	for _, t := range tokens {
 		if end, known := longest[t.Identity]; known && (end.IsZero() || !t.Ends.IsZero() && end.After(t.Ends)) {
 			continue

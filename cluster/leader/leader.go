@@ -13,50 +13,51 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// submitTimeout bounds one command of a job.
+// submitTimeout is the timeout for each command that a job submits.
 const submitTimeout = 5 * time.Second
 
 // Config configures a [Runner]. All fields are required.
 type Config struct {
-	// Await returns the term in which the node leads and serves, 0 if it does not,
-	// as soon as that is another than known. It returns when ctx ends.
+	// Await blocks until the term in which the node is the serving leader differs from known, and
+	// returns that term. Term 0 means that the node is not the serving leader. Await also returns
+	// when ctx is done.
 	Await func(ctx context.Context, known uint64) uint64
-	// Submit proposes a command and waits until the own machine has applied it.
+	// Submit proposes a command and waits until the local state machine has applied it.
 	Submit func(context.Context, fsm.Command) (fsm.Result, error)
-	// View returns the newest state.
+	// View returns a view of the latest state.
 	View func() (*fsm.View, error)
-	// Now returns the cluster's clock, which runs on while nobody saves.
+	// Now returns the cluster's time, which advances even without writes.
 	Now    func() time.Time
 	Logger *slog.Logger
 }
 
-// Term is one term in which the node leads, with what every job needs.
+// Term is one term in which the node leads. It provides the functions that jobs need.
 type Term struct {
 	Number uint64
-	// Submit is as in [Config], but takes 5 s at most, and its error is also that
-	// with which the machine refused the command.
+	// Submit is like Config.Submit, but times out after 5 s, and also returns an error if the state
+	// machine rejects the command.
 	Submit func(context.Context, fsm.Command) (fsm.Result, error)
 	// View and Now are as in [Config].
 	View func() (*fsm.View, error)
 	Now  func() time.Time
-	// Logger names the job as its component.
+	// Logger logs with the job's name as its component.
 	Logger *slog.Logger
 }
 
-// Job works in one term until ctx ends, and then returns soon.
+// Job runs during one term. It must return promptly once ctx is done.
 type Job func(ctx context.Context, t Term)
 
-// Jobs holds jobs by their names.
+// Jobs maps names to jobs.
 type Jobs map[string]Job
 
-// Runner runs jobs while its node leads. Make one with [Start].
+// Runner runs jobs while its node leads. Create one with [Start].
 type Runner struct {
 	cfg   Config
 	jobs  Jobs
 	tasks async.Group
 }
 
-// Start starts a Runner. Close ends it.
+// Start starts a Runner. Call Close to stop it.
 func Start(cfg Config, jobs Jobs) *Runner {
 	r := &Runner{cfg: cfg, jobs: jobs}
 	r.tasks.Go(func(ctx context.Context) {
@@ -67,10 +68,10 @@ func Start(cfg Config, jobs Jobs) *Runner {
 	return r
 }
 
-// Close ends the jobs and joins them.
+// Close stops the jobs and waits for them to return.
 func (r *Runner) Close() { r.tasks.Close() }
 
-// lead runs the jobs until the term is over and returns the next one. Term 0 has no jobs.
+// lead runs the jobs until the term ends, and returns the next term. It runs no jobs for term 0.
 func (r *Runner) lead(ctx context.Context, term uint64) (next uint64) {
 	ctx, stepDown := context.WithCancel(ctx)
 	var running sync.WaitGroup

@@ -10,18 +10,18 @@ import (
 	"time"
 )
 
-// The leader fills in an [Input] by these numbers (membership.Controller).
+// The leader's membership controller uses these values to fill in an [Input].
 const (
-	// DefaultStabilise is how long a voter must be dead, and a standby must follow closely, before
+	// DefaultStabilise is how long a voter must be dead, and a standby must be caught up, before
 	// the standby replaces the voter.
 	DefaultStabilise = 30 * time.Second
-	// MaxLag is how many entries a standby that follows closely may be behind.
+	// MaxLag is the max number of entries by which a caught-up standby may lag.
 	MaxLag = 256
 	// ForgetStandby is how long a standby must be dead to be removed.
 	ForgetStandby = time.Hour
 )
 
-// Decide returns what to do now. It does not change in.
+// Decide returns the next membership change, if any. It does not modify in.
 func Decide(in Input) Action {
 	c := survey(in)
 	switch {
@@ -41,15 +41,15 @@ func Decide(in Input) Action {
 	return c.none()
 }
 
-// council is an Input sorted into groups.
+// council is an Input with its nodes grouped by role and liveness.
 type council struct {
 	Input
 	voters, standbys int
-	reachable        int    // voters with fresh raft contact, the leader included
+	reachable        int    // voters with recent Raft contact, including the leader
 	live             int    // voters that are not dead
 	deadVoters       []Node // longest silence first
 	deadStandbys     []Node // longest silence first
-	ready            []Node // standbys that could be promoted, closest first
+	ready            []Node // promotable standbys, least lag first
 	notes            []string
 }
 
@@ -98,7 +98,7 @@ func (c *council) addStandby(n Node) {
 	}
 }
 
-// dead is the one definition: raft and gossip must agree.
+// dead reports whether n counts as dead. Raft and gossip must agree. All rules use this definition.
 func (c *council) dead(n Node) bool {
 	return !n.Self && n.Silent > c.Stabilise && n.Gossip != Alive && n.Gossip != Suspect
 }
@@ -124,14 +124,14 @@ func (c *council) none() Action { return Action{Notes: c.notes} }
 // quorum is the majority of n voters.
 func quorum(n int) int { return n/2 + 1 }
 
-// odd returns the largest odd number up to n. So many voters are wanted where
-// there are n: an operator promoted them, and without them fewer failures would be
-// survived. The one above it is passed through, when a voter is replaced.
+// odd returns the largest odd number that is at most n. A cluster with n voters keeps that many,
+// because an operator promoted them and fewer voters would tolerate fewer failures. The even count
+// above it occurs temporarily while a voter is replaced.
 func odd(n int) int { return n - 1 + n%2 }
 
-// retireVoter takes the vote from one dead voter when there are more voters than wanted,
-// which is so after its successor was promoted. It stays a standby, in case its machine only
-// takes long to start, unless it has returned under another id.
+// retireVoter demotes one dead voter if there are more voters than wanted, as is the case after its
+// replacement was promoted. The node stays a standby in case its machine is only slow to start. If
+// it has rejoined under another ID, it is removed instead.
 func retireVoter(c *council) (Action, bool) {
 	if len(c.deadVoters) == 0 || c.voters <= max(c.Wanted, c.MinVoters, 1) {
 		return Action{}, false
@@ -150,7 +150,7 @@ func retireVoter(c *council) (Action, bool) {
 	return action, true
 }
 
-// successor returns the member that came back under a dead node's name.
+// successor returns the member that rejoined under a dead node's name.
 func (c *council) successor(dead Node) (Node, bool) {
 	i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Name == dead.Name && n.ID != dead.ID && !c.dead(n) })
 	if i < 0 {
@@ -159,7 +159,7 @@ func (c *council) successor(dead Node) (Node, bool) {
 	return c.Nodes[i], true
 }
 
-// promote promotes one standby when live voters are missing.
+// promote promotes one standby if there are too few live voters.
 func promote(c *council) (Action, bool) {
 	if c.live >= c.Wanted {
 		if len(c.deadVoters) == 0 && c.voters%2 == 0 {
@@ -183,8 +183,8 @@ func promote(c *council) (Action, bool) {
 	return Action{Kind: Promote, Node: chosen.ID, Reason: missing + why}, true
 }
 
-// choose prefers the standby that came back under a dead voter's name, then
-// the one that follows most closely.
+// choose selects the standby to promote. It prefers one that rejoined under a dead voter's name,
+// and then the one with the least lag.
 func (c *council) choose() (Node, string) {
 	for _, dead := range c.deadVoters {
 		for _, n := range c.ready {
@@ -199,7 +199,8 @@ func (c *council) choose() (Node, string) {
 	return c.ready[0], ""
 }
 
-// removeStandby forgets a standby that has been dead for long, or has returned under another id.
+// removeStandby removes a standby that has been dead for longer than ForgetStandby, or that has
+// rejoined under another ID.
 func removeStandby(c *council) (Action, bool) {
 	for _, dead := range c.deadStandbys {
 		if next, ok := c.successor(dead); ok {

@@ -12,91 +12,92 @@ import (
 )
 
 const (
-	// attemptPause is the least time between two attempts of one node.
+	// attemptPause is the min time between two campaigns of one node.
 	attemptPause = time.Second
-	// yieldStep is how long the second best waits at least, and twice that at
-	// most; each one after it waits a step longer.
+	// yieldStep staggers campaigns. The second-best candidate waits between one and two steps, and
+	// each later candidate waits one step longer.
 	yieldStep = 50 * time.Millisecond
-	// standing is how long the others wait for one that has told raft to stand
-	// and whose term has not risen yet: its disk is slow, or it is short of
-	// processor. Two that stand in one term get a vote each, and then raft waits
-	// for its own timeouts.
+	// standing is how long other voters wait for a node that has started a campaign but has not yet
+	// raised its term, because its disk is slow or it is short of CPU. Two candidates in one term
+	// split the vote, and Raft then waits for its own timeouts.
 	standing = 300 * time.Millisecond
 )
 
-// Log is the end of a node's log. Raft elects nobody whose log ends before that
-// of a majority.
+// Log identifies the last entry of a node's log. Raft elects a node only if its log is at least as
+// up to date as the logs of a majority.
 type Log struct{ Term, Index uint64 }
 
-// Compare orders logs as raft does.
+// Compare orders logs as Raft does: by term, and then by index.
 func (l Log) Compare(o Log) int {
 	return cmp.Or(cmp.Compare(l.Term, o.Term), cmp.Compare(l.Index, o.Index))
 }
 
-// Answer is another voter's judgement of the leader that was suspected.
+// Answer is another voter's opinion of the suspected leader.
 type Answer struct {
 	Voter string
 	Term  uint64
-	// Suspects: it takes that leader of that term for gone, too. Reason is why,
-	// or why not.
+	// Suspects is set if the voter also considers the leader of that term dead. Reason explains the
+	// answer in either case.
 	Suspects bool
 	Reason   string
 	Log      Log
-	// MayLead: it would stand for election now. Stands: it has begun to.
+	// MayLead is set if the voter could campaign now. Stands is set if it has just started to
+	// campaign.
 	MayLead, Stands bool
 }
 
-// Electorate has the facts for a decision about an election.
+// Electorate is the input to [Elect].
 type Electorate struct {
 	Sight
-	// Voters are those of the latest configuration in the node's log.
+	// Voters lists the voters of the latest configuration in the node's log.
 	Voters []string
 	Log    Log
-	// Fetching: the node fetches the state of another member.
+	// Fetching is set while the node fetches the state from another member.
 	Fetching bool
-	// Asked: the voters have been asked about this leader of this term just
-	// now; Answers are those that came.
+	// Asked is set if the voters were just polled about this leader and term. Answers holds the
+	// replies that arrived.
 	Asked   bool
 	Answers []Answer
-	// Attempted: the node has stood for election before, SinceAttempt ago.
+	// Attempted is set if the node has campaigned before. SinceAttempt is the time since that
+	// campaign.
 	Attempted    bool
 	SinceAttempt time.Duration
-	// Agreed is for how long a majority has agreed.
+	// Agreed is how long a majority has agreed that the leader is dead.
 	Agreed time.Duration
-	// Jitter is random, in [0, 1), and stays the same while Agreed grows.
+	// Jitter is a random number in [0, 1). It stays the same while Agreed grows.
 	Jitter float64
 }
 
-// Move is the next step against a suspected leader.
+// Move is the next step to take about a suspected leader.
 type Move uint8
 
-// The moves.
+// The values of [Move].
 const (
-	// Stay: nothing.
+	// Stay means do nothing.
 	Stay Move = iota
-	// Ask: ask the other voters, then decide again.
+	// Ask means poll the other voters and then decide again.
 	Ask
-	// Yield: a majority agrees, but another voter goes first: decide again
+	// Yield means that a majority agrees, but another voter should campaign first. Decide again
 	// after Election.After, with new answers.
 	Yield
-	// Campaign: stand for election now.
+	// Campaign means start an election now.
 	Campaign
 )
 
-// Election is a decision about the leader.
+// Election is the result of [Elect].
 type Election struct {
 	Move  Move
 	After time.Duration
-	// Agreed: a majority of the voters takes the leader for gone.
+	// Agreed is set if a majority of the voters considers the leader dead.
 	Agreed bool
-	// Notes say what is seen, and why no more is done about it.
+	// Notes describe what the node observed, and why it takes no further action.
 	Notes []string
 }
 
-// Elect decides whether the node stands for election. It does not change e.
+// Elect decides whether the node starts an election. It does not modify e.
 //
-// It is about speed only. Raft's rules of voting hold whatever it returns: a
-// node that stands wrongly costs an election, never a write.
+// The decision affects only the speed of failover. Raft's voting rules apply regardless, so a wrong
+// campaign costs an election but never a write.
 func Elect(e Electorate) Election {
 	suspects, reason := e.Suspects()
 	var d Election
@@ -122,17 +123,16 @@ func (d *Election) note(format string, args ...any) {
 	d.Notes = append(d.Notes, fmt.Sprintf(format, args...))
 }
 
-// Majority reports whether so many of the voters are one.
+// Majority reports whether n voters form a majority.
 func (e Electorate) Majority(n int) bool { return n >= quorum(len(e.Voters)) }
 
-// MayLead reports whether the node would stand for election if the leader were
-// gone.
+// MayLead reports whether the node could campaign if the leader were dead.
 func (e Electorate) MayLead() bool { return e.barred() == "" }
 
-// Stands reports whether the node has begun to stand for election a moment ago.
+// Stands reports whether the node has just started to campaign.
 func (e Electorate) Stands() bool { return e.Attempted && e.SinceAttempt < standing }
 
-// barred says why the node must not stand, "" if it may.
+// barred returns the reason why the node must not campaign, or "" if it may.
 func (e Electorate) barred() string {
 	switch {
 	case !slices.Contains(e.Voters, e.Self):
@@ -147,7 +147,8 @@ func (e Electorate) barred() string {
 	return ""
 }
 
-// tally counts who agrees, who would vote for this node and who goes first.
+// tally counts the voters that suspect the leader, that would vote for this node, and that are
+// better candidates. It records the resulting decision in d.
 func (e Electorate) tally(d *Election) {
 	agree, votes, better := 1, 1, 0
 	var against, stands []string
@@ -198,7 +199,7 @@ func (e Electorate) tally(d *Election) {
 	d.Move = Campaign
 }
 
-// yield returns for how long a node leaves it to others that are better.
+// yield returns how long to delay a campaign, given the number of better candidates.
 func (e Electorate) yield(better int) time.Duration {
 	if better == 0 {
 		return 0
@@ -206,7 +207,7 @@ func (e Electorate) yield(better int) time.Duration {
 	return time.Duration(better)*yieldStep + time.Duration(e.Jitter*float64(yieldStep))
 }
 
-// counted returns the answers that count: one of each other voter.
+// counted returns the valid answers: at most one from each other voter.
 func (e Electorate) counted() []Answer {
 	var counted []Answer
 	for _, a := range e.Answers {

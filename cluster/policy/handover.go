@@ -9,49 +9,48 @@ import (
 )
 
 const (
-	// handOverAfter is how long a command waits until its leader counts as being in
-	// poor shape: more than a disk that stalls for a second.
+	// handOverAfter is how long a command must be pending before the leader counts as degraded. A
+	// disk stall of one second does not reach it.
 	handOverAfter = 2 * time.Second
-	// handOverPause is how long a leader leads at least, so that the leadership does
-	// not go round while all are in poor shape.
+	// handOverPause is the min time that a node leads before a transfer, so that leadership does
+	// not keep rotating while all nodes are degraded.
 	handOverPause = 3 * time.Second
-	// slowAppend is how long a log takes for an entry that is too slow to lead.
+	// slowAppend is the append latency at which a node's log is too slow for it to lead.
 	slowAppend = 500 * time.Millisecond
-	// freshContact is how old an answer may be of a voter that counts as well, and
-	// gossipedContact that of one that gossip, which has other ways, sees alive.
+	// A voter counts as reachable if it answered within freshContact. If gossip, which has other
+	// routes, sees it alive, the limit is gossipedContact.
 	freshContact, gossipedContact = 5 * time.Second, time.Minute
 )
 
-// Tenure has a leader's measurements of itself and of the other voters.
+// Tenure holds a leader's measurements of itself and of the other voters.
 type Tenure struct {
-	// Leading is how long it has led, Waiting how long the oldest of the commands
-	// that are under way has been.
+	// Leading is how long the node has led. Waiting is the age of its oldest in-flight command.
 	Leading, Waiting time.Duration
-	// Append is how long its log takes to write an entry.
+	// Append is the append latency of the leader's log.
 	Append time.Duration
-	// Voters counts them, the leader included.
+	// Voters is the number of voters, including the leader.
 	Voters int
 	Others []Successor
 }
 
-// Successor is another voter.
+// Successor describes another voter, which could take over leadership.
 type Successor struct {
 	ID string
-	// Contact is how long ago it last answered.
+	// Contact is the time since the voter last answered.
 	Contact time.Duration
-	// Alive: gossip sees it.
+	// Alive is set if gossip sees the voter.
 	Alive bool
 	// LastIndex is the last index of its log.
 	LastIndex uint64
-	// Append is how long its log takes to write an entry.
+	// Append is the append latency of its log.
 	Append time.Duration
 }
 
-// HandOver decides whether a leader hands the leadership on because it does badly:
-// its disk is slow, or the network between it and the others is, and they would do
-// better without it. It names the voter that is furthest, who
-// is to stand for election at once, and says why; "" is to go on. Raft alone keeps a leader whose heartbeats arrive, however slow it is
-// (hashicorp/raft#503 is the extreme of it).
+// HandOver decides whether a degraded leader should transfer leadership. That is the case if its
+// disk or its network is slow and the other voters would do better without it. HandOver returns the
+// most up-to-date healthy voter, which should campaign immediately, and a reason. It returns "" if
+// the leader should continue. Raft alone keeps any leader whose heartbeats arrive, however slow it
+// is (hashicorp/raft#503 is the extreme case).
 func HandOver(t Tenure) (to, reason string) {
 	if t.Waiting < handOverAfter || t.Leading < handOverPause {
 		return "", ""
@@ -67,7 +66,7 @@ func HandOver(t Tenure) (to, reason string) {
 			to, furthest = s.ID, s.LastIndex
 		}
 	}
-	if well <= t.Voters/2 { // without this node they are no majority
+	if well <= t.Voters/2 { // the healthy voters are not a majority without this node
 		return "", ""
 	}
 	why := "the network to the other voters is slow"

@@ -5,12 +5,12 @@ package policy
 
 import "time"
 
-// Liveness is gossip's judgement of a node.
+// Liveness is the state of a node according to gossip.
 type Liveness uint8
 
-// What gossip can say. Unknown is a node that it does not (or no longer) list:
-// gossip forgets dead nodes after a while, and a leader that was restarted
-// never heard of those that died before.
+// The values of [Liveness]. Unknown means that gossip does not list the node: gossip forgets dead
+// nodes after a while, and a restarted leader has never heard of nodes that died before the
+// restart.
 const (
 	Unknown Liveness = iota
 	Alive
@@ -19,7 +19,7 @@ const (
 	Left
 )
 
-// String returns the liveness in words.
+// String returns the name of the state.
 func (l Liveness) String() string {
 	switch l {
 	case Alive:
@@ -38,59 +38,57 @@ func (l Liveness) String() string {
 
 // Node is one member of the configuration, as the leader sees it.
 type Node struct {
-	// ID is the ServerID; Name the part that survives a wiped directory.
+	// ID is the Raft ServerID. Name is the part of it that survives a wiped data directory.
 	ID, Name string
 	Voter    bool
-	// Self is the leader itself. Its other fields but Voter are not looked at.
+	// Self marks the leader. The leader's contact, lag and gossip fields are ignored.
 	Self bool
-	// Silent is for how long the leader has had no raft contact: since the
-	// last one, or since it leads and the node is a member.
+	// Silent is the time since the leader's last Raft contact with the node. Without any contact,
+	// it counts from the start of the leadership or from the node's joining, whichever is later.
 	Silent time.Duration
-	// CloseFor is for how long the node has followed closely without a break;
-	// 0 when it does not.
+	// CloseFor is how long the node has been continuously caught up, or 0 if it is not caught up.
 	CloseFor time.Duration
-	// Lag is by how many entries it was behind when it last told.
+	// Lag is the number of entries by which the node was behind at its last report.
 	Lag    uint64
 	Gossip Liveness
 }
 
-// Input has the facts for a decision.
+// Input is the input to [Decide].
 type Input struct {
 	Nodes []Node
-	// Settled says that the latest configuration is committed.
+	// Settled is set if the latest configuration is committed.
 	Settled bool
-	// LeaderFor is for how long the node has led without a break.
+	// LeaderFor is how long the node has led continuously.
 	LeaderFor time.Duration
-	// Wanted is the number of live voters to keep, at least 1. Where there are more
-	// voters, that many are kept.
+	// Wanted is the target number of live voters, at least 1. If the cluster has more voters, it
+	// keeps them.
 	Wanted int
-	// MinVoters is the number of voters that no removal goes below.
+	// MinVoters is the lower bound on the number of voters after a removal.
 	MinVoters int
-	// Stabilise is how long a state must last before it is acted upon.
+	// Stabilise is how long a state must last before the leader acts on it.
 	Stabilise time.Duration
-	// Fresh is the age up to which raft contact counts as present. It is well
-	// below Stabilise.
+	// Fresh is the max age at which Raft contact counts as recent. It is well below Stabilise.
 	Fresh time.Duration
-	// ForgetStandby is for how long a standby must be dead to be removed.
+	// ForgetStandby is how long a standby must be dead before it is removed.
 	ForgetStandby time.Duration
 }
 
-// Kind is a kind of step.
+// Kind is the type of an [Action].
 type Kind uint8
 
 // The kinds of action.
 const (
-	// None: nothing now.
+	// None means no change for now.
 	None Kind = iota
-	// Promote makes Action.Node, a standby, a voter.
+	// Promote turns the standby Action.Node into a voter.
 	Promote
-	// Remove takes Action.Node out of the configuration.
+	// Remove removes Action.Node from the configuration.
 	Remove
-	// Demote makes Action.Node, a voter, a standby.
+	// Demote turns the voter Action.Node into a standby.
 	Demote
 )
 
-// String returns the kind in words.
+// String returns the name of the kind.
 func (k Kind) String() string {
 	switch k {
 	case Promote:
@@ -105,14 +103,13 @@ func (k Kind) String() string {
 	return "none"
 }
 
-// Action is a decision.
+// Action is the result of [Decide].
 type Action struct {
 	Kind Kind
-	// Node is the ServerID concerned; empty for None.
+	// Node is the ServerID of the affected node. It is empty for None.
 	Node string
-	// Reason says why, in one sentence.
+	// Reason explains the action in one sentence.
 	Reason string
-	// Notes say what is not as it should be and why nothing is done about it,
-	// in a stable order.
+	// Notes list the observed problems and why no action is taken on them, in a stable order.
 	Notes []string
 }

@@ -8,45 +8,46 @@ import (
 	"time"
 )
 
-// What has to agree before a silent leader is suspected. Raft's own timeouts
-// are longer: they decide where these see nothing.
+// Thresholds for suspecting a leader. Several signals must agree. Raft's own timeouts are longer,
+// and cover the failures that these signals miss.
 const (
-	// SilentAfter is the age of the last raft contact from which on a leader
-	// counts as silent. A stalled fsync keeps a healthy leader silent for
-	// longer than that, which is why silence alone is nothing.
+	// SilentAfter is the age of the last Raft contact at which a leader counts as silent. A stalled
+	// fsync can keep a healthy leader silent for longer, so silence alone is not enough to suspect
+	// it.
 	SilentAfter = 600 * time.Millisecond
-	// MuteAfter is for how long pings must have gone unanswered.
+	// MuteAfter is how long pings must go unanswered.
 	MuteAfter = 300 * time.Millisecond
-	// WellAnswered is the part of gossip's probes from which on a node counts as
-	// well connected.
+	// WellAnswered is the min fraction of gossip probes that a well-connected node answers.
 	WellAnswered = 0.8
-	// PoorlyAnswered is the part up to which a leader counts as badly connected: a
-	// fifth of the packets is lost each way, and what TCP makes of that serves
-	// nobody, though heartbeats arrive sooner or later.
+	// PoorlyAnswered is the fraction of answered probes at or below which a leader counts as poorly
+	// connected. It corresponds to 20% packet loss in each direction. At that rate TCP is unusable,
+	// although heartbeats arrive eventually.
 	PoorlyAnswered = 0.6
-	// FaltersAfter is for how long a ping of one with a poor network goes unanswered
-	// now and then, and one of a leader that is short of processor does not: that
-	// answers late, too, but by less than the time after which TCP sends again what was
-	// lost, and then once more.
+	// FaltersAfter is a ping delay that distinguishes a lossy network from a leader that is short
+	// of CPU. On a lossy network, some pings exceed it. A busy leader also answers late, but by
+	// less than the time that TCP needs for two retransmissions.
 	FaltersAfter = 500 * time.Millisecond
 )
 
 // Line is the state of a node's idle connection to the leader.
 type Line uint8
 
-// The states of a line.
+// The states of the connection.
 const (
-	// LineNone: there is none, or it was closed and is being dialled again.
+	// LineNone means that there is no connection, or that it was closed and is being redialled.
 	LineNone Line = iota
-	// LineUp: it is open, to the process that has led since it was opened.
+	// LineUp means that the connection is open, to the same process that has led since it was
+	// opened.
 	LineUp
-	// LineRefused: it was closed, and a new dial was refused: nobody listens.
+	// LineRefused means that the connection was closed and a new dial was refused, so no process is
+	// listening.
 	LineRefused
-	// LineRestarted: another process of that node answers than the one that led.
+	// LineRestarted means that the node answers, but from a different process than the one that
+	// led.
 	LineRestarted
 )
 
-// Role is raft's role of a node.
+// Role is a node's Raft role.
 type Role uint8
 
 // The roles. Follower includes a node without a leader.
@@ -56,40 +57,38 @@ const (
 	Leader
 )
 
-// Sight is a node's view of the leader that its raft follows.
+// Sight is a node's view of its current Raft leader.
 type Sight struct {
 	Self string
 	Role Role
-	// Leader is the one that raft follows, "" for none; Term is raft's.
+	// Leader is the current Raft leader, or "" if there is none. Term is the current Raft term.
 	Leader string
 	Term   uint64
 	Line   Line
 	Gossip Liveness
-	// Silent is the age of the last raft contact; Heard is false if there never
-	// was one.
+	// Silent is the age of the last Raft contact. Heard is false if there has been no contact.
 	Silent time.Duration
 	Heard  bool
-	// Mute is for how long all pings have gone unanswered; 0 after an answer,
-	// and when none was sent.
+	// Mute is how long all pings have gone unanswered. It is 0 after an answer, and if no ping was
+	// sent.
 	Mute time.Duration
-	// Answered is the part of gossip's probes of late that the leader has answered,
-	// OthersAnswer that this node and voters that answer them well are a majority
-	// without it.
+	// Answered is the fraction of recent gossip probes that the leader answered. OthersAnswer is
+	// set if this node and the well-connected voters form a majority without the leader.
 	Answered     float64
 	OthersAnswer bool
-	// Falters: of late pings went unanswered for longer than FaltersAfter.
+	// Falters is set if recent pings went unanswered for longer than [FaltersAfter].
 	Falters bool
 }
 
-// Poor reports whether the leader answers few probes, and others well. It is asked
-// directly then.
+// Poor reports whether the leader answers few probes while the other voters answer well. The node
+// then pings the leader directly.
 func (s Sight) Poor() bool {
 	return s.Leader != "" && s.Leader != s.Self && s.OthersAnswer && s.Answered <= PoorlyAnswered
 }
 
-// Suspects reports whether the node takes the leader of its term for gone, or
-// has not met any, and what it goes by. The reason is set too where some signs are there but not
-// enough, and empty where there is none.
+// Suspects reports whether the node considers the leader of its term dead, or has not heard from
+// any leader since it started. The reason describes the evidence. It is also set if the evidence is
+// insufficient, and is empty only if there is none.
 func (s Sight) Suspects() (suspects bool, reason string) {
 	gossipGone := s.Gossip == Dead || s.Gossip == Left
 	switch silent := !s.Heard || s.Silent > SilentAfter; {
@@ -122,8 +121,8 @@ func (s Sight) contact() string {
 	return fmt.Sprintf("raft has had no contact for %s", short(s.Silent))
 }
 
-// Shares reports whether the node agrees with another one that takes leader,
-// who leads in term, for gone. The reason is for people.
+// Shares reports whether this node agrees with another node that suspects the given leader of the
+// given term. The reason is human-readable text.
 func (s Sight) Shares(leader string, term uint64) (agrees bool, reason string) {
 	switch {
 	case s.Term != term:

@@ -19,46 +19,48 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// Comparison is what several data directories of one cluster hold. Close it.
+// Comparison holds the contents of several data directories of one cluster. The caller must close
+// it.
 type Comparison struct {
-	// Nodes are the directories that can be read, the best first: the one whose log ends in the
-	// newest term, and there at the highest entry. It has every entry that any of the others knows
-	// to be committed, unless one of them was put back from an old copy.
+	// Nodes lists the readable directories, best first. The best log ends in the newest term, and
+	// within that term at the highest index. It contains every entry that any other directory knows
+	// to be committed, unless one of the directories was restored from an old copy.
 	Nodes []*Node
-	// Damaged are those that cannot be read.
+	// Damaged lists the unreadable directories.
 	Damaged []Damaged
 }
 
-// Damaged is a data directory that cannot be read, and why.
+// Damaged is an unreadable data directory and its error.
 type Damaged struct {
 	Dir string
 	Err error
 }
 
-// Loss is what the best copy may lack.
+// Loss describes the data that the best copy may lack.
 type Loss struct {
-	// Voters are the nodes that voted last, as far as the best copy knows.
+	// Voters lists the voters of the latest configuration in the best copy.
 	Voters []string
-	// Absent are those of them of which there is no whole directory, as the node left it.
+	// Absent lists the voters that have no intact, up-to-date directory in the comparison.
 	Absent []string
-	// Nothing says that every acknowledged entry is in the best copy, as long as nobody has put a
-	// directory back from an older copy.
+	// Nothing is set if the best copy contains every acknowledged entry, provided that no directory
+	// was restored from an older copy.
 	Nothing bool
-	// Majority says that the directories are enough to go on without a recovery.
+	// Majority is set if the directories form a quorum, so that the cluster can resume without a
+	// recovery.
 	Majority bool
-	// Known is the newest entry that the node Witness is known to have acknowledged, if the best copy
-	// does not reach it, else 0.
+	// Known is the newest entry that the node Witness is known to have acknowledged. It is 0 if the
+	// best copy reaches that entry.
 	Known   uint64
 	Witness string
-	// Apart are nodes that have acknowledged entries of a history of their own, which the best copy
+	// Apart lists the nodes that acknowledged entries of a divergent history, which the best copy
 	// lacks.
 	Apart []*Node
 }
 
-// Compare reads the data directories dirs, of which no node runs, and changes none of them. It
-// copies each to a new folder in scratch, or beside the directory if that is "". Of the best one it
-// reads everything. Errors name a directory that is in use, is none of a node, or is of another
-// cluster than the first.
+// Compare reads the data directories of stopped nodes without modifying them. It copies each one to
+// a new folder in scratch, or next to the directory if scratch is "". It reads all data of the best
+// directory. It returns an error that names the directory if one is in use, is not a data
+// directory, or belongs to a different cluster than the first.
 func Compare(ctx context.Context, files disk.FS, dirs []string, scratch string, secrets encryption.Secrets, logger *slog.Logger) (_ *Comparison, err error) {
 	c := &Comparison{}
 	defer func() {
@@ -124,9 +126,9 @@ func isDamage(err error) bool {
 	return ok && stopped.Reason == halt.Damaged
 }
 
-// byWorth orders nodes by what they have: the term of the last entry, then its index. Of equal
-// ones a directory with which a node may start is better. A state that differed from a majority's
-// comes last.
+// byWorth orders nodes best first: by the term of the last entry, and then by its index. On a tie,
+// it prefers a directory that a node can start from. A state that diverged from the majority comes
+// last.
 func byWorth(a, b *Node) int {
 	return cmp.Or(
 		cmp.Compare(rank(a.differed()), rank(b.differed())),
@@ -144,10 +146,10 @@ func rank(worse bool) int {
 	return 0
 }
 
-// Best returns the node that has most.
+// Best returns the node with the most complete data.
 func (c *Comparison) Best() *Node { return c.Nodes[0] }
 
-// Loss returns what the best copy may lack.
+// Loss returns a description of the data that the best copy may lack.
 func (c *Comparison) Loss() (Loss, error) {
 	best := c.Best()
 	meta, err := best.Machine.Meta()
@@ -177,7 +179,8 @@ func (c *Comparison) Loss() (Loss, error) {
 			l.Absent = append(l.Absent, id)
 		}
 	}
-	// An acknowledged entry is on a majority of the voters. The best copy has it if the others are none.
+	// An acknowledged entry is stored on a majority of the voters. The best copy therefore has it
+	// unless the absent voters form a majority.
 	quorum := len(l.Voters)/2 + 1
 	l.Majority = len(l.Voters)-len(l.Absent) >= quorum
 	l.Nothing = len(l.Absent) < quorum && l.Known == 0 && len(l.Apart) == 0

@@ -16,10 +16,10 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// parts are the files and folders of a data directory that hold state and log.
+// parts lists the files and folders of a data directory that hold the state and the log.
 var parts = []string{"state", "wal", "log.db", "mark", "swap-intent"}
 
-// copyParts copies the parts that there are from one directory to another.
+// copyParts copies the state and log files that exist in from to the directory to.
 func copyParts(ctx context.Context, files disk.FS, from, to string) error {
 	for _, part := range parts {
 		err := disk.Walk(files, filepath.Join(from, part), func(path string, entry fs.DirEntry) error {
@@ -42,8 +42,8 @@ func copyParts(ctx context.Context, files disk.FS, from, to string) error {
 	return nil
 }
 
-// copyFile copies a file. A table or blob file of the engine is never written again, so that a
-// second name for it does, where the file system has that.
+// copyFile copies a file. The engine's table and blob files are immutable, so it hard-links them if
+// the file system supports that.
 func copyFile(files disk.FS, from, to string) error {
 	if (strings.HasSuffix(from, ".sst") || strings.HasSuffix(from, ".blob")) && files.Link(from, to) == nil {
 		return nil
@@ -60,7 +60,8 @@ func copyFile(files disk.FS, from, to string) error {
 	return errors.Join(copySparsely(out, in), out.Close())
 }
 
-// copySparsely copies a file and leaves holes where it has only zeros: the log reserves room ahead.
+// copySparsely copies a file and leaves holes for runs of zeros, because the log preallocates
+// space.
 func copySparsely(out, in disk.File) error {
 	buffer := make([]byte, 1<<20)
 	zeros := make([]byte, len(buffer))

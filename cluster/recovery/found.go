@@ -17,20 +17,20 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// checkpointDir is where the state lies in a new data directory until the machine takes it.
+// checkpointDir holds the state in a new data directory until the state machine installs it.
 const checkpointDir = "recovered"
 
-// Founded is the first node of a new cluster.
+// Founded describes the first node of the new cluster.
 type Founded struct {
 	Dir, Node  string
 	Cluster    membership.ClusterID
 	Generation uint64
 }
 
-// Found makes the data directory path, new or empty, of all that the best copy has: that of the first
-// node, called name, of a new cluster that takes the place of the old one. The directories of the
-// old cluster are closed then, so that no node starts with them; their data stays. It may be called
-// once.
+// Found bootstraps a new cluster that replaces the old one. It writes all data of the best copy to
+// path, which must be new or empty, as the data directory of the first node, called name. It then
+// quarantines the old directories so that no node starts from them; their data is kept. It may be
+// called only once.
 func (c *Comparison) Found(path, name string) (Founded, error) {
 	best := c.Best()
 	dir, err := membership.CreateSuccessor(best.files, path, name, best.dir.State, uint64(best.Machine.Info().Generation))
@@ -47,13 +47,13 @@ func (c *Comparison) Found(path, name string) (Founded, error) {
 		return Founded{}, err
 	}
 	f := Founded{Dir: dir.Path, Node: dir.State.Node, Cluster: dir.State.ClusterID, Generation: dir.State.Generation}
-	if err := giveLike(best.files, dir.Path, best.dir.Path); err != nil { // node.json too
+	if err := giveLike(best.files, dir.Path, best.dir.Path); err != nil { // again, for node.json
 		return f, err
 	}
 	return f, c.supersede(f)
 }
 
-// fill puts the state of n into a new data directory.
+// fill copies the state of n into a new data directory.
 func (n *Node) fill(dir *membership.Successor) (err error) {
 	if err := n.Machine.Succeed(dir.State.ClusterID, dir.State.Generation); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (n *Node) fill(dir *membership.Successor) (err error) {
 	}, checkpoint, meta)
 }
 
-// supersede closes the directories of the old cluster.
+// supersede quarantines the directories of the old cluster.
 func (c *Comparison) supersede(f Founded) error {
 	var errs []error
 	for _, n := range c.Nodes {
@@ -91,7 +91,8 @@ func (c *Comparison) supersede(f Founded) error {
 	return errors.Join(errs...)
 }
 
-// Superseded returns the error of node, with its data directory dir, whose cluster goes on without it.
+// Superseded returns the error for a node whose cluster has continued without it. dir is the node's
+// data directory, and how describes what happened.
 func Superseded(dir, node, how string) error {
 	return &halt.Error{
 		Reason: halt.Superseded, Where: dir, Err: fmt.Errorf("%s; node %s must not come back with its old data", how, node),
@@ -100,12 +101,12 @@ func Superseded(dir, node, how string) error {
 	}
 }
 
-// differed reports whether the node stopped because its state differed from a majority's.
+// differed reports whether the node stopped because its state diverged from the majority.
 func (n *Node) differed() bool {
 	return n.Closed != nil && strings.Contains(n.Closed.Error(), halt.Diverged.String())
 }
 
-// asLeft reports whether the directory has what the node had when it ran last.
+// asLeft reports whether the directory still holds the data that the node had when it last ran.
 func (n *Node) asLeft() bool {
 	closed, ok := errors.AsType[*halt.Error](n.Closed)
 	return !ok || closed.Reason == halt.Superseded

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// giveLike gives path, and everything in it, to the owner of like. Only root can have made it for
-// somebody else.
+// giveLike recursively changes the owner of path to the owner of like. It does nothing unless the
+// process runs as root, because only root can create files for another user.
 func giveLike(files disk.FS, path, like string) error {
 	if os.Geteuid() != 0 {
 		return nil
@@ -28,6 +28,6 @@ func giveLike(files disk.FS, path, like string) error {
 		return nil
 	}
 	return disk.Walk(files, path, func(path string, _ fs.DirEntry) error {
-		return os.Lchown(path, int(owner.Uid), int(owner.Gid)) //nolint:forbidigo // only files of the machine have an owner
+		return os.Lchown(path, int(owner.Uid), int(owner.Gid)) //nolint:forbidigo // only real files have an owner
 	})
 }

@@ -18,32 +18,32 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// Node is the data of a stopped node. Close it.
+// Node is the data of a stopped node. The caller must close it.
 type Node struct {
-	// Dir is its data directory, ID the node's id, Cluster its cluster.
+	// Dir, ID and Cluster are the node's data directory, ID and cluster ID.
 	Dir, ID string
 	Cluster membership.ClusterID
 	// Machine has applied the node's whole log.
 	Machine *fsm.Machine
-	// Last is the last entry of the log, and Term that of this entry. Committed is the newest
-	// entry that it knew to be committed, 0 if it does not say.
+	// Last and Term are the index and term of the last log entry. Committed is the newest entry
+	// that the node knew to be committed, or 0 if that is not recorded.
 	Last, Term, Committed uint64
-	// Damage is the error at which the log could not be read further, nil if it could. Machine then
-	// has what comes before, up to Last.
+	// Damage is the error that stopped the log replay, or nil. If it is set, Machine contains the
+	// entries up to Last.
 	Damage error
-	// Closed is why no node may start with the directory, nil if one may.
+	// Closed is the reason why the directory is quarantined, or nil if a node may start from it.
 	Closed error
 
 	committedTerm uint64
 	files         disk.FS
 	dir           *membership.Stopped
 	copy          string
-	keys          *encryption.Keys // of the directory, nil if it is plain
+	keys          *encryption.Keys // nil if the directory is not encrypted
 }
 
-// Open reads the data directory dir of a node that does not run. It copies state
-// and log to a new folder in scratch, which needs room for them; Close removes it. Secrets
-// open a directory that is encrypted; the copy is encrypted too.
+// Open reads the data directory of a stopped node. It copies the state and the log to a new folder
+// in scratch, which needs enough free space; Close removes the folder. An encrypted directory
+// requires secrets, and its copy is encrypted too.
 func Open(ctx context.Context, files disk.FS, dir, scratch string, secrets encryption.Secrets, logger *slog.Logger) (*Node, error) {
 	stopped, err := membership.OpenStopped(files, dir)
 	if err != nil {
@@ -61,7 +61,7 @@ func Open(ctx context.Context, files disk.FS, dir, scratch string, secrets encry
 	return n, nil
 }
 
-// rebuild makes the copy and applies its log.
+// rebuild creates the copy and replays its log.
 func (n *Node) rebuild(ctx context.Context, scratch string, logger *slog.Logger) (err error) {
 	if n.copy, err = disk.MakeTempDir(n.files, scratch, ".hawser-recover-"); err != nil {
 		return err

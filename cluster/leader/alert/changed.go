@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/inbox"
 )
 
-// OnApplied notes the agents whose signals may have changed. Call it while the node leads.
+// OnApplied records the agents whose signals may have changed. Call it while the node leads.
 func (f *Finder) OnApplied(applied []fsm.Applied) {
 	for i := range applied {
 		for k, command := range applied[i].Commands {
@@ -28,7 +28,8 @@ func (f *Finder) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// mayAsk returns false for the frequent commands, unless they carry a question.
+// mayAsk reports whether a command may ask or answer a question. It inspects only the frequent
+// commands, and returns true for all others.
 func mayAsk(command fsm.Command) bool {
 	switch c := command.(type) {
 	case *history.Save:
@@ -52,7 +53,7 @@ func matters(e *hawser.Event, mayAsk bool) bool {
 	case hawser.EventClaimGranted:
 		return strings.HasPrefix(e.Name.Name, alert.Runs)
 	case hawser.EventEffectBegun:
-		return e.Token == 0 // no end of a claim will follow
+		return e.Token == 0 // without a claim, no EventClaimEnded will follow
 	case hawser.EventClaimEnded, hawser.EventEffectResolved, hawser.EventAgentDeleted:
 		return true
 	}
@@ -71,14 +72,15 @@ func (f *Finder) note(id hawser.AgentID) {
 	}
 }
 
-// follow begins or ends the noting of changes.
+// follow starts recording changed agents in the given map. A nil map stops the recording.
 func (f *Finder) follow(changed map[hawser.AgentID]bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.changed, f.hasLost = changed, false
 }
 
-// take returns at most [perTick] agents that have changed, and whether there was no room for others.
+// take dequeues at most [perTick] changed agents, and reports whether any were dropped because the
+// set was full.
 func (f *Finder) take() (ids []hawser.AgentID, hasLost bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

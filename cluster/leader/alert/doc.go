@@ -1,28 +1,28 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package alert raises alerts on the leader and posts them to the webhook.
+// Package alert raises alerts on the leader and posts them to the webhook. The API calls an alert a
+// signal; package fsm/alert stores them.
 //
-// It keeps the stored signals (package fsm/alert) up to date.
+// # Raising alerts
 //
-// A [Finder] looks at an agent for four reasons: a command may have changed the agent's signals, its
-// owner has begun or ended a long wait for a service, an earlier look has asked for another, or the
-// sweep has reached the agent. The sweep reads 5,000
-// agents a second. It runs when a term begins, when the feature level rises, and every hour, so it finds whatever the Finder
-// had no room for, or an earlier leader has missed.
+// A [Finder] keeps the stored signals up to date. It checks an agent for four reasons: a command
+// may have changed the agent's signals, its owner has begun or ended a long wait for a service, an
+// earlier check has scheduled another, or the sweep has reached the agent. The sweep reads 5,000
+// agents per second. It runs when a term begins, when the feature level rises, and every hour, so
+// it finds any change that the Finder dropped or an earlier leader missed.
 //
-// An ordinary save costs one lookup of a label. The Finder remembers at most 100,000 agents that
-// have changed, 100,000 that need another look, and 10,000 workflows without a worker.
+// An ordinary save costs one label lookup. The Finder remembers at most 100,000 changed agents,
+// 100,000 agents that need another check, and 10,000 workflows without a worker.
 //
-// Package leader runs [Finder.Run], its only goroutine.
+// # The webhook
 //
-// It also posts new signals (package fsm/alert) to a URL.
+// A [Sender] posts new signals to a URL. The stored signals are the queue, so a slow or unavailable
+// receiver costs no memory and delays nothing else. The Sender marks signals as sent after the
+// receiver has answered. Each signal that stays open therefore arrives at least once, and twice if
+// the leader fails in between.
 //
-// The stored signals are the queue, so a receiver that is slow or away costs no memory and delays
-// nothing else. A [Sender] marks signals as sent after the receiver has answered. So each signal
-// that stays open arrives at least once, and twice if the leader fails in between.
+// The URL may be a secret. No error or log line of a Sender contains any part of it.
 //
-// The URL may be a secret. No error or log line of a Sender contains a part of it.
-//
-// Package leader runs [Sender.Run], its only goroutine.
+// Package leader runs [Finder.Run] and [Sender.Run], the only goroutines.
 package alert

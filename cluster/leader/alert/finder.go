@@ -23,42 +23,43 @@ import (
 )
 
 const (
-	// perTick is how many agents each reason brings to a look in one second.
+	// perTick is the max number of agents checked per second for each of the four reasons.
 	perTick = 5000
-	// mostAgents bounds the agents that have changed, and also those that need another look.
+	// mostAgents limits both the set of changed agents and the set of agents that need another
+	// check.
 	mostAgents = 100_000
-	// mostWorkflows bounds the workflows without a worker.
+	// mostWorkflows limits the number of tracked workflows without a worker.
 	mostWorkflows = 10_000
 )
 
-// Finder begins and ends signals. Set Tokens and Waits before its first use.
+// Finder raises and clears signals. Set Tokens and Waits before its first use.
 type Finder struct {
-	// Tokens returns the tokens that end and have no successor.
+	// Tokens returns the tokens that expire and have no replacement.
 	Tokens func() []condition.Token
 	// Waits reports the owners that wait for a service.
 	Waits Waits
-	// Pacer is the node's; nil for no rests.
+	// Pacer is the node's pacer for background work. If it is nil, the sweep does not pause.
 	Pacer *flowcontrol.Pacer
 
 	mu      sync.Mutex
-	changed map[hawser.AgentID]bool // nil while Run does not run
-	hasLost bool                    // changed had no room for an agent
+	changed map[hawser.AgentID]bool // nil unless Run is running
+	hasLost bool                    // an agent was dropped because changed was full
 }
 
-// term is what the Finder knows in one term.
+// term is the Finder's state during one term.
 type term struct {
 	leader.Term
 	finder  *Finder
 	sweep   sweep
-	later   map[hawser.AgentID]time.Time // agents, and when to look at them again
-	missing map[string]*absence          // by the lock of the workflow
+	later   map[hawser.AgentID]time.Time // time of each agent's next check
+	missing map[string]*absence          // keyed by the workflow's lock
 	stalled map[hawser.AgentID]bool      // agents with a long wait for a service, as of their last check
 }
 
 // absence is a workflow without a worker. Only one of its runs gets the signal.
 type absence struct {
 	run         hawser.AgentID
-	since, last time.Time // the first and the last look that found the run without a worker
+	since, last time.Time // first and last check that found the run without a worker
 }
 
 // Run is the [leader.Job] that keeps the signals up to date.
@@ -99,7 +100,8 @@ func (s *term) tick(ctx context.Context) error {
 	return nil
 }
 
-// look returns the commands that bring the signals of the tokens and of all agents that are due up to date.
+// look returns the commands that update the signals of the tokens and of all agents that are due
+// for a check.
 func (s *term) look(ctx context.Context, v *fsm.View, changed []hawser.AgentID) (sets batches, err error) {
 	if v.State.Level < table.Level3 || v.State.Importing {
 		s.sweep = sweep{}
@@ -141,7 +143,7 @@ func (s *term) look(ctx context.Context, v *fsm.View, changed []hawser.AgentID) 
 	return sets, nil
 }
 
-// due returns at most [perTick] agents whose next look has come.
+// due returns at most [perTick] agents whose next check is due.
 func (s *term) due(now time.Time) (ids []hawser.AgentID) {
 	for id, at := range s.later {
 		if !now.Before(at) && len(ids) < perTick {
@@ -151,7 +153,7 @@ func (s *term) due(now time.Time) (ids []hawser.AgentID) {
 	return ids
 }
 
-// lookAgain notes the next look at an agent, unless a sweep comes long before that.
+// lookAgain schedules the next check of an agent, unless a sweep will reach the agent much earlier.
 func (s *term) lookAgain(id hawser.AgentID, at, now time.Time) {
 	delete(s.later, id)
 	if !at.IsZero() && at.Sub(now) < 2*sweepEvery && len(s.later) < mostAgents {
@@ -161,8 +163,8 @@ func (s *term) lookAgain(id hawser.AgentID, at, now time.Time) {
 
 func isNoWorker(s alert.Signal) bool { return s.Kind == alert.NoWorker }
 
-// speaksFor reports whether a run gets the signal that its workflow has no worker. The first such run
-// gets it, after an [alert.Poll] in which a worker can restart.
+// speaksFor reports whether this run carries the signal that its workflow has no worker. The first
+// such run gets the signal, after a grace period of [alert.Poll] in which a worker can restart.
 func (s *term) speaksFor(id hawser.AgentID, found *alert.Found, now time.Time) bool {
 	a, isOpen := s.missing[found.Lock], slices.ContainsFunc(found.Open, isNoWorker)
 	if a == nil && len(s.missing) >= mostWorkflows {
@@ -179,7 +181,8 @@ func (s *term) speaksFor(id hawser.AgentID, found *alert.Found, now time.Time) b
 	return isOpen || now.Sub(a.since) >= alert.Poll
 }
 
-// endingTokens names no identity, because more callers may watch events than may list tokens.
+// endingTokens returns the signals for tokens that must be replaced. The signals name no identity,
+// because more callers may watch events than may list tokens.
 func (s *term) endingTokens(now time.Time) (due []alert.Signal) {
 	for _, t := range s.finder.Tokens() {
 		if t.IsDue(now) {
@@ -192,7 +195,7 @@ func (s *term) endingTokens(now time.Time) (due []alert.Signal) {
 	return due
 }
 
-// batches are commands of at most [alert.MaxSet] changes each.
+// batches is a list of commands with at most [alert.MaxSet] changes each.
 type batches []*alert.Set
 
 // add appends the changes that turn the open signals of an agent into the due ones.

@@ -17,13 +17,13 @@ import (
 const (
 	// sweepEvery is the time from the beginning of one sweep to the next.
 	sweepEvery = time.Hour
-	// sweepPiece is how many agents a sweep reads at a time. Beside saves it then takes
-	// the pacer's usual rest sweepShare times.
+	// sweepPiece is the number of agents that a sweep reads at a time. While the node is busy with
+	// saves, the sweep then pauses sweepShare times as long as the pacer's usual pause.
 	sweepPiece = 250
 	sweepShare = 2
 )
 
-// sweep goes through the open signals, and then through all agents. The zero value begins at once.
+// sweep iterates over the open signals and then over all agents. The zero value starts immediately.
 type sweep struct {
 	next       time.Time // when the next sweep begins, if this one has ended by then
 	generation uint64

@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	// mostSignals is how many signals one request carries.
+	// mostSignals is the max number of signals per request.
 	mostSignals = 100
-	// The pause between two requests is firstPause, which is what Slack allows. It doubles after each failure, up to lastPause.
+	// The pause between two requests starts at one second, which is Slack's rate limit. It doubles
+	// after each failure, up to a minute.
 	firstPause, lastPause = time.Second, time.Minute
 	// maxRetryAfter limits the wait that a receiver can ask for, because a corrected URL waits for it too.
 	maxRetryAfter = 10 * time.Minute
@@ -25,13 +26,15 @@ const (
 
 // Sender posts signals. Set File before its first use.
 type Sender struct {
-	// File holds the URL, and is read for each request. Without a file the Sender does nothing.
+	// File is the path of the file that holds the URL. It is read for each request. If File is
+	// empty, the Sender does nothing.
 	File string
 
 	failure atomic.Value // a string
 }
 
-// Failure says why the last request has failed. It is "" if no signal waits for the receiver.
+// Failure returns the error text of the last request. It returns "" if that request succeeded or no
+// signal is pending.
 func (s *Sender) Failure() string {
 	text, _ := s.failure.Load().(string)
 	return text

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// mostLines is how many signals the text of a message shows.
+	// mostLines is the max number of signals in the text of a message.
 	mostLines = 10
 	// maxLinesLength is the max number of characters in those lines. Discord rejects more than 2,000,
 	// and other chats split a long message, possibly within a code span.
@@ -27,7 +27,7 @@ const (
 
 // message is the body of a request. Keys are stable: add, never rename.
 type message struct {
-	// Text is what a chat shows.
+	// Text is the summary that a chat displays.
 	Text    string `json:"text"`
 	Signals []item `json:"signals"`
 }
@@ -65,7 +65,8 @@ func messageOf(generation uint64, signals []alert.Signal) message {
 	return m
 }
 
-// line returns the signal for a chat. A model may have written its text and the agent's name.
+// line formats the signal for a chat. Its text and the agent's name are untrusted, because a model
+// may have written them.
 func (i item) line() string {
 	head := "Hawser " + i.Name
 	switch i.Namespace {

@@ -15,18 +15,18 @@ import (
 )
 
 const (
-	// lookEvery is how often a Compactor looks at the store.
+	// lookEvery is how often a Compactor checks the store.
 	lookEvery = 3 * time.Second
-	// pieceBytes is how much it compacts at a time, and pieceShare how long it
-	// waits after that, in times that the piece took: a quarter of one core.
+	// A Compactor compacts pieceBytes at a time, and then sleeps pieceShare times as long as the
+	// piece took. It therefore uses a quarter of one core.
 	pieceBytes = 16 << 20
 	pieceShare = 3
-	// stagger is the most that it waits at first: what was removed was removed
-	// on all nodes at once, and a majority should be quick meanwhile.
+	// stagger is the max random delay before a compaction. All nodes delete data at the same time,
+	// and the delay helps to keep a majority responsive.
 	stagger = 8 * time.Second
 )
 
-// Store is the store of a node: an *fsm.Machine.
+// Store is a node's store. *fsm.Machine implements it.
 type Store interface {
 	Metrics() (engine.Metrics, error)
 	Flush() error
@@ -36,14 +36,14 @@ type Store interface {
 	CompactPiece(ctx context.Context, piece engine.Range) error
 }
 
-// Compactor gives back the disk of what was removed from a node's store. The
-// store does that by itself only where it happens to compact; after a pass of
-// retention that may be never. It works piece by piece, at a quarter of a core.
+// Compactor reclaims the disk space of data that was deleted from a node's store. The store does so
+// itself only in the ranges that it happens to compact, which after a retention pass may be never.
+// The Compactor works piece by piece, using a quarter of a core.
 //
-// Before each look it has the store preload its agents, at half a core, if that is due.
-// A look that finds nothing to free has the store settle its new tables.
+// Before each check, it preloads the store's agents if necessary, using half a core. If a check
+// finds nothing to reclaim, it calls Settle on the store's new tables.
 //
-// Every node has one, whoever leads. It owns one goroutine.
+// Every node runs a Compactor, not only the leader. It owns one goroutine.
 type Compactor struct {
 	store  Store
 	logger *slog.Logger
@@ -59,10 +59,10 @@ func StartCompactor(store Store, logger *slog.Logger) *Compactor {
 	return c
 }
 
-// Close ends the loop and joins it.
+// Close stops the Compactor and waits for its goroutine.
 func (c *Compactor) Close() { c.tasks.Close() }
 
-// Runs counts the times that the store was compacted.
+// Runs returns the number of completed compactions.
 func (c *Compactor) Runs() int64 { return c.runs.Load() }
 
 func (c *Compactor) run(ctx context.Context) {
@@ -133,7 +133,7 @@ func (c *Compactor) compact(ctx context.Context, before engine.Metrics) error {
 	return nil
 }
 
-// action is the next step of a Compactor after a look.
+// action is a Compactor's next step after a check.
 type action uint8
 
 const (
@@ -143,29 +143,31 @@ const (
 )
 
 const (
-	// manyDeletes are worth a flush, which shows what they give back.
+	// manyDeletes is the number of deletes that justifies a flush, which reveals how much space
+	// they free.
 	manyDeletes = 5000
-	// minGarbage is worth a compaction, if it is 1/quietShare of the store
-	// while little is being deleted, or 1/busyShare in any case: so compacting
-	// writes no more than that many times what it gives back.
+	// A compaction requires at least minGarbage bytes of garbage. The garbage must also be
+	// 1/quietShare of the store while there are few deletes, or 1/busyShare otherwise. These ratios
+	// bound the bytes written per byte freed.
 	minGarbage = 1 << 20
 	quietShare = 12
 	busyShare  = 4
 )
 
-// sight remembers a Compactor's last look.
+// sight decides when to flush or compact, by comparing the store's metrics with those of the
+// previous check.
 type sight struct {
 	deletes uint64
-	// pending counts the deletes that no flush is known to have followed.
+	// pending counts the deletes since the last known flush.
 	pending uint64
-	// left is the garbage that the last compaction could not give back, because
-	// somebody was reading or the estimate is wrong.
+	// left is the garbage that the last compaction could not free, because a reader still held it
+	// or because the estimate is wrong.
 	left uint64
 }
 
-// next takes in what the store looks like and returns what to do.
+// next records the store's metrics and returns the next action.
 func (s *sight) next(m engine.Metrics) action {
-	if m.Deletes < s.deletes { // another store took its place
+	if m.Deletes < s.deletes { // the store was replaced
 		*s = sight{}
 	}
 	fresh := m.Deletes - s.deletes
@@ -185,5 +187,5 @@ func (s *sight) next(m engine.Metrics) action {
 	return wait
 }
 
-// done takes in what the store looks like after a compaction.
+// done records the store's metrics after a compaction.
 func (s *sight) done(m engine.Metrics) { s.left, s.pending = m.GarbageBytes, 0 }

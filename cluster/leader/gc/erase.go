@@ -16,25 +16,26 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// eraseEvery is how often the contents of versions are looked for that somebody has removed.
+// eraseEvery is how often the janitor scans for the contents of versions that a user removed.
 const eraseEvery = 10 * time.Second
 
-// maxStuck is how many runs are remembered that cannot be erased as they are.
+// maxStuck is the max number of unerasable runs that the janitor remembers.
 const maxStuck = 1000
 
-// erasing is one look at them.
+// erasing is the state of one scan for removed versions.
 type erasing struct {
-	// ended is when the last one ended; after is the place that this one has come to.
+	// ended is when the previous scan ended. after is the cursor of the current scan.
 	ended time.Time
 	after table.Place
-	// freed is set when something went, so that more may go.
+	// freed is set if the scan freed a run, which may make other runs erasable.
 	freed bool
-	// stuck has runs, by their segments, beside which too much differs for a delta.
+	// stuck holds, by segment, the runs that cannot be erased because the neighbouring versions
+	// differ too much for a delta.
 	stuck map[uint64]history.Erasure
 }
 
-// erase frees the bytes of versions that were removed by number, whatever that is worth,
-// and reports whether there may be more.
+// erase frees the bytes of versions that were removed by number, however small the gain. It reports
+// whether more work may remain.
 func (j *Janitor) erase(ctx context.Context) bool {
 	look := &j.erasing
 	if look.after == (table.Place{}) && !look.freed && time.Since(look.ended) < eraseEvery {
@@ -65,7 +66,7 @@ func (j *Janitor) erase(ctx context.Context) bool {
 		case errors.Is(err, hawser.ErrTooLarge):
 			look.stick(e)
 			j.term.Logger.Info("removed versions stay stored until those before them are removed", "agent", e.Agent, "before", e.Next, "error", err)
-		case err != nil: // the scrubber deals with a version that cannot be rebuilt
+		case err != nil: // the scrubber handles versions that cannot be rebuilt
 			j.term.Logger.Warn("a removed version was not erased; trying again", "agent", e.Agent, "before", e.Next, "error", err)
 		}
 		look.freed = look.freed || freed
@@ -76,7 +77,7 @@ func (j *Janitor) erase(ctx context.Context) bool {
 	return look.freed || look.after != (table.Place{})
 }
 
-// stick has a run left alone until it changes.
+// stick marks a run to be skipped until it changes.
 func (l *erasing) stick(e history.Erasure) {
 	if len(l.stuck) >= maxStuck || l.stuck == nil {
 		l.stuck = make(map[uint64]history.Erasure)
@@ -84,7 +85,7 @@ func (l *erasing) stick(e history.Erasure) {
 	l.stuck[e.Segment] = e
 }
 
-// eraseRun frees one run, unless its segment has changed meanwhile.
+// eraseRun frees one run, unless its segment has changed in the meantime.
 func (j *Janitor) eraseRun(ctx context.Context, e history.Erasure) (freed bool, err error) {
 	c, staged, err := j.erasure(ctx, e)
 	if err != nil || !staged {
@@ -98,7 +99,8 @@ func (j *Janitor) eraseRun(ctx context.Context, e history.Erasure) (freed bool, 
 	return err == nil, err
 }
 
-// erasure makes the command that frees a run, and stages its content if that is long.
+// erasure builds the command that frees a run. If the command's content is large, it first stages
+// the content in parts.
 func (j *Janitor) erasure(ctx context.Context, e history.Erasure) (c fsm.Command, staged bool, err error) {
 	if e.Base == 0 {
 		content, parts, err := j.keyframe(history.Rewrite{Agent: e.Agent, Number: e.Next})

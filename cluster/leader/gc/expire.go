@@ -15,29 +15,29 @@ import (
 )
 
 const (
-	// reclaimAgents and reclaimRecords bound one entry: so many agents, and of
-	// all together so many records.
+	// reclaimAgents and reclaimRecords limit the number of agents and the total number of records
+	// that one log entry reclaims.
 	reclaimAgents  = 16
 	reclaimRecords = 256
-	// keptEvents and eventTime are how many events are kept, and how long.
+	// keptEvents and eventTime are the retention limits of events, by count and by age.
 	keptEvents = 1_000_000
 	eventTime  = time.Hour
-	// expireEvery is how often uploads, tombs and events are looked at.
+	// expireEvery is how often the janitor checks uploads, tombstones and events.
 	expireEvery = time.Minute
-	// uploadTime is how long an upload may get no part, tombTime how long the
-	// counters of a deleted agent are kept, of the cluster's time.
+	// uploadTime is how long an upload may be idle. tombTime is how long the tombstone with a
+	// deleted agent's counters is kept. Both are in cluster time.
 	uploadTime = 10 * time.Minute
 	tombTime   = 30 * 24 * time.Hour
-	// graveTime is how long a deleted agent can come back, unless the disks are full.
+	// graveTime is how long a deleted agent can be restored, unless the disks are full.
 	graveTime = 7 * 24 * time.Hour
-	// tombsAtOnce is how many tombs go in one command.
+	// tombsAtOnce is the max number of tombstones or trashed agents that one command removes.
 	tombsAtOnce = 256
-	// sessionsAtOnce is how many sessions go in one command.
+	// sessionsAtOnce is the max number of sessions that one command removes.
 	sessionsAtOnce = 256
 )
 
-// reclaim frees a bounded amount of what deleted agents left behind, and
-// reports whether there may be more.
+// reclaim frees a bounded amount of the storage of deleted agents, and reports whether more may
+// remain.
 func (j *Janitor) reclaim(ctx context.Context) bool {
 	agents, err := j.Garbage(reclaimAgents)
 	if err != nil {
@@ -55,8 +55,8 @@ func (j *Janitor) reclaim(ctx context.Context) bool {
 	return ok
 }
 
-// trim removes a part of the events that no watch needs any more, and reports whether others may be
-// left. A busy cluster has many such parts each minute.
+// trim removes one batch of events that are past their retention, and reports whether more may
+// remain. A busy cluster produces many batches per minute.
 func (j *Janitor) trim(ctx context.Context) bool {
 	if time.Since(j.trimmed) < expireEvery {
 		return false
@@ -77,9 +77,8 @@ func (j *Janitor) trim(ctx context.Context) bool {
 	return false
 }
 
-// expire removes uploads that were given up and counters of agents that were
-// deleted long ago, and sessions that are over, and reports whether there may be
-// more. It looks at all of them each time.
+// expire removes abandoned uploads, old trash, old tombstones and expired sessions. It scans all of
+// them on each call, and reports whether more may remain.
 func (j *Janitor) expire(ctx context.Context) bool {
 	if time.Since(j.expired) < expireEvery {
 		return false

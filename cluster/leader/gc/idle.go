@@ -15,17 +15,17 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// expireTogether is how many agents are deleted in one entry.
+// expireTogether is the max number of agents that one log entry deletes.
 const expireTogether = 16
 
-// idleLook is one look for agents that nobody has changed for long.
+// idleLook is the state of one scan for agents that have been idle for too long.
 type idleLook struct {
-	// ended is when the last one ended, last the agent that this one has come to.
+	// ended is when the previous scan ended. last is the cursor of the current scan.
 	ended time.Time
 	last  hawser.AgentID
-	// stamp is that of the retention policies by which it goes.
+	// stamp identifies the retention policies that the scan uses.
 	stamp uint64
-	// deleted counts the agents that this one had deleted.
+	// deleted counts the agents that the scan has deleted.
 	deleted int
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// turn is the time from one look for work to the next.
+// turn is how often the janitor checks for work.
 const turn = time.Second
 
 // view is the part of an *fsm.View that a Janitor reads.
@@ -42,53 +42,54 @@ type view interface {
 	Close() error
 }
 
-// Janitor does what the package comment says. Its fields are required.
+// Janitor is the leader's garbage collection job; see the package comment. Its fields are required,
+// except for Full.
 type Janitor struct {
 	// Garbage lists deleted agents with versions left to reclaim.
 	Garbage func(limit int) ([]hawser.AgentID, error)
-	// Level returns the feature level that the cluster may have now: every member
-	// knows it, and none holds the upgrade.
+	// Level returns the highest feature level that the cluster may use now: every member supports
+	// it, and no member holds back the upgrade.
 	Level func() uint32
-	// Full reports that the disks need the space of deleted agents; nil for never.
+	// Full reports whether the disks need the space of deleted agents. It may be nil.
 	Full func() bool
-	// Pacer is the node's.
+	// Pacer is the node's pacer for background work.
 	Pacer *flowcontrol.Pacer
 
 	counts counts
 
-	// The job alone uses what follows.
+	// Only the job's goroutine uses the following fields.
 
 	term leader.Term
-	// open returns the newest state.
+	// open returns a view of the latest state.
 	open func() (view, error)
 	pace pace
 	pass pass
-	// rewriting are agents to look at for dead weight, oldest first.
+	// rewriting queues the agents to check for dead bytes, oldest first.
 	rewriting []hawser.AgentID
-	// walked is the agent that the slow walk over all has come to, walkedAt when
-	// one ended last.
+	// walked is the cursor of the slow walk over all agents. walkedAt is when the last walk ended.
 	walked   hawser.AgentID
 	walkedAt time.Time
 	erasing  erasing
-	// idle is the look for agents that nobody has changed.
+	// idle is the scan for idle agents.
 	idle idleLook
-	// expired is the time of the last look at uploads and tombs, trimmed that at events.
+	// expired is when uploads and tombstones were last checked. trimmed is when events were last
+	// checked.
 	expired, trimmed time.Time
 }
 
-// counts counts what was done since the start.
+// counts holds the counters behind [Stats].
 type counts struct{ pruned, rewrites, freed atomic.Int64 }
 
-// Stats are numbers about a Janitor.
+// Stats holds a Janitor's counters.
 type Stats struct {
-	// Pruned versions were removed by retention.
+	// Pruned is the number of versions that retention removed.
 	Pruned int64
-	// Rewrites is how many segments got a new keyframe, and Freed how many
-	// bytes of dead weight went with that.
+	// Rewrites is the number of segments that got a new keyframe. Freed is the number of bytes that
+	// those rewrites freed.
 	Rewrites, Freed int64
 }
 
-// Stats returns what was done since the start.
+// Stats returns the totals since the node started.
 func (j *Janitor) Stats() Stats {
 	return Stats{Pruned: j.counts.pruned.Load(), Rewrites: j.counts.rewrites.Load(), Freed: j.counts.freed.Load()}
 }
@@ -106,13 +107,13 @@ func (j *Janitor) run(ctx context.Context) {
 	})
 }
 
-// begin forgets what the janitor was about to do when the node led last.
+// begin starts a term, and discards the pending work of the previous term.
 func (j *Janitor) begin(t leader.Term, open func() (view, error)) {
 	j.term, j.open, j.pace, j.pass, j.rewriting, j.erasing, j.idle = t, open, newPace(j.Pacer), pass{}, nil, erasing{}, idleLook{}
 }
 
-// work does all there is to do, a little of each kind at a time. A kind that
-// has nothing to do, or failed, is left until the next turn.
+// work runs all tasks round-robin, one small step at a time, until none has work left. A task that
+// is idle or has failed waits for the next tick.
 func (j *Janitor) work(ctx context.Context) {
 	kinds := []func(context.Context) bool{j.reclaim, j.trim, j.expire, j.expireAgents, j.prune, j.erase, j.rewrite}
 	walk := walkAgents
@@ -132,7 +133,7 @@ func (j *Janitor) work(ctx context.Context) {
 	}
 }
 
-// view opens a view and closes it after use.
+// view opens a view, passes it to use, and closes it.
 func (j *Janitor) view(use func(view) error) error {
 	v, err := j.open()
 	if err != nil {
@@ -145,7 +146,7 @@ func (j *Janitor) view(use func(view) error) error {
 	return err
 }
 
-// raise raises the cluster's feature level as far as it may go.
+// raise raises the cluster's feature level to the highest permitted level.
 func (j *Janitor) raise(ctx context.Context) {
 	level, have := j.Level(), uint32(0)
 	if err := j.view(func(v view) error { have = v.Info().Level; return nil }); err != nil || level <= have {
@@ -156,15 +157,15 @@ func (j *Janitor) raise(ctx context.Context) {
 	}
 }
 
-// submit proposes a command, waits for as long as the pace wants and reports
-// whether it was executed.
+// submit proposes a command, sleeps for the pacing delay, and reports whether the command
+// succeeded.
 func (j *Janitor) submit(ctx context.Context, c fsm.Command) bool {
 	_, ok := j.submitAll(ctx, []fsm.Command{c})
 	return ok
 }
 
-// submitAll proposes commands that go into one entry if they can, and waits
-// for as long as the pace wants. It reports whether all were executed.
+// submitAll proposes commands concurrently, so that they can share one log entry, and then sleeps
+// for the pacing delay. It reports whether all of them succeeded.
 func (j *Janitor) submitAll(ctx context.Context, commands []fsm.Command) ([]fsm.Result, bool) {
 	results := make([]fsm.Result, len(commands))
 	start := time.Now()
@@ -179,8 +180,8 @@ func (j *Janitor) submitAll(ctx context.Context, commands []fsm.Command) ([]fsm.
 			continue
 		}
 		ok = false
-		// What was refused rested on a state that has changed meanwhile, or on
-		// an agent that is gone.
+		// Rejections are expected if the state has changed in the meantime or the agent was
+		// deleted.
 		code := hawser.CodeOf(res.Err)
 		if ctx.Err() == nil && code != hawser.CodeRefused && code != hawser.CodeNotFound && code.Retry() == hawser.RetryNever {
 			j.term.Logger.Warn("housekeeping was refused", "error", res.Err)
@@ -189,7 +190,7 @@ func (j *Janitor) submitAll(ctx context.Context, commands []fsm.Command) ([]fsm.
 	return results, async.Sleep(ctx, j.pace.took(time.Since(start))) && ok
 }
 
-// propose proposes a command. The result's Err is also that of the proposal.
+// propose proposes a command. It returns any proposal error in the result's Err.
 func (j *Janitor) propose(ctx context.Context, c fsm.Command) fsm.Result {
 	result, err := j.term.Submit(ctx, c)
 	result.Err = err

@@ -9,45 +9,45 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// What a pace starts with and stays within. An entry that removes a version
-// keeps each replica's apply loop busy for some ten microseconds, and every
-// save waits behind it.
+// The initial value and the bounds of the pace. Removing one version occupies each replica's apply
+// loop for about ten microseconds, and every save waits behind it.
 const (
 	minNumbers   = 16
 	startNumbers = 64
 	maxNumbers   = 128
-	// stepNumbers is by how many more it goes on after an entry that was quick.
+	// stepNumbers is how much the batch grows after a fast entry.
 	stepNumbers = 32
-	// tolerated is how much longer than the quickest an entry may take before
-	// the next one is smaller.
+	// tolerated is the extra latency, compared with the fastest entry, that an entry may have
+	// before the batch shrinks.
 	tolerated = 6 * time.Millisecond
-	// shareOfTime is the time from the end of one entry to the next, in times
-	// that the entry took, which mostly waits for disks.
+	// shareOfTime is the pause between two entries, as a multiple of the last entry's latency. That
+	// latency is mostly disk wait.
 	shareOfTime = 1
 	minPause    = 2 * time.Millisecond
 	maxPause    = time.Second
-	// maxHurry is how many times as much goes into an entry, and how many times as short the
-	// pauses are, when retention does not keep up. One command may remove 512 versions.
+	// maxHurry is the max factor by which batches grow and pauses shrink when retention falls
+	// behind. One command may remove at most 512 versions.
 	maxHurry = 4
 )
 
-// pace decides how much work goes into one entry and how long to wait between
-// two, by how long they take: what holds up the janitor holds up everybody. The
-// zero value is not usable; see newPace. It is a value: no clock, no goroutine.
+// pace adapts the batch size and the pause between log entries to their latency, because any delay
+// that the janitor sees also affects clients. It uses no clock and no goroutine. The zero value is
+// not usable; see newPace.
 type pace struct {
 	numbers int
-	// quickest is the time of an entry when nothing is in its way, as far as
-	// that was seen. It drifts up, or one lucky entry would count for ever.
+	// quickest estimates the latency of an uncontended entry. It drifts upward, so that one
+	// unusually fast entry does not count forever.
 	quickest time.Duration
-	// hurry is 1, and up to maxHurry when there is more to do than there is time.
+	// hurry is the speed-up factor. It is 1 normally, and rises to maxHurry when retention falls
+	// behind.
 	hurry int
-	// pacer is the node's.
+	// pacer is the node's pacer for background work.
 	pacer *flowcontrol.Pacer
 }
 
 func newPace(p *flowcontrol.Pacer) pace { return pace{numbers: startNumbers, hurry: 1, pacer: p} }
 
-// took takes in how long an entry took and returns how long to wait.
+// took records the latency of an entry and returns the pause before the next entry.
 func (p *pace) took(d time.Duration) (pause time.Duration) {
 	p.quickest += p.quickest / 64
 	if p.quickest == 0 || d < p.quickest {

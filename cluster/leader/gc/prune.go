@@ -15,27 +15,27 @@ import (
 )
 
 const (
-	// passEvery is how often all agents are looked at for versions that
-	// retention no longer keeps.
+	// passEvery is how often all agents are scanned for versions that retention no longer keeps.
 	passEvery = time.Minute
-	// scanAgents is how many of them are looked at in one view.
+	// scanAgents is the number of agents scanned per view.
 	scanAgents = 100
-	// emptyScanShare is the rest after a scan that found nothing, in times that the scan took.
+	// emptyScanShare is the pause after a scan that found nothing, as a multiple of the scan's
+	// duration.
 	emptyScanShare = 12
-	// maxGroup is the most agents that are pruned in one entry without a hurry, and
-	// agentCost what one costs, in numbers.
+	// maxGroup is the max number of agents that one entry prunes at normal speed. agentCost is the
+	// overhead of each agent, measured in versions.
 	maxGroup  = 32
 	agentCost = 4
 )
 
-// pass is one look at all agents. The zero value is none.
+// pass is the state of one retention pass over all agents. The zero value means that no pass is
+// running.
 type pass struct {
 	started time.Time
 	running bool
-	// stamp is that of the retention policies by which the pass goes.
+	// stamp identifies the retention policies that the pass uses.
 	stamp uint64
-	// last is the agent that it has come to, due what it found and has not
-	// removed yet.
+	// last is the cursor. due lists the versions that the pass has found but not yet removed.
 	last hawser.AgentID
 	due  []history.Prunable
 	// ending is set when no agents come after last.
@@ -43,7 +43,7 @@ type pass struct {
 	pruned uint64
 }
 
-// prune does a step of a pass: it looks for more, or removes something.
+// prune runs one step of a pass: it either scans more agents or removes a batch of versions.
 func (j *Janitor) prune(ctx context.Context) bool {
 	if len(j.pass.due) == 0 {
 		start := time.Now()
@@ -58,7 +58,7 @@ func (j *Janitor) prune(ctx context.Context) bool {
 	results, _ := j.submitAll(ctx, commands)
 	ok, refused := true, false
 	for _, res := range results {
-		ok = ok && (res.Err == nil || errors.Is(res.Err, hawser.ErrNotFound)) // of a deleted agent nothing is due
+		ok = ok && (res.Err == nil || errors.Is(res.Err, hawser.ErrNotFound)) // a deleted agent has nothing to prune
 		refused = refused || errors.Is(res.Err, hawser.ErrRefused)
 		j.pass.pruned += res.Pruned
 		j.counts.pruned.Add(int64(res.Pruned))
@@ -67,15 +67,17 @@ func (j *Janitor) prune(ctx context.Context) bool {
 	case refused: // a policy has changed
 		j.pass = pass{}
 	case !ok:
-		// As with a full queue. The pass goes on with the next agents: if it began anew each time, the last
-		// of a million would never have their turn beside load. The next pass does what is left.
+		// A proposal failed, for example because the queue is full. Continue with the next agents
+		// and leave these to the next pass. If the pass restarted each time, it would never reach
+		// the last of a million agents under load.
 		j.pass.due = nil
 	}
 	return ok && ctx.Err() == nil
 }
 
-// restAfterScan returns how long to rest after a scan that took so long. Beside saves, scans that
-// find nothing are spread over the minute: those of a million agents take seconds of processor time.
+// restAfterScan returns the pause after a scan of the given duration. While the node is busy with
+// saves, empty scans are spread over the minute, because scanning a million agents takes seconds of
+// CPU time.
 func (j *Janitor) restAfterScan(took time.Duration) time.Duration {
 	if len(j.pass.due) > 0 || !j.Pacer.IsBusy() {
 		return shareOfTime * took
@@ -83,8 +85,8 @@ func (j *Janitor) restAfterScan(took time.Duration) time.Duration {
 	return emptyScanShare * took / time.Duration(j.pass.hurry())
 }
 
-// scan looks at the next agents, and ends or begins a pass. It reports whether
-// there is more to do.
+// scan scans the next agents, ending or starting a pass as necessary. It reports whether more work
+// remains.
 func (j *Janitor) scan() bool {
 	p := &j.pass
 	err := j.view(func(v view) error {
@@ -120,15 +122,15 @@ func (j *Janitor) scan() bool {
 	return true
 }
 
-// errNothing ends a look that has nothing to do.
+// errNothing aborts a scan that is not due.
 var errNothing = errors.New("nothing to do")
 
-// hurry returns how urgent a pass is. One that takes longer than the time to the next one does not
-// keep up with what is saved meanwhile, and the disks would fill.
+// hurry returns the speed-up factor of the pass. A pass that outlasts the interval between passes
+// is not keeping up with new saves, and the disks would fill.
 func (p *pass) hurry() int { return min(1+int(time.Since(p.started)/passEvery), maxHurry) }
 
-// group takes what is due off the pass for one entry that is worth about so
-// many numbers, of so many agents at most.
+// group dequeues the due work for one log entry. The entry costs about numbers versions, and covers
+// at most the given number of agents.
 func (p *pass) group(numbers, agents int) (group []history.Prune) {
 	for left := numbers; left > 0 && len(p.due) > 0 && len(group) < agents; left -= agentCost {
 		item := &p.due[0]

@@ -19,24 +19,23 @@ import (
 )
 
 const (
-	// maxRewriting bounds the agents that are noted for a look at their dead
-	// weight; the slow walk finds those that are left out.
+	// maxRewriting limits the queue of agents to check for dead bytes. The slow walk finds the
+	// agents that did not fit.
 	maxRewriting = 10_000
-	// walkAgents is how many agents a turn the slow walk looks at.
+	// walkAgents is the number of agents that the slow walk visits per tick.
 	walkAgents = 20
 	// walkEvery is the time from the end of one walk to the next.
 	walkEvery = 10 * time.Minute
 )
 
-// noteDeadWeight notes an agent that is being pruned.
+// noteDeadWeight queues an agent that is being pruned for a rewrite check.
 func (j *Janitor) noteDeadWeight(id hawser.AgentID) {
 	if n := len(j.rewriting); n < maxRewriting && (n == 0 || j.rewriting[n-1] != id) {
 		j.rewriting = append(j.rewriting, id)
 	}
 }
 
-// walk notes the next agents of the slow walk over all, and reports whether
-// there were any.
+// walk queues the next agents of the slow walk over all agents, and reports whether there were any.
 func (j *Janitor) walk(agents int) bool {
 	if j.walked.IsZero() && !j.walkedAt.IsZero() && time.Since(j.walkedAt) < walkEvery {
 		return false
@@ -59,8 +58,8 @@ func (j *Janitor) walk(agents int) bool {
 	return true
 }
 
-// rewrite looks at one agent that is noted and is not being pruned, and
-// rewrites its segments that are worth it. It reports whether others wait.
+// rewrite checks the next queued agent, unless that agent is still being pruned, and rewrites the
+// segments for which that pays off. It reports whether more agents may be queued.
 func (j *Janitor) rewrite(ctx context.Context) bool {
 	due := func(id hawser.AgentID) bool {
 		return slices.ContainsFunc(j.pass.due, func(p history.Prunable) bool { return p.Agent == id })
@@ -69,7 +68,7 @@ func (j *Janitor) rewrite(ctx context.Context) bool {
 	case len(j.rewriting) == 0:
 		return false
 	case due(j.rewriting[0]):
-		return true // once it is pruned
+		return true // retry after it is pruned
 	}
 	id := j.rewriting[0]
 	j.rewriting = j.rewriting[1:]
@@ -89,8 +88,8 @@ func (j *Janitor) rewrite(ctx context.Context) bool {
 	return true
 }
 
-// deadWeight lists some of the dead weight of an agent, what to go on before, and
-// how long ago it saved.
+// deadWeight returns one page of an agent's rewrite candidates, the cursor of the next page, and
+// the time since the agent last saved.
 func (j *Janitor) deadWeight(id hawser.AgentID, before uint64) (found []history.Rewrite, next uint64, idle time.Duration, err error) {
 	err = j.view(func(v view) error {
 		a, err := v.Agent(id)
@@ -106,12 +105,12 @@ func (j *Janitor) deadWeight(id hawser.AgentID, before uint64) (found []history.
 	return found, next, idle, err
 }
 
-// replace builds the keyframe of r and proposes it, if that is still worth it.
-// It reports whether the janitor goes on with the agent.
+// replace builds the keyframe for r and proposes it, if the rewrite still pays off at the
+// keyframe's actual size. It reports whether the janitor should continue with the agent.
 func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Duration) bool {
 	content, parts, err := j.keyframe(r)
 	if err != nil {
-		// The scrubber deals with a version that cannot be rebuilt.
+		// The scrubber handles versions that cannot be rebuilt.
 		j.term.Logger.Warn("a keyframe could not be built", "agent", r.Agent, "version", r.Number, "error", err)
 		return true
 	}
@@ -130,7 +129,7 @@ func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Dura
 	if !async.Sleep(ctx, j.pace.took(time.Since(start))) {
 		return false
 	}
-	if err != nil { // mostly a segment that has changed meanwhile: it is found again
+	if err != nil { // usually the segment has changed; a later check finds it again
 		j.term.Logger.Debug("a segment was not rewritten", "agent", r.Agent, "error", err)
 		return hawser.CodeOf(err) == hawser.CodeRefused
 	}
@@ -139,9 +138,9 @@ func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Dura
 	return true
 }
 
-// keyframe builds the keyframe of the version at the place of r, in parts if it
-// is large, and makes sure that it gives that version back. Two states are held
-// at most: while it is rebuilt, and then it and what it is packed to.
+// keyframe builds a keyframe of the version that r names, in parts if it is large, and verifies
+// that it decodes to that version. It holds at most two states in memory: first during the rebuild,
+// and then the state and its packed form.
 func (j *Janitor) keyframe(r history.Rewrite) (content record.Content, parts [][]byte, err error) {
 	var version hawser.Version
 	var state []byte

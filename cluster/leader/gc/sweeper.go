@@ -13,13 +13,13 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// sweepEvery is how often a sweeper looks for transactions past their deadline.
-// What it nudges was aborted in truth by the clock, and is told then.
+// sweepEvery is how often a sweeper checks for transactions past their deadline. The deadline
+// itself aborts a transaction; the sweep only records and announces the abort.
 const sweepEvery = 100 * time.Millisecond
 
-// fullSweep is how many looks lie between two at everything that is due. The
-// others begin where the one before found nothing more: up to there lie the
-// traces of what was removed, which the engine passes over one by one.
+// fullSweep is the number of checks between two full scans. The other checks start where the last
+// empty check ended, to skip the tombstones of removed keys, which the engine steps over one by
+// one.
 const fullSweep = 10
 
 // dueView is the part of an *fsm.View that a sweeper reads.
@@ -28,18 +28,18 @@ type dueView interface {
 	Close() error
 }
 
-// sweeper is the work of [Sweep] in one term.
+// sweeper is the state of [Sweep] during one term.
 type sweeper struct {
 	term leader.Term
-	// open returns the newest state.
+	// open returns a view of the latest state.
 	open func() (dueView, error)
-	// looks counts the looks. Nothing is due before swept.
+	// looks counts the checks. No transaction is due before swept.
 	looks int
 	swept time.Time
 }
 
-// Sweep is the [leader.Job] that proposes the end of transactions past their deadline,
-// and the removal of those that are over.
+// Sweep is the [leader.Job] that aborts transactions past their deadline and removes finished
+// transactions.
 func Sweep(ctx context.Context, t leader.Term) {
 	s := &sweeper{term: t, open: func() (dueView, error) { return t.View() }}
 	s.run(ctx)
@@ -55,11 +55,11 @@ func (s *sweeper) run(ctx context.Context) {
 	})
 }
 
-// sweep proposes what is due, and reports whether there may be more.
+// sweep proposes a sweep of the due transactions, and reports whether more may remain.
 func (s *sweeper) sweep(ctx context.Context) (more bool) {
 	due, err := s.due()
 	if err != nil || len(due) == 0 {
-		return false // an error of the engine stops the node by itself
+		return false // an engine error stops the node anyway
 	}
 	res, err := s.term.Submit(ctx, &twophase.SweepTxns{IDs: due})
 	if err != nil {

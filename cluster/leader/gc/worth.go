@@ -10,25 +10,23 @@ import (
 )
 
 const (
-	// minGain is the least number of bytes for which a segment is rewritten: an
-	// entry of the log and the records that it changes cost about that.
+	// minGain is the min number of bytes that a rewrite must free. It is roughly the cost of a log
+	// entry and the records that the entry changes.
 	minGain = 2 << 10
-	// settledAfter is how long an agent must not have saved for its newest
-	// segment to count as settled.
+	// settledAfter is how long an agent must be idle before its newest segment counts as settled.
 	settledAfter = 30 * time.Second
-	// settledShare is the part of a settled segment, 1/16, that has to be dead.
+	// A settled segment is rewritten if at least 1/settledShare of it can be freed.
 	settledShare = 16
 )
 
-// worth reports whether a keyframe of so many stored bytes should take the
-// place of what r says is dead, when the agent saved last so long ago.
+// worth reports whether it pays off to replace the dead bytes of r with a keyframe of the given
+// stored size. idle is the time since the agent last saved.
 //
-// A segment that does not grow is rewritten at most once for what is dead now,
-// so little is enough. A segment that grows would be rewritten again and again: an
-// agent that saves for ever and keeps its last ten versions makes one version
-// dead with each save. There a rewrite must free as much as it writes, and then
-// a byte that was saved costs at most one more byte in the log, while dead
-// weight is never more than about one keyframe.
+// A segment that has stopped growing is rewritten at most once for its current dead bytes, so a
+// small gain is enough. A growing segment would be rewritten repeatedly: an agent that saves
+// forever and keeps its last ten versions makes one version dead with each save. In that case a
+// rewrite must free as much as it writes. Each saved byte then costs at most one more byte in the
+// log, and the dead bytes never exceed about one keyframe.
 func worth(r history.Rewrite, keyframe int64, idle time.Duration) bool {
 	gain := r.Dead + r.Own - keyframe
 	if gain < minGain {

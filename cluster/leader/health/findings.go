@@ -13,51 +13,52 @@ import (
 	"github.com/hawserdb/hawser/fsm/metric"
 )
 
-// History is an agent's record in the store.
+// History is the stored data of one agent that [Findings] examines.
 type History struct {
 	// Now is the cluster's clock.
 	Now time.Time
-	// Owned: somebody owns it.
+	// Owned is set if the agent has an owner.
 	Owned bool
-	// Versions are the newest, newest first; Effects are some or all, in any order.
+	// Versions lists the latest versions, newest first. Effects lists some or all effects, in any
+	// order.
 	Versions []hawser.Version
 	Effects  []hawser.Effect
-	// Metrics says what the leader has found odd about its metrics.
+	// Metrics summarises the anomalies that the leader found in the agent's metrics.
 	Metrics metric.Series
 }
 
-// What the detectors look at.
+// Sample sizes and thresholds of the detectors.
 const (
-	// cadenceSample is how many intervals there must be to know a cadence, recentSample
-	// how many of them are recent.
+	// cadenceSample is the min number of intervals that establish a cadence. recentSample is the
+	// number of intervals that count as recent.
 	cadenceSample, recentSample = 20, 10
-	// cadenceFactor is by how much an interval must differ from the usual one, and
-	// quiet how long a silence is at least that counts.
+	// cadenceFactor is the factor by which an interval must differ from the usual interval. quiet
+	// is the shortest silence that is reported.
 	cadenceFactor = 10
 	quiet         = time.Minute
-	// growthSample is how many versions there must be to speak of growth, growthFactor
-	// and growthBytes by how much the state must have grown, growthShare what part of the
-	// saves must not have shrunk it.
+	// Growth requires at least growthSample versions. The state must have grown by a factor of
+	// growthFactor and by growthBytes, and a fraction growthShare of the saves must not have shrunk
+	// it.
 	growthSample = 20
 	growthFactor = 2
 	growthBytes  = 64 << 10
 	growthShare  = 0.9
-	// loopVersions is how many versions in a row are looked at for the same states, and
-	// loopStates how many different ones a loop has at most.
+	// A loop is loopVersions consecutive versions with at most loopStates distinct states.
 	loopVersions, loopStates = 20, 3
-	// loopEffects are looked at for the same call, which a loop makes loopCalls times.
+	// A loop is also the same call made loopCalls times within the last loopEffects effects.
 	loopEffects, loopCalls = 50, 10
-	// errorEffects are the ended effects that are looked at, errorSample the fewest that
-	// say something, errorShare what part of them must have failed.
+	// The error detector examines the last errorEffects finished effects. It needs at least
+	// errorSample of them, and reports if a fraction errorShare has failed.
 	errorEffects, errorSample = 20, 10
 	errorShare                = 0.5
-	// suddenErrors are enough if the usualEffects before them had a tenth as many at most.
+	// suddenErrors failures are also reported if the failure rate of the preceding usualEffects
+	// effects was at most a tenth as high.
 	suddenErrors, usualEffects = 5, 80
 )
 
-// Findings returns what is odd about an agent, by what the store knows without its help:
-// the cadence of its saves, the growth of its state, the same states or calls over and
-// over, errors, and odd metrics. They are hints for people, not verdicts: nothing is done about them.
+// Findings returns the anomalies that an agent's stored data shows, without any report from the
+// agent: changes in the cadence of saves, growth of the state, repeated states or calls, errors,
+// and anomalous metrics. Findings are hints for operators and trigger no action.
 func Findings(h History) []hawser.Finding {
 	var found []hawser.Finding
 	for _, detect := range []func(History) (hawser.Finding, bool){silent, hasty, growing, turning, calling, failing, damaged, odd} {
@@ -68,7 +69,7 @@ func Findings(h History) []hawser.Finding {
 	return found
 }
 
-// intervals are between saves, newest first.
+// intervals returns the intervals between saves, newest first.
 func intervals(versions []hawser.Version) []time.Duration {
 	list := make([]time.Duration, 0, len(versions))
 	for i := 1; i < len(versions); i++ {
@@ -82,7 +83,7 @@ func median[T cmp.Ordered](list []T) T {
 	return sorted[len(sorted)/2]
 }
 
-// silent is an agent with an owner that has not saved for much longer than usual.
+// silent detects an owned agent that has not saved for much longer than usual.
 func silent(h History) (hawser.Finding, bool) {
 	pauses := intervals(h.Versions)
 	if !h.Owned || len(pauses) < cadenceSample {
@@ -97,7 +98,7 @@ func silent(h History) (hawser.Finding, bool) {
 	return hawser.Finding{}, false
 }
 
-// hasty is one that saves much more often than it used to.
+// hasty detects an agent that saves much more often than it used to.
 func hasty(h History) (hawser.Finding, bool) {
 	pauses := intervals(h.Versions)
 	if len(pauses) < cadenceSample+recentSample {
@@ -113,7 +114,7 @@ func hasty(h History) (hawser.Finding, bool) {
 	}, true
 }
 
-// growing is one whose state grows with nearly every save.
+// growing detects an agent whose state grows with nearly every save.
 func growing(h History) (hawser.Finding, bool) {
 	n := len(h.Versions)
 	if n < growthSample {
@@ -138,7 +139,7 @@ func growing(h History) (hawser.Finding, bool) {
 	return hawser.Finding{Detector: hawser.DetectorGrowth, Since: first.CreatedAt, What: what}, true
 }
 
-// turning is one that saves the same few states over and over.
+// turning detects an agent that repeatedly saves the same few states.
 func turning(h History) (hawser.Finding, bool) {
 	if len(h.Versions) < loopVersions {
 		return hawser.Finding{}, false
@@ -157,7 +158,7 @@ func turning(h History) (hawser.Finding, bool) {
 	}, true
 }
 
-// newest returns the n effects that were begun last.
+// newest returns the n most recently begun effects.
 func newest(effects []hawser.Effect, n int) []hawser.Effect {
 	sorted := slices.SortedFunc(slices.Values(effects), func(a, b hawser.Effect) int {
 		return cmp.Or(b.BegunAt.Compare(a.BegunAt), cmp.Compare(b.Revision, a.Revision), cmp.Compare(a.ID, b.ID))
@@ -165,8 +166,7 @@ func newest(effects []hawser.Effect, n int) []hawser.Effect {
 	return sorted[:min(n, len(sorted))]
 }
 
-// calling is one that makes the same call over and over, by what it is described as and
-// made with.
+// calling detects an agent that repeats one call, identified by its description and input.
 func calling(h History) (hawser.Finding, bool) {
 	type fingerprint struct {
 		description string
@@ -177,9 +177,9 @@ func calling(h History) (hawser.Finding, bool) {
 	for _, e := range recent {
 		f := fingerprint{e.Description, e.Input}
 		if f == (fingerprint{}) {
-			continue // nothing is known of it
+			continue // the call cannot be identified
 		}
-		if counts[f]++; counts[f] == loopCalls { // the first that comes to it, of the newest
+		if counts[f]++; counts[f] == loopCalls { // report the first call to reach the limit, newest first
 			oldest := recent[len(recent)-1]
 			return hawser.Finding{
 				Detector: hawser.DetectorLoop, Since: oldest.BegunAt,
@@ -190,7 +190,7 @@ func calling(h History) (hawser.Finding, bool) {
 	return hawser.Finding{}, false
 }
 
-// failing is one of whose last effects many have failed, or many more than used to.
+// failing detects an agent whose recent effects fail often, or much more often than before.
 func failing(h History) (hawser.Finding, bool) {
 	ended := slices.DeleteFunc(slices.Clone(h.Effects), func(e hawser.Effect) bool { return !e.State.Finished() })
 	ended = newest(ended, errorEffects+usualEffects)
@@ -211,7 +211,7 @@ func failing(h History) (hawser.Finding, bool) {
 	}, true
 }
 
-// failures counts the effects that have failed, and returns why the newest of them has.
+// failures returns the number of failed effects and the newest failure reason.
 func failures(effects []hawser.Effect) (failed int, last string) {
 	for _, e := range effects {
 		if e.State == hawser.EffectFailed {
@@ -222,7 +222,7 @@ func failures(effects []hawser.Effect) (failed int, last string) {
 	return failed, last
 }
 
-// damaged is one with versions that are marked as bad.
+// damaged detects an agent with versions that are marked as bad.
 func damaged(h History) (hawser.Finding, bool) {
 	bad := slices.DeleteFunc(slices.Clone(h.Versions), func(v hawser.Version) bool { return v.State != hawser.VersionBad })
 	if len(bad) == 0 {
@@ -234,7 +234,7 @@ func damaged(h History) (hawser.Finding, bool) {
 	}, true
 }
 
-// brief rounds a duration to what people read.
+// brief formats a duration, rounded for display.
 func brief(d time.Duration) string {
 	for _, unit := range []time.Duration{time.Second, 100 * time.Millisecond, time.Millisecond} {
 		if d >= 10*unit {

@@ -21,15 +21,16 @@ import (
 )
 
 const (
-	// lookEvery is how often the loop looks at all instances.
+	// lookEvery is how often the loop re-evaluates all instances.
 	lookEvery = time.Second
-	// flushPause is between two proposals, each with maxChanges changes at most.
+	// flushPause is the pause between two proposals. Each proposal holds at most maxChanges
+	// changes.
 	flushPause = 100 * time.Millisecond
 	maxChanges = 400
-	// notedAtOnce bounds how long OnApplied waits, and with it the answers to all commands: so many reports
-	// are taken, or agents looked at, in one go.
+	// notedAtOnce is the number of reports or agents processed per lock acquisition. It bounds how
+	// long OnApplied, and therefore the response to every command, waits for the lock.
 	notedAtOnce = 64
-	// listedFor is how long the pages of a list have the same order.
+	// listedFor is how long the sorted names of a listing are cached for its later pages.
 	listedFor = time.Minute
 )
 
@@ -44,47 +45,46 @@ type View interface {
 type Config struct {
 	// Self is the node's ServerID.
 	Self string
-	// View returns the newest moment of the machine.
+	// View returns a view of the latest state.
 	View func() (View, error)
 }
 
-// Report is an instance's report of itself.
+// Report is an instance's report of its own health.
 type Report struct {
 	Lease hawser.LeaseID
 	Agent hawser.AgentID
 	hawser.HealthReport
 }
 
-// Manager judges instances while its node leads. Make one with [New]. Safe for concurrent
-// use.
+// Manager evaluates instances while its node leads. Create one with [New]. It is safe for
+// concurrent use.
 type Manager struct {
 	cfg Config
-	// wake has capacity 1: there is something to propose.
+	// wake signals that there are changes to propose. It has capacity 1.
 	wake chan struct{}
 
-	// looking are the agents that the loop is looking at. It is the loop's own.
+	// looking is a reusable buffer of the agents being scanned. Only the loop uses it.
 	looking []hawser.AgentID
 
 	mu    sync.Mutex
 	table *table
 
-	// The order of the newest list, for its further pages. Guarded by listing.
+	// listing guards listed, the cached order of the latest listing.
 	listing sync.Mutex
 	listed  order
 }
 
-// order has the names of the agents of a list, ascending.
+// order holds the agent names of a listing, in ascending order.
 type order struct {
 	namespace, prefix string
 	names             []string
 	at                time.Time
 }
 
-// New returns a manager that knows nothing yet.
+// New returns an empty Manager.
 func New(cfg Config) *Manager { return &Manager{cfg: cfg, wake: make(chan struct{}, 1)} }
 
-// Note takes reports of leases that live. On another node than the leader it does
-// nothing.
+// Note records reports from live leases. It does nothing unless the node leads.
 func (m *Manager) Note(reports []Report) {
 	for ; len(reports) > notedAtOnce; reports = reports[notedAtOnce:] {
 		m.note(reports[:notedAtOnce])
@@ -107,7 +107,7 @@ func (m *Manager) note(reports []Report) {
 		r := &reports[i]
 		hold, isNew := fresh[instance{r.Agent, r.Lease}]
 		if isNew && hold.State != claim.HoldGranted && hold.State != claim.HoldQueued {
-			continue // it has nothing to do with the agent, or no more
+			continue // the lease neither owns the agent nor waits for it
 		}
 		m.table.note(r, hold.Token, now)
 	}
@@ -119,7 +119,7 @@ func (m *Manager) note(reports []Report) {
 	}
 }
 
-// fresh returns what those have in their agents that nothing is known of yet.
+// fresh returns the claim status of each reporting instance that is not yet in the table.
 func (m *Manager) fresh(reports []Report) map[instance]claim.Hold {
 	m.mu.Lock()
 	var fresh map[instance]claim.Hold
@@ -153,7 +153,7 @@ func claimOf(agent hawser.AgentID) hawser.Resource {
 	return hawser.Resource{Kind: hawser.ResourceClaim, Name: agent}
 }
 
-// OnApplied takes what the own machine has applied, in order.
+// OnApplied processes the entries that the local state machine has applied, in order.
 func (m *Manager) OnApplied(applied []fsm.Applied) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -173,7 +173,7 @@ func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
 		if c.Node == m.cfg.Self {
 			m.table = newTable(c.Term)
 		}
-	case *history.ImportStart, *history.ImportEnd: // all holds are gone
+	case *history.ImportStart, *history.ImportEnd: // an import drops all claims
 		if m.table != nil {
 			m.table = newTable(m.table.term)
 		}
@@ -203,7 +203,7 @@ func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
 	}
 }
 
-// State returns how an instance that waits for an agent, or owns it, does.
+// State returns the health of an instance that owns an agent or waits for it.
 func (m *Manager) State(agent hawser.AgentID, lease hawser.LeaseID) hawser.HealthState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -216,7 +216,7 @@ func (m *Manager) State(agent hawser.AgentID, lease hawser.LeaseID) hawser.Healt
 	return hawser.HealthUnknown
 }
 
-// Counts returns how many instances there are of each state, by the state.
+// Counts returns the number of instances in each state, indexed by state.
 func (m *Manager) Counts() (counts [hawser.HealthHealthy + 1]int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -231,7 +231,7 @@ func (m *Manager) Counts() (counts [hawser.HealthHealthy + 1]int) {
 	return counts
 }
 
-// Agent returns the instances of one agent with their results, those that wait last.
+// Agent returns the instances of one agent, including their results. Waiting instances come last.
 func (m *Manager) Agent(id hawser.AgentID) []hawser.InstanceHealth {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -241,8 +241,8 @@ func (m *Manager) Agent(id hawser.AgentID) []hawser.InstanceHealth {
 	return m.table.describe(id, time.Now(), true)
 }
 
-// List returns the instances of the agents below a prefix whose names come after one,
-// in order, those of limit agents at most.
+// List returns the instances of at most limit agents, in name order. It includes the agents below
+// prefix whose names sort after the given name.
 func (m *Manager) List(namespace, prefix, after string, limit int) []hawser.InstanceHealth {
 	names := m.names(namespace, prefix, after)
 	m.mu.Lock()
@@ -256,7 +256,7 @@ func (m *Manager) List(namespace, prefix, after string, limit int) []hawser.Inst
 		if limit == 0 {
 			break
 		}
-		if found := m.table.describe(hawser.AgentID{Namespace: namespace, Name: name}, now, false); len(found) > 0 { // else it is forgotten
+		if found := m.table.describe(hawser.AgentID{Namespace: namespace, Name: name}, now, false); len(found) > 0 { // otherwise the agent was dropped since the first page
 			list = append(list, found...)
 			limit--
 		}
@@ -264,7 +264,8 @@ func (m *Manager) List(namespace, prefix, after string, limit int) []hawser.Inst
 	return list
 }
 
-// names returns the agents after a name in their order. The first page of a list makes that.
+// names returns the sorted agent names that follow after. The first page of a listing builds and
+// caches the sorted list.
 func (m *Manager) names(namespace, prefix, after string) []string {
 	m.listing.Lock()
 	defer m.listing.Unlock()
@@ -299,7 +300,7 @@ func below(name, prefix string) bool {
 	return prefix == "" || ok && (rest == "" && !strings.HasSuffix(prefix, "/") || strings.HasPrefix(rest, "/"))
 }
 
-// Run is the [leader.Job] that has changes recorded, and agents given to healthy instances.
+// Run is the [leader.Job] that replicates health changes and transfers agents to healthy instances.
 func (m *Manager) Run(ctx context.Context, term leader.Term) {
 	ticker := time.NewTicker(lookEvery)
 	defer ticker.Stop()
@@ -323,8 +324,8 @@ func (m *Manager) Run(ctx context.Context, term leader.Term) {
 	}
 }
 
-// look judges those again that have not reported. After a pause of this process it does
-// not: what was reported meanwhile has yet to be read.
+// look re-evaluates all instances, to notice those that have stopped reporting. It skips the check
+// after this process was paused, because the reports sent during the pause are still unread.
 func (m *Manager) look(last time.Time) (now time.Time) {
 	if now = time.Now(); now.Sub(last) >= 3*lookEvery {
 		return now
@@ -338,7 +339,7 @@ func (m *Manager) look(last time.Time) (now time.Time) {
 	return now
 }
 
-// some calls f with all agents of the table, a few at a time.
+// some calls f for all agents in the table, in small batches, holding the lock for each batch.
 func (m *Manager) some(f func(t *table, agents []hawser.AgentID)) {
 	m.mu.Lock()
 	t := m.table
@@ -371,7 +372,7 @@ func (m *Manager) flush(ctx context.Context, term leader.Term) (more bool) {
 	}
 	c := &claim.SetHealth{Term: t.term, Changes: m.unknownToLog(changes)}
 	if len(c.Changes) > 0 {
-		if _, err := term.Submit(ctx, c); err != nil { // the next look finds them again
+		if _, err := term.Submit(ctx, c); err != nil { // the next check finds the changes again
 			if ctx.Err() == nil && !errors.Is(err, hawser.ErrNotLeader) && !errors.Is(err, hawser.ErrUnavailable) {
 				term.Logger.WarnContext(ctx, "health: changes were not recorded; they are proposed again", "error", err)
 			}
@@ -384,11 +385,11 @@ func (m *Manager) flush(ctx context.Context, term leader.Term) (more bool) {
 	return m.table == t && due
 }
 
-// unknownToLog leaves out what the log knows, as after a change of the leader.
+// unknownToLog omits the changes that are already replicated, as happens after a leader change.
 func (m *Manager) unknownToLog(changes []claim.HealthChange) []claim.HealthChange {
 	view, err := m.cfg.View()
 	if err != nil {
-		return changes // the machine looks too
+		return changes // the state machine checks too
 	}
 	defer closeView(view)
 	return slices.DeleteFunc(slices.Clone(changes), func(c claim.HealthChange) bool {
@@ -397,14 +398,14 @@ func (m *Manager) unknownToLog(changes []claim.HealthChange) []claim.HealthChang
 	})
 }
 
-// yielding returns the owners that are to give up their agents.
+// yielding returns the owners that should give up their agents.
 func (m *Manager) yielding() (list []yield) {
 	now := time.Now()
 	m.some(func(t *table, agents []hawser.AgentID) { list = append(list, t.yielding(agents, now)...) })
 	return list
 }
 
-// handOver takes an agent from its owner and gives it to a healthy instance that waits.
+// handOver transfers an agent from its owner to a healthy waiting instance.
 func (m *Manager) handOver(ctx context.Context, term leader.Term, y yield) {
 	to := m.successor(y)
 	if to == "" {
@@ -419,8 +420,8 @@ func (m *Manager) handOver(ctx context.Context, term leader.Term, y yield) {
 	}
 }
 
-// successor returns the name of the instance that is to get the agent, "" if it waits
-// no more.
+// successor returns the name of the instance that should receive the agent, or "" if it is no
+// longer waiting.
 func (m *Manager) successor(y yield) string {
 	view, err := m.cfg.View()
 	if err != nil {
@@ -439,9 +440,9 @@ func (m *Manager) successor(y yield) string {
 	return ""
 }
 
-func closeView(v View) { _ = v.Close() } // it was only read
+func closeView(v View) { _ = v.Close() } // the view is read-only
 
-// bounded cuts a reason to what the log takes.
+// bounded truncates a reason to [hawser.MaxReason] bytes.
 func bounded(s string) string {
 	if len(s) > hawser.MaxReason {
 		s = strings.ToValidUTF8(s[:hawser.MaxReason], "")

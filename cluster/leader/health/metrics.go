@@ -18,22 +18,23 @@ import (
 )
 
 const (
-	// A verdict needs leastSets sets. The leader trains a new forest every relearning sets.
+	// A verdict requires at least 50 sets. The leader retrains the forest after every 25 sets.
 	leastSets, relearning = 50, 25
-	// trees of subsample sets each take 64 KiB, and maxForests are kept.
+	// These constants size a forest, which takes 64 KiB, and the cache of forests.
 	trees, subsample, maxForests = 32, 64, 512
-	// contamination is low: an agent that does well is to stand in no list.
+	// contamination is low, so that a healthy agent is not reported.
 	contamination = 0.001
-	// lasting: odd sets are learned from when one set in so many is odd.
+	// lasting defines a lasting change: once at least one set in this many is anomalous, training
+	// includes the anomalous sets.
 	lasting = 10
-	// The bulk of a metric leaves out one value in tail at each end. A value is extreme if it lies
-	// so many times the width of the bulk outside of it.
+	// The bulk of a metric excludes 1/tail of its values at each end. A value is an outlier if it
+	// lies more than extreme times the bulk's width outside the bulk.
 	tail, extreme = 20, 5
 )
 
-// Forests judges sets of metrics by the sets that the machine keeps. It holds only what can be made
-// of those again, so a new leader judges as well as the old one. The zero value is ready. Safe for
-// concurrent use.
+// Forests scores sets of metrics against the sets stored in the state machine. It holds only data
+// derived from those sets, so a new leader is as accurate as the old one. The zero value is ready
+// to use. It is safe for concurrent use.
 type Forests struct {
 	mu   sync.Mutex
 	made map[hawser.AgentID]made
@@ -46,7 +47,7 @@ type made struct {
 	count  uint64
 }
 
-// Judge returns a verdict for each set, and the command that keeps the sets.
+// Judge returns a verdict for each set, and the command that stores the sets.
 func (f *Forests) Judge(view *stored.Tx, agent hawser.AgentID, sets []map[string]float64) ([]hawser.MetricVerdict, *metric.Observe, error) {
 	judge, err := f.of(view, agent)
 	if err != nil {
@@ -67,8 +68,8 @@ func (f *Forests) Judge(view *stored.Tx, agent hawser.AgentID, sets []map[string
 	return verdicts, c, nil
 }
 
-// far says how odd a set is, by how many times its median the first cause is off. The bits of
-// positive numbers have the order of the numbers.
+// far returns the severity of an anomaly: the relative deviation of its first cause from the
+// median. It returns the bits of the float, which for positive numbers sort in numeric order.
 func far(v iforest.Verdict) uint64 {
 	if len(v.Causes) == 0 {
 		return 0
@@ -77,7 +78,7 @@ func far(v iforest.Verdict) uint64 {
 	return math.Float64bits(math.Abs((c.Value - c.Median) / cmp.Or(c.Median, 1)))
 }
 
-// of returns the forest of an agent, nil if the agent has too few sets.
+// of returns the forest of an agent, or nil if the agent has too few sets.
 func (f *Forests) of(view *stored.Tx, agent hawser.AgentID) (*iforest.Forest, error) {
 	series, err := metric.Of(view, agent)
 	if err != nil || series.Count < leastSets {
@@ -95,7 +96,7 @@ func (f *Forests) of(view *stored.Tx, agent hawser.AgentID) (*iforest.Forest, er
 	}
 	names, vectors := iforest.Table(usual, hawser.MaxSetMetrics)
 	if len(names) == 0 {
-		return nil, nil //nolint:nilnil // no forest is no error
+		return nil, nil //nolint:nilnil // a missing forest is not an error
 	}
 	cfg := iforest.Config{Metrics: names, MinTrain: leastSets, Trees: trees, Subsample: subsample, Contamination: contamination}
 	m = made{iforest.Train(cfg, vectors, series.Count), series.Begun, series.Count}
@@ -103,7 +104,7 @@ func (f *Forests) of(view *stored.Tx, agent hawser.AgentID) (*iforest.Forest, er
 	return m.forest, nil
 }
 
-// keep keeps a forest, in place of any other one if there are enough.
+// keep caches a forest. If the cache is full, it evicts an arbitrary forest.
 func (f *Forests) keep(agent hawser.AgentID, m made) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -120,8 +121,8 @@ func (f *Forests) keep(agent hawser.AgentID, m made) {
 	f.made[agent] = m
 }
 
-// Usual returns the sets of an agent that are learned from, the oldest first. Rare odd sets are
-// left out, or one outlier would hide the next. A change that lasts becomes usual.
+// Usual returns the training sets of an agent, oldest first. It omits rare anomalous sets, because
+// one outlier would otherwise mask the next. A lasting change becomes the new normal.
 func Usual(view *stored.Tx, agent hawser.AgentID) ([]map[string]float64, error) {
 	sets, err := metric.Sets(view, agent)
 	var all, usual []map[string]float64
@@ -137,7 +138,8 @@ func Usual(view *stored.Tx, agent hawser.AgentID) ([]map[string]float64, error) 
 	return usual, err
 }
 
-// extremes returns what finds outliers that nobody has judged, such as a slow first call.
+// extremes returns a predicate that detects outliers among sets that were never scored, such as a
+// slow first call.
 func extremes(sets []metric.Set) func(metric.Set) bool {
 	sorted := map[string][]float64{}
 	for _, set := range sets {
@@ -160,7 +162,7 @@ func extremes(sets []metric.Set) func(metric.Set) bool {
 	}
 }
 
-// odd is an agent that has had an odd set of metrics within the last hour.
+// odd detects an agent that reported an anomalous set of metrics within the last hour.
 func odd(h History) (hawser.Finding, bool) {
 	s := &h.Metrics
 	if !s.IsOdd(h.Now.UnixNano()) {

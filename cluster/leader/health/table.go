@@ -15,69 +15,69 @@ import (
 )
 
 const (
-	// budget bounds the table, in bytes.
+	// budget is the max size of the table, in bytes.
 	budget = 64 << 20
-	// minKept and maxKept are how many results are kept of an instance.
+	// minKept and maxKept bound the number of results kept per instance.
 	minKept, maxKept = 10, 100
-	// entrySize is about what an instance takes without results and texts.
+	// entrySize is the approximate size of an instance in bytes, excluding results and texts.
 	entrySize = 700
-	// maxKeptProblem bounds the text of a problem of a result; the newest report has it
-	// whole.
+	// maxKeptProblem is the max length of a result's problem text. The newest report keeps the full
+	// text.
 	maxKeptProblem = 64
-	// silence is after how long without a report an instance is unknown, forgetting after
-	// how long it is forgotten.
+	// An instance that stops reporting becomes unknown after the first timeout, and is dropped
+	// after the second.
 	silence, forgetting = 10 * time.Second, time.Minute
-	// calm is between two changes of an agent that are written, unless it is for the
+	// calm is the min time between two replicated changes of an agent, unless its health gets
 	// worse.
 	calm = 5 * time.Second
-	// handoverPause is between two attempts to take an agent from its owner.
+	// handoverPause is the min time between two attempts to take an agent from its owner.
 	handoverPause = 10 * time.Second
-	// maxDescribed is how many instances of an agent are described, the owner first.
+	// maxDescribed is the max number of instances described per agent. The owner comes first.
 	maxDescribed = 16
-	// fresh is how old the report of an instance may be that is to get an agent.
+	// fresh is the max age of the last report of an instance that receives an agent.
 	fresh = 5 * time.Second
 )
 
-// entry is an instance of an agent.
+// entry is the health state of one instance of an agent.
 type entry struct {
 	lease hawser.LeaseID
-	// token is that of the claim, 0 while it waits.
+	// token is the claim's fencing token, or 0 while the instance waits.
 	token  uint64
 	judge  *evaluator.Judge
 	report hawser.HealthReport
-	// at is the time of the newest report, saved that of the agent's last save.
+	// at is the time of the newest report. saved is the time of the agent's last save.
 	at, saved time.Time
 	state     hawser.HealthState
-	// queued: it is in table.changed.
+	// queued is set while the instance is in table.changed.
 	queued bool
-	// told is the state that the log knows from this leader, if known, since toldAt.
+	// told is the state that this leader last replicated, at toldAt. Both are valid only if known
+	// is set.
 	told   hawser.HealthState
 	known  bool
 	toldAt time.Time
 	// tried is the time of the last attempt to take the agent from it.
 	tried time.Time
 	wait  serviceWait
-	// size is its part of table.used.
+	// size is the entry's contribution to table.used.
 	size int
 }
 
-// table has the instances that a leader has heard of in its term.
+// table holds the instances that have reported to the leader in its term.
 type table struct {
 	term   uint64
 	agents map[hawser.AgentID][]*entry
 	leases map[hawser.LeaseID][]hawser.AgentID
-	// changed are owners whose states the log does not know yet, in the order in which
-	// they became so.
+	// changed queues the owners whose states are not yet replicated, in the order of their changes.
 	changed []instance
 	// waiting contains the agents whose owners wait for a service. LongWaits removes stale entries.
 	waiting map[hawser.AgentID]bool
-	// used is what all takes, keep how many results are kept of each, refused how many
-	// reports were not taken.
+	// used is the table's size in bytes, keep is the number of results kept per instance, and
+	// refused counts the rejected reports.
 	used, keep int
 	refused    uint64
 }
 
-// instance names one of an agent.
+// instance identifies one instance of an agent.
 type instance struct {
 	agent hawser.AgentID
 	lease hawser.LeaseID
@@ -98,8 +98,7 @@ func (t *table) find(agent hawser.AgentID, lease hawser.LeaseID) *entry {
 	return nil
 }
 
-// note takes a report. Token is that of the claim of an instance that is new, 0 if it
-// waits.
+// note records a report. For a new instance, token is its claim's token, or 0 if it waits.
 func (t *table) note(r *Report, token uint64, now time.Time) {
 	e := t.find(r.Agent, r.Lease)
 	if e == nil {
@@ -122,7 +121,7 @@ func (t *table) note(r *Report, token uint64, now time.Time) {
 	t.updateState(r.Agent, e, now)
 }
 
-// take notes what a report says.
+// take updates the entry from a report.
 func (e *entry) take(r *Report, now time.Time) {
 	e.judge.Expect(r.Limit)
 	e.judge.Step(now, r.Steps)
@@ -141,7 +140,7 @@ func (e *entry) take(r *Report, now time.Time) {
 	e.report, e.at = r.HealthReport, now
 }
 
-// add makes an entry, unless there is no room.
+// add creates an entry. It returns nil if the table is full.
 func (t *table) add(r *Report, token uint64) *entry {
 	if t.used+entrySize > budget && t.keep == minKept {
 		return nil
@@ -156,7 +155,7 @@ func (t *table) add(r *Report, token uint64) *entry {
 	return e
 }
 
-// resize counts again what an entry takes.
+// resize recomputes the size of an entry.
 func (t *table) resize(e *entry) {
 	size := entrySize + e.judge.Size() + len(e.report.Problem) + len(e.report.LastOdd) + len(e.report.WaitsFor) + len(e.wait.reason)
 	for _, m := range e.report.Metrics {
@@ -166,7 +165,7 @@ func (t *table) resize(e *entry) {
 	e.size = size
 }
 
-// updateState notes how an instance does, and what of that the log is to know.
+// updateState re-evaluates an instance, and queues the new state if it must be replicated.
 func (t *table) updateState(agent hawser.AgentID, e *entry, now time.Time) {
 	e.state = e.judge.State(now)
 	if now.Sub(e.at) > silence {
@@ -178,8 +177,8 @@ func (t *table) updateState(agent hawser.AgentID, e *entry, now time.Time) {
 	}
 }
 
-// isNews reports whether the log does not know how an owner does. An unknown state
-// is no news, or the log would be told of every owner after each change of the leader.
+// isNews reports whether an owner's state must be replicated. An initial unknown state is not
+// replicated, because that would write a change for every owner after each leader change.
 func (t *table) isNews(e *entry) bool {
 	if e.token == 0 || e.known && e.state == e.told {
 		return false
@@ -187,9 +186,8 @@ func (t *table) isNews(e *entry) bool {
 	return e.state != hawser.HealthUnknown || e.known
 }
 
-// take returns changes that are due, limit of them at most, and whether there may be
-// more. Changes that are not due, or that are then not recorded, are found again by
-// the next look at all.
+// take dequeues at most limit due changes, and reports whether more may remain. The next full check
+// finds any change that is not due yet or that fails to be recorded.
 func (t *table) take(now time.Time, limit int) (changes []claim.HealthChange, more bool) {
 	for i, c := range t.changed {
 		if len(changes) == limit {
@@ -214,7 +212,7 @@ func (e *entry) isDue(now time.Time) bool {
 	return !e.known || e.told.Worse(e.state) != e.told || now.Sub(e.toldAt) >= calm
 }
 
-// why says why an instance does as it does.
+// why returns the reason for the instance's state.
 func (e *entry) why(now time.Time) string {
 	if e.state == hawser.HealthUnknown {
 		return "no report for " + now.Sub(e.at).Round(time.Second).String()
@@ -222,7 +220,7 @@ func (e *entry) why(now time.Time) string {
 	return bounded(strings.Join(e.judge.Verdict(now).Reasons, "; "))
 }
 
-// told notes what the log knows now.
+// told records that the changes were replicated.
 func (t *table) told(changes []claim.HealthChange, now time.Time) {
 	for i := range changes {
 		for _, e := range t.agents[changes[i].Agent] {
@@ -233,7 +231,8 @@ func (t *table) told(changes []claim.HealthChange, now time.Time) {
 	}
 }
 
-// look judges agents again, and forgets those that have not reported for long.
+// look re-evaluates the instances of the given agents, and drops those that have not reported for a
+// minute.
 func (t *table) look(agents []hawser.AgentID, now time.Time) {
 	for _, agent := range agents {
 		for _, e := range slices.Clone(t.agents[agent]) {
@@ -246,7 +245,7 @@ func (t *table) look(agents []hawser.AgentID, now time.Time) {
 	}
 }
 
-// fit fits what is kept to the budget.
+// fit adjusts the number of results kept per instance to the memory budget.
 func (t *table) fit() {
 	switch {
 	case t.used > budget*9/10:
@@ -256,14 +255,14 @@ func (t *table) fit() {
 	}
 }
 
-// granted notes that an instance owns its agent from now on.
+// granted records that an instance has become the owner of its agent.
 func (t *table) granted(agent hawser.AgentID, lease hawser.LeaseID, token uint64) {
 	if e := t.find(agent, lease); e != nil {
 		e.token, e.known, e.wait = token, false, serviceWait{}
 	}
 }
 
-// saved notes that an agent was saved, which its owner has done.
+// saved records that an agent's owner has saved it.
 func (t *table) saved(agent hawser.AgentID, now time.Time) {
 	for _, e := range t.agents[agent] {
 		if e.token != 0 {
@@ -311,7 +310,7 @@ func (t *table) forgetLease(lease hawser.LeaseID) {
 	delete(t.leases, lease)
 }
 
-// yield is an agent that is to be taken from its owner.
+// yield is a pending transfer of an agent from its owner to a waiting instance.
 type yield struct {
 	agent  hawser.AgentID
 	token  uint64
@@ -319,8 +318,8 @@ type yield struct {
 	reason string
 }
 
-// yielding returns those owners of agents that have asked for it, are unhealthy, have not just shown
-// that they are well, and have a healthy instance waiting.
+// yielding returns the transfers that are due among the given agents. An owner yields if it has
+// opted in, is unhealthy, shows no recent sign of recovery, and a healthy instance is waiting.
 func (t *table) yielding(agents []hawser.AgentID, now time.Time) []yield {
 	var list []yield
 	for _, agent := range agents {
@@ -338,9 +337,9 @@ func (t *table) yielding(agents []hawser.AgentID, now time.Time) []yield {
 	return list
 }
 
-// isBack reports whether the newest that is known of an unhealthy instance speaks for
-// it: a good report, if it is not for want of steps that it is unhealthy, or else a save
-// since the last step.
+// isBack reports whether an unhealthy instance shows a sign of recovery. The newest report must be
+// good. If the instance is unhealthy for lack of steps, it must also have saved since its last
+// step.
 func (e *entry) isBack(now time.Time) bool {
 	v := e.judge.Verdict(now)
 	switch {
@@ -352,7 +351,7 @@ func (e *entry) isBack(now time.Time) bool {
 	return true
 }
 
-// best returns an instance that waits, is healthy and has just said so; nil for none.
+// best returns a healthy waiting instance that has reported recently, or nil.
 func best(entries []*entry, now time.Time) *entry {
 	for _, e := range entries {
 		if e.token == 0 && e.state == hawser.HealthHealthy && now.Sub(e.at) < fresh {
@@ -362,7 +361,7 @@ func best(entries []*entry, now time.Time) *entry {
 	return nil
 }
 
-// describe returns the instances of an agent, those that wait last.
+// describe returns the instances of an agent. Waiting instances come last.
 func (t *table) describe(agent hawser.AgentID, now time.Time, results bool) []hawser.InstanceHealth {
 	entries := slices.SortedFunc(slices.Values(t.agents[agent]), func(a, b *entry) int {
 		return cmp.Or(cmp.Compare(b.token, a.token), slices.Compare(a.lease[:], b.lease[:]))
