@@ -16,34 +16,34 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// Members are the other members of the cluster.
+// Members provides access to the other members of the cluster.
 type Members interface {
 	Remote
-	// IDs returns who they are, as far as known.
+	// IDs returns the IDs of the known members.
 	IDs() []string
-	// Log asks a member how far its log reaches, and to keep it.
+	// Log asks a member for the range of its log, and optionally to retain the log.
 	Log(ctx context.Context, node string, ask LogRequest) (Log, error)
 }
 
 // LogRequest asks a member about its log.
 type LogRequest struct {
-	// Keep the log for some time, from entry From on.
+	// Keep asks the member to retain its log for a while, starting at index From.
 	Keep bool
 	From uint64
-	// Progress is for the leader's notes.
+	// Progress is the fetch's progress, which the leader shows in its status notes.
 	Progress Progress
 }
 
-// Log is how far a member's log reaches.
+// Log describes the range of a member's log.
 type Log struct {
-	// First and Last are its ends; First is 0 for an empty log, and Last then
-	// that of the machine.
+	// First and Last are the first and last index. For an empty log, First is 0 and Last is the
+	// state machine's index.
 	First, Last uint64
 	Applied     uint64
 	Leads       bool
 }
 
-// reaches reports whether a replica whose log ends at index can go on with l.
+// reaches reports whether a replica whose log ends at index can continue from l.
 func (l Log) reaches(index uint64) bool {
 	if l.First == 0 {
 		return index >= l.Last
@@ -59,19 +59,20 @@ type survey struct {
 }
 
 const (
-	// surveyTime bounds a question to all members.
+	// surveyTime is the timeout for polling all members.
 	surveyTime = 3 * time.Second
-	// sayEvery is how often the log tells how far a fetch is.
+	// sayEvery is the interval at which a fetch logs its progress.
 	sayEvery = 10 * time.Second
 )
 
 var (
 	errNoLeader = errors.New("no leader answers")
-	// errOvertaken ends an attempt that has fetched a whole checkpoint, but too slowly.
+	// errOvertaken means that a whole checkpoint was fetched, but the leader's log has since been
+	// truncated past it.
 	errOvertaken = errors.New("more was written during the fetch than the log keeps; the node fetches what has changed")
 )
 
-// survey asks all members. It returns errNoLeader if none says that it leads.
+// survey polls all members. It returns errNoLeader if none of them is the leader.
 func (c *CatchUp) survey(ctx context.Context) (survey, error) {
 	from := uint64(0)
 	if m := c.fetch.readManifest(); m != nil {
@@ -107,8 +108,8 @@ func (c *CatchUp) ask(ctx context.Context, request LogRequest) survey {
 	return s
 }
 
-// attempt fetches once and takes the checkpoint over. It returns nil too when
-// nothing is needed now.
+// attempt fetches a checkpoint once and installs it. It also returns nil if no checkpoint is
+// needed.
 func (c *CatchUp) attempt(ctx context.Context, failures int, needed func(survey) bool) error {
 	s, err := c.survey(ctx)
 	if err != nil {
@@ -129,7 +130,7 @@ func (c *CatchUp) attempt(ctx context.Context, failures int, needed func(survey)
 	if err != nil {
 		return err
 	}
-	// The leader, perhaps a new one, must be able to go on from there.
+	// The leader, which may have changed, must still have the log from the checkpoint's index.
 	s, err = c.survey(ctx)
 	if err != nil {
 		return err
@@ -140,9 +141,8 @@ func (c *CatchUp) attempt(ctx context.Context, failures int, needed func(survey)
 	return c.adopt(ctx, dir, m.Meta)
 }
 
-// choose returns whom to fetch from: who has what is here already, else who
-// does not lead, the one with the newest state first; after each failure the
-// next one.
+// choose returns the member to fetch from. It prefers the source of a partial fetch, and then the
+// follower with the newest state. After each failure it moves to the next member.
 func (c *CatchUp) choose(s survey, failures int) (string, error) {
 	if m := c.fetch.readManifest(); m != nil && failures < patience {
 		switch _, answers := s.logs[m.Source]; {
@@ -178,8 +178,8 @@ func number(b bool) int {
 	return 0
 }
 
-// keep asks the members, now and then, to keep their logs, and tells them how
-// far the fetch is, until the function that it returns is called.
+// keep periodically asks the members to retain their logs, and reports the fetch's progress to
+// them, until the returned function is called.
 func (c *CatchUp) keep(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var done sync.WaitGroup

@@ -19,42 +19,43 @@ import (
 )
 
 const (
-	// attempts is how many attempts in a row may bring nothing new.
+	// attempts is the max number of consecutive attempts without progress.
 	attempts = 6
-	// patience is how many of them wait for a source that does not answer, when
-	// much of its checkpoint is here, before another one is asked.
+	// patience is the number of failed attempts after which a partial fetch gives up on its source
+	// and tries another member.
 	patience = 4
-	// maxSkips is how often the leader is told that no state is needed after
-	// one was taken over.
+	// maxSkips is the max number of the leader's offers that are declined as unnecessary after a
+	// checkpoint was installed.
 	maxSkips = 3
 
-	// stall is how long a source may send nothing.
+	// stall is the max time for which a source may send nothing.
 	stall = 30 * time.Second
-	// firstBackoff is the wait after the first attempt that failed. It doubles up to 8 s.
+	// firstBackoff is the delay after the first failed attempt. It doubles up to 8 s.
 	firstBackoff = 500 * time.Millisecond
-	// keepEvery is how often members are asked to keep their logs.
+	// keepEvery is the interval at which members are asked to retain their logs.
 	keepEvery = 2 * time.Second
 )
 
 // Config configures a [CatchUp].
 type Config struct {
-	// Dir is for the fetch, on the file system of the state. Owned.
+	// Dir holds the fetched files, and must be on the same file system as the state. The CatchUp
+	// owns it.
 	Dir string
-	// FS is the file system that has Dir; nil for the machine's.
+	// FS is the file system that contains Dir. Nil selects the operating system's.
 	FS disk.FS
-	// Members are the other members.
+	// Members provides access to the other members.
 	Members Members
-	// Reach returns what the replica has: the last index of its log, or of its
-	// machine if that is more, and what its machine applied.
+	// Reach returns the replica's last index and its applied index. The last index is that of the
+	// log or the state machine, whichever is greater.
 	Reach func() (last, applied uint64)
-	// Adopt puts the checkpoint in dir, which is verified, in place of the
-	// node's state; consensus.Adopt while raft is stopped.
+	// Adopt replaces the node's state with the verified checkpoint in dir. It stops Raft while it
+	// installs the checkpoint.
 	Adopt func(ctx context.Context, dir string, meta fsm.Meta) error
 	// Free returns the free bytes of the disk.
 	Free func() (uint64, error)
-	// Keys encrypt what is fetched; nil leaves it plain.
+	// Keys encrypts the fetched files. If it is nil, they are not encrypted.
 	Keys *encryption.Keys
-	// Halt is told of a *halt.Error of Adopt.
+	// Halt is called if installing a checkpoint fails with a *halt.Error.
 	Halt   halt.Func
 	Logger *slog.Logger
 
@@ -62,21 +63,21 @@ type Config struct {
 	readMeta func(dir string) (fsm.Meta, error)
 }
 
-// CatchUp fetches the state of another member when the log does not reach. It
-// is safe for concurrent use.
+// CatchUp fetches another member's state when the leader's log no longer contains the entries that
+// this node needs. It is safe for concurrent use.
 type CatchUp struct {
 	cfg     Config
 	fetch   fetcher
 	wake    chan struct{} // capacity 1: a leader has offered its state
 	tasks   async.Group
-	fetched atomic.Int64 // checkpoints taken over
+	fetched atomic.Int64 // number of checkpoints installed
 
 	mu sync.Mutex
-	// adopted is the index of the checkpoint taken over last in this process,
-	// and skips how often the leader was told so since.
+	// adopted is the index of the last checkpoint that this process installed. skips counts the
+	// offers declined since then.
 	adopted uint64
 	skips   int
-	// busy: a checkpoint is being fetched or taken over.
+	// busy is set while a checkpoint is being fetched or installed.
 	busy bool
 }
 
@@ -96,23 +97,23 @@ func New(cfg Config) *CatchUp {
 	return c
 }
 
-// Start begins to work. Call it once, when the node belongs to a cluster.
+// Start starts the background goroutine. Call it once, after the node belongs to a cluster.
 func (c *CatchUp) Start() { c.tasks.Go(c.run) }
 
-// Close ends a fetch under way, which the next start goes on with, and waits
-// for an adoption.
+// Close cancels any fetch in progress, and waits for any checkpoint installation. The fetch resumes
+// at the next start.
 func (c *CatchUp) Close() { c.tasks.Close() }
 
-// Progress returns how far the fetch under way is.
+// Progress returns the progress of the current fetch.
 func (c *CatchUp) Progress() Progress { return c.fetch.told() }
 
-// Fetched returns how many checkpoints were taken over since the start, and
-// the bytes that came.
+// Fetched returns the number of checkpoints installed and bytes received since the node started.
 func (c *CatchUp) Fetched() (checkpoints, bytes int64) {
 	return c.fetched.Load(), c.fetch.received.Load()
 }
 
-// OnOffer is consensus.Config.OnOffer: it starts a fetch, unless a fetch has just ended.
+// OnOffer handles the leader's offer of its state, as consensus.Config.OnOffer. It starts a fetch,
+// unless one is running or has just finished.
 func (c *CatchUp) OnOffer() (adopted bool) {
 	_, applied := c.cfg.Reach()
 	c.mu.Lock()
@@ -143,8 +144,8 @@ func (c *CatchUp) run(ctx context.Context) {
 	}
 }
 
-// begin looks, before a leader insists, whether its log reaches back to this
-// replica, and goes on with a fetch that was cut short or removes it.
+// begin checks at startup, without waiting for an offer, whether this replica can continue from the
+// leader's log. It then resumes or removes any interrupted fetch.
 func (c *CatchUp) begin(ctx context.Context) {
 	for {
 		s, err := c.survey(ctx)
@@ -161,7 +162,7 @@ func (c *CatchUp) begin(ctx context.Context) {
 	}
 }
 
-// behind reports whether the leader's log does not reach back to this replica.
+// behind reports whether the leader's log lacks entries that this replica needs.
 func (c *CatchUp) behind(s survey) bool {
 	last, _ := c.cfg.Reach()
 	return !s.leader.reaches(last)
@@ -173,14 +174,14 @@ func (c *CatchUp) setBusy(busy bool) {
 	c.busy = busy
 }
 
-// catchUp fetches until the state is taken over, is no longer needed, or
-// attempts are used up. insisted says that the leader has offered its state. The node then
-// fetches even if the leader's log begins early enough, because the two logs may differ.
+// catchUp fetches until a checkpoint is installed, none is needed, or the attempts are exhausted.
+// insisted means that the leader has offered its state. The node then fetches even if the leader's
+// log begins early enough, because the two logs may differ.
 func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
 	c.setBusy(true)
 	defer c.setBusy(false)
 	select {
-	case <-c.wake: // an offer from before; OnOffer sends none while busy
+	case <-c.wake: // an earlier offer; OnOffer sends none while busy
 		insisted = true
 	default:
 	}
@@ -220,7 +221,7 @@ func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
 	}
 }
 
-// done removes the fetch.
+// done removes the fetch directory.
 func (c *CatchUp) done() {
 	if err := c.fetch.remove(); err != nil {
 		c.cfg.Logger.Warn("could not remove a fetched checkpoint", "dir", c.cfg.Dir, "error", err)

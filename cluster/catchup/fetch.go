@@ -19,24 +19,24 @@ import (
 
 // Remote asks other members for their checkpoints.
 type Remote interface {
-	// Manifest is Source.Manifest of the node; preparing may be called with how
-	// far its preparation is.
+	// Manifest calls [Source.Manifest] on the node. It may call preparing with the progress of the
+	// preparation.
 	Manifest(ctx context.Context, node, id string, minIndex uint64, preparing func(prepared, total int64)) (*Manifest, error)
-	// Read is Source.Read of the node. It hands take what it gets.
+	// Read calls [Source.Read] on the node, and passes each chunk to take.
 	Read(ctx context.Context, node, id, file string, offset int64, take func([]byte) error) error
 }
 
-// Progress is how far a fetch is.
+// Progress is the progress of a fetch.
 type Progress struct {
-	// Source is the node that is asked; "" while nothing is fetched.
+	// Source is the node being fetched from, or "" if no fetch is running.
 	Source string
-	// Index of the checkpoint, 0 while it is being prepared; the bytes then are
-	// those that the source has read.
+	// Index is the checkpoint's index. It is 0 while the source prepares the checkpoint, and Done
+	// then counts the bytes that the source has read.
 	Index       uint64
 	Done, Total int64
 }
 
-// String says it to operators.
+// String describes the progress for operators.
 func (p Progress) String() string {
 	switch {
 	case p.Source == "":
@@ -51,33 +51,33 @@ func (p Progress) String() string {
 	return fmt.Sprintf("%s: %d %% of %.1f MiB", what, 100*p.Done/p.Total, float64(p.Total)/(1<<20))
 }
 
-// fetcher fetches checkpoints into a directory, each attempt going on from
-// where the one before ended. It is for one goroutine, but for progress.
+// fetcher fetches checkpoints into a directory. Each attempt resumes where the previous one
+// stopped. Only its progress counters are safe for concurrent use.
 type fetcher struct {
 	fs     disk.FS
 	dir    string
 	remote Remote
-	// keys encrypt what is fetched; nil leaves it plain.
+	// keys encrypts the fetched files. If it is nil, they are not encrypted.
 	keys *encryption.Keys
 	// free returns the free bytes of the disk.
 	free func() (uint64, error)
 	// readMeta is fsm.ReadMeta, which opens the checkpoint.
 	readMeta func(dir string) (fsm.Meta, error)
-	// afterStep lets tests cut a fetch short; may be nil.
+	// afterStep lets tests interrupt a fetch. It may be nil.
 	afterStep func(step string) error
 
 	// verified holds the files that this process has verified or written.
 	verified map[string]File
-	// received counts bytes that came; reused those found on the disk.
+	// received counts the bytes received from sources.
 	received atomic.Int64
 	progress atomic.Pointer[Progress]
 }
 
 var errTooMuch = errors.New("the source sends more than it declared")
 
-// fetch gets a checkpoint at minIndex or later from node. On success all files
-// are in the directory returned, durable and verified. It may be repeated
-// after any error, from the same node or another.
+// fetch fetches a checkpoint at minIndex or later from node. On success, the returned directory
+// contains all files, durable and verified. After any error, fetch may be retried with the same
+// node or another one.
 func (f *fetcher) fetch(ctx context.Context, node string, minIndex uint64) (*Manifest, string, error) {
 	f.tell(Progress{Source: node})
 	have := f.readManifest()
@@ -146,8 +146,7 @@ func (f *fetcher) askManifest(ctx context.Context, node, id string, minIndex uin
 	return m, nil
 }
 
-// checkSpace returns an error unless what is missing fits on the disk, and a
-// tenth of it besides.
+// checkSpace returns an error unless the missing bytes, plus 10%, fit on the disk.
 func (f *fetcher) checkSpace(m *Manifest) error {
 	missing := m.Bytes() - f.present(m)
 	free, err := f.free()
@@ -160,7 +159,7 @@ func (f *fetcher) checkSpace(m *Manifest) error {
 	return nil
 }
 
-// present returns how many bytes of m are there, verified or not.
+// present returns the number of bytes of m that are on disk, verified or not.
 func (f *fetcher) present(m *Manifest) int64 {
 	var sum int64
 	for _, file := range m.Files {
@@ -171,8 +170,8 @@ func (f *fetcher) present(m *Manifest) int64 {
 	return sum
 }
 
-// complete checks the checkpoint as a whole: exactly the files of the manifest,
-// each verified, and the engine finds the manifest's place in the log.
+// complete checks the checkpoint as a whole. It must consist of exactly the manifest's files, each
+// verified, and the engine must report the manifest's log position.
 func (f *fetcher) complete(m *Manifest) error {
 	if err := f.syncFiles(); err != nil {
 		return err
@@ -202,7 +201,7 @@ func (f *fetcher) complete(m *Manifest) error {
 	return f.step("complete")
 }
 
-// withStall returns a context that ends when alive was not called for d.
+// withStall returns a context that is canceled if alive is not called for d.
 func withStall(ctx context.Context, d time.Duration) (_ context.Context, alive func(), cancel func()) {
 	ctx, end := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(d, func() { end(fmt.Errorf("nothing came for %v", d)) })

@@ -17,8 +17,7 @@ import (
 
 func (f *fetcher) manifestPath() string { return filepath.Join(f.dir, "manifest") }
 
-// readManifest returns the manifest of the fetch under way, nil if there is
-// none that can be used.
+// readManifest returns the manifest of the current fetch, or nil if there is no usable one.
 func (f *fetcher) readManifest() *Manifest {
 	b, err := disk.ReadFile(f.fs, f.manifestPath())
 	if err != nil {
@@ -31,8 +30,8 @@ func (f *fetcher) readManifest() *Manifest {
 	return m
 }
 
-// begin makes m the manifest of the fetch, after it removed what m does not
-// share with the one before. A file that stays may be the beginning of one.
+// begin removes the files that m does not share with the previous manifest, and then stores m. The
+// files that remain may be partial.
 func (f *fetcher) begin(have, m *Manifest) error {
 	if err := f.makeFiles(); err != nil {
 		return err
@@ -53,7 +52,7 @@ func (f *fetcher) begin(have, m *Manifest) error {
 	if have != nil && have.Source == m.Source && have.Sum() == m.Sum() {
 		return nil
 	}
-	if have == nil { // its files may have names that others had
+	if have == nil { // the new files may reuse the names of earlier files
 		if err := f.keys.Next(); err != nil {
 			return err
 		}
@@ -67,7 +66,7 @@ func (f *fetcher) begin(have, m *Manifest) error {
 	return f.step("manifest")
 }
 
-// shared reports whether both manifests have the same file of this name.
+// shared reports whether both manifests list an identical file with this name.
 func shared(a, b *Manifest, name string) bool {
 	if a == nil {
 		return false
@@ -84,7 +83,7 @@ func (f *fetcher) makeFiles() error {
 	if err := f.fs.MkdirAll(f.files(), 0o700); err != nil {
 		return err
 	}
-	// A lock that the engine left.
+	// Remove any lock file that the engine left behind.
 	if err := f.fs.Remove(filepath.Join(f.files(), lockName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -93,15 +92,15 @@ func (f *fetcher) makeFiles() error {
 
 func (f *fetcher) syncFiles() error { return disk.SyncDir(f.fs, f.files()) }
 
-// remove forgets the fetch. The manifest goes first.
+// remove deletes the fetch directory, starting with the manifest.
 func (f *fetcher) remove() error {
 	f.verified = nil
 	f.progress.Store(nil)
 	return errors.Join(f.fs.RemoveAll(f.manifestPath()), f.fs.RemoveAll(f.dir))
 }
 
-// file gets what is missing of one file and verifies all of it. Bytes found on
-// the disk that turn out wrong, as after a power cut, are fetched again.
+// file fetches the missing part of one file and verifies the whole file. If the bytes already on
+// disk are wrong, as after a power failure, it fetches the file again.
 func (f *fetcher) file(ctx context.Context, m *Manifest, file *File, before int64) error {
 	path := filepath.Join(f.files(), file.Name)
 	if f.verified[file.Name] == *file {
@@ -127,8 +126,7 @@ func (f *fetcher) file(ctx context.Context, m *Manifest, file *File, before int6
 }
 
 var (
-	// errBadBeginning is a file whose bytes did not all come in this call and are
-	// not those declared.
+	// errBadBeginning means that a resumed file does not match its checksum.
 	errBadBeginning = errors.New("what was fetched earlier is damaged")
 	errWrongBytes   = errors.New("the checksum does not match")
 )
@@ -173,8 +171,7 @@ func (f *fetcher) fill(ctx context.Context, m *Manifest, file *File, before int6
 	return fmt.Errorf("%d bytes came, and they are not those of %s: %w", file.Size, file.Name, errWrongBytes)
 }
 
-// read asks the source for a file from an offset on, and gives up when it
-// stalls.
+// read reads a file from the source, starting at offset. It fails if the transfer stalls.
 func (f *fetcher) read(ctx context.Context, m *Manifest, file *File, offset int64, take func([]byte) error) error {
 	ctx, alive, cancel := withStall(ctx, stall)
 	defer cancel()

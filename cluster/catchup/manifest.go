@@ -15,21 +15,22 @@ import (
 )
 
 const (
-	// maxFiles bounds the files of a checkpoint: 2 TiB in files of the engine's size.
+	// maxFiles is the max number of files in a checkpoint. At the engine's file size, that is 2
+	// TiB.
 	maxFiles         = 1 << 18
 	maxID            = 64
 	maxConfiguration = 1 << 20
 	maxName          = 128
 )
 
-// Manifest says what a checkpoint consists of.
+// Manifest describes the contents of a checkpoint.
 type Manifest struct {
-	// Source is the node that has the checkpoint, ID its name there.
+	// Source is the node that holds the checkpoint. ID identifies the checkpoint on that node.
 	Source string
 	ID     string
-	// Meta is how far the state has come.
+	// Meta is the checkpoint's position in the log.
 	Meta fsm.Meta
-	// Files are ascending by name.
+	// Files is sorted by name.
 	Files []File
 }
 
@@ -40,7 +41,7 @@ type File struct {
 	Sum  [sha256.Size]byte
 }
 
-// Bytes returns the size of all files.
+// Bytes returns the total size of the files.
 func (m *Manifest) Bytes() int64 {
 	var sum int64
 	for _, f := range m.Files {
@@ -49,11 +50,11 @@ func (m *Manifest) Bytes() int64 {
 	return sum
 }
 
-// Sum returns the SHA-256 over everything but the source.
+// Sum returns the SHA-256 of all fields except Source.
 func (m *Manifest) Sum() [sha256.Size]byte { return sha256.Sum256(m.body(nil)) }
 
-// Check returns an error unless m can be that of a checkpoint: nothing that
-// passes can write outside a directory, or declare what cannot be.
+// Check validates m. A valid manifest cannot cause a write outside the directory, and declares no
+// impossible values.
 func (m *Manifest) Check() error {
 	switch {
 	case m.ID == "" || len(m.ID) > maxID:
@@ -81,13 +82,13 @@ func (m *Manifest) Check() error {
 	return nil
 }
 
-// manifestMagic begins the file that holds a manifest:
+// manifestMagic starts a manifest file, which has this format:
 //
-//	"hawsrft1"  source  body  SHA-256 of all before (32 bytes)
+//	"hawsrft1"  source  body  SHA-256 of all preceding bytes (32 bytes)
 //	body = id  index  term  configuration  configuration-index  count  file...
 //	file = name  size  SHA-256 (32 bytes)
 //
-// Texts have their length before them; numbers are uvarints.
+// Strings are prefixed with their length. Numbers are uvarints.
 const manifestMagic = "hawsrft1"
 
 func (m *Manifest) encode() []byte {
@@ -117,7 +118,7 @@ func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// decodeManifest reads what encode wrote. Its result passes Check.
+// decodeManifest is the inverse of encode. It validates the result with Check.
 func decodeManifest(b []byte) (*Manifest, error) {
 	end := len(b) - sha256.Size
 	if end < len(manifestMagic) || string(b[:len(manifestMagic)]) != manifestMagic {

@@ -22,9 +22,10 @@ import (
 )
 
 const (
-	// chunk is how many bytes are read and sent at once.
+	// chunk is the number of bytes read and sent at a time.
 	chunk = 256 << 10
-	// lockName is made when a checkpoint's meta data is read; it is no part of it.
+	// lockName is the file that the engine creates when it reads a checkpoint's metadata. It is not
+	// part of the checkpoint.
 	lockName = "LOCK"
 )
 
@@ -78,9 +79,9 @@ func (s *Source) make(ctx context.Context, o *offer) (*Manifest, error) {
 	return m, m.Check()
 }
 
-// listFiles returns the files of a checkpoint, ascending, without their sums.
+// listFiles returns the files of a checkpoint, sorted by name, without checksums.
 func listFiles(on disk.FS, keys *encryption.Keys, dir string) (files []File, infos []os.FileInfo, err error) {
-	entries, err := on.ReadDir(dir) // ascending
+	entries, err := on.ReadDir(dir) // sorted by name
 	if err != nil {
 		return nil, nil, err
 	}
@@ -104,8 +105,8 @@ func listFiles(on disk.FS, keys *encryption.Keys, dir string) (files []File, inf
 	return files, infos, nil
 }
 
-// known looks sums up in the other checkpoints: a table that two of them share
-// is one file with two names.
+// known returns a function that looks up a file's checksum in the other checkpoints. A table that
+// two checkpoints share is one hard-linked file.
 func (s *Source) known(o *offer) func(name string, info os.FileInfo) ([sha256.Size]byte, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,7 +135,7 @@ func findFile(files []File, name string) (int, bool) {
 	return slices.BinarySearchFunc(files, name, func(f File, name string) int { return strings.Compare(f.Name, name) })
 }
 
-// hashFile reads one file, at the rate for hashing.
+// hashFile hashes one file, subject to the hashing rate limit.
 func (s *Source) hashFile(ctx context.Context, o *offer, f *File) (sum [sha256.Size]byte, err error) {
 	src, err := s.cfg.Keys.Open(s.cfg.FS, filepath.Join(o.dir, f.Name))
 	if err != nil {
@@ -156,10 +157,9 @@ func (s *Source) hashFile(ctx context.Context, o *offer, f *File) (sum [sha256.S
 	return [sha256.Size]byte(h.Sum(nil)), nil
 }
 
-// Read hands the bytes of a file of checkpoint id from offset to its end to
-// send, in chunks that it may not keep, at the rate for sending. Errors match
-// hawser.ErrNotFound for a missing checkpoint or file and
-// hawser.ErrInvalid for an offset outside the file.
+// Read passes a file of the checkpoint id to send in chunks, from offset to the end, subject to the
+// sending rate limit. send must not retain the chunks. Errors match hawser.ErrNotFound for a
+// missing checkpoint or file, and hawser.ErrInvalid for an offset outside the file.
 func (s *Source) Read(ctx context.Context, id, name string, offset int64, send func([]byte) error) error {
 	s.mu.Lock()
 	o := s.offered[id]

@@ -19,7 +19,8 @@ type target interface {
 	Sync() error
 }
 
-// resume opens a file to be completed. It hands what is there to have, and returns how much that is.
+// resume opens a file to continue fetching it. It writes the file's existing bytes to have, and
+// returns their count.
 func (f *fetcher) resume(file *File, have io.Writer) (target, int64, error) {
 	if f.keys == nil || !encryption.Covers(file.Name) {
 		return f.resumePlain(file, have)
@@ -71,13 +72,13 @@ func (f *fetcher) resumePlain(file *File, have io.Writer) (target, int64, error)
 	return dst, offset, nil
 }
 
-// complete is an encrypted file that has all its bytes.
+// complete is an encrypted file that is already fully fetched.
 type complete struct{ *encryption.File }
 
 // Write is never called.
 func (complete) Write([]byte) (int, error) { return 0, errors.ErrUnsupported }
 
-// Sync makes the file durable, which it may not be after a crash.
+// Sync syncs the file, which may not be durable after a crash.
 func (c complete) Sync() error { return c.Raw().Sync() }
 
 type counter struct {

@@ -23,33 +23,33 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// maxCheckpoints is how many checkpoints a source keeps at once.
+// maxCheckpoints is the max number of checkpoints that a source keeps at once.
 const maxCheckpoints = 2
 
 const (
-	// shareFor is the age up to which a checkpoint serves others who ask.
+	// shareFor is the max age at which a checkpoint is reused for another request.
 	shareFor = time.Minute
-	// busyFor is the time since its last read after which a checkpoint may give way to a new one.
+	// busyFor is the idle time after which a checkpoint may be evicted for a new one.
 	busyFor = 30 * time.Second
-	// expiry is the time since its last read after which a checkpoint is removed.
+	// expiry is the idle time after which a checkpoint is removed.
 	expiry = 10 * time.Minute
 )
 
-// SourceConfig configures a [Source]. Zero values mean the defaults.
+// SourceConfig configures a [Source]. Zero values select the defaults.
 type SourceConfig struct {
-	// Dir is for the checkpoints, on the file system of the state. The source
-	// owns all that is in it, and removes it when it is made.
+	// Dir holds the checkpoints, and must be on the same file system as the state. The source owns
+	// its contents, and [NewSource] deletes them.
 	Dir string
-	// FS is the file system that has Dir; nil for the machine's.
+	// FS is the file system that contains Dir. Nil selects the operating system's.
 	FS disk.FS
-	// Checkpoint makes a checkpoint in a directory that does not exist.
+	// Checkpoint creates a checkpoint in a directory that does not exist yet.
 	Checkpoint func(dir string) (fsm.Meta, error)
-	// BytesPerSecond bounds what is sent; hashing may read four times as much.
-	// Default 64 MiB.
+	// BytesPerSecond limits the sending rate (default 64 MiB). Hashing may read four times as fast.
 	BytesPerSecond int64
-	// Keys are those of the state; nil if it is plain. What is sent always is.
+	// Keys holds the state's encryption keys, or is nil if the state is not encrypted. Files are
+	// always decrypted before they are sent.
 	Keys *encryption.Keys
-	// Pacer is the node's; nil for a node that does nothing else.
+	// Pacer is the node's pacer for background work. Nil means that the node has no other load.
 	Pacer  *flowcontrol.Pacer
 	Logger *slog.Logger
 }
@@ -81,24 +81,24 @@ type Source struct {
 	offered map[string]*offer
 }
 
-// offer is one checkpoint, in the making or ready.
+// offer is one checkpoint, either being prepared or ready.
 type offer struct {
 	id, dir string
-	// done is closed when it is ready or err is set; before that nothing else
-	// may be read.
+	// done is closed when the checkpoint is ready or err is set. Until then, err, manifest and
+	// infos must not be read.
 	done     chan struct{}
 	err      error
 	manifest *Manifest
-	infos    []os.FileInfo // of manifest.Files
+	infos    []os.FileInfo // parallel to manifest.Files
 
-	// prepared and total are bytes hashed so far, and of all files.
+	// prepared counts the bytes hashed so far, out of total.
 	prepared, total atomic.Int64
 
 	// Guarded by Source.mu.
 	made, read time.Time
 }
 
-// NewSource returns a source, having removed what an earlier one left.
+// NewSource removes the checkpoints that an earlier source left, and returns a new source.
 func NewSource(cfg SourceConfig) (*Source, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.FS.RemoveAll(cfg.Dir); err != nil {
@@ -115,7 +115,7 @@ func NewSource(cfg SourceConfig) (*Source, error) {
 // Sent returns the bytes sent since the start.
 func (s *Source) Sent() int64 { return s.sent.Load() }
 
-// Close ends what is being prepared and sent, and removes all checkpoints.
+// Close cancels all preparations and transfers, and removes all checkpoints.
 func (s *Source) Close() error {
 	s.mu.Lock()
 	s.closed = true
@@ -124,14 +124,15 @@ func (s *Source) Close() error {
 	return s.cfg.FS.RemoveAll(s.cfg.Dir)
 }
 
-// tellEvery is how often Manifest tells how far the preparation is.
+// tellEvery is the interval at which Manifest reports the progress of a preparation.
 const tellEvery = time.Second
 
-// Manifest returns the checkpoint id if it is still there, else one at minIndex
-// at least: a recent one, or a new one. While it is prepared, telling is called
-// with how far that is; an error of it ends the call. Errors match
-// hawser.ErrOverloaded while others fetch as many as there may be, and
-// hawser.ErrUnavailable for a state that has not come as far as minIndex.
+// Manifest returns the manifest of the checkpoint id, if that still exists. Otherwise it returns
+// that of a recent or new checkpoint at minIndex or later. During the preparation it reports
+// progress to the callback, and aborts if the callback returns an error.
+//
+// Errors match hawser.ErrOverloaded if the max number of checkpoints is in use, and
+// hawser.ErrUnavailable if the state has not reached minIndex.
 func (s *Source) Manifest(ctx context.Context, id string, minIndex uint64, telling func(prepared, total int64) error) (*Manifest, error) {
 	o, err := s.find(id, minIndex)
 	if err != nil {
@@ -161,7 +162,7 @@ func (s *Source) Manifest(ctx context.Context, id string, minIndex uint64, telli
 
 var errStopping = &hawser.Error{Code: hawser.CodeUnavailable, Op: "checkpoint", Msg: "this node is stopping"}
 
-// find returns the offer to answer with.
+// find returns a suitable offer, and starts a new one if necessary.
 func (s *Source) find(id string, minIndex uint64) (*offer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,7 +190,7 @@ func (s *Source) find(id string, minIndex uint64) (*offer, error) {
 	return o, nil
 }
 
-// mayServe reports whether the offer is at index at least, or may become so.
+// mayServe reports whether the offer has reached index, or is still being prepared.
 func (o *offer) mayServe(index uint64) bool {
 	return !isClosed(o.done) || o.err == nil && o.manifest.Meta.Index >= index
 }
@@ -200,8 +201,8 @@ func newID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// makeRoomLocked gives up the checkpoint that was read least recently, if one
-// must go.
+// makeRoomLocked evicts the least recently read checkpoint if the limit is reached. It fails if
+// that checkpoint is still in use.
 func (s *Source) makeRoomLocked(now time.Time) error {
 	if len(s.offered) < maxCheckpoints {
 		return nil
@@ -219,7 +220,7 @@ func (s *Source) makeRoomLocked(now time.Time) error {
 	return &hawser.Error{Code: hawser.CodeOverloaded, Op: "checkpoint", Msg: fmt.Sprintf("%d checkpoints are being fetched from this node", maxCheckpoints)}
 }
 
-// dropLocked removes a checkpoint. Open files of it can still be read.
+// dropLocked removes a checkpoint. Its open files remain readable.
 func (s *Source) dropLocked(o *offer) {
 	delete(s.offered, o.id)
 	if err := s.cfg.FS.RemoveAll(o.dir); err != nil {
@@ -233,7 +234,7 @@ func (s *Source) touch(o *offer) {
 	o.read = time.Now()
 }
 
-// expire removes checkpoints that nobody reads.
+// expire removes idle checkpoints.
 func (s *Source) expire(context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -24,20 +24,20 @@ import (
 const (
 	// checkEvery is the time between two checks while there are writes.
 	checkEvery = time.Second
-	// askTime bounds the questions to all voters.
+	// askTime is the timeout for polling all voters.
 	askTime = 2 * time.Second
 	// again is the pause before voters are asked again.
 	again = 100 * time.Millisecond
-	// insistences is how often a node that does not answer is told.
+	// insistences is the max number of retries to send the digest to a node that does not answer.
 	insistences = 60
 )
 
-// Peers is how a Checker asks the other nodes.
+// Peers provides a Checker's calls to other nodes.
 type Peers interface {
 	// Voters returns the ids of the voters of the latest configuration.
 	Voters() []string
-	// Compare tells a node what this one has, and returns what the node has
-	// after the same entry; known is false if it cannot tell, or not yet.
+	// Compare sends this node's digest to another node, and returns that node's digest after the
+	// same entry. known is false if that node does not have the digest, or does not have it yet.
 	Compare(ctx context.Context, node string, own fsm.Mark) (digest uint64, known bool, err error)
 }
 
@@ -45,40 +45,39 @@ type Peers interface {
 type Config struct {
 	// Self is the node's id.
 	Self string
-	// Marks are those of the machine.
+	// Marks returns the state machine's digests.
 	Marks func() (fsm.Marks, error)
 	Peers Peers
-	// Halt stops the node when its state is not what a majority has.
+	// Halt stops the node when its state differs from the majority's.
 	Halt   halt.Func
 	Logger *slog.Logger
 }
 
-// Checker compares the state of a node with that of the others. Make one with
-// [New]. Safe for concurrent use.
+// Checker compares a node's state with the states of the other nodes. Create one with [New]. It is
+// safe for concurrent use.
 type Checker struct {
 	cfg   Config
 	tasks async.Group
-	// wake has capacity 1: there is something to inquire into.
+	// wake signals a mismatch to investigate. It has capacity 1.
 	wake chan struct{}
-	// held has the reason for refusing writes, nil while they are taken.
+	// held holds the reason for rejecting writes, or nil while writes are accepted.
 	held atomic.Pointer[error]
-	// insisting holds the nodes that somebody insists on telling.
+	// insisting holds the nodes for which a retry loop is running.
 	insisting sync.Map
 
 	mu    sync.Mutex
 	marks marks
-	// suspect is the entry after which somebody had another digest, 0 for none.
-	// After the entry sound a majority had what this node has.
+	// suspect is the index at which another node had a different digest, or 0. sound is the highest
+	// index at which a majority agreed with this node.
 	suspect, sound uint64
-	// adopted is the last entry of a state that was taken over from another replica, and
-	// that nobody else has confirmed since; 0 for none. Confirmations counts the times in
-	// a row that nobody could contradict it.
+	// adopted is the last index of an unconfirmed state that was installed from another replica, or
+	// 0. confirmations counts the consecutive polls in which no voter contradicted that state.
 	adopted       uint64
 	confirmations int
 }
 
-// New returns a Checker that notes what is applied, and compares, from now on;
-// it asks others once it is started.
+// New returns a Checker that records and compares digests immediately. It polls other nodes only
+// after Start.
 func New(cfg Config) (*Checker, error) {
 	c := &Checker{cfg: cfg, wake: make(chan struct{}, 1)}
 	return c, c.reset(false)
@@ -90,10 +89,10 @@ func (c *Checker) Start() {
 	c.tasks.Every(checkEvery, c.confirm)
 }
 
-// Close ends the loops and joins them. It may be called without Start.
+// Close stops the loops and waits for them. It may be called without Start.
 func (c *Checker) Close() { c.tasks.Close() }
 
-// OnApplied takes in what the machine has applied. It never waits.
+// OnApplied processes the entries that the state machine has applied. It never blocks.
 func (c *Checker) OnApplied(applied []fsm.Applied) {
 	for i := range applied {
 		for _, command := range applied[i].Commands {
@@ -104,8 +103,8 @@ func (c *Checker) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// checked compares what the leader said of an earlier check, and notes what
-// this node has at this one.
+// checked compares the leader's digest of an earlier check with this node's, and records this
+// node's digest at the current check.
 func (c *Checker) checked(said, own fsm.Mark) {
 	if _, _, differs := c.compare(said); differs {
 		c.hold(said.Index)
@@ -115,10 +114,10 @@ func (c *Checker) checked(said, own fsm.Mark) {
 	c.marks.add(own)
 }
 
-// Compare takes what another node has after an entry, and returns what this one
-// has; known is false if it cannot tell, not yet, or has it from another one. If the
-// two differ this node asks the others too. One node alone does not keep it from taking
-// writes.
+// Compare takes another node's digest after an entry, and returns this node's digest after the same
+// entry. known is false if this node does not have that digest, or if its state is an unconfirmed
+// copy. On a mismatch, this node polls the other voters. A single node's report does not make it
+// reject writes.
 func (c *Checker) Compare(node string, other fsm.Mark) (digest uint64, known bool) {
 	digest, known, differs := c.compare(other)
 	if differs {
@@ -130,14 +129,16 @@ func (c *Checker) Compare(node string, other fsm.Mark) (digest uint64, known boo
 	return digest, known
 }
 
-// votes reports whether what this node has is its own doing, or was confirmed.
+// votes reports whether this node's digest counts toward a majority. It does if the node computed
+// its state itself, or if other nodes have confirmed the state.
 func (c *Checker) votes() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.adopted == 0
 }
 
-// compare notes a difference, unless this node was found to be right there.
+// compare looks up the local digest and records a mismatch, unless a majority has already confirmed
+// this node at that index.
 func (c *Checker) compare(other fsm.Mark) (digest uint64, known, differs bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -153,9 +154,9 @@ func (c *Checker) compare(other fsm.Mark) (digest uint64, known, differs bool) {
 	return digest, known, true
 }
 
-// OnSwapped takes in that the machine's state was replaced: what it is now has
-// the past of whoever it came from, so that this node would only repeat what that one
-// says. It has no vote until others have confirmed the state.
+// OnSwapped records that the state machine's state was replaced. The new state carries its source's
+// digest, so this node would only echo the source. Its digest therefore does not count until other
+// nodes have confirmed the state.
 func (c *Checker) OnSwapped() error { return c.reset(true) }
 
 func (c *Checker) reset(adopted bool) error {
@@ -177,8 +178,8 @@ func (c *Checker) reset(adopted bool) error {
 	return nil
 }
 
-// Held returns why writes are to be refused: replicas differ, and this node
-// does not know yet whether it is one of the majority. It is nil otherwise.
+// Held returns an error if writes must be rejected, because replicas differ and this node does not
+// know yet whether it is in the majority.
 func (c *Checker) Held() error {
 	if err := c.held.Load(); err != nil {
 		return *err
@@ -186,8 +187,8 @@ func (c *Checker) Held() error {
 	return nil
 }
 
-// Doubt returns why this node's state is not to be given to another one: it
-// differs from some other's, and it is not known yet which is right.
+// Doubt returns an error if this node's state must not be sent to another node, because it differs
+// from another replica and the mismatch is unresolved.
 func (c *Checker) Doubt() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -200,7 +201,7 @@ func (c *Checker) Doubt() error {
 	}
 }
 
-// hold refuses writes while there is a difference after an entry.
+// hold rejects writes until the mismatch at index is resolved.
 func (c *Checker) hold(index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -214,8 +215,8 @@ func (c *Checker) hold(index uint64) {
 	c.held.Store(&err)
 }
 
-// Propose is the [leader.Job] that says what the leader has, at every interval in which there
-// is something to say.
+// Propose is the [leader.Job] that proposes the leader's digest in every interval in which a check
+// is due.
 func (c *Checker) Propose(ctx context.Context, t leader.Term) {
 	async.Every(ctx, checkEvery, func() {
 		own, err := c.cfg.Marks()
@@ -228,9 +229,9 @@ func (c *Checker) Propose(ctx context.Context, t leader.Term) {
 	})
 }
 
-// due reports whether there is something to say: something was applied since the
-// last check, or between that and the one before, which only the next one tells
-// the others; or replicas are known to differ.
+// due reports whether a check is needed. That is the case if replicas are known to differ, or if an
+// entry was applied since the last check. It is also the case if an entry was applied between the
+// last two checks, because only the next check publishes that digest.
 func (c *Checker) due(own fsm.Marks) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -239,7 +240,7 @@ func (c *Checker) due(own fsm.Marks) bool {
 	return own.Applied.Index != 0 && !quiet || c.suspect != 0
 }
 
-// inquire finds out which replicas are right when some differ.
+// inquire determines which replicas are correct whenever a mismatch is recorded.
 func (c *Checker) inquire(ctx context.Context) {
 	for {
 		select {
@@ -255,8 +256,7 @@ func (c *Checker) inquire(ctx context.Context) {
 	}
 }
 
-// look asks the voters and acts on what they answer. It returns whether to ask
-// again.
+// look polls the voters and acts on the result. It reports whether to poll again.
 func (c *Checker) look(ctx context.Context, try int) (undecidedYet bool) {
 	own, suspect := c.question(try)
 	if suspect == 0 {
@@ -281,10 +281,10 @@ func (c *Checker) look(ctx context.Context, try int) (undecidedYet bool) {
 	return true
 }
 
-// question returns the mark to ask about, and the entry after which somebody
-// differed, 0 for none. Every second time it is the newest check instead of that
-// one: replicas that differed do so for ever, and a voter may have forgotten the
-// older one, or not have come to the newer.
+// question returns the digest to poll about, and the index of the mismatch, or 0 if there is none.
+// It alternates between the digest at the mismatch and the newest digest, because a voter may have
+// dropped the older one or not have reached the newer one. Either works, because diverged replicas
+// never converge again.
 func (c *Checker) question(try int) (own fsm.Mark, suspect uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -298,7 +298,7 @@ func (c *Checker) question(try int) (own fsm.Mark, suspect uint64) {
 	return own, c.suspect
 }
 
-// clear ends the suspicion: a majority has what this node has at an entry.
+// clear resolves the mismatch, after a majority has confirmed this node's digest at index.
 func (c *Checker) clear(index, suspect uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -309,7 +309,7 @@ func (c *Checker) clear(index, suspect uint64) {
 	}
 }
 
-// diverge stops the node, unless its state was replaced while it asked.
+// diverge stops the node, unless its state was replaced during the poll.
 func (c *Checker) diverge(own fsm.Mark) {
 	c.mu.Lock()
 	digest, known := c.marks.at(own.Index)
@@ -324,10 +324,10 @@ func (c *Checker) diverge(own fsm.Mark) {
 	})
 }
 
-// ask asks the other voters, all at once, until their answers decide, and returns
-// how many answers that took. Nodes without an answer are left out.
-// Those that have not answered by then are still told: the one that differs may
-// be among them, and a leader learns of it only thereby.
+// ask polls the other voters concurrently until their answers decide the verdict, and returns the
+// number of answers used. It ignores nodes without an answer. The remaining voters still receive
+// the digest afterwards: the diverged node may be among them, and a diverged leader has no other
+// way to find out.
 func (c *Checker) ask(voters []string, own fsm.Mark) (what verdict, answers int) {
 	answered := make(chan async.Answer[reply], len(voters))
 	c.tasks.Go(func(ctx context.Context) {
@@ -355,13 +355,14 @@ func (c *Checker) ask(voters []string, own fsm.Mark) (what verdict, answers int)
 	}
 }
 
-// reply is another node's digest after an entry. It is not known if the node cannot tell, or was not reached.
+// reply is another node's digest after an entry. known is false if the node lacks the digest or was
+// unreachable.
 type reply struct {
 	digest uint64
 	known  bool
 }
 
-// tell tells nodes what this node has after an entry, and yields what they have.
+// tell sends this node's digest to the given nodes, and yields their digests after the same entry.
 func (c *Checker) tell(ctx context.Context, nodes []string, own fsm.Mark) iter.Seq[async.Answer[reply]] {
 	return async.PollEach(ctx, askTime, nodes, func(ctx context.Context, node string) (reply, error) {
 		digest, known, err := c.cfg.Peers.Compare(ctx, node, own)
@@ -375,8 +376,8 @@ func (c *Checker) logDifference(got async.Answer[reply], own fsm.Mark) {
 	}
 }
 
-// insist tells a node that did not answer, for some time. One call for each node
-// is enough, for replicas that differed do so for ever.
+// insist retries sending the digest to a node that did not answer, for a limited time. One retry
+// loop per node is enough, because diverged replicas never converge again.
 func (c *Checker) insist(ctx context.Context, node string, own fsm.Mark) {
 	if _, busy := c.insisting.LoadOrStore(node, true); busy {
 		return
@@ -392,9 +393,9 @@ func (c *Checker) insist(ctx context.Context, node string, own fsm.Mark) {
 	}
 }
 
-// Vet asks nodes whether a state that this node is about to take over is one that
-// they have had too. A node that takes over a state takes over its digest, and would
-// vote for it.
+// Vet compares a state that this node is about to install with the digests of the given nodes, and
+// returns an error if any differs. Installing a state also installs its digest, for which this node
+// would later vote.
 func (c *Checker) Vet(ctx context.Context, nodes []string, state fsm.Marks) (err error) {
 	for got := range c.tell(ctx, nodes, state.Checked) {
 		if got.Value.known && got.Value.digest != state.Checked.Digest {

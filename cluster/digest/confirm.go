@@ -11,25 +11,25 @@ import (
 )
 
 const (
-	// independent is how many other voters confirm a state at once: one of them may be
-	// the one that it came from.
+	// independent is the number of other voters whose agreement confirms a state immediately. One
+	// is not enough, because it may be the state's source.
 	independent = 2
-	// uncontradicted is how many times in a row it must be that one voter confirms a state
-	// and all others answer and do not contradict, where there are not so many: what is
-	// wrong the others notice within two checks.
+	// uncontradicted is the number of consecutive polls that confirm a state when only one voter
+	// agrees. In each poll, all other voters must answer and none may disagree. They would notice a
+	// wrong state within two checks.
 	uncontradicted = 10
 )
 
-// confirm asks the other voters about a state that was taken over from one of them,
-// unless it is confirmed.
+// confirm polls the other voters about an installed state that is not yet confirmed.
 func (c *Checker) confirm(ctx context.Context) {
 	if own, adopted := c.unconfirmed(); adopted != 0 {
 		c.confirmed(adopted, c.count(ctx, own))
 	}
 }
 
-// unconfirmed returns what this node had at its last check after a state was taken over,
-// and that state's last entry: 0 if there is none to confirm, or no such check yet.
+// unconfirmed returns this node's digest at its last check, and the last index of the installed
+// state. The index is 0 if there is no state to confirm, or no check has happened since the
+// installation.
 func (c *Checker) unconfirmed() (own fsm.Mark, adopted uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -40,8 +40,8 @@ func (c *Checker) unconfirmed() (own fsm.Mark, adopted uint64) {
 	return c.marks[n-1], c.adopted
 }
 
-// answers are how many other voters have the same, have something else, and could not be
-// asked; the rest cannot tell.
+// answers counts the other voters that agree, disagree, or could not be reached. The remaining
+// voters do not have the digest.
 type answers struct{ same, other, failed int }
 
 func (c *Checker) count(ctx context.Context, own fsm.Mark) (n answers) {
@@ -59,7 +59,7 @@ func (c *Checker) count(ctx context.Context, own fsm.Mark) (n answers) {
 	return n
 }
 
-// confirmed takes in what others have said of a state that was taken over.
+// confirmed records the result of a poll about an installed state.
 func (c *Checker) confirmed(adopted uint64, got answers) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

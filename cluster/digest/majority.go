@@ -3,21 +3,20 @@
 
 package digest
 
-// verdict is a node's judgement of its own state.
+// verdict is the result of comparing a node's digest with the voters' digests.
 type verdict uint8
 
 const (
-	// undecided: no majority agrees, as far as is known.
+	// undecided means that no majority is known to agree on a digest.
 	undecided verdict = iota
-	// sound: a majority has this node's digest.
+	// sound means that a majority has this node's digest.
 	sound
-	// diverged: a majority has another one.
+	// diverged means that a majority has a different digest.
 	diverged
 )
 
-// byMajority compares the node's own digest with what other voters answered, by
-// node. Voters is how many there are, this node included if it is one, which
-// voting says.
+// byMajority compares this node's digest with the digests of the other voters. voters is the total
+// number of voters, and voting is set if this node's own digest counts.
 func byMajority(own uint64, others map[string]uint64, voters int, voting bool) verdict {
 	votes := map[uint64]int{}
 	if voting {
@@ -27,7 +26,7 @@ func byMajority(own uint64, others map[string]uint64, voters int, voting bool) v
 		votes[digest]++
 	}
 	for digest, n := range votes {
-		switch { // of two digests one at most has a majority
+		switch { // at most one digest can have a majority
 		case n <= voters/2:
 		case digest == own:
 			return sound

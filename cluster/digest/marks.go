@@ -9,11 +9,11 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// keepMarks is how many marks a node remembers: four minutes of them at least,
-// for voters that are behind, or ask late.
+// keepMarks is the number of digests that a node remembers. They cover at least four minutes, for
+// voters that lag or ask late.
 const keepMarks = 256
 
-// marks are the newest marks of a node, oldest first.
+// marks holds a node's most recent digests, oldest first.
 type marks []fsm.Mark
 
 func (m *marks) add(mark fsm.Mark) {
@@ -23,7 +23,7 @@ func (m *marks) add(mark fsm.Mark) {
 	*m = append(*m, mark)
 }
 
-// at returns the digest that the node had after an entry, if it remembers.
+// at returns the node's digest after an entry, if it is still remembered.
 func (m marks) at(index uint64) (digest uint64, known bool) {
 	for _, mark := range slices.Backward(m) {
 		if mark.Index == index {

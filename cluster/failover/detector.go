@@ -17,16 +17,15 @@ import (
 )
 
 const (
-	// lookEvery is how often the leader is looked at without a sign,
-	// retryEvery after one, and patientEvery once that has lasted for longer
-	// than patience.
+	// Intervals between checks of the leader: normally, while the leader is suspected, and once the
+	// suspicion has lasted for more than a second.
 	lookEvery    = 50 * time.Millisecond
 	retryEvery   = 20 * time.Millisecond
 	patientEvery = 200 * time.Millisecond
 	patience     = time.Second
-	// falteredFor is how long it is remembered that pings went unanswered for a while.
+	// falteredFor is the time for which the detector remembers that pings were delayed.
 	falteredFor = 4 * time.Second
-	// askTimeout bounds the question to the other voters.
+	// askTimeout is the timeout for polling the other voters.
 	askTimeout = 100 * time.Millisecond
 )
 
@@ -34,54 +33,54 @@ const (
 // from several goroutines.
 type Config struct {
 	Self string
-	// Standing and LastEntry are raft's on this node, Voters those of its latest
-	// configuration.
+	// These functions return this node's Raft status, its last log entry, and the voters of its
+	// latest configuration.
 	Standing  func() consensus.Standing
 	LastEntry func() (term, index uint64)
 	Voters    func() []string
-	// Fetching reports whether the node fetches the state of another one.
+	// Fetching reports whether the node is fetching another node's state.
 	Fetching func() bool
-	// Liveness returns gossip's judgement of a node.
+	// Liveness returns a node's state according to gossip.
 	Liveness func(id string) policy.Liveness
-	// Answered is the part of gossip's probes of late that an alive node has answered.
+	// Answered returns the fraction of recent gossip probes that a live node has answered.
 	Answered func(id string) float64
-	// Dial opens a line, within ctx. Refused tells an error of it that says that
-	// nobody listens.
+	// Dial opens a liveness connection to a node. Refused reports whether a Dial error means that
+	// no process is listening.
 	Dial    func(ctx context.Context, id string) (Line, error)
 	Refused func(error) bool
 	// Ping returns nil when the process of a node answers.
 	Ping func(ctx context.Context, id string) error
 	// Ask asks a voter about the leader of a term.
 	Ask func(ctx context.Context, voter, leader string, term uint64) (policy.Answer, error)
-	// Campaign has raft stand for election if it follows in term.
+	// Campaign starts a Raft election if this node is a follower in the given term.
 	Campaign func(ctx context.Context, term uint64) error
 	Logger   *slog.Logger
 }
 
-// Detector watches the leader. Its methods may be called from any goroutine.
+// Detector monitors the leader. It is safe for concurrent use.
 type Detector struct {
 	cfg   Config
 	tasks async.Group
-	// wake has capacity 1: something about the line changed.
+	// wake signals that the liveness connection's state has changed. It has capacity 1.
 	wake chan struct{}
 
-	// What follows belongs to the loop.
+	// Only the loop uses the following fields.
 	watched target
-	hangUp  context.CancelFunc // ends the keeping of the line
-	since   time.Time          // of the suspicion, zero for none
-	agreed  time.Time          // since when a majority agrees, zero for not
+	hangUp  context.CancelFunc // stops maintaining the liveness connection
+	since   time.Time          // start of the suspicion, or zero
+	agreed  time.Time          // when a majority began to agree, or zero
 	jitter  float64
-	stage   policy.Move // that was logged last
+	stage   policy.Move // last move that was logged
 
 	mu        sync.Mutex
-	line      policy.Line // to of
+	line      policy.Line // state of the connection to the current target
 	of        target
-	mute      time.Time // first ping without an answer since, zero for none
-	faltered  time.Time // when pings last went unanswered for too long, zero for never
+	mute      time.Time // first ping since the last answer, or zero
+	faltered  time.Time // when pings were last delayed too long, or zero
 	pinging   bool
 	attempted time.Time
 	notes     []string
-	stood     string // why it stood for election last
+	stood     string // reason for the last campaign
 }
 
 // target is a leader of a term.
@@ -97,18 +96,17 @@ func New(cfg Config) *Detector {
 	return d
 }
 
-// Close stops the Detector and waits for what it started. It may be called
-// again.
+// Close stops the Detector and waits for its goroutines. It may be called more than once.
 func (d *Detector) Close() { d.tasks.Close() }
 
-// Notes says what is wrong with the leader, and why no more is done about it.
+// Notes describes the problems observed with the leader, and why the node takes no further action.
 func (d *Detector) Notes() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.notes
 }
 
-// Stood says why this node has stood for election in the last seconds, "" if it has not.
+// Stood returns the reason why this node campaigned in the last few seconds, or "" if it did not.
 func (d *Detector) Stood() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -118,7 +116,7 @@ func (d *Detector) Stood() string {
 	return d.stood
 }
 
-// Answer is this node's answer to one that suspects the leader of a term.
+// Answer returns this node's reply to a node that suspects the given leader of the given term.
 func (d *Detector) Answer(leader string, term uint64) policy.Answer {
 	e := d.electorate(d.cfg.Standing())
 	suspects, reason := e.Shares(leader, term)
@@ -142,7 +140,7 @@ func (d *Detector) run(ctx context.Context) {
 	}
 }
 
-// look decides once, carries it out, and returns when to look again.
+// look makes and executes one decision, and returns the delay before the next check.
 func (d *Detector) look(ctx context.Context) time.Duration {
 	standing := d.cfg.Standing()
 	d.follow(ctx, target{standing.Leader, standing.Term})
@@ -161,7 +159,7 @@ func (d *Detector) look(ctx context.Context) time.Duration {
 	return d.pause(e.Asked, election)
 }
 
-// electorate returns the facts that need no question to others.
+// electorate collects the inputs that are available without polling other nodes.
 func (d *Detector) electorate(s consensus.Standing) policy.Electorate {
 	e := policy.Electorate{Voters: d.cfg.Voters(), Fetching: d.cfg.Fetching()}
 	e.Self, e.Leader, e.Term = d.cfg.Self, s.Leader, s.Term
@@ -197,8 +195,7 @@ func (d *Detector) electorate(s consensus.Standing) policy.Electorate {
 	return e
 }
 
-// othersAnswer reports whether this node is well connected to a majority without
-// the leader.
+// othersAnswer reports whether this node is well connected to a majority that excludes the leader.
 func (d *Detector) othersAnswer(e policy.Electorate) bool {
 	well := 1
 	for _, v := range e.Voters {
@@ -221,7 +218,8 @@ func (d *Detector) agreedFor() time.Duration {
 	return time.Since(d.agreed)
 }
 
-// ask asks the other voters except the leader. A voter that does not answer does not agree.
+// ask polls the other voters, except the leader. A voter that does not answer counts as
+// disagreeing.
 func (d *Detector) ask(ctx context.Context, e policy.Electorate) (answers []policy.Answer) {
 	for a := range async.PollEach(ctx, askTimeout, async.Except(e.Voters, e.Self, e.Leader), func(ctx context.Context, voter string) (policy.Answer, error) {
 		return d.cfg.Ask(ctx, voter, e.Leader, e.Term)
@@ -234,7 +232,8 @@ func (d *Detector) ask(ctx context.Context, e policy.Electorate) (answers []poli
 	return answers
 }
 
-// note keeps for how long what is seen lasts, and tells people.
+// note tracks the duration of the suspicion and of the agreement, logs each escalation, and updates
+// the notes.
 func (d *Detector) note(e policy.Electorate, election policy.Election) {
 	now := time.Now()
 	if suspects, _ := e.Suspects(); !suspects {

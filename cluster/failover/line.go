@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	// dialTimeout bounds the dial of a line, redialPause is the pause after one
-	// that failed.
+	// dialTimeout is the timeout for dialling the liveness connection. redialPause is the delay
+	// after a failed dial.
 	dialTimeout = 500 * time.Millisecond
 	redialPause = 100 * time.Millisecond
-	// pingAfter is the silence of raft after which the leader is asked directly,
-	// pingTimeout bounds one question.
+	// pingAfter is the time without Raft contact after which the node pings the leader. pingTimeout
+	// is the timeout of one ping.
 	pingAfter   = 300 * time.Millisecond
 	pingTimeout = 300 * time.Millisecond
 )
 
 // Line is an idle connection to the process of another node.
 type Line interface {
-	// Done is closed when it has ended.
+	// Done returns a channel that is closed when the connection ends.
 	Done() <-chan struct{}
-	// BootID tells the process there from others of the same node.
+	// BootID distinguishes the remote process from other processes of the same node.
 	BootID() uint64
 	Close()
 }
 
-// follow turns to the leader of a term: the line to the one before is closed.
+// follow switches to a new leader or term, and closes the connection to the previous leader.
 func (d *Detector) follow(ctx context.Context, to target) {
 	if to == d.watched {
 		return
@@ -51,9 +51,8 @@ func (d *Detector) follow(ctx context.Context, to target) {
 	d.tasks.Go(func(context.Context) { d.keepLine(ctx, to) })
 }
 
-// keepLine keeps a line to a leader. The process that answered first
-// counts: while there has been none, nothing is concluded from a refused dial,
-// since the address may be an old one.
+// keepLine maintains the liveness connection to a leader. It treats the first process that answers
+// as the leader's. Until then, a refused dial proves nothing, because the address may be stale.
 func (d *Detector) keepLine(ctx context.Context, to target) {
 	var leading uint64 // the process that led, once it is known
 	known := false
@@ -81,7 +80,7 @@ func (d *Detector) keepLine(ctx context.Context, to target) {
 		}
 		line.Close()
 		d.setLine(to, policy.LineNone)
-		if time.Since(opened) < redialPause { // it accepts, and hangs up
+		if time.Since(opened) < redialPause { // the peer accepts and closes immediately
 			async.Sleep(ctx, redialPause)
 		}
 	}
@@ -112,8 +111,8 @@ func (d *Detector) signal() {
 	}
 }
 
-// pingIfDoubtful asks a leader from which raft has not heard for a while, or whose
-// network is poor, whether its process answers, one question at a time.
+// pingIfDoubtful pings a leader that has had no recent Raft contact or has a poor network. At most
+// one ping is in flight.
 func (d *Detector) pingIfDoubtful(ctx context.Context, s policy.Sight) {
 	to := target{s.Leader, s.Term}
 	doubtful := s.Poor() || to.leader != "" && to.leader != d.cfg.Self && (!s.Heard || s.Silent > pingAfter)
@@ -138,7 +137,7 @@ func (d *Detector) ping(ctx context.Context, to target) {
 	limit, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	err := d.cfg.Ping(limit, to.leader)
-	if err != nil { // one that fails at once is not repeated at once
+	if err != nil { // avoid a busy loop if pings fail immediately
 		async.Sleep(ctx, retryEvery-time.Since(asked))
 	}
 	d.mu.Lock()

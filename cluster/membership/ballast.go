@@ -16,17 +16,15 @@ import (
 const (
 	ballastName         = "ballast"
 	defaultBallastBytes = 64 << 20
-	// ballastRoom is how many times its size must be free before the ballast
-	// is made again, so that it does not come and go.
+	// ballastRoom is the free space, as a multiple of the ballast's size, that is required to
+	// recreate the ballast. The margin prevents flapping.
 	ballastRoom = 4
 )
 
-// EnsureBallast keeps the ballast file: space that is set aside so that a node
-// on a full disk can still truncate its log and free more. Where less than its
-// size is free the ballast is given up; where there is room, four times its
-// size, it is made. Call it at the start and now and then. It returns whether
-// the ballast is there; a ballast that cannot be made for lack of space is no
-// error.
+// EnsureBallast maintains the ballast file, which reserves space so that a node on a full disk can
+// still truncate its log and free more. It deletes the ballast when less than the ballast's size is
+// free, and creates it when four times that size is free. Call it at startup and periodically. It
+// reports whether the ballast exists. Too little space to create the ballast is not an error.
 func (d *Directory) EnsureBallast() (bool, error) {
 	if d.ballastBytes < 0 {
 		return false, d.ReleaseBallast()
@@ -50,9 +48,10 @@ func (d *Directory) EnsureBallast() (bool, error) {
 	return d.makeBallast()
 }
 
-// Space returns how many bytes the node may still write, and how large the file system is. What
-// the ballast takes is not free while there is no ballast either: if it were, a full disk would
-// count as one with room as soon as the ballast is given up, and the node would fill it again.
+// Space returns the number of bytes that the node may still write, and the size of the file system.
+// The ballast's space never counts as free, even while the ballast is deleted. Otherwise a full
+// disk would appear to have space as soon as the ballast is released, and the node would fill it
+// again.
 func (d *Directory) Space() (free, total uint64, err error) {
 	free, total, err = disk.Space(d.files, d.path)
 	if err != nil || d.ballastBytes < 0 {
@@ -64,7 +63,7 @@ func (d *Directory) Space() (free, total uint64, err error) {
 	return free, total, nil
 }
 
-// ReleaseBallast gives the ballast's space back. It is no error if there is none.
+// ReleaseBallast deletes the ballast file, if it exists.
 func (d *Directory) ReleaseBallast() error {
 	for _, path := range []string{d.ballastPath() + ".tmp", d.ballastPath()} {
 		if err := d.files.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -76,7 +75,8 @@ func (d *Directory) ReleaseBallast() error {
 
 func (d *Directory) ballastPath() string { return filepath.Join(d.path, ballastName) }
 
-// makeBallast writes real bytes: a hole would set nothing aside.
+// makeBallast creates the ballast with allocated blocks, because a sparse file would reserve
+// nothing.
 func (d *Directory) makeBallast() (bool, error) {
 	tmp := d.ballastPath() + ".tmp"
 	f, err := d.files.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -95,13 +95,13 @@ func (d *Directory) makeBallast() (bool, error) {
 	}
 	err = errors.Join(err, d.files.Remove(tmp))
 	if free, _, freeErr := disk.Space(d.files, d.path); freeErr == nil && free < ballastRoom*uint64(d.ballastBytes) {
-		return false, nil // somebody else took the space meanwhile
+		return false, nil // another writer took the space in the meantime
 	}
 	return false, err
 }
 
 func fill(f disk.File, size int64) error {
-	if runtime.GOOS == "linux" && f.Allocate(size) == nil { // elsewhere only written bytes are sure to keep their space
+	if runtime.GOOS == "linux" && f.Allocate(size) == nil { // on other systems, only written bytes are sure to reserve space
 		return f.Sync()
 	}
 	chunk := make([]byte, 1<<20)

@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// Book knows the peer addresses of members. It lives in the store's state, so
-// that a node finds the others after a restart without gossip.
+// Book maps members to their peer addresses. It is stored in the node's [State], so that a
+// restarted node finds the other members without gossip.
 type Book struct {
 	store Store
 }
 
-// NewBook returns the book in store.
+// NewBook returns the address book that is kept in store.
 func NewBook(store Store) *Book { return &Book{store: store} }
 
 // Resolve returns the peer address of the node id, and whether it is known.
@@ -27,10 +27,10 @@ func (b *Book) Resolve(id string) (string, bool) {
 	return "", false
 }
 
-// Addresses returns all that is known, ordered by id.
+// Addresses returns all known addresses, sorted by ID.
 func (b *Book) Addresses() []Address { return b.store.State().Book }
 
-// IDs returns the ids of all that is known, in order.
+// IDs returns the sorted IDs of all known nodes.
 func (b *Book) IDs() (ids []string) {
 	for _, a := range b.Addresses() {
 		ids = append(ids, a.ID)
@@ -38,10 +38,10 @@ func (b *Book) IDs() (ids []string) {
 	return ids
 }
 
-// Learn takes up addresses: from promises, answers to Join, or gossip. A later
-// address replaces an earlier one of the same id. Invalid ids and
-// addresses are left out, and so is a new id when the book is full. The book
-// is written, with an fsync, only if something changed; errors are the store's.
+// Learn records addresses from promises, Join responses or gossip. A later address replaces an
+// earlier one with the same ID. Learn ignores invalid IDs and addresses, and ignores new IDs when
+// the book is full. It writes and syncs the book only if something changed, and returns any error
+// of the store.
 func (b *Book) Learn(known ...Address) error {
 	known = slices.Clone(known)
 	for i := range known {
@@ -56,8 +56,8 @@ func (b *Book) Learn(known ...Address) error {
 	return b.store.Update(func(s *State) error { s.learn(known...); return nil })
 }
 
-// Retain drops every address but those of ids once the book is half full.
-// Until then old entries cost nothing.
+// Retain drops the addresses of all nodes except ids, once the book is more than half full. Until
+// then, old entries are harmless.
 func (b *Book) Retain(ids []string) error {
 	return b.store.Update(func(s *State) error {
 		if len(s.Book) > maxBook/2 {
@@ -67,7 +67,7 @@ func (b *Book) Retain(ids []string) error {
 	})
 }
 
-// learn takes up valid addresses.
+// learn records addresses, which must be valid.
 func (s *State) learn(known ...Address) {
 	for _, a := range known {
 		at, found := slices.BinarySearchFunc(s.Book, a.ID, func(e Address, id string) int { return strings.Compare(e.ID, id) })

@@ -15,19 +15,22 @@ import (
 	"time"
 )
 
-// ClusterID names a cluster: 8 random bytes, then 8 bytes that order the ids
-// by when they were minted (unix milliseconds, or more), with a bit that says
-// which defaults the cluster has. The zero value is no cluster.
+// ClusterID identifies a cluster. It consists of 8 random bytes and 8 bytes that order IDs by
+// creation time (Unix milliseconds, or a higher value). One bit of the latter records which
+// defaults the cluster uses. The zero value means no cluster.
 type ClusterID [16]byte
 
-// safeBit is set in the order of clusters with safe defaults. No time reaches it.
+// safeBit is set in the ordering bytes of clusters with safe defaults. No timestamp reaches this
+// bit.
 const safeBit = 1 << 63
 
-// HasSafeDefaults reports whether the cluster was founded by a version whose nodes serve other
-// machines only with access control. All its nodes know it, from the promise to found it on.
+// HasSafeDefaults reports whether the cluster was bootstrapped by a version whose nodes serve
+// remote clients only with access control. Every node knows the answer from the moment it makes its
+// bootstrap promise.
 func (c ClusterID) HasSafeDefaults() bool { return c.order()&safeBit != 0 }
 
-// mintClusterID returns a new id above floor, of a cluster with safe defaults or without.
+// mintClusterID returns a new ID that is greater than floor. isSafe marks a cluster with safe
+// defaults.
 func mintClusterID(now time.Time, floor ClusterID, isSafe bool) (ClusterID, error) {
 	order := uint64(max(now.UnixMilli(), 1))
 	if isSafe {
@@ -45,7 +48,7 @@ func mintClusterID(now time.Time, floor ClusterID, isSafe bool) (ClusterID, erro
 	return id, nil
 }
 
-// clusterIDFrom returns the id in b, and whether b is one and not zero.
+// clusterIDFrom converts b to an ID, and reports whether b is a valid, non-zero ID.
 func clusterIDFrom(b []byte) (ClusterID, bool) {
 	if len(b) != len(ClusterID{}) {
 		return ClusterID{}, false
@@ -56,8 +59,7 @@ func clusterIDFrom(b []byte) (ClusterID, bool) {
 
 func (c ClusterID) order() uint64 { return binary.BigEndian.Uint64(c[8:]) }
 
-// Compare orders ids: first by when they were minted, then by their random
-// part. It returns -1, 0 or 1.
+// Compare orders IDs by creation time, and then by their random part. It returns -1, 0 or 1.
 func (c ClusterID) Compare(d ClusterID) int {
 	if by := cmp.Compare(c.order(), d.order()); by != 0 {
 		return by
@@ -65,13 +67,13 @@ func (c ClusterID) Compare(d ClusterID) int {
 	return bytes.Compare(c[:8], d[:8])
 }
 
-// IsZero reports whether c is no cluster.
+// IsZero reports whether c is the zero ID.
 func (c ClusterID) IsZero() bool { return c == ClusterID{} }
 
 // String returns 32 hex digits.
 func (c ClusterID) String() string { return hex.EncodeToString(c[:]) }
 
-// Short returns the first 8 hex digits, enough for people to tell clusters apart.
+// Short returns the first 8 hex digits, which are enough to distinguish clusters in messages.
 func (c ClusterID) Short() string { return hex.EncodeToString(c[:4]) }
 
 // MarshalText implements encoding.TextMarshaler.

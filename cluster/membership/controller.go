@@ -14,12 +14,13 @@ import (
 )
 
 const (
-	// decideEvery is the interval between two decisions, changeTimeout the bound of one change.
+	// decideEvery is the interval between two decisions. changeTimeout is the timeout of one
+	// membership change.
 	decideEvery   = time.Second
 	changeTimeout = 10 * time.Second
 )
 
-// ControllerConfig configures a [Controller]. Zero values mean the defaults.
+// ControllerConfig configures a [Controller]. Zero values select the defaults.
 type ControllerConfig struct {
 	Self     string
 	Raft     Raft
@@ -27,24 +28,25 @@ type ControllerConfig struct {
 	Gossip   Gossip
 	// Wanted is the number of live voters to keep (default 3).
 	Wanted int
-	// Stabilise is how long a voter must be dead, or a standby follow closely,
-	// to be acted upon (default [policy.DefaultStabilise]).
+	// Stabilise is the time for which a voter must be dead, or a standby caught up, before the
+	// controller acts (default [policy.DefaultStabilise]).
 	Stabilise time.Duration
 	Logger    *slog.Logger
 }
 
-// Controller lets package policy decide about the members once a second
-// while its node leads, and carries decisions out, one at a time.
+// Controller manages the membership automatically while its node leads. Once per second it asks
+// package policy for a decision, and applies at most one change.
 type Controller struct {
 	cfg   ControllerConfig
 	tasks async.Group
 	last  atomic.Pointer[policy.Action]
 
 	// Owned by the loop.
-	term       uint64 // in which the node leads; 0 when it does not
+	term       uint64 // term in which the node leads, or 0
 	leads      time.Time
 	closeSince map[string]time.Time
-	// since has when this leader first saw each member: nobody is silent for longer than that.
+	// since records when this leader first saw each member. A member's silence never counts from
+	// before that time.
 	since map[string]time.Time
 }
 
@@ -60,8 +62,8 @@ func NewController(cfg ControllerConfig) *Controller {
 	return c
 }
 
-// Notes says what the leader is about to do about its members, or why it does
-// not, as of the last decision. It is empty on a node that does not lead.
+// Notes describes the pending membership change, or why there is none, as of the last decision. It
+// returns nil unless the node leads.
 func (c *Controller) Notes() []string {
 	last := c.last.Load()
 	if last == nil {
@@ -74,8 +76,8 @@ func (c *Controller) Notes() []string {
 	return append(notes, last.Notes...)
 }
 
-// Close stops the controller and waits for a change under way, which it cuts
-// short. It may be called again.
+// Close stops the controller. It cancels any change in progress and waits for it. It may be called
+// more than once.
 func (c *Controller) Close() { c.tasks.Close() }
 
 func (c *Controller) round(ctx context.Context) {
@@ -137,8 +139,8 @@ func (c *Controller) node(s Server, freshFor time.Duration) policy.Node {
 	return n
 }
 
-// carryOut makes the change, guarded by the index of the configuration that
-// it was decided on, so that it meets no other.
+// carryOut applies the change. It passes the index of the configuration that the decision was based
+// on, so that the change fails if the configuration has changed since.
 func (c *Controller) carryOut(ctx context.Context, action policy.Action, prevIndex uint64) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// coordinate founds the cluster if all answered well: its own durable promise
-// first, then everybody else's, then the first configuration.
+// coordinate bootstraps the cluster if the answers show no problems. It first persists its own
+// promise, then collects the promises of all other nodes, and then writes the first configuration.
 func (f *Founder) coordinate(ctx context.Context, answers []answer, problems []string) (bool, error) {
 	if len(problems) > 0 {
 		f.wait(problems...)
@@ -27,7 +27,7 @@ func (f *Founder) coordinate(ctx context.Context, answers []answer, problems []s
 	}
 	if err != nil {
 		f.wait("this node cannot promise itself: " + err.Error())
-		return false, nil //nolint:nilerr // it waits and tries again
+		return false, nil //nolint:nilerr // the next round retries
 	}
 	members := make([]*peerpb.Node, len(promise.Members))
 	for i, m := range promise.Members {
@@ -54,8 +54,8 @@ func (f *Founder) coordinate(ctx context.Context, answers []answer, problems []s
 	return true, MarkStarted(f.cfg.Store)
 }
 
-// promiseOurselves returns our own promise, made durable: the one that we have
-// if nobody promised himself to a newer cluster meanwhile, else a new one.
+// promiseOurselves persists and returns this node's own promise. It reuses the existing promise
+// unless another node has since promised to join a newer cluster.
 func (f *Founder) promiseOurselves(ctx context.Context, answers []answer) (*Promise, error) {
 	s := f.cfg.Store.State()
 	keep := s.Promise != nil && slices.Equal(s.Promise.StartLine, f.cfg.StartLine) && s.Promise.Coordinator == f.cfg.Self
@@ -86,8 +86,7 @@ func (f *Founder) promiseOurselves(ctx context.Context, answers []answer) (*Prom
 	return next, f.promise(ctx, next)
 }
 
-// promise makes next durable, in place of what was promised before. The caller
-// has lockPromise.
+// promise persists next in place of any earlier promise. The caller must hold the promise lock.
 func (f *Founder) promise(ctx context.Context, next *Promise) error {
 	return f.change(ctx, next.ClusterID, func() error {
 		if f.cfg.Replica.HasState() {

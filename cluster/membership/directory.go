@@ -19,12 +19,12 @@ import (
 
 // DirectoryOptions are the parameters of [OpenDirectory].
 type DirectoryOptions struct {
-	// FS is the file system; nil for the machine's.
+	// FS is the file system. Nil selects the operating system's.
 	FS disk.FS
-	// Halt is told of a node.json that cannot be written. May be nil.
+	// Halt is called if node.json cannot be written. It may be nil.
 	Halt halt.Func
-	// BallastBytes is the size of the ballast file; 0 means 64 MiB, a
-	// negative value no ballast.
+	// BallastBytes is the size of the ballast file. 0 means 64 MiB, and a negative value disables
+	// the ballast.
 	BallastBytes int64
 }
 
@@ -39,11 +39,12 @@ type Directory struct {
 	ballastBytes int64
 }
 
-// OpenDirectory opens the data directory at path for the node name, and makes
-// it, with a new ServerID, where there is none or an empty one. Errors are
-// *halt.Error: Directory where it is in use, of another node, writable by
-// everybody, incomplete or of a newer version; Damaged where node.json does not
-// match its checksum. Nothing is changed then.
+// OpenDirectory opens the data directory at path for the named node. If the directory is missing or
+// empty, OpenDirectory initialises it with a new ServerID.
+//
+// Errors are of type *halt.Error. The reason is Directory if the directory is in use, belongs to
+// another node, is world-writable, is incomplete or was written by a newer version. The reason is
+// Damaged if node.json does not match its checksum. In these cases the directory is left unchanged.
 func OpenDirectory(path, name string, opts DirectoryOptions) (*Directory, error) {
 	if err := CheckNodeName(name); err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: path, Err: err}
@@ -61,7 +62,8 @@ func OpenDirectory(path, name string, opts DirectoryOptions) (*Directory, error)
 	if err != nil {
 		return nil, err
 	}
-	// The process before may have died between renaming a file and its sync, and this one acts on what it finds.
+	// The previous process may have died between renaming a file and syncing the directory. Sync
+	// now, because this process acts on the files that it finds.
 	if err := disk.SyncDir(files, path); err != nil {
 		return nil, errors.Join(&halt.Error{Reason: halt.Directory, Where: path, Err: err}, lock.Close())
 	}
@@ -79,19 +81,19 @@ func OpenDirectory(path, name string, opts DirectoryOptions) (*Directory, error)
 // Path returns the directory's absolute path.
 func (d *Directory) Path() string { return d.path }
 
-// FS returns the file system that has the directory.
+// FS returns the file system that contains the directory.
 func (d *Directory) FS() disk.FS { return d.files }
 
-// Shared returns the mode of a directory that others than its owner can use, else 0. A
-// platform chooses it: Kubernetes gives a volume to a group (fsGroup).
+// Shared returns the directory's mode if users other than the owner have access, and 0 otherwise.
+// Some platforms set such a mode: Kubernetes gives a group access to a volume (fsGroup).
 func (d *Directory) Shared() fs.FileMode { return d.shared }
 
 // Node returns the directory's node.json.
 func (d *Directory) Node() *NodeFile { return d.node }
 
-// Require returns a *halt.Error (Damaged) if the node ever had raft state and
-// one of the named files or directories is missing: a node that lost its vote
-// or its log must not vote again. Call it before raft's files are opened.
+// Require returns a *halt.Error (Damaged) if the node ever had Raft state and one of the named
+// files or directories is missing. A node that has lost its vote or its log must not vote again.
+// Call Require before opening Raft's files.
 func (d *Directory) Require(names ...string) error {
 	if !d.node.State().Started {
 		return nil
@@ -114,9 +116,8 @@ func (d *Directory) Require(names ...string) error {
 // Close unlocks the directory. It may be called once.
 func (d *Directory) Close() error { return d.lock.Close() }
 
-// makePrivate makes path a directory that only its owner can use, where it may. It
-// returns the mode of one that others can use too, else 0, and refuses a directory that
-// everybody can write to.
+// makePrivate creates the directory and restricts it to its owner where possible. It returns the
+// mode if other users still have access, and 0 otherwise. It rejects a world-writable directory.
 func makePrivate(files disk.FS, path string) (shared fs.FileMode, err error) {
 	refuse := func(err error, hint string) (fs.FileMode, error) {
 		return 0, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: hint}
@@ -152,14 +153,14 @@ func openToAll(path string, mode fs.FileMode) error {
 	}
 }
 
-// lostAndFound is in the root of a new ext4 volume.
+// lostAndFound exists in the root of a new ext4 volume.
 const lostAndFound = "lost+found"
 
 func isNew(entries []fs.DirEntry) bool {
 	return !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != lostAndFound })
 }
 
-// openNodeFile reads node.json in dir, or writes the first one.
+// openNodeFile reads node.json in dir, or creates it.
 func openNodeFile(files disk.FS, dir, name string, onHalt halt.Func) (*NodeFile, error) {
 	f, err := readNodeFile(files, dir, name, onHalt)
 	if err == nil && f.state.Node == "" {
@@ -168,8 +169,8 @@ func openNodeFile(files disk.FS, dir, name string, onHalt halt.Func) (*NodeFile,
 	return f, err
 }
 
-// readNodeFile reads node.json in dir. Without one the state is empty, unless dir holds data
-// that has lost its own.
+// readNodeFile reads node.json in dir. If the file is missing, it returns an empty state, or an
+// error if dir contains other node data.
 func readNodeFile(files disk.FS, dir, name string, onHalt halt.Func) (*NodeFile, error) {
 	f := &NodeFile{files: files, path: filepath.Join(dir, nodeFileName), halt: onHalt}
 	info, err := files.Lstat(f.path)
@@ -232,17 +233,18 @@ func (f *NodeFile) create(dir, name string) error {
 	return nil
 }
 
-// syncParents makes the path to a directory durable, of which any part may be new. Call it before
-// node.json is written: a start that finds that file does not come here again.
+// syncParents syncs all ancestors of dir, because any of them may be new. Call it before writing
+// node.json: once that file exists, later starts skip this step.
 func syncParents(files disk.FS, dir string) error {
 	parent := filepath.Dir(dir)
-	// A volume may be mounted on a read-only image, which takes no syncs and has no new names.
+	// A volume may be mounted on a read-only image, which cannot be synced but has no new entries
+	// either.
 	err := disk.SyncDir(files, parent)
 	if err != nil && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, syscall.EROFS) {
 		return err
 	}
 	for at := parent; at != filepath.Dir(at); at = filepath.Dir(at) {
-		_ = disk.SyncDir(files, filepath.Dir(at)) // it may be another user's, or of a file system that takes no syncs
+		_ = disk.SyncDir(files, filepath.Dir(at)) // it may belong to another user, or not support syncs
 	}
 	return nil
 }

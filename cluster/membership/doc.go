@@ -1,54 +1,54 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package membership decides who belongs to a cluster: it founds one, joins
-// one, and keeps the number of voters where it should be.
+// Package membership decides which nodes belong to a cluster. It bootstraps a cluster, joins one,
+// and maintains the number of voters.
 //
-//   - [Directory] is a node's data directory: locked, private, and of exactly
-//     one node. Its node.json ([NodeFile], [State]) holds who the node is,
-//     which cluster it belongs to or promised itself to, and where the others are.
-//   - [Founder] founds a cluster by promise, answers other nodes' requests for promises, and joins
-//     instead if the cluster already exists.
-//   - [Joiner] asks to join a cluster; [Taker] handles that request on the leader.
-//   - [Book] knows the peer addresses of the members.
-//   - [Tracker] asks the members how far they are, [Controller] lets package
-//     policy decide about them once a second, [Manager] does what operators ask.
+//   - [Directory] is a node's data directory. It is locked, private, and belongs to exactly one
+//     node. Its node.json ([NodeFile], [State]) records the node's ID, the cluster that it belongs
+//     to or has promised to join, and the addresses of its peers.
+//   - [Founder] bootstraps a cluster by collecting promises, answers other nodes' requests for
+//     promises, and joins instead if the cluster already exists.
+//   - [Joiner] asks to join a cluster, and [Taker] handles that request on the leader.
+//   - [Book] holds the peer addresses of the members.
+//   - [Tracker] polls the members for their progress, [Controller] applies the decisions of package
+//     policy once per second, and [Manager] executes operators' requests.
 //
-// # Founding
+// # Bootstrap
 //
-// N nodes are started with the same start line: N peer addresses. The node at the lowest address
-// coordinates. It asks which node answers at each address. It waits until all N answer, none
-// belongs to a cluster, and all have the same start line. Then it durably promises itself to a new
-// cluster id, and asks every other node for the same durable promise. When all N hold it, and only
-// then, the coordinator writes the first configuration with all N as voters.
+// N nodes, the founders, are started with the same initial peers: a list of N peer addresses
+// ([StartLine]). The node with the lowest address coordinates. It asks which node answers at each
+// address. It waits until all N answer, none belongs to a cluster, and all have the same initial
+// peers. Then it durably promises to join a new cluster ID, and asks every other node for the same
+// durable promise. Only when all N have promised does the coordinator write the first
+// configuration, with all N as voters.
 //
-// A node speaks raft only under the cluster id that it belongs to or promised.
-// A promise may be replaced while the node has no raft state, which happens
-// when the coordinator lost its disk. Three rules make that safe:
+// A node runs Raft only under the cluster ID that it belongs to or has promised. A promise may be
+// replaced while the node has no Raft state, which happens when the coordinator has lost its disk.
+// Three rules make that safe:
 //
-//   - Cluster ids are ordered ([ClusterID.Compare]) and a node's promises only
-//     go up. A coordinator mints an id above every id that it was told of.
-//   - Raft is stopped while a promise is replaced, and the node looks for raft
-//     state again after it stopped.
-//   - A node that has raft state, or was taken in, never promises anything.
+//   - Cluster IDs are ordered ([ClusterID.Compare]), and a node's promises only increase. A
+//     coordinator creates an ID above every ID that it has seen.
+//   - Raft is stopped while a promise is replaced, and the node checks for Raft state again after
+//     Raft has stopped.
+//   - A node that has Raft state, or has joined a cluster, never makes a promise.
 //
-// A node also calls the coordinator's address back before it promises. Safety does not depend on
-// this call. The call keeps a live coordinator from losing its promises to a delayed request or to
-// a stranger.
+// A node also dials the coordinator's address before it promises. Safety does not depend on this
+// call. The call keeps a live coordinator from losing its promises to a delayed request or to a
+// foreign node.
 //
-// Invariant: of all cluster ids that were ever founded from one start line, at
-// most one has a majority of its founders able to vote. Say X < Y were both
-// founded, and a node m voted under X and is a founder of Y. Promises go up,
-// so m promised X before Y; it had no raft state when it promised Y, and never
-// spoke under X afterwards, so it cannot have voted under X. So nobody who
-// voted under X is a founder of Y, and a majority of X's founders is gone: it
-// lost its disks. (If a majority of disks was put aside, and comes back after
-// another cluster was founded on empty ones, both can live. Nothing that the
-// nodes know can tell that case from lost disks.)
+// Invariant: among all cluster IDs ever bootstrapped from one list of initial peers, at most one
+// has a majority of its founders able to vote. Suppose that X < Y were both bootstrapped, and that
+// a node m voted under X and is a founder of Y. Promises increase, so m promised X before Y. It had
+// no Raft state when it promised Y, and never ran Raft under X afterwards, so it cannot have voted
+// under X. Hence no node that voted under X is a founder of Y, and a majority of X's founders has
+// lost its disks. (If a majority of the disks was set aside, and returns after another cluster was
+// bootstrapped on empty disks, both clusters can run. The nodes cannot distinguish that case from
+// lost disks.)
 //
 // # Goroutines
 //
-// Founder.Run and Joiner.Run work in the caller's goroutine and join what they
-// start before they return. Tracker and Controller own one goroutine each (the
-// tracker also one per question asked), joined by Close.
+// [Founder.Run] and [Joiner.Run] run in the caller's goroutine, and wait for any goroutines that
+// they start. Tracker and Controller own one goroutine each, and the tracker starts one more for
+// each poll in flight. Close waits for them.
 package membership

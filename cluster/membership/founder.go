@@ -18,31 +18,30 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// Dialer asks nodes, by address, that may not belong to the same cluster yet.
-// Errors say what was wrong in words for people. Both calls end with ctx.
+// Dialer calls nodes by address, including nodes that are not yet in the same cluster. Its errors
+// are human-readable. Both calls return when ctx is done.
 type Dialer interface {
 	Promise(ctx context.Context, addr string, req *peerpb.PromiseRequest) (*peerpb.PromiseResponse, error)
 	Join(ctx context.Context, addr string, req *peerpb.JoinRequest) (*peerpb.JoinResponse, error)
 }
 
-// Replica is the node's raft as founding uses it. Raft may be open before
-// there is a promise, as long as it speaks only under the [State.Identity] of
-// the node's store and, before it has a configuration, only with
-// [State.Founder]s.
+// Replica is the part of the node's Raft instance that bootstrap uses. Raft may be open before
+// there is a promise, provided that it runs only under the store's [State.Identity]. Until it has a
+// configuration, it must also communicate only with the nodes that [State.Founder] accepts.
 type Replica interface {
-	// HasState reports whether the disk holds a term, a vote, a log entry or
-	// applied state. It answers while raft is quiesced too.
+	// HasState reports whether the disk holds a term, a vote, a log entry or applied state. It also
+	// works while Raft is quiesced.
 	HasState() bool
-	// Quiesce stops raft, if it runs, so that HasState cannot become true.
-	// resume, which must be called once, starts again what Quiesce stopped.
+	// Quiesce stops Raft, if it is running, so that HasState cannot become true. The caller must
+	// call resume exactly once to undo that.
 	Quiesce(ctx context.Context) (resume func(), err error)
-	// Bootstrap writes the first configuration with these voters, durably.
+	// Bootstrap durably writes the first configuration with the given voters.
 	Bootstrap(voters []string) error
 }
 
 const (
-	// foundEvery is the time between two rounds, which is jittered, promiseTimeout the bound of
-	// one call.
+	// foundEvery is the interval between two bootstrap rounds, before jitter. promiseTimeout is the
+	// timeout of one call.
 	foundEvery     = 500 * time.Millisecond
 	promiseTimeout = 3 * time.Second
 )
@@ -50,34 +49,35 @@ const (
 // FounderConfig configures a [Founder].
 type FounderConfig struct {
 	Self Address
-	// StartLine may be empty: the founder then only answers what others ask.
+	// StartLine lists the initial peers. If it is empty, the node only answers other nodes'
+	// requests.
 	StartLine StartLine
 	Store     Store
 	Dialer    Dialer
 	Replica   Replica
-	// FeatureLevel is told to the cluster if the node joins one instead.
+	// FeatureLevel is reported to the cluster if the node joins an existing one.
 	FeatureLevel uint32
 	Logger       *slog.Logger
-	// JoinAfter is the time until a founder that hears nothing from a running
-	// cluster asks to be taken in (default 15 s).
+	// JoinAfter is the time that a founder waits for a running cluster to contact it before it asks
+	// to join (default 15 s).
 	JoinAfter time.Duration
 }
 
-// Founder founds a cluster by promise. Its methods may be called concurrently.
+// Founder bootstraps a cluster by collecting promises. It is safe for concurrent use.
 type Founder struct {
 	cfg     FounderConfig
 	joiner  *Joiner
 	waiting atomic.Pointer[string]
-	// promising has room for one: whoever changes the promise.
+	// promising is a lock (capacity 1) that guards changes of the promise.
 	promising chan struct{}
-	// serial makes calls to several nodes one after the other (tests).
+	// serial makes the calls to other nodes sequential, for tests.
 	serial bool
-	// runsSince is since when a cluster has run under the promise of this
-	// founder, and left it alone. Owned by Run.
+	// runsSince is when this node first saw the promised cluster running without having been
+	// contacted by it. Only Run uses it.
 	runsSince time.Time
 }
 
-// NewFounder returns a founder. Nothing runs before Run.
+// NewFounder returns a [Founder]. It does nothing until Run is called.
 func NewFounder(cfg FounderConfig) (*Founder, error) {
 	cfg.JoinAfter = orDefault(cfg.JoinAfter, 15*time.Second)
 	cfg.Logger = orDiscard(cfg.Logger)
@@ -97,11 +97,11 @@ func NewFounder(cfg FounderConfig) (*Founder, error) {
 	return f, nil
 }
 
-// Run returns nil when the node belongs to a cluster: because it has raft
-// state, founded one, or was taken in by one that exists. Until then it keeps
-// trying; what it waits for is logged now and then and returned by Waiting.
-// It returns ctx's error when that ends, and a *halt.Error when the directory
-// must not be used. Call it once, with a start line.
+// Run retries until the node belongs to a cluster, and then returns nil. A node belongs to a
+// cluster if it has Raft state, has bootstrapped a cluster, or has joined an existing one. Run
+// periodically logs the reason for waiting, which Waiting also returns. It returns ctx's error when
+// ctx is done, and a *halt.Error if the directory must not be used. Call it once, and only if
+// initial peers are configured.
 func (f *Founder) Run(ctx context.Context) error {
 	report := newReporter(f.cfg.Logger, reportEvery, "founding the cluster waits")
 	for {
@@ -120,7 +120,7 @@ func (f *Founder) Run(ctx context.Context) error {
 	}
 }
 
-// Waiting says what Run waits for, or "" if it does not.
+// Waiting returns the reason why Run is waiting, or "" if it is not.
 func (f *Founder) Waiting() string {
 	if s := f.waiting.Load(); s != nil {
 		return *s
@@ -133,7 +133,7 @@ func (f *Founder) wait(problems ...string) {
 	f.waiting.Store(&s)
 }
 
-// step is one round. It returns true when the node belongs to a cluster.
+// step runs one round, and reports whether the node now belongs to a cluster.
 func (f *Founder) step(ctx context.Context) (bool, error) {
 	if done, err := f.settle(); done || err != nil {
 		return done, err
@@ -161,7 +161,8 @@ func (f *Founder) whatFollowerAwaits() string {
 	return fmt.Sprintf("the node at %s, the lowest address, has not asked for a promise yet", at)
 }
 
-// settle recognises a node that belongs to a cluster, and makes it durable.
+// settle reports whether the node already belongs to a cluster. If the node has Raft state, settle
+// persists that fact.
 func (f *Founder) settle() (bool, error) {
 	if !f.cfg.Replica.HasState() {
 		return !f.cfg.Store.State().ClusterID.IsZero(), nil
@@ -169,9 +170,9 @@ func (f *Founder) settle() (bool, error) {
 	return true, MarkStarted(f.cfg.Store)
 }
 
-// MarkStarted makes durable that the node has raft state, and so belongs to
-// the cluster that it promised or joined. A node that was never either has
-// somebody else's raft state: that is a *halt.Error.
+// MarkStarted durably records that the node has Raft state, and therefore belongs to the cluster
+// that it promised or joined. If it did neither, the Raft state belongs to another node, and
+// MarkStarted returns a *halt.Error.
 func MarkStarted(store Store) error {
 	return store.Update(func(s *State) error {
 		id, generation := s.Identity()
@@ -190,10 +191,10 @@ func (f *Founder) selfNode() *peerpb.Node {
 	return &peerpb.Node{Id: f.cfg.Self.ID, PeerAddress: f.cfg.Self.Peer, Voter: true}
 }
 
-// answer is the answer from one address of the start line.
+// answer is the response from one of the initial peers.
 type answer struct {
 	addr string
-	resp *peerpb.PromiseResponse // nil with err
+	resp *peerpb.PromiseResponse // nil if err is set
 	err  error
 }
 
@@ -223,7 +224,7 @@ func (f *Founder) ask(ctx context.Context, req *peerpb.PromiseRequest) []answer 
 	return answers
 }
 
-// problems says why the answers do not allow to found a cluster.
+// problems returns the reasons why the answers do not permit a bootstrap.
 func (f *Founder) problems(answers []answer) []string {
 	var problems []string
 	at := map[string]string{f.cfg.Self.ID: f.cfg.Self.Peer}
@@ -254,10 +255,10 @@ func (f *Founder) problems(answers []answer) []string {
 	return problems
 }
 
-// running returns the answers of nodes that belong to a cluster from our own start line. A
-// node that replaces another one at a new address knows that address, and the others, which
-// have run on, do not: most of them belonging to a cluster is enough for one that never
-// promised anything.
+// running returns the answers of nodes that belong to a cluster with the same initial peers as this
+// node. A replacement node at a new address has a different list than the surviving nodes. For a
+// node that has never promised, it is therefore enough that a majority of its peers belongs to a
+// cluster.
 func (f *Founder) running(answers []answer) []answer {
 	running := slices.DeleteFunc(slices.Clone(answers), func(a answer) bool { return a.err != nil || !a.resp.GetHasState() })
 	ours := slices.DeleteFunc(slices.Clone(running), func(a answer) bool { return !slices.Equal(a.resp.GetStartLine(), f.cfg.StartLine) })
@@ -267,8 +268,8 @@ func (f *Founder) running(answers []answer) []answer {
 	return ours
 }
 
-// meet handles a cluster that runs on our start line already: a node that is
-// new to it asks to be taken in.
+// meet handles a cluster that is already running on the initial peers. If this node is new to that
+// cluster, it asks to join.
 func (f *Founder) meet(ctx context.Context, running []answer) (bool, error) {
 	id, addrs := running[0].clusterID(), []string{}
 	for _, a := range running {
@@ -281,7 +282,7 @@ func (f *Founder) meet(ctx context.Context, running []answer) (bool, error) {
 	s := f.cfg.Store.State()
 	p := s.Promise
 	if p != nil && !slices.Equal(p.StartLine, f.cfg.StartLine) {
-		p = nil // it was started with other addresses then
+		p = nil // the promise was made with different initial peers
 	}
 	switch {
 	case s.refuses(id) || p != nil && p.ClusterID != id:
@@ -301,8 +302,8 @@ func (f *Founder) meet(ctx context.Context, running []answer) (bool, error) {
 	return f.joinRunning(ctx, id, addrs)
 }
 
-// leftAlone reports whether a cluster that this node is a founder of has run
-// for a while without calling: it may have gone on without the node.
+// leftAlone reports whether the cluster that this node promised to join has run for JoinAfter
+// without contacting it. The cluster may then have continued without this node.
 func (f *Founder) leftAlone() bool {
 	if f.runsSince.IsZero() {
 		f.runsSince = time.Now()
@@ -325,8 +326,9 @@ func (f *Founder) joinRunning(ctx context.Context, id ClusterID, addrs []string)
 	return err == nil && problems == nil, err
 }
 
-// change runs accept, which changes under which cluster id the node speaks to
-// id, while raft is stopped and has no state. The caller has lockPromise.
+// change runs accept, which switches the node to the cluster id. If that replaces another cluster
+// ID, change stops Raft for the duration and checks that Raft has no state. The caller must hold
+// the promise lock.
 func (f *Founder) change(ctx context.Context, id ClusterID, accept func() error) error {
 	if current, _ := f.cfg.Store.State().Identity(); !current.IsZero() && current != id {
 		resume, err := f.cfg.Replica.Quiesce(ctx)
@@ -341,8 +343,7 @@ func (f *Founder) change(ctx context.Context, id ClusterID, accept func() error)
 	return accept()
 }
 
-// lockPromise makes the caller the only one who changes the promise. It
-// returns false if ctx ended first.
+// lockPromise acquires the promise lock. It returns false if ctx is done first.
 func (f *Founder) lockPromise(ctx context.Context) bool {
 	select {
 	case f.promising <- struct{}{}:

@@ -13,10 +13,10 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// Grant answers the Promise call of the node caller, by its authenticated
-// ServerID. A request without members only asks who we are. A refusal is an
-// answer, with its reason; an error is a *halt.Error: the promise could not be
-// made durable, and the node must stop.
+// Grant handles a Promise call. caller is the authenticated ServerID of the calling node. A request
+// without members only asks for this node's identity. A refusal is a normal response with a reason.
+// An error is a *halt.Error, and means that the promise could not be persisted and the node must
+// stop.
 func (f *Founder) Grant(ctx context.Context, req *peerpb.PromiseRequest, caller string) (*peerpb.PromiseResponse, error) {
 	resp := &peerpb.PromiseResponse{}
 	if len(req.GetMembers()) > 0 {
@@ -39,10 +39,10 @@ func (f *Founder) Grant(ctx context.Context, req *peerpb.PromiseRequest, caller 
 	return resp, nil
 }
 
-// belongs reports whether the node may no longer promise anything.
+// belongs reports whether the node belongs to a cluster, and therefore may not make promises.
 func (f *Founder) belongs(s State) bool { return !s.ClusterID.IsZero() || f.cfg.Replica.HasState() }
 
-// consider returns nil when the promise is made, else why not.
+// consider makes the requested promise, or returns the reason for refusing it.
 func (f *Founder) consider(ctx context.Context, req *peerpb.PromiseRequest, caller string) error {
 	next, err := f.asked(req, caller)
 	if err != nil {
@@ -71,8 +71,8 @@ func (f *Founder) consider(ctx context.Context, req *peerpb.PromiseRequest, call
 	return nil
 }
 
-// asked returns the promise that req asks for, if it is one that this node,
-// started as it was, can give at all.
+// asked returns the promise that req asks for, or an error if the promise conflicts with this
+// node's configuration.
 func (f *Founder) asked(req *peerpb.PromiseRequest, caller string) (*Promise, error) {
 	next, err := promiseFrom(req)
 	self := f.cfg.Self
@@ -109,9 +109,8 @@ func promiseFrom(req *peerpb.PromiseRequest) (*Promise, error) {
 	return p.clone(), nil
 }
 
-// dialBack makes sure that the coordinator's address is answered by the node
-// that asks, and that it durably promised the same itself. An older request
-// that was delayed, and a coordinator that nobody reaches, fail here.
+// dialBack verifies that the requesting node answers at the coordinator's address, and has durably
+// made the same promise itself. This rejects old, delayed requests and unreachable coordinators.
 func (f *Founder) dialBack(ctx context.Context, next *Promise) error {
 	ctx, cancel := context.WithTimeout(ctx, promiseTimeout)
 	defer cancel()

@@ -14,10 +14,11 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// InspectDirectory returns the errors of [OpenDirectory] and [Directory.Require] for files,
-// on the machine's file system, and changes nothing. A node may run in the directory. The state is
-// empty if the directory is new. There is the directory itself or, before it is made, the nearest
-// one above it, "" if that cannot be told.
+// InspectDirectory runs the checks of [OpenDirectory], and those of [Directory.Require] for files,
+// without changing anything. It uses the operating system's file system, and works while a node
+// runs in the directory. The state is empty if the directory is new. The second result is the
+// directory itself if it exists, otherwise its nearest existing ancestor, or "" if that cannot be
+// determined.
 func InspectDirectory(path, name string, files ...string) (state State, there string, err error) {
 	path, err = filepath.Abs(path)
 	if err != nil {
@@ -44,7 +45,7 @@ func InspectDirectory(path, name string, files ...string) (state State, there st
 	return node.state, there, errors.Join(d.Require(files...), checkFiles(path))
 }
 
-// nearest returns path, or the nearest directory above it that there is.
+// nearest returns path if it exists, and otherwise its nearest existing ancestor.
 func nearest(path string) (string, fs.FileInfo, error) {
 	for {
 		info, err := disk.OS.Stat(path)
@@ -62,7 +63,7 @@ func nearest(path string) (string, fs.FileInfo, error) {
 	}
 }
 
-// inspectMode refuses what makePrivate would refuse.
+// inspectMode returns the error that makePrivate would return for the directory's mode.
 func inspectMode(path string, info fs.FileInfo) error {
 	mode := info.Mode().Perm()
 	if runtime.GOOS == "windows" || mode&0o002 == 0 {
@@ -78,10 +79,10 @@ func inspectMode(path string, info fs.FileInfo) error {
 	return openToAll(path, mode)
 }
 
-// checkFiles returns an error for the first file in a data directory that this user may not
-// use, as after a start by root. Files may go while it looks.
+// checkFiles returns an error for the first file in a data directory that the current user cannot
+// access, as happens after a start as root. It tolerates files that disappear during the walk.
 func checkFiles(dir string) error {
-	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error { //nolint:forbidigo // rights are those of the machine
+	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error { //nolint:forbidigo // permissions exist only on the real file system
 		if entry != nil && entry.Name() == lostAndFound {
 			return fs.SkipDir
 		}

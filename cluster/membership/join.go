@@ -17,19 +17,19 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// maxHops bounds how often one round of a join follows hints to the leader.
+// maxHops is the max number of leader redirects that one join round follows.
 const maxHops = 8
 
 const (
-	// firstBackoff is the pause after the first round that failed. It doubles up to maxBackoff,
-	// and is jittered.
+	// firstBackoff is the delay after the first failed round. The delay doubles up to maxBackoff,
+	// with jitter.
 	firstBackoff = 250 * time.Millisecond
 	maxBackoff   = 5 * time.Second
-	// reportEvery is the time between two log lines that say what a node waits for.
+	// reportEvery is the interval between two log lines that explain why a node is waiting.
 	reportEvery = 5 * time.Second
 )
 
-// JoinConfig configures a [Joiner]. Zero durations mean the defaults.
+// JoinConfig configures a [Joiner]. Zero durations select the defaults.
 type JoinConfig struct {
 	Self         Address
 	FeatureLevel uint32
@@ -38,11 +38,12 @@ type JoinConfig struct {
 	Dialer    Dialer
 	Store     Store
 	Logger    *slog.Logger
-	// AttemptTimeout of one call (default 10 s: the leader commits a change).
+	// AttemptTimeout is the timeout of one call. The default is 10 s, because the leader must
+	// commit a configuration change.
 	AttemptTimeout time.Duration
 }
 
-// Joiner asks members of a cluster to take a node in as a standby.
+// Joiner asks the members of a cluster to add this node as a standby.
 type Joiner struct {
 	cfg     JoinConfig
 	waiting atomic.Pointer[string]
@@ -76,9 +77,9 @@ func newJoiner(cfg JoinConfig) *Joiner {
 	return &Joiner{cfg: cfg}
 }
 
-// Run asks until the node is taken in, which is durable when it returns nil.
-// It returns at once for a node that belongs to a cluster. Raft must not run
-// meanwhile. Errors: ctx's, and *halt.Error where the answer cannot be stored.
+// Run retries until the node has joined, and returns nil once that is durable. It returns
+// immediately if the node already belongs to a cluster. Raft must not run during the call. Run
+// returns ctx's error when ctx is done, and a *halt.Error if the response cannot be stored.
 func (j *Joiner) Run(ctx context.Context) error {
 	report := newReporter(j.cfg.Logger, reportEvery, "joining the cluster waits")
 	for backoff := firstBackoff; ; backoff = min(2*backoff, maxBackoff) {
@@ -104,7 +105,7 @@ func (j *Joiner) Run(ctx context.Context) error {
 	}
 }
 
-// Waiting says why the last round failed, or "".
+// Waiting returns the reason why the last round failed, or "".
 func (j *Joiner) Waiting() string {
 	if s := j.waiting.Load(); s != nil {
 		return *s
@@ -112,9 +113,9 @@ func (j *Joiner) Waiting() string {
 	return ""
 }
 
-// round asks each address, and those that they name as the leader's, once. It
-// returns what each had against it, or nil when the node was taken in; the
-// error is a *halt.Error. wrap runs the function that stores the answer.
+// round calls each address once, following redirects to the leader. It returns the problem with
+// each address, or nil if the node has joined. Any error is a *halt.Error. wrap runs the function
+// that stores the response.
 func (j *Joiner) round(ctx context.Context, addrs []string, wrap func(ClusterID, func() error) error) ([]string, error) {
 	var problems []string
 	asked := map[string]bool{}
@@ -157,7 +158,7 @@ func (j *Joiner) ask(ctx context.Context, addr string) (*peerpb.JoinResponse, er
 	})
 }
 
-// accept stores that the node was taken in.
+// accept persists that the node has joined the cluster.
 func (j *Joiner) accept(resp *peerpb.JoinResponse, wrap func(ClusterID, func() error) error) error {
 	id, ok := clusterIDFrom(resp.GetClusterId())
 	if !ok || resp.GetGeneration() == 0 || len(resp.GetMembers()) > MaxMembers {

@@ -19,9 +19,8 @@ import (
 
 const lockFileName = "lock"
 
-// lockDirectory takes the directory's lock, which the process holds until the
-// returned file is closed, however it ends. The file holds the process id, for
-// the message that somebody else gets.
+// lockDirectory locks the directory until the returned file is closed or the process exits. It
+// writes the process ID to the file, so that other processes can name the holder in their errors.
 func lockDirectory(files disk.FS, dir string) (disk.File, error) {
 	path := filepath.Join(dir, lockFileName)
 	refuse := func(err error, hint string) error {
@@ -70,8 +69,8 @@ func writeHolder(f disk.File) error {
 	return err
 }
 
-// InUse reports whether the process runs that was the last to open the data directory dir. It
-// does not touch the lock, for which a node that starts meanwhile would not wait.
+// InUse reports whether the last process that opened the data directory is still running. It does
+// not take the lock, because that would make a concurrently starting node fail.
 func InUse(dir string) bool {
 	f, err := disk.Open(disk.OS, filepath.Join(dir, lockFileName))
 	if err != nil {

@@ -15,11 +15,13 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// Manager does what operators ask. Every call works on the leader only and
-// returns CodeNotLeader elsewhere. Nodes are named by ServerID or, where only
-// one member has it, by name. Errors carry hawser codes: NotFound, Invalid for
-// a name that several members have, Refused where the state of the cluster
-// does not allow the change; those of the change itself pass through.
+// Manager executes the membership changes that operators request. Its methods work only on the
+// leader, and return CodeNotLeader elsewhere. Callers identify a node by its ServerID, or by its
+// name if that is unique.
+//
+// Errors carry hawser codes: NotFound for an unknown node, Invalid for an ambiguous name, and
+// Refused if the cluster's state does not allow the change. Errors of the change itself are
+// returned unchanged.
 type Manager struct {
 	self     string
 	raft     Raft
@@ -28,14 +30,14 @@ type Manager struct {
 	maxLag   uint64
 }
 
-// NewManager returns a manager for the node self. A standby that is more than
-// 1,024 entries behind is not promoted by hand either.
+// NewManager returns a manager for the node self. It refuses to promote a standby that is more than
+// 1,024 entries behind.
 func NewManager(self string, raft Raft, progress Progress, gossip Gossip) *Manager {
 	return &Manager{self: self, raft: raft, progress: progress, gossip: gossip, maxLag: 1024}
 }
 
-// Promote makes a standby a voter. A voter stays one, without error. expect is
-// the index of the configuration that the caller saw; 0 is any.
+// Promote turns a standby into a voter. Promoting a voter does nothing. expect is the index of the
+// configuration that the caller saw, or 0 to accept any.
 func (m *Manager) Promote(ctx context.Context, node string, expect uint64) error {
 	conf, err := m.configuration("promote", node, expect)
 	if err != nil {
@@ -56,11 +58,10 @@ func (m *Manager) Promote(ctx context.Context, node string, expect uint64) error
 	return m.raft.Promote(ctx, server.ID, conf.Index)
 }
 
-// Remove takes a node out of the cluster. A ServerID that is no member is no
-// error: it may be a repetition. The last voter is never removed; a removal
-// that leaves no live majority only with force. The leader is not removed by
-// itself: it hands the leadership over and returns CodeNotLeader, so that the
-// call is repeated at the new leader.
+// Remove removes a node from the cluster. Removing a ServerID that is not a member succeeds,
+// because the call may be a retry. The last voter is never removed, and a removal that leaves no
+// live majority requires force. The leader does not remove itself: it transfers leadership and
+// returns CodeNotLeader, so that the caller retries at the new leader.
 func (m *Manager) Remove(ctx context.Context, node string, expect uint64, force bool) error {
 	conf, err := m.configuration("remove", node, expect)
 	if err != nil {
@@ -105,7 +106,7 @@ func (m *Manager) removable(conf Configuration, id string, force bool) error {
 	return nil
 }
 
-// Transfer hands the leadership to a voter; "" is the one that follows best.
+// Transfer transfers leadership to a voter. An empty name selects the most up-to-date voter.
 func (m *Manager) Transfer(ctx context.Context, node string) error {
 	conf, err := m.configuration("transfer", node, 0)
 	if err != nil {
@@ -130,12 +131,12 @@ func (m *Manager) Transfer(ctx context.Context, node string) error {
 	return m.raft.Transfer(ctx, server.ID)
 }
 
-// settleTime is how long an operator's call waits for a new leader to hear
-// from its followers before it judges them.
+// settleTime is the max time that an operator's call waits for a new leader to hear from its
+// followers before evaluating them.
 const settleTime = 1500 * time.Millisecond
 
-// awaitContact waits until every other member was heard from, for settleTime
-// at most: a leader that was elected a moment ago has heard from nobody yet.
+// awaitContact waits up to settleTime for contact with every other member. A newly elected leader
+// has not heard from any member yet.
 func (m *Manager) awaitContact(ctx context.Context, conf Configuration) {
 	ctx, cancel := context.WithTimeout(ctx, settleTime)
 	defer cancel()
@@ -146,7 +147,8 @@ func (m *Manager) awaitContact(ctx context.Context, conf Configuration) {
 	}
 }
 
-// live reports whether raft has contact, with which gossip does not disagree.
+// live reports whether the leader has Raft contact with the member, and gossip does not report it
+// as dead or left.
 func (m *Manager) live(id string) bool {
 	if id == m.self {
 		return true

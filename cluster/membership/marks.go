@@ -18,24 +18,22 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Mark says how far a node has come at least: its log had the entry Index, which was
-// committed, and its raft the term Term. A node that ever has less was put back from
-// an old copy.
+// Mark is a lower bound on a node's progress: its log contained the committed entry Index, and it
+// had reached the Raft term Term. A node that later has less was restored from an old copy.
 type Mark struct {
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
 }
 
-// Behind reports whether a node at m has less than it had at known.
+// Behind reports whether m is behind known in index or term.
 func (m Mark) Behind(known Mark) bool { return m.Index < known.Index || m.Term < known.Term }
 
-// Marks remember how far the other members have come, also after a restart. They are
-// kept in the file "marks", written in place and without an fsync: a power cut may set
-// them back or lose them, which only makes this node know less. They are safe for
-// concurrent use.
+// Marks records the progress of the other members across restarts. It is stored in the file
+// "marks", which is written in place without fsync. A power failure may revert or lose the file,
+// which only reduces this node's knowledge. It is safe for concurrent use.
 type Marks struct {
 	file disk.File
-	// saving is held while the file is written, and guards saved, which is in it.
+	// saving is held while the file is written. It guards saved, the file's current content.
 	saving sync.Mutex
 	saved  map[string]Mark
 
@@ -45,8 +43,7 @@ type Marks struct {
 
 const marksFileName = "marks"
 
-// OpenMarks opens the marks in the data directory dir. A file that makes no sense
-// counts as empty.
+// OpenMarks opens the progress file in the data directory dir. An invalid file counts as empty.
 func OpenMarks(files disk.FS, dir string) (*Marks, error) {
 	f, err := files.OpenFile(filepath.Join(dir, marksFileName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -61,23 +58,24 @@ func OpenMarks(files disk.FS, dir string) (*Marks, error) {
 	return m, nil
 }
 
-// ReadMarks returns the marks in the data directory dir, which it does not change.
+// ReadMarks returns the progress recorded in the data directory dir, without modifying the
+// directory.
 func ReadMarks(files disk.FS, dir string) map[string]Mark {
 	text, err := disk.ReadFile(files, filepath.Join(dir, marksFileName))
 	if err != nil {
-		return map[string]Mark{} // a node of an earlier version remembers nothing
+		return map[string]Mark{} // earlier versions do not write the file
 	}
 	return decodeMarks(text)
 }
 
-// Of returns what is known of the node id, zeros for nothing.
+// Of returns the known progress of a node, or zero if there is none.
 func (m *Marks) Of(id string) Mark {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.known[id]
 }
 
-// Learn takes up that the node id has come as far as mark. Marks only go up.
+// Learn records that a node has reached mark. Recorded progress never decreases.
 func (m *Marks) Learn(id string, mark Mark) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -87,14 +85,14 @@ func (m *Marks) Learn(id string, mark Mark) {
 	}
 }
 
-// Retain forgets every node but ids.
+// Retain drops the progress of all nodes except ids.
 func (m *Marks) Retain(ids []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.known, func(id string, _ Mark) bool { return !slices.Contains(ids, id) })
 }
 
-// Save writes the marks if they have changed. Nobody who asks for one waits for the disk.
+// Save writes the file if the progress has changed. Concurrent readers do not wait for the disk.
 func (m *Marks) Save() error {
 	m.saving.Lock()
 	defer m.saving.Unlock()
@@ -118,8 +116,8 @@ func (m *Marks) Save() error {
 // Close saves the marks and closes the file.
 func (m *Marks) Close() error { return errors.Join(m.Save(), m.file.Close()) }
 
-// encodeMarks returns a line with checksum and length, and the marks. Readers
-// ignore the rest of an earlier, longer text behind them.
+// encodeMarks returns a header line with the checksum and the length, followed by the JSON body.
+// Readers ignore any trailing bytes left by an earlier, longer write.
 func encodeMarks(known map[string]Mark) ([]byte, error) {
 	body, err := json.Marshal(known)
 	return fmt.Appendf(nil, "%s %d\n%s\n", checksum(body), len(body), body), err

@@ -16,16 +16,16 @@ import (
 )
 
 const (
-	// MaxNodeName is the longest node name in bytes.
+	// MaxNodeName is the max length of a node name in bytes.
 	MaxNodeName = 48
-	// MaxMembers is the most members of a cluster, standbys included.
+	// MaxMembers is the max number of members of a cluster, including standbys.
 	MaxMembers = 64
 
 	maxAddress = 256
 	idSuffix   = 9 // "-" and 8 hex digits
 )
 
-// Address is a node and where its peer port is.
+// Address is a node's ID and the address of its peer port.
 type Address struct {
 	// ID is the ServerID, "name-xxxxxxxx".
 	ID string `json:"id"`
@@ -88,17 +88,16 @@ func NodeName(id string) string {
 	return id[:cut]
 }
 
-// newNodeID mints the ServerID of a new data directory.
+// newNodeID generates the ServerID of a new data directory.
 func newNodeID(name string) string {
 	var b [4]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return name + "-" + hex.EncodeToString(b[:])
 }
 
-// CanonicalAddress returns host:port in its one spelling: the host in lower
-// case, IP addresses in their shortest form, the port as a plain number. Errors
-// match hawser.ErrInvalid: an address that is not host:port, or that nobody can
-// dial (no host, an unspecified host, port 0).
+// CanonicalAddress returns the canonical form of host:port: a lower-case host, an IP address in its
+// shortest form, and a plain port number. It returns an error that matches hawser.ErrInvalid if
+// addr is not host:port or cannot be dialled (no host, an unspecified host, or port 0).
 func CanonicalAddress(addr string) (string, error) {
 	bad := func(why string) (string, error) {
 		if len(addr) > maxAddress {
@@ -138,7 +137,7 @@ func isHostName(host string) bool {
 	return host != "" && host[0] != '-' && host[0] != '.'
 }
 
-// checkAddress verifies both parts of a, which must already be canonical.
+// checkAddress validates the ID and the peer address of a. The address must already be canonical.
 func checkAddress(a Address) error {
 	if err := CheckNodeID(a.ID); err != nil {
 		return err

@@ -18,15 +18,14 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Store keeps a node's [State]. Its methods may be called concurrently.
+// Store persists a node's [State]. It is safe for concurrent use.
 type Store interface {
 	// State returns a copy of the current state.
 	State() State
-	// Update calls change with a copy of the current state and makes the
-	// result durable before it returns. Where change returns an error, or
-	// changes nothing, nothing is written. change must not call the store.
-	// Addresses alone need no room on the disk: where there is none they are
-	// kept in memory, and written with the next update for which there is.
+	// Update calls change with a copy of the current state, and persists the result before it
+	// returns. If change returns an error or changes nothing, Update writes nothing. change must
+	// not call the store. An update that changes only addresses succeeds even on a full disk: the
+	// addresses stay in memory, and the next update that finds space writes them.
 	Update(change func(*State) error) error
 }
 
@@ -44,9 +43,9 @@ type NodeFile struct {
 	path  string
 	halt  halt.Func
 
-	mu     sync.Mutex // held while the file is written: updates are rare, and must not overtake each other
+	mu     sync.Mutex // held during writes, which are rare and must stay in order
 	state  State
-	late   bool  // the file lacks addresses of state, for which the disk had no room
+	late   bool  // the disk was full, so the file lacks some addresses of state
 	broken error // a write failed: disk and memory may differ
 }
 
@@ -57,9 +56,8 @@ func (f *NodeFile) State() State {
 	return f.state.clone()
 }
 
-// Update implements [Store]. A write that fails is a *halt.Error, is given to
-// the directory's halt function too, and makes every later update fail: what
-// the disk holds is no longer known.
+// Update implements [Store]. If a write fails, Update returns a *halt.Error and passes it to the
+// directory's halt function. All later updates then fail, because the file's content is unknown.
 func (f *NodeFile) Update(change func(*State) error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -94,8 +92,8 @@ func (f *NodeFile) Update(change func(*State) error) error {
 	return nil
 }
 
-// encodeState returns the file form of s, or an error if s breaks a rule of
-// its fields: {"checksum":"<sha-256 of everything but itself>","state":{...}}.
+// encodeState returns the file format of s, or an error if s is invalid. The format is
+// {"checksum":"<sha-256 of the state>","state":{...}}.
 func encodeState(s State) ([]byte, error) {
 	if err := s.check(); err != nil {
 		return nil, err
@@ -123,8 +121,8 @@ var (
 	errNewer   = errors.New("was written by a newer version")
 )
 
-// decodeState is the inverse of [encodeState]. It takes any input and finds
-// every changed byte.
+// decodeState is the inverse of [encodeState]. It is safe on any input, and detects any changed
+// byte.
 func decodeState(data []byte) (State, error) {
 	body, ok := bytes.CutPrefix(data, []byte(checksumPrefix))
 	if !ok || len(body) < checksumHexSize {

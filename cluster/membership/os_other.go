@@ -7,7 +7,8 @@ package membership
 
 import "os"
 
-// checkAccess leaves it to the start to find out: modes do not tell it here.
+// checkAccess does nothing on this platform, where file modes do not determine access. Starting the
+// node reveals any problem.
 func checkAccess(string, bool) error { return nil }
 
 func mayChangeMode(os.FileInfo) bool { return true }

@@ -23,7 +23,7 @@ type Configuration struct {
 	Servers []Server
 }
 
-// Find returns the member id, and whether there is one.
+// Find returns the member with the given ID, and whether it exists.
 func (c Configuration) Find(id string) (Server, bool) {
 	at := slices.IndexFunc(c.Servers, func(s Server) bool { return s.ID == id })
 	if at < 0 {
@@ -32,7 +32,7 @@ func (c Configuration) Find(id string) (Server, bool) {
 	return c.Servers[at], true
 }
 
-// voters returns how many members vote.
+// voters returns the number of voters.
 func (c Configuration) voters() int {
 	n := 0
 	for _, s := range c.Servers {
@@ -43,61 +43,61 @@ func (c Configuration) voters() int {
 	return n
 }
 
-// Raft is the replica as membership uses it. Changes return when they are
-// committed, or an error that carries a hawser code; one with a prevIndex is
-// refused unless the configuration has that index.
+// Raft is the part of the Raft replica that this package uses. A membership change returns once it
+// is committed, or with an error that carries a hawser code. A change that takes prevIndex is
+// rejected unless the configuration has that index.
 type Raft interface {
 	IsLeader() bool
-	// Leader is the ServerID of the leader, "" for not known.
+	// Leader returns the leader's ServerID, or "" if it is unknown.
 	Leader() string
 	Term() uint64
 	CommitIndex() uint64
 	LastIndex() uint64
-	// Configuration is the latest, committed or not.
+	// Configuration returns the latest configuration, whether or not it is committed.
 	Configuration() Configuration
 	AddStandby(ctx context.Context, id string) error
 	Promote(ctx context.Context, id string, prevIndex uint64) error
 	Remove(ctx context.Context, id string, prevIndex uint64) error
 	Demote(ctx context.Context, id string, prevIndex uint64) error
-	// Transfer hands the leadership to id; "" is the voter that follows best.
+	// Transfer transfers leadership to id. An empty id selects the most up-to-date voter.
 	Transfer(ctx context.Context, id string) error
 }
 
-// Follower is the last answer of a member to its leader.
+// Follower is a member's last response to the leader's poll.
 type Follower struct {
 	// Contact is the time of its last answer in the leader's own term.
 	Contact time.Time
-	// Lag is by how many entries its log, or its machine if that is more, was
-	// behind the leader when it was asked.
+	// Lag is the number of entries by which its log or its state machine, whichever is further
+	// behind, lagged the leader at the time of the poll.
 	Lag          uint64
 	AppliedIndex uint64
 	LastIndex    uint64
 	// Wall is its wall clock in unix nanoseconds.
 	Wall                  int64
 	FreeBytes, TotalBytes uint64
-	// MinFreeBytes is the mark of its disk, nil if its version does not tell that.
+	// MinFreeBytes is its low disk space threshold, or nil if its version does not report one.
 	MinFreeBytes *uint64
 	FeatureLevel uint32
-	// Hold is for how much longer it wanted the feature level to stay as it is.
+	// Hold is the remaining time for which it asked to keep the feature level unchanged.
 	Hold time.Duration
-	// Append is how long its log takes to write an entry, of late.
+	// Append is the recent append latency of its log.
 	Append time.Duration
 }
 
-// Progress tells how far the members are. A [Tracker] is one.
+// Progress reports the replication progress of members. [Tracker] implements it.
 type Progress interface {
-	// Follower returns what the member id last told this leader, and whether
-	// it did since this node leads.
+	// Follower returns a member's last response, and whether the member has responded during this
+	// node's current leadership.
 	Follower(id string) (Follower, bool)
 }
 
-// Gossip tells what gossip says of the node id. It is called often and does not block.
+// Gossip returns a node's liveness according to gossip. It is called often and must not block.
 type Gossip func(id string) policy.Liveness
 
-// fresh is the age up to which contact counts as present.
+// fresh is the max age at which contact counts as recent.
 const fresh = 3 * time.Second
 
-// inContact reports whether the leader has fresh contact with id.
+// inContact reports whether the leader has had recent contact with id.
 func inContact(p Progress, id string) bool {
 	f, ok := p.Follower(id)
 	return ok && time.Since(f.Contact) <= fresh

@@ -11,17 +11,15 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// MaxFounders is the most nodes that can found a cluster together.
+// MaxFounders is the max number of nodes that can bootstrap a cluster together.
 const MaxFounders = 15
 
-// StartLine is the set of peer addresses that found a cluster: ascending,
-// canonical. Every founder must be started with the same. An empty one founds
-// nothing.
+// StartLine is the sorted list of canonical peer addresses of the nodes that bootstrap a cluster.
+// All of those nodes must be started with the same list. An empty list disables bootstrap.
 type StartLine []string
 
-// NewStartLine returns the start line of a node whose own advertised peer
-// address is self and that is to found a cluster with peers, expect nodes in
-// all. self may be among the peers or not. Errors match hawser.ErrInvalid.
+// NewStartLine returns the initial peers of a cluster of expect nodes. self is this node's
+// advertised peer address, which peers may or may not include. Errors match hawser.ErrInvalid.
 func NewStartLine(expect int, self string, peers []string) (StartLine, error) {
 	if expect < 1 || expect > MaxFounders {
 		return nil, invalidStart("must be from 1 to %d, is %d", MaxFounders, expect)
@@ -49,7 +47,7 @@ func invalidStart(format string, args ...any) error {
 // String returns the addresses, separated by commas.
 func (l StartLine) String() string { return strings.Join(l, ",") }
 
-// coordinator returns the address whose node coordinates.
+// coordinator returns the address of the node that coordinates the bootstrap.
 func (l StartLine) coordinator() string { return l[0] }
 
 func invalidJoin(msg string) error {

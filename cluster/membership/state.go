@@ -11,46 +11,47 @@ import (
 )
 
 const (
-	// format is that of a node.json.
+	// format is the format version of node.json.
 	format = 1
-	// encryptedFormat is that of a node whose files are encrypted. It is nothing but another
-	// number, so that earlier binaries refuse the directory.
+	// encryptedFormat is the format version for a node with encrypted files. Only the number
+	// differs, so that earlier binaries reject the directory.
 	encryptedFormat = 2
 
 	maxRefused = 64
 	maxBook    = 4 * MaxMembers
 )
 
-// State is the content of node.json. Values are copied in and out of a [Store], so
-// a caller may keep and change what it got.
+// State is the content of node.json. A [Store] copies it in and out, so callers may keep and modify
+// their values.
 type State struct {
 	Format int `json:"format"`
-	// Node is the ServerID, minted with the directory and never changed.
+	// Node is the ServerID. It is generated with the directory and never changes.
 	Node string `json:"node"`
-	// ClusterID is the cluster that the node belongs to: it was taken in, or
-	// has raft state as a founder. Zero: none yet. Once set it never changes.
+	// ClusterID is the cluster that the node belongs to, because it joined or has Raft state as a
+	// founder. It is zero until then, and never changes afterwards.
 	ClusterID ClusterID `json:"cluster_id"`
-	// Generation of ClusterID; zero exactly when that is.
+	// Generation is the cluster's generation. It is zero if and only if ClusterID is zero.
 	Generation uint64 `json:"generation"`
-	// Started says that raft state exists, or existed, under ClusterID.
+	// Started is set if Raft state exists, or once existed, under ClusterID.
 	Started bool `json:"started"`
-	// Promise is the newest promise to found a cluster, nil for none. With
-	// ClusterID set it is history.
+	// Promise is the newest bootstrap promise, or nil. Once ClusterID is set, it is only a
+	// historical record.
 	Promise *Promise `json:"promise,omitempty"`
-	// Refused are clusters that the node promised itself to and then replaced
-	// the promise, ascending. It never speaks under them again.
+	// Refused lists the clusters of promises that the node has replaced, in ascending order. The
+	// node never runs Raft under them again.
 	Refused []ClusterID `json:"refused,omitempty"`
-	// Book are the known peer addresses, ordered by id.
+	// Book lists the known peer addresses, sorted by ID.
 	Book []Address `json:"book,omitempty"`
 }
 
-// Promise is a node's durable word to found a cluster together with others.
+// Promise is a node's durable commitment to bootstrap a cluster with other nodes.
 type Promise struct {
 	ClusterID  ClusterID `json:"cluster_id"`
 	Generation uint64    `json:"generation"`
-	// StartLine are the peer addresses that the node was started with, ascending.
+	// StartLine lists the initial peer addresses that the node was started with, in ascending
+	// order.
 	StartLine []string `json:"start_line"`
-	// Members are the founders, one for each address of StartLine, in its order.
+	// Members lists the founders, in the order of their addresses.
 	Members []Address `json:"members"`
 	// Coordinator is the founder at the lowest address.
 	Coordinator Address `json:"coordinator"`
@@ -78,8 +79,8 @@ func (p *Promise) voters() []string {
 	return ids
 }
 
-// Identity returns the cluster under which the node speaks raft, with its
-// generation: the one it belongs to, else the one it promised, else zero.
+// Identity returns the cluster ID and generation under which the node runs Raft. That is the
+// cluster it belongs to, or else the cluster it has promised, or else zero.
 func (s State) Identity() (ClusterID, uint64) {
 	switch {
 	case !s.ClusterID.IsZero():
@@ -93,18 +94,17 @@ func (s State) Identity() (ClusterID, uint64) {
 // Encrypted reports whether the node's files are encrypted.
 func (s State) Encrypted() bool { return s.Format == encryptedFormat }
 
-// Encrypt notes that the node's files are encrypted.
+// Encrypt records that the node's files are encrypted.
 func (s *State) Encrypt() { s.Format = encryptedFormat }
 
-// Founder reports whether id is a founder by the promise that the node is
-// still waiting on. Before the first configuration, raft is spoken only with
-// founders.
+// Founder reports whether id is a member of the node's current promise. Before the first
+// configuration exists, Raft communicates only with these nodes.
 func (s State) Founder(id string) bool {
 	return s.Promise != nil && (s.ClusterID.IsZero() || s.ClusterID == s.Promise.ClusterID) &&
 		slices.Contains(s.Promise.voters(), id)
 }
 
-// floor returns the highest cluster id that the node ever promised itself to.
+// floor returns the highest cluster ID that the node has ever promised.
 func (s State) floor() ClusterID {
 	var floor ClusterID
 	if len(s.Refused) > 0 {
@@ -116,8 +116,8 @@ func (s State) floor() ClusterID {
 	return floor
 }
 
-// refuse records that the node never speaks under id again. The lowest ids are
-// forgotten first; they stay below floor and so cannot be promised either.
+// refuse records that the node must never run Raft under id again. When the list is full, it drops
+// the lowest IDs. Those stay below floor, so they cannot be promised either.
 func (s *State) refuse(id ClusterID) {
 	at, found := slices.BinarySearchFunc(s.Refused, id, ClusterID.Compare)
 	if found {
@@ -137,13 +137,13 @@ func (s State) clone() State {
 	return s
 }
 
-// sameButBook reports whether s and other differ by nothing but the addresses in them.
+// sameButBook reports whether s and other are equal except for their address books.
 func (s State) sameButBook(other State) bool {
 	s.Book, other.Book = nil, nil
 	return reflect.DeepEqual(s, other)
 }
 
-// check verifies what every writer keeps and every reader relies on.
+// check verifies the invariants of the state.
 func (s State) check() error {
 	if s.Format != format && s.Format != encryptedFormat {
 		return fmt.Errorf("format is %d, neither %d nor %d", s.Format, format, encryptedFormat)

@@ -14,16 +14,16 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Stopped is the data directory of a node that does not run, locked until Close.
+// Stopped is the data directory of a stopped node, locked until Close.
 type Stopped struct {
 	Path  string
 	State State
 	lock  disk.File
 }
 
-// OpenStopped locks the data directory at path, so that its node does not start
-// meanwhile, and reads who that is. It changes nothing there but the process id in
-// the lock. Errors are *halt.Error, as those of [OpenDirectory].
+// OpenStopped locks the data directory at path, so that its node cannot start, and reads node.json.
+// It changes only the process ID in the lock file. Errors are of type *halt.Error, as for
+// [OpenDirectory].
 func OpenStopped(files disk.FS, path string) (*Stopped, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -40,7 +40,7 @@ func OpenStopped(files disk.FS, path string) (*Stopped, error) {
 		return nil, err
 	}
 	lock, err := lockDirectory(files, path)
-	if err != nil && !errors.Is(err, syscall.EROFS) { // nobody runs on a disk that takes no writes
+	if err != nil && !errors.Is(err, syscall.EROFS) { // no node can run on a read-only disk
 		return nil, err
 	}
 	return &Stopped{Path: path, State: state, lock: lock}, nil

@@ -12,19 +12,20 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Successor is a new data directory for the first node of a cluster that takes the place of
-// another one. Before [Successor.Finish] it has no node.json, so no node starts with half of it.
+// Successor is a new data directory for the first node of a cluster that replaces another cluster.
+// It has no node.json until [Successor.Finish], so no node can start from a partial directory.
 type Successor struct {
 	Path string
-	// State is who the node is: its cluster and generation are new and above those before.
+	// State is the node's identity. Its cluster ID and generation are new, and greater than those
+	// of the old cluster.
 	State State
 	files disk.FS
 	lock  disk.File
 }
 
-// CreateSuccessor makes the data directory at path, which must be empty or not exist, for the
-// node name. before is the newest state of the cluster whose place is taken, and generation
-// the one that this cluster has reached. Errors are *halt.Error.
+// CreateSuccessor creates a data directory for the named node at path, which must be empty or not
+// exist. before is the newest state of the replaced cluster, and generation is the generation which
+// that cluster has reached. Errors are of type *halt.Error.
 func CreateSuccessor(files disk.FS, path, name string, before State, generation uint64) (*Successor, error) {
 	refuse := func(err error, hint string) (*Successor, error) {
 		return nil, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: hint}
@@ -65,7 +66,7 @@ func CreateSuccessor(files disk.FS, path, name string, before State, generation 
 	}}, nil
 }
 
-// Finish writes node.json, durably, and unlocks the directory: from now on it is the node's.
+// Finish durably writes node.json and unlocks the directory, so that the node can start from it.
 func (s *Successor) Finish() error {
 	data, err := encodeState(s.State)
 	if err == nil {
@@ -80,7 +81,7 @@ func (s *Successor) Finish() error {
 	return s.lock.Close()
 }
 
-// Discard removes what was written. The directory itself stays.
+// Discard removes the directory's contents, but not the directory itself.
 func (s *Successor) Discard() error {
 	errs := []error{s.lock.Close()}
 	entries, err := s.files.ReadDir(s.Path)

@@ -15,8 +15,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/policy"
 )
 
-// justTaken is for how long a node that was taken in counts as live before it
-// made contact.
+// justTaken is the grace period during which a newly added node counts as live without any contact.
 const justTaken = 10 * time.Second
 
 // TakerConfig configures a [Taker].
@@ -27,32 +26,33 @@ type TakerConfig struct {
 	Book     *Book
 	Progress Progress
 	Gossip   Gossip
-	// Generation is the cluster's generation as the machine knows it; where it
-	// returns 0 the store's is told.
+	// Generation returns the cluster's generation according to the state machine. If it returns 0,
+	// the store's generation is used.
 	Generation func() uint64
-	// Level is the cluster's feature level.
+	// Level returns the cluster's feature level.
 	Level  func() uint32
 	Logger *slog.Logger
 }
 
-// Taker answers the Join calls of other nodes.
+// Taker handles the Join calls of other nodes.
 type Taker struct {
 	cfg    TakerConfig
-	taking chan struct{} // room for one: joins are taken one at a time
+	taking chan struct{} // capacity 1: serialises joins
 	taken  map[string]time.Time
 }
 
-// NewTaker returns a taker.
+// NewTaker returns a [Taker].
 func NewTaker(cfg TakerConfig) *Taker {
 	cfg.Logger = orDiscard(cfg.Logger)
 	return &Taker{cfg: cfg, taking: make(chan struct{}, 1), taken: map[string]time.Time{}}
 }
 
-// Take takes the node caller, by its authenticated ServerID, in as a standby,
-// or names the leader's address to ask instead. A node that is a member already
-// is told so again. Errors carry codes: Invalid for a malformed request,
-// Refused for a node that cannot be taken in as things are, Unavailable where
-// no leader is known, and those of the change itself.
+// Take adds the calling node as a standby, or redirects it to the leader. caller is the node's
+// authenticated ServerID. The call also succeeds for a node that is already a member.
+//
+// Errors carry codes: Invalid for a malformed request, Refused if the node cannot join in the
+// current state, and Unavailable if no leader is known. Errors of the change itself are returned
+// unchanged.
 func (t *Taker) Take(ctx context.Context, req *peerpb.JoinRequest, caller string) (*peerpb.JoinResponse, error) {
 	node := Address{ID: req.GetNode().GetId(), Peer: req.GetNode().GetPeerAddress()}
 	if err := checkAddress(node); err != nil {
@@ -130,8 +130,8 @@ func (t *Taker) refusal(conf Configuration, node Address, level uint32, member b
 	return nil
 }
 
-// live reports whether the member id shows any sign of life. A node whose
-// directory was wiped is refused until its old id shows none.
+// live reports whether a member shows any sign of life. A node whose directory was wiped cannot
+// rejoin until its old ID shows none.
 func (t *Taker) live(id string) bool {
 	if id == t.cfg.Self || inContact(t.cfg.Progress, id) {
 		return true

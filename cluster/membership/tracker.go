@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// askEvery is how often each member is asked while the node leads, askTimeout the bound of
-	// one question.
+	// askEvery is the interval at which the leader polls each member. askTimeout is the timeout of
+	// one poll.
 	askEvery   = 500 * time.Millisecond
 	askTimeout = time.Second
 )
@@ -24,20 +24,20 @@ const (
 type TrackerConfig struct {
 	Self string
 	Raft Raft
-	// Ask calls Peer.Term of the node id.
+	// Ask calls Peer.Term on the given node.
 	Ask    func(ctx context.Context, id string, req *peerpb.TermRequest) (*peerpb.TermResponse, error)
 	Logger *slog.Logger
 }
 
-// Tracker asks all members how far they are while its node leads. It is the
-// [Progress] of the other types. An answer counts as contact only if it comes
-// in the leader's own term: from a node that follows this leader.
+// Tracker polls all members for their progress while its node leads. It implements [Progress]. A
+// response counts as contact only if it carries the leader's own term, which shows that the member
+// follows this leader.
 type Tracker struct {
 	cfg   TrackerConfig
 	tasks async.Group
 
 	mu     sync.Mutex
-	term   uint64 // what followers and asking hold is of this term
+	term   uint64 // the term that the maps below belong to
 	known  map[string]Follower
 	asking map[string]bool
 }
@@ -62,11 +62,11 @@ func (t *Tracker) Follower(id string) (Follower, bool) {
 	return f, ok
 }
 
-// Close stops the tracker and waits for its questions. It may be called again.
+// Close stops the tracker and waits for its polls. It may be called more than once.
 func (t *Tracker) Close() { t.tasks.Close() }
 
-// due returns the members to ask now, and forgets what is out of date. At most
-// one question to a member is under way.
+// due returns the members to poll now, and drops stale entries. Each member has at most one poll in
+// flight.
 func (t *Tracker) due() []string {
 	isLeader, term, conf := t.cfg.Raft.IsLeader(), t.cfg.Raft.Term(), t.cfg.Raft.Configuration()
 	t.mu.Lock()
@@ -117,7 +117,7 @@ func (t *Tracker) question(ctx context.Context, id string) {
 	}
 }
 
-// maxAppendMicros bounds what a member may say: an hour.
+// maxAppendMicros caps the append latency that a member may report at one hour.
 const maxAppendMicros = 3600e6
 
 func behind(leader, follower uint64) uint64 { return leader - min(leader, follower) }

@@ -23,11 +23,11 @@ func orDiscard(l *slog.Logger) *slog.Logger {
 	return l
 }
 
-// jitter returns d, give or take a quarter.
+// jitter returns a random duration within 25% of d.
 func jitter(d time.Duration) time.Duration { return d*3/4 + rand.N(d/2+1) }
 
-// reporter logs what something waits for, at most once per interval and at
-// once when it changed.
+// reporter logs the reason for a wait once per interval. It logs a changed reason sooner, but at
+// most once per second.
 type reporter struct {
 	logger *slog.Logger
 	every  time.Duration

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// asker asks voters on behalf of the running round, with at most one question
-// open for each voter. A voter that still owes the answer to an older question
-// is asked again when that has ended; the older answer does not count.
+// asker polls voters for the current round, with at most one request in flight per voter. If a
+// voter still has an older request in flight, it is polled again once that request ends. The older
+// answer does not count.
 type asker struct {
 	ask      func(ctx context.Context, voter string, term uint64) (Answer, error)
 	onAnswer func(voter string, a Answer)
@@ -20,18 +20,18 @@ type asker struct {
 	wg       sync.WaitGroup
 
 	mu     sync.Mutex
-	round  *round              // the running round, nil for none
-	asking map[string]struct{} // voters with an open question
-	quick  string              // the last voter that answered while its round ran
+	round  *round              // current round, or nil
+	asking map[string]struct{} // voters with a request in flight
+	quick  string              // last voter that answered within its round
 }
 
-// round is one run of questions. Its channel has room for one reply of each
-// voter, so that senders never wait.
+// round is one poll of the voters. Its channel can buffer one reply per voter, so senders never
+// block.
 type round struct {
 	term    uint64
-	voters  []string // to be asked: without the own node
+	voters  []string // excludes this node
 	replies chan reply
-	all     bool   // whether each voter is to be asked; guarded by asker.mu
+	all     bool   // poll every voter; guarded by asker.mu
 	asked   []bool // by position in voters; guarded by asker.mu
 }
 
@@ -41,7 +41,8 @@ type reply struct {
 	err error
 }
 
-// begin makes r the running round and asks so many voters, the quick one first.
+// begin makes r the current round and polls the given number of voters, starting with the one that
+// last answered in time.
 func (a *asker) begin(ctx context.Context, r *round, voters int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -57,7 +58,7 @@ func (a *asker) begin(ctx context.Context, r *round, voters int) {
 	r.all = voters > 0
 }
 
-// askRest asks everybody whom r has not asked.
+// askRest polls all voters that r has not polled yet.
 func (a *asker) askRest(ctx context.Context, r *round) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -70,15 +71,15 @@ func (a *asker) askRest(ctx context.Context, r *round) {
 	}
 }
 
-// end makes answers that are still to come count for nothing.
+// end ends the current round. Later answers do not count.
 func (a *asker) end() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.round = nil
 }
 
-// askLocked asks voter i of r unless it has an open question or was asked in
-// this round before. It returns whether it did.
+// askLocked polls voter i of r, unless that voter has a request in flight or was already polled in
+// this round. It reports whether it sent a request.
 func (a *asker) askLocked(ctx context.Context, r *round, i int) bool {
 	voter := r.voters[i]
 	if _, open := a.asking[voter]; open || r.asked[i] || ctx.Err() != nil {
@@ -94,7 +95,7 @@ func (a *asker) askLocked(ctx context.Context, r *round, i int) bool {
 	return true
 }
 
-// question asks voter once and hands its answer on.
+// question polls a voter once, and passes a valid answer to onAnswer.
 func (a *asker) question(ctx context.Context, voter string, term uint64) reply {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
@@ -105,8 +106,8 @@ func (a *asker) question(ctx context.Context, voter string, term uint64) reply {
 	return reply{voter: voter, Answer: answer, err: err}
 }
 
-// answered closes voter's question and asks it for the round that began
-// meanwhile, if that needs it.
+// answered marks a voter's request as finished. If a newer round needs that voter, answered polls
+// it again.
 func (a *asker) answered(ctx context.Context, of *round, voter string, well bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

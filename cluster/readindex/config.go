@@ -11,12 +11,11 @@ import (
 
 // Answer is a voter's description of itself.
 type Answer struct {
-	// Node is the id under which it answers. An answer from another node than
-	// was asked counts as none.
+	// Node is the responder's ID. An answer from a node other than the one polled is ignored.
 	Node string
-	// Term it is in.
+	// Term is the voter's current term.
 	Term uint64
-	// Wall is its wall clock.
+	// Wall is the voter's wall clock time.
 	Wall time.Time
 }
 
@@ -27,42 +26,42 @@ type Machine interface {
 }
 
 const (
-	// roundTimeout bounds a round and each question in it.
+	// roundTimeout is the timeout of a round and of each request in it.
 	roundTimeout = 500 * time.Millisecond
-	// patience is how long a round waits for those whom it asked before it asks the others too.
+	// patience is the time that a round waits for the first voters before it polls the rest.
 	patience = 5 * time.Millisecond
-	// leaderTimeout bounds one ReadIndexAtLeader.
+	// leaderTimeout is the timeout of one ReadIndexAtLeader call.
 	leaderTimeout = 2 * time.Second
-	// idleRound is how often a leader runs a round without readers.
+	// idleRound is the interval at which a leader runs a round even without readers.
 	idleRound = time.Second
-	// maxWaiting bounds the callers that wait for one round.
+	// maxWaiting is the max number of callers that wait for one round.
 	maxWaiting = 65536
 )
 
-// Config configures an [Indexer]. All functions are required, except OnAnswer,
-// and called from several goroutines; those without a context must be quick.
+// Config configures an [Indexer]. All functions except OnAnswer are required. They are called from
+// several goroutines, and those without a context must return quickly.
 type Config struct {
 	// Self is the node's own id.
 	Self string
-	// Term is the node's current raft term.
+	// Term returns the node's current Raft term.
 	Term func() uint64
-	// ReadyTerm is the term in which the node leads and may serve, else 0.
+	// ReadyTerm returns the term in which the node is the serving leader, or 0.
 	ReadyTerm func() uint64
-	// CommitIndex is raft's commit index.
+	// CommitIndex returns Raft's commit index.
 	CommitIndex func() uint64
-	// Voters are the ids of the voters of the latest configuration, committed
-	// or not.
+	// Voters returns the IDs of the voters of the latest configuration, whether or not it is
+	// committed.
 	Voters func() []string
-	// Ask asks one voter about itself and tells it the term in which this node
-	// leads. It returns soon after ctx ends.
+	// Ask polls one voter, and sends it the term in which this node leads. It must return promptly
+	// once ctx is done.
 	Ask func(ctx context.Context, voter string, term uint64) (Answer, error)
 	// ReadIndexAtLeader asks the leader for its LeaderIndex. It returns soon
 	// after ctx ends, and with an error of [hawser.CodeUnavailable] when no
 	// leader is known.
 	ReadIndexAtLeader func(ctx context.Context) (uint64, error)
-	// Machine is the own state machine.
+	// Machine is the local state machine.
 	Machine Machine
-	// OnAnswer gets every answer, late ones too; nil for none. It must be quick.
+	// OnAnswer receives every answer, including late ones. It may be nil, and must return quickly.
 	OnAnswer func(voter string, a Answer)
 }
 

@@ -11,20 +11,20 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// gatherer runs a function for callers in batches: one run at a time, and each
-// run serves exactly those callers that waited when it began.
+// gatherer batches concurrent callers into runs of a function. One run executes at a time, and
+// serves exactly the callers that were waiting when it began.
 type gatherer struct {
 	op         string
 	maxWaiting int
-	wake       chan struct{} // capacity 1; a full channel means the loop will look
+	wake       chan struct{} // capacity 1; if it is full, the loop will run again
 
 	mu     sync.Mutex
-	next   *batch // callers of the next run, nil for none
+	next   *batch // callers of the next run, or nil
 	closed bool
 }
 
-// batch is the callers of one run. index and err are written before done is
-// closed and read after.
+// batch represents the callers of one run. index and err are written before done is closed, and
+// read afterwards.
 type batch struct {
 	callers int // guarded by gatherer.mu
 	done    chan struct{}
@@ -80,7 +80,7 @@ func (g *gatherer) leave(b *batch) {
 	b.callers--
 }
 
-// take closes the batch to further callers and returns it, nil if nobody waits.
+// take closes the batch to further callers and returns it. It returns nil if no caller is waiting.
 func (g *gatherer) take() *batch {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -92,7 +92,7 @@ func (g *gatherer) take() *batch {
 	return b
 }
 
-// serve runs f for whoever waits until ctx ends.
+// serve runs f for each batch of callers until ctx is done.
 func (g *gatherer) serve(ctx context.Context, f func(context.Context) (uint64, error)) {
 	for {
 		select {
@@ -104,7 +104,7 @@ func (g *gatherer) serve(ctx context.Context, f func(context.Context) (uint64, e
 	}
 }
 
-// run runs f once if anybody waits.
+// run runs f once if any caller is waiting.
 func (g *gatherer) run(ctx context.Context, f func(context.Context) (uint64, error)) {
 	b := g.take()
 	if b == nil {
@@ -114,7 +114,7 @@ func (g *gatherer) run(ctx context.Context, f func(context.Context) (uint64, err
 	close(b.done)
 }
 
-// close fails whoever waits and refuses the rest. The loop has ended by then.
+// close fails the waiting callers and rejects later ones. The loop must have stopped.
 func (g *gatherer) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -130,7 +130,7 @@ func closedError(op string) error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "this node is stopping; ask another one"}
 }
 
-// ended makes the error of a caller whose context ended.
+// ended returns the error for a caller whose context is done.
 func ended(op string, cause error) error {
 	code := hawser.CodeDeadline
 	if errors.Is(cause, context.Canceled) {

@@ -15,20 +15,20 @@ import (
 
 const op = "read index"
 
-// Indexer finds the index that a linearizable read must wait for. See the
-// package comment for how. Safe for concurrent use.
+// Indexer determines the index that a linearizable read must wait for; the package comment
+// describes the protocol. It is safe for concurrent use.
 type Indexer struct {
 	cfg    Config
 	asker  *asker
 	leader *gatherer   // callers of LeaderIndex
-	remote *gatherer   // callers on other nodes than the leader
+	remote *gatherer   // callers while this node is not the leader
 	loops  async.Group // joined before the asker's goroutines
-	// samples takes the requests of Sample. Unbuffered: the loop takes one, or
-	// the requester gives up.
+	// samples carries the requests of Sample. It is unbuffered, so either the loop accepts a
+	// request or the caller gives up.
 	samples chan sampleRequest
 }
 
-// New starts an Indexer. Close ends it.
+// New starts an Indexer. Call Close to stop it.
 func New(cfg Config) (*Indexer, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -63,10 +63,9 @@ func (x *Indexer) LeaderIndex(ctx context.Context) (uint64, error) {
 	return x.leader.wait(ctx)
 }
 
-// Wait returns once the own machine has applied every write that was
-// acknowledged anywhere before the call, on any node. A snapshot of the machine
-// taken afterwards serves a linearizable read. Errors are those of LeaderIndex,
-// of ReadIndexAtLeader and of the machine.
+// Wait returns once the local state machine has applied every write that any node acknowledged
+// before the call. A snapshot of the state machine taken afterwards serves a linearizable read.
+// Wait returns the errors of LeaderIndex, of ReadIndexAtLeader and of the state machine.
 func (x *Indexer) Wait(ctx context.Context) error {
 	index, err := x.index(ctx)
 	if err != nil {
@@ -79,8 +78,8 @@ func (x *Indexer) Wait(ctx context.Context) error {
 	return err
 }
 
-// index asks where it has to: a node that turns out to have stepped down asks
-// the leader.
+// index runs a round if this node leads. Otherwise, or if the node turns out to have stepped down,
+// it asks the leader.
 func (x *Indexer) index(ctx context.Context) (uint64, error) {
 	if x.cfg.ReadyTerm() != 0 {
 		index, err := x.leader.wait(ctx)
@@ -91,7 +90,7 @@ func (x *Indexer) index(ctx context.Context) (uint64, error) {
 	return x.remote.wait(ctx)
 }
 
-// askLeader asks the leader on behalf of all who wait.
+// askLeader asks the leader for the read index on behalf of all waiting callers.
 func (x *Indexer) askLeader(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
@@ -99,7 +98,7 @@ func (x *Indexer) askLeader(ctx context.Context) (uint64, error) {
 	if err == nil {
 		return index, nil
 	}
-	// The context is ours: no caller's deadline has passed.
+	// This context is internal, so its expiry must not look like a caller's deadline.
 	if ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, hawser.ErrDeadline) || errors.Is(err, hawser.ErrCanceled)) {
 		return 0, &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "the leader does not answer"}
 	}
@@ -124,8 +123,8 @@ func (x *Indexer) serveLeader(ctx context.Context) {
 	}
 }
 
-// tick refreshes what is known of the voters. Its outcome matters to nobody
-// but those who happen to wait.
+// tick polls all voters to refresh their status. Its result also serves any callers that are
+// waiting.
 func (x *Indexer) tick(ctx context.Context) {
 	if x.cfg.ReadyTerm() == 0 {
 		return

@@ -12,13 +12,13 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// round runs one round for callers that have all arrived before.
+// round runs one round for the callers that have already arrived.
 func (x *Indexer) round(ctx context.Context) (uint64, error) {
 	return x.confirm(ctx, patience)
 }
 
-// confirm returns the commit index once a majority has confirmed that this node leads. The order
-// of its steps makes it right; see the package comment.
+// confirm returns the commit index once a majority has confirmed that this node leads. Correctness
+// depends on the order of its steps; see the package comment.
 func (x *Indexer) confirm(ctx context.Context, patience time.Duration) (uint64, error) {
 	ready := x.cfg.ReadyTerm()
 	if ready == 0 || x.cfg.Term() != ready {
@@ -40,9 +40,9 @@ func (x *Indexer) confirm(ctx context.Context, patience time.Duration) (uint64, 
 	return index, nil
 }
 
-// poll returns nil once a majority's answers count, the own one included. It asks no more voters
-// than it needs, and the others when one has failed it or patience is over. counts may refuse the
-// whole poll.
+// poll returns nil once counts has accepted the answers of a majority, including this node. It
+// first polls only as many voters as it needs, and polls the rest after a failure or after the
+// given delay. An error from counts aborts the poll.
 func (x *Indexer) poll(ctx context.Context, term uint64, patience time.Duration, counts func(reply) (bool, error)) error {
 	voters := slices.Clone(x.cfg.Voters())
 	missing := len(voters)/2 + 1
@@ -94,17 +94,16 @@ func (x *Indexer) poll(ctx context.Context, term uint64, patience time.Duration,
 	return nil
 }
 
-// sampleRequest asks the loop for a poll. done has room for the result.
+// sampleRequest asks the loop for a poll. done is buffered for the result.
 type sampleRequest struct {
 	term uint64
 	done chan error
 }
 
-// Sample asks all voters about themselves for a node that leads in term but is
-// not ready yet, and returns once a majority answered, the own node included,
-// whatever their terms. The answers go to OnAnswer. It proves nothing for
-// reads: it is how a new leader learns the voters' wall clocks. Errors are
-// those of LeaderIndex.
+// Sample polls all voters on behalf of a node that leads in term but is not ready yet. It returns
+// once a majority, including this node, has answered with any term. The answers are passed to
+// OnAnswer. Sample proves nothing for reads; a new leader uses it to learn the voters' wall clocks.
+// It returns the same errors as LeaderIndex.
 func (x *Indexer) Sample(ctx context.Context, term uint64) error {
 	request := sampleRequest{term: term, done: make(chan error, 1)}
 	select {

@@ -13,16 +13,16 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxAgenda is the most agents whose new versions wait to be verified. One
-// more is found by a look at all agents.
+// maxAgenda is the max number of agents with new versions awaiting verification. After an overflow,
+// a walk over all agents finds the rest.
 const maxAgenda = 50_000
 
-// task is to verify the numbers from..to of an agent.
+// task is the range of an agent's version numbers to verify.
 type task struct {
 	agent    hawser.AgentID
 	from, to uint64
 	due      time.Time
-	// shorts are the newest of these versions, newVersions at most, as far as they are short.
+	// shorts holds the newest consecutive short versions of the range, at most newVersions of them.
 	shorts []short
 }
 
@@ -32,7 +32,7 @@ type short struct {
 	sha hawser.Hash
 }
 
-// add notes the next version: v, or the zero value for a version of another kind.
+// add records the next version. v is zero if that version is not short.
 func (t *task) add(v short) {
 	switch {
 	case v == short{}:
@@ -44,19 +44,19 @@ func (t *task) add(v short) {
 	}
 }
 
-// agenda has the versions that wait to be verified, one task an agent. A task is due a fixed
-// time after its first version was noted, with all that came meanwhile: so an
-// agent that saves without a pause costs one walk in that time. While the agenda is more than
-// half full, its oldest tasks are due at once.
+// agenda queues the versions that await verification, with one task per agent. A task is due a
+// fixed delay after its first version was added, and includes all versions added since. An agent
+// that saves continuously therefore costs one verification per delay. While the queue is more than
+// half full, its oldest tasks are due immediately.
 type agenda struct {
 	delay time.Duration
 
 	mu sync.Mutex
-	// tasks holds what waits by agent, order the agents as they become due.
-	// Both are guarded by mu.
+	// tasks holds the pending tasks by agent, and order lists the agents by due time. Both are
+	// guarded by mu.
 	tasks map[hawser.AgentID]*task
 	order []hawser.AgentID
-	// missed is set when a version could not be noted.
+	// missed is set when a version was dropped because the queue was full.
 	missed bool
 }
 
@@ -64,7 +64,7 @@ func newAgenda(delay time.Duration) *agenda {
 	return &agenda{delay: delay, tasks: make(map[hawser.AgentID]*task)}
 }
 
-// note notes a version. It keeps no part of id's memory.
+// note queues a version. It does not retain the memory of id.
 func (a *agenda) note(id hawser.AgentID, number uint64, now time.Time) {
 	a.noteShort(id, number, short{}, now)
 }
@@ -88,7 +88,7 @@ func (a *agenda) noteShort(id hawser.AgentID, number uint64, v short, now time.T
 	a.order = append(a.order, id)
 }
 
-// next takes the task that is due first off the agenda, if one is due.
+// next removes and returns the first task, if it is due.
 func (a *agenda) next(now time.Time) (task, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -101,12 +101,12 @@ func (a *agenda) next(now time.Time) (task, bool) {
 	}
 	delete(a.tasks, t.agent)
 	if a.order = a.order[1:]; len(a.order) == 0 {
-		a.order = nil // let go of what was taken
+		a.order = nil // release the backing array
 	}
 	return *t, true
 }
 
-// waiting returns how many tasks wait, and for how long the first has been due.
+// waiting returns the number of pending tasks, and the time by which the first one is overdue.
 func (a *agenda) waiting(now time.Time) (tasks int, behind time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -116,7 +116,7 @@ func (a *agenda) waiting(now time.Time) (tasks int, behind time.Duration) {
 	return len(a.tasks), behind
 }
 
-// takeMissed reports whether versions could not be noted since the last call.
+// takeMissed reports whether any version was dropped since the last call.
 func (a *agenda) takeMissed() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -125,7 +125,7 @@ func (a *agenda) takeMissed() bool {
 	return missed
 }
 
-// room returns how many more agents can be noted.
+// room returns the number of agents that can still be queued.
 func (a *agenda) room() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()

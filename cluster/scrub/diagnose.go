@@ -15,9 +15,9 @@ import (
 type Report struct {
 	SHA256 hawser.Hash
 	State  hawser.VersionState
-	// Sums are of all that the version is rebuilt from.
+	// Sums holds the checksums of all contents that the version is rebuilt from.
 	Sums []history.Sum
-	// Verified is set when the node rebuilt it and the hash was right.
+	// Verified is set if the node rebuilt the version and the hash matched.
 	Verified bool
 }
 
@@ -26,24 +26,24 @@ func (r Report) alike(other Report) bool {
 	return r.SHA256 == other.SHA256 && slices.Equal(r.Sums, other.Sums)
 }
 
-// verdict decides about a version that does not verify here.
+// verdict is the diagnosis of a version that fails verification on this node.
 type verdict uint8
 
 const (
-	// undecided: ask again later.
+	// undecided means that the voters must be asked again later.
 	undecided verdict = iota
-	// bad: the version has the bytes that were saved, and the saver's hash was wrong.
+	// bad means that the stored bytes are the saved bytes, but the client supplied a wrong hash.
 	bad
-	// altered: this node's bytes are not what was saved.
+	// altered means that this node's bytes differ from the saved bytes.
 	altered
-	// broken: this node's record of the version is not what was saved.
+	// broken means that this node's record of the version differs from the saved record.
 	broken
 )
 
-// diagnose compares what this node has, which does not verify, with what other
-// voters reported, by node. Voters is how many there are, this node included
-// if it is one, which voting says. For altered bytes it returns a node that has
-// the right ones: whoever does is right, because the hash is.
+// diagnose compares this node's copy, which fails verification, with the reports of the other
+// voters. voters is the total number of voters, and voting is set if this node is one of them. For
+// the verdict altered, diagnose also returns a node with the correct bytes. A single such node is
+// enough, because the hash proves its bytes correct.
 func diagnose(own Report, others map[string]Report, voters int, voting bool) (verdict, string) {
 	nodes := slices.Sorted(maps.Keys(others))
 	majority := voters/2 + 1

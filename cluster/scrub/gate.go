@@ -12,22 +12,22 @@ import (
 )
 
 const (
-	// Large is the size in bytes from which a state is rebuilt alone.
+	// Large is the size in bytes from which a state must be rebuilt exclusively.
 	Large = 8 << 20
-	// window is how many numbers one Verify looks at, turn how many large
-	// contents it rebuilds before it lets others have theirs.
+	// window is the number of versions that one Verify call covers. turn is the number of large
+	// contents that it rebuilds before it lets other callers in.
 	window = 64
 	turn   = 8
 )
 
-// Gate lets those through who rebuild versions. Make one a node with [NewGate]. It
-// is safe for concurrent use.
+// Gate limits concurrent rebuilds of large versions. Create one per node with [NewGate]. It is safe
+// for concurrent use.
 type Gate struct{ token chan struct{} }
 
 // NewGate returns a Gate.
 func NewGate() *Gate { return &Gate{token: make(chan struct{}, 1)} }
 
-// enter waits for the token, or until ctx ends.
+// enter waits for the token, or until ctx is done.
 func (g *Gate) enter(ctx context.Context) (leave func(), err error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -40,10 +40,10 @@ func (g *Gate) enter(ctx context.Context) (leave func(), err error) {
 	}
 }
 
-// Verify is View.Verify, for fewer numbers at a time: it returns the first that
-// it left out, 0 for none. Where one of the versions, or a state on the way to
-// it, is large, it waits for its turn, but never within yield. The error is
-// ctx's cause when ctx ended before. Waited is how long it did nothing.
+// Verify is like View.Verify, but covers fewer versions per call. It returns the first version
+// number that it did not cover, or 0 if none remains. If a version or one of its intermediate
+// states is large, Verify waits for exclusive access, but never while it runs yield. waited is the
+// time spent waiting. If ctx is done first, the error is ctx's cause.
 func (g *Gate) Verify(
 	ctx context.Context, v GateView, id hawser.AgentID, from, to uint64, yield func(history.Verdict) bool,
 ) (next uint64, waited time.Duration, err error) {
@@ -89,7 +89,7 @@ func nextIf(more bool, next uint64) uint64 {
 	return 0
 }
 
-// alone verifies versions while nobody else rebuilds a large one.
+// alone verifies versions while holding exclusive access.
 func (g *Gate) alone(ctx context.Context, v GateView, id hawser.AgentID, numbers []uint64) (verdicts []history.Verdict, waited time.Duration, err error) {
 	start := time.Now()
 	leave, err := g.enter(ctx)
@@ -108,8 +108,8 @@ func (g *Gate) alone(ctx context.Context, v GateView, id hawser.AgentID, numbers
 	return verdicts, waited, err
 }
 
-// Do runs f, alone if it rebuilds a large state of so many bytes. The error is
-// f's, or ctx's cause when ctx ended before.
+// Do runs f, which rebuilds a state of size bytes. If the state is large, Do first waits for
+// exclusive access. It returns f's error, or ctx's cause if ctx is done first.
 func (g *Gate) Do(ctx context.Context, size int64, f func() error) error {
 	if size < Large {
 		return f()

@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// GateView is what is looked at: an *fsm.View.
+// GateView is the part of an *fsm.View that a [Gate] reads.
 type GateView interface {
 	Agent(id hawser.AgentID) (hawser.Agent, error)
 	Versions(id hawser.AgentID, before uint64, limit int) ([]hawser.Version, error)
@@ -24,11 +24,11 @@ type GateView interface {
 	Verify(id hawser.AgentID, from, to uint64, yield func(history.Verdict) bool) (next uint64, err error)
 }
 
-// numbers returns the numbers of the first live versions from..to, 0 for the
-// head, and the number to go on from, 0 for the end. Long stretches that were
-// removed are crossed in growing steps.
+// numbers returns the first live version numbers in from..to, where a to of 0 means the head. It
+// also returns the number to continue from, or 0 at the end. It skips long ranges of removed
+// versions in exponentially growing steps.
 func numbers(v GateView, id hawser.AgentID, from, to uint64) (live []uint64, next uint64, err error) {
-	if from == to && to != 0 { // as for most saves of many agents: a list would cost more than the rest
+	if from == to && to != 0 { // common case: listing would cost more than the verification
 		if _, _, err := v.Path(id, to); err == nil {
 			return []uint64{to}, 0, nil
 		}
@@ -53,7 +53,7 @@ func numbers(v GateView, id hawser.AgentID, from, to uint64) (live []uint64, nex
 		case len(versions) == 0:
 			from, step = upper+1, 2*step
 			continue
-		case step > window: // these are the last of the stretch
+		case step > window: // these are the range's last versions; narrow it to find the first
 			step /= 2
 			continue
 		}
@@ -72,8 +72,8 @@ func numbers(v GateView, id hawser.AgentID, from, to uint64) (live []uint64, nex
 	return live, next, nil
 }
 
-// anyLarge reports whether one of the versions, or of the states on the way to
-// them, is large. What no version tells it reads from the contents.
+// anyLarge reports whether any of the versions, or any of their intermediate states, is large. If
+// no version records the size of a state, anyLarge reads it from the content.
 func anyLarge(v GateView, id hawser.AgentID, numbers []uint64) (bool, error) {
 	known, unknown := map[table.Place]bool{}, []table.Place{}
 	for _, number := range numbers {
@@ -93,7 +93,7 @@ func anyLarge(v GateView, id hawser.AgentID, numbers []uint64) (bool, error) {
 		}
 		known[at] = true
 		size, err := sizeAt(v, at)
-		// What is missing or altered makes no state.
+		// A missing or corrupt content produces no state.
 		if err != nil && !errors.Is(err, hawser.ErrCorrupt) {
 			return false, err
 		}
@@ -104,8 +104,8 @@ func anyLarge(v GateView, id hawser.AgentID, numbers []uint64) (bool, error) {
 	return false, nil
 }
 
-// turns cuts numbers into turns. Versions that have one content, such as those that were
-// rolled back to it, cost one of them when they are in the same turn.
+// turns splits numbers into batches of at most turn contents. Consecutive versions that share a
+// content, such as rollbacks, count only once.
 func turns(v GateView, id hawser.AgentID, numbers []uint64) (all [][]uint64, err error) {
 	var last table.Place
 	begin, contents := 0, 0
@@ -128,7 +128,7 @@ func turns(v GateView, id hawser.AgentID, numbers []uint64) (all [][]uint64, err
 	return append(all, numbers[begin:]), nil
 }
 
-// sizeAt returns the size of the state that a content makes.
+// sizeAt returns the size of the state that a content produces.
 func sizeAt(v GateView, at table.Place) (int64, error) {
 	content, _, err := v.ContentAt(at.Segment, at.Position)
 	if err != nil || content.Kind == record.Keyframe {

@@ -17,27 +17,26 @@ import (
 )
 
 const (
-	// askTime bounds the question to one voter: it rebuilds the version. After
-	// a majority the others get graceTime: one may have what verifies.
+	// askTime is the timeout for one voter's report, which requires a rebuild. Once a majority has
+	// answered, the others get graceTime, because one of them may have a valid copy.
 	askTime   = 30 * time.Second
 	graceTime = 2 * time.Second
-	// repairTime bounds a repair, submitTime a proposal.
+	// repairTime and submitTime are the timeouts of a repair and of a proposal.
 	repairTime = 5 * time.Minute
 	submitTime = 5 * time.Second
-	// maxRepairs is after how many repairs that did not help a node stops.
+	// maxRepairs is the number of ineffective repairs after which a node stops.
 	maxRepairs = 3
-	// maxAffected bounds the agents, and the versions of all of them, among
-	// which repetitions of a bad version are looked for. The pass over
-	// everything finds the others.
+	// maxAffected limits the agents, and the total number of versions, that are searched for copies
+	// of a bad version. The full pass finds the rest.
 	maxAffected = 1000
 )
 
-// Suspect notes that a version does not verify at another node. The leader
-// looks for itself.
+// Suspect records that a version failed verification on another node. This node, the leader, then
+// checks the version itself.
 func (s *Scrubber) Suspect(version hawser.VersionRef) { s.suspects.add(version, time.Now()) }
 
-// Inspect returns what this node has of a version, rebuilt now. It serves one
-// caller at a time.
+// Inspect rebuilds a version and returns a report on this node's copy. It serves one caller at a
+// time.
 func (s *Scrubber) Inspect(ctx context.Context, version hawser.VersionRef) (report Report, err error) {
 	select {
 	case s.inspecting <- struct{}{}:
@@ -60,8 +59,8 @@ func (s *Scrubber) Inspect(ctx context.Context, version hawser.VersionRef) (repo
 	return report, err
 }
 
-// investigate finds out what is the matter with a suspect and does something
-// about it, or leaves it for later.
+// investigate diagnoses a suspect version and acts on the verdict. An undecided version stays
+// queued.
 func (s *Scrubber) investigate(ctx context.Context, version hawser.VersionRef) {
 	own, err := s.Inspect(ctx, version)
 	switch {
@@ -92,8 +91,9 @@ func (s *Scrubber) investigate(ctx context.Context, version hawser.VersionRef) {
 	}
 }
 
-// ask asks the other voters, all at once, and judges by their answers as they
-// come. It ends when no further answer can change the verdict. Silent nodes are left out.
+// ask polls the other voters concurrently, and updates the diagnosis as answers arrive. It returns
+// as soon as a voter has a valid copy, and at most graceTime after any other verdict. It ignores
+// nodes that do not answer.
 func (s *Scrubber) ask(ctx context.Context, voters []string, version hawser.VersionRef, own Report) (others map[string]Report, what verdict, node string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -118,7 +118,7 @@ func (s *Scrubber) ask(ctx context.Context, voters []string, version hawser.Vers
 	return others, what, node
 }
 
-// markBad proposes that a version is bad, or asks the leader to.
+// markBad proposes to mark a version as bad, or asks the leader to do so.
 func (s *Scrubber) markBad(ctx context.Context, version hawser.VersionRef, sha hawser.Hash) {
 	ctx, cancel := context.WithTimeout(ctx, submitTime)
 	defer cancel()
@@ -128,7 +128,7 @@ func (s *Scrubber) markBad(ctx context.Context, version hawser.VersionRef, sha h
 				s.cfg.Logger.Warn("the leader could not be told of a version that does not verify", "version", version, "error", err)
 			}
 		}
-		return // settled when the entry comes
+		return // resolved once the entry is applied
 	}
 	res, err := s.cfg.Submit(ctx, &history.MarkBad{Agent: version.Agent, Number: version.Number, SHA256: sha})
 	if err == nil {
@@ -144,8 +144,8 @@ func (s *Scrubber) markBad(ctx context.Context, version hawser.VersionRef, sha h
 	s.failed("look for repetitions of a bad version", s.view(func(v View) error { return s.suspectRepeats(ctx, v, version, sha) }))
 }
 
-// suspectRepeats suspects what shares the content of a bad version: what it
-// repeats, and the rollbacks and forks that repeat it.
+// suspectRepeats queues the versions that share the content of a bad version: its origin, and the
+// rollbacks and forks that copy it.
 func (s *Scrubber) suspectRepeats(ctx context.Context, v View, bad hawser.VersionRef, sha hawser.Hash) error {
 	affected, _, err := v.Impact(ctx, bad, maxAffected)
 	if err != nil {
@@ -176,7 +176,7 @@ func (s *Scrubber) suspectRepeats(ctx context.Context, v View, bad hawser.Versio
 	return nil
 }
 
-// repair puts right what differs from a node where the version verifies.
+// repair replaces the contents that differ from those of a node where the version verifies.
 func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, right Report, node string) {
 	ctx, cancel := context.WithTimeout(ctx, repairTime)
 	defer cancel()
@@ -186,7 +186,7 @@ func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, r
 			continue
 		}
 		if err := s.fetch(ctx, node, version, want); err != nil {
-			// Mostly the segment has changed, or the node went away: ask again.
+			// Usually the segment has changed or the node is down. Retry later.
 			s.cfg.Logger.Warn("a content could not be repaired yet", "version", version, "node", node, "error", err)
 			return
 		}
@@ -213,7 +213,7 @@ func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, r
 	}
 }
 
-// fetch fetches one content from a node and puts it in place.
+// fetch fetches one content from a node and stores it locally.
 func (s *Scrubber) fetch(ctx context.Context, node string, version hawser.VersionRef, want history.Sum) error {
 	content, stamp, err := s.cfg.Peers.Content(ctx, node, want.Segment, want.Position)
 	if err != nil {

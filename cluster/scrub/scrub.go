@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// DefaultDelay is the time from a save to its verification. A version that is
-// saved meanwhile is verified with it; twice the delay is left of the minute.
+// DefaultDelay is the time from a save to its verification. Versions saved in the meantime are
+// verified together with it. That leaves twice the delay to verify a head within a minute.
 const DefaultDelay = 20 * time.Second
 
 // View is the part of an *fsm.View that a Scrubber reads.
@@ -36,45 +36,45 @@ type View interface {
 	Close() error
 }
 
-// Peers is how a Scrubber asks the other nodes. Calls have a deadline.
+// Peers provides a Scrubber's calls to other nodes. Every call has a deadline.
 type Peers interface {
-	// Voters returns the ids of the voters of the latest configuration, Leader
-	// that of the leader, empty when none is known.
+	// Voters returns the IDs of the voters of the latest configuration. Leader returns the leader's
+	// ID, or "" if it is unknown.
 	Voters() []string
 	Leader() string
 	// Stored asks a node for its Report.
 	Stored(ctx context.Context, node string, version hawser.VersionRef) (Report, error)
-	// Content fetches what a node has stored in a place, and the stamp of its
-	// segment, Part a part of it.
+	// Content fetches the content that a node stores at a position, and the stamp of its segment.
+	// Part fetches one part of a content.
 	Content(ctx context.Context, node string, segment uint64, position uint32) (record.Content, uint64, error)
 	Part(ctx context.Context, node string, upload [16]byte, index uint32) ([]byte, error)
-	// Suspect asks the leader to look at a version.
+	// Suspect asks the leader to check a version.
 	Suspect(ctx context.Context, leader string, version hawser.VersionRef) error
 }
 
-// Config configures a [Scrubber]. All fields but Delay are required.
+// Config configures a [Scrubber]. All fields except Delay are required.
 type Config struct {
 	// Self is the node's id.
 	Self string
-	// View returns the newest state.
+	// View returns a view of the latest state.
 	View func() (View, error)
-	// Gate is the node's; versions are rebuilt behind it.
+	// Gate is the node's limit on concurrent rebuilds.
 	Gate *Gate
-	// Repair and RepairPart put a content or a part of it in place.
+	// Repair and RepairPart overwrite a stored content, or one part of it.
 	Repair     func(history.Repair) error
 	RepairPart func(r history.Repair, index uint32, data []byte) error
 	Peers      Peers
-	// Leads reports whether the node leads and serves, Submit proposes a command.
+	// Leads reports whether the node is the serving leader. Submit proposes a command.
 	Leads  func() bool
 	Submit func(context.Context, fsm.Command) (fsm.Result, error)
 	// Halt stops the node when its data are damaged beyond repair.
 	Halt   halt.Func
 	Logger *slog.Logger
-	// Delay replaces [DefaultDelay].
+	// Delay overrides [DefaultDelay].
 	Delay time.Duration
 }
 
-// Scrubber verifies what a node stores. Make one with [New].
+// Scrubber verifies a node's stored versions. Create one with [New].
 type Scrubber struct {
 	cfg      Config
 	agenda   *agenda
@@ -82,10 +82,10 @@ type Scrubber struct {
 	stop     context.CancelFunc
 	done     sync.WaitGroup
 	counts   counts
-	// inspecting holds a token while somebody rebuilds for another node.
+	// inspecting is a lock (capacity 1) that serialises Inspect calls.
 	inspecting chan struct{}
 
-	// What follows is the own of the loop that verifies.
+	// Only the verification loop uses the following fields.
 
 	recent walk
 	pass   walk
@@ -93,29 +93,28 @@ type Scrubber struct {
 
 type counts struct{ verified, bad, repaired atomic.Int64 }
 
-// Stats are numbers about a Scrubber.
+// Stats holds a Scrubber's counters.
 type Stats struct {
-	// Verified versions were found to be what was saved, since the start.
+	// Verified counts the versions verified successfully since the node started.
 	Verified int64
-	// Bad versions were found, by this node as leader, to be what no hash
-	// says, Repaired contents to differ from those of the other voters.
+	// Bad counts the versions that this node marked as bad while it led. Repaired counts the
+	// contents that it replaced with another voter's copy.
 	Bad, Repaired int64
-	// Pending agents have new versions to verify; the first of them has been
-	// due for Behind.
+	// Pending is the number of agents with new versions to verify. Behind is the time by which the
+	// first of them is overdue.
 	Pending int
 	Behind  time.Duration
-	// Suspects are versions that do not verify and are not decided on.
+	// Suspects is the number of versions that failed verification and have no verdict yet.
 	Suspects int
 }
 
-// New returns a Scrubber that notes what is applied and does nothing else
-// before Start.
+// New returns a Scrubber. Until Start is called, it only records applied entries.
 func New(cfg Config) *Scrubber {
 	cfg.Delay = cmp.Or(cfg.Delay, DefaultDelay)
 	return &Scrubber{cfg: cfg, agenda: newAgenda(cfg.Delay), inspecting: make(chan struct{}, 1)}
 }
 
-// Start starts the loops. They also verify the saves of shortly before.
+// Start starts the loops, which also verify the versions saved shortly before the start.
 func (s *Scrubber) Start() {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
@@ -125,7 +124,7 @@ func (s *Scrubber) Start() {
 	s.done.Go(func() { s.run(ctx, s.suspect) })
 }
 
-// Close ends the loops and joins them. It may be called without Start.
+// Close stops the loops and waits for them. It may be called without Start.
 func (s *Scrubber) Close() {
 	if s.stop != nil {
 		s.stop()
@@ -133,9 +132,8 @@ func (s *Scrubber) Close() {
 	s.done.Wait()
 }
 
-// OnApplied takes in what the machine has applied. It never waits. Whatever makes
-// a version tells of it; a rollback or a fork may repeat one that nobody has
-// verified yet.
+// OnApplied queues the versions that the applied entries created. It never blocks. It includes
+// rollbacks and forks, because they may copy a version that has not been verified yet.
 func (s *Scrubber) OnApplied(applied []fsm.Applied) {
 	now := time.Now()
 	for _, a := range applied {
@@ -149,7 +147,8 @@ func (s *Scrubber) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// shortOf describes a version if it is the one of a result and short, else it returns the zero value.
+// shortOf returns the location and hash of a version if r created it and it is short. Otherwise it
+// returns the zero value.
 func shortOf(r *fsm.Result, id hawser.AgentID, number uint64) short {
 	v := &r.Version
 	if v.Agent != id || v.Number != number || r.Place == (table.Place{}) || r.Chain.Deltas != int(r.Place.Position) ||
@@ -170,22 +169,21 @@ func (s *Scrubber) Stats() Stats {
 }
 
 const (
-	// idle is how long a loop waits when there is nothing to do.
+	// idle is the pause of a loop that has nothing to do.
 	idle = time.Second
-	// newVersions is how many of the versions that came since an agent's task
-	// was noted are verified with the newest, which is the head; the others of
-	// an agent that saves so fast are left to the pass over everything.
+	// newVersions is the number of a task's newest versions that are verified, including the head.
+	// If an agent saves faster than that, the full pass verifies the rest.
 	newVersions = 8
-	// maxRate bounds what is read and rebuilt, in bytes a second.
+	// maxRate limits reading and rebuilding, in bytes per second.
 	maxRate = 64 << 20
-	// stepTime and stepTasks bound the tasks between two rests. With a rest after each task, a
-	// node would verify a thousand agents a second at most.
+	// stepTime and stepTasks limit the work between two pauses. With a pause after each task, a
+	// node could verify at most a thousand agents per second.
 	stepTime  = time.Millisecond
 	stepTasks = 256
 )
 
-// run does one thing after another, and rests in between so that it takes a
-// bounded share of a core.
+// run calls step repeatedly. It pauses for the duration that step returns, which bounds its CPU
+// usage.
 func (s *Scrubber) run(ctx context.Context, step func(context.Context) time.Duration) {
 	for {
 		timer := time.NewTimer(step(ctx))
@@ -198,8 +196,8 @@ func (s *Scrubber) run(ctx context.Context, step func(context.Context) time.Dura
 	}
 }
 
-// suspect looks into one suspect and returns how long to rest. It has a loop
-// of its own, because other nodes may keep it waiting.
+// suspect investigates one suspect version and returns the pause before the next. It runs in its
+// own loop, because it may wait for other nodes.
 func (s *Scrubber) suspect(ctx context.Context) time.Duration {
 	start := time.Now()
 	version, ok := s.suspects.next(start)
@@ -210,7 +208,7 @@ func (s *Scrubber) suspect(ctx context.Context) time.Duration {
 	return min(idle, time.Since(start))
 }
 
-// step verifies what is most urgent and returns how long to rest.
+// step does the most urgent verification and returns the pause before the next step.
 func (s *Scrubber) step(ctx context.Context) time.Duration {
 	start := time.Now()
 	if t, ok := s.agenda.next(start); ok {
@@ -232,8 +230,8 @@ func (s *Scrubber) step(ctx context.Context) time.Duration {
 	return min(idle, s.cfg.Delay)
 }
 
-// headShare is how long to rest after the verification of new versions, in
-// times that it took: a tenth of a core, a third when they have been due for long.
+// headShare returns the pause after verifying new versions, as a multiple of the time taken. It
+// allows a tenth of a core, or a third if the versions are long overdue.
 func headShare(behind time.Duration) int {
 	if behind > DefaultDelay/2 {
 		return 2
@@ -241,13 +239,13 @@ func headShare(behind time.Duration) int {
 	return 9
 }
 
-// work is the cost of a step: the bytes that it moved, and the time that it waited for others.
+// work is the cost of a step: the bytes that it processed, and the time that it waited at the gate.
 type work struct {
 	bytes  int64
 	waited time.Duration
 }
 
-// rest is how long to rest after work that took so long, waiting included.
+// rest returns the pause after a step. took is the step's duration, including any wait at the gate.
 func rest(took time.Duration, done work, share int) time.Duration {
 	took -= done.waited
 	byRate := time.Duration(done.bytes)*time.Second/maxRate - took
@@ -267,7 +265,7 @@ func (s *Scrubber) verifyDue(ctx context.Context, v View, t task, start time.Tim
 		if t.matches(contents, done) {
 			s.counts.verified.Add(int64(len(t.shorts)))
 		} else {
-			s.verify(ctx, t, done) // in a view of its own: the task may be newer than v
+			s.verify(ctx, t, done) // uses its own view, because the task may be newer than v
 		}
 		if n == stepTasks || time.Since(start) >= stepTime {
 			break
@@ -280,7 +278,7 @@ func (s *Scrubber) verifyDue(ctx context.Context, v View, t task, start time.Tim
 	return contents.Close()
 }
 
-// first returns the oldest number of a task that is verified.
+// first returns the lowest version number of the task that gets verified.
 func (t task) first() uint64 { return max(t.from, t.to-min(t.to, newVersions-1)) }
 
 // matches reports whether all versions to verify are short, and match their hashes. It adds the cost to done.
@@ -297,8 +295,8 @@ func (t task) matches(contents *history.Contents, done *work) bool {
 	return true
 }
 
-// verify verifies the newest versions of a task by their records, and adds the cost to done. It notes
-// the versions that do not verify as suspects.
+// verify verifies the newest versions of a task through their records, and adds the cost to done.
+// It queues the versions that fail as suspects.
 func (s *Scrubber) verify(ctx context.Context, t task, done *work) {
 	err := s.view(func(v View) error {
 		_, waited, err := s.cfg.Gate.Verify(ctx, v, t.agent, t.first(), t.to, func(found history.Verdict) bool {
@@ -323,7 +321,7 @@ func (s *Scrubber) found(v history.Verdict) {
 	}
 }
 
-// view opens a view and closes it after use.
+// view opens a view, passes it to use, and closes it.
 func (s *Scrubber) view(use func(View) error) error {
 	v, err := s.cfg.View()
 	if err != nil {
@@ -336,12 +334,12 @@ func (s *Scrubber) view(use func(View) error) error {
 	return err
 }
 
-// failed deals with an error of the store. A version that is gone is none.
+// failed handles an error of the store. It ignores errors for versions that were removed.
 func (s *Scrubber) failed(doing string, err error) {
 	_, damaged := errors.AsType[*halt.Error](err)
 	switch {
 	case err == nil, errors.Is(err, hawser.ErrNotFound), errors.Is(err, hawser.ErrVersionGone), errors.Is(err, hawser.ErrUnavailable),
-		errors.Is(err, context.Canceled): // by Close
+		errors.Is(err, context.Canceled): // canceled by Close
 	case damaged:
 		s.cfg.Halt(err)
 	default:

@@ -11,17 +11,16 @@ import (
 )
 
 const (
-	// maxSuspects bounds the versions that are looked into; the pass over
-	// everything finds those that are left out.
+	// maxSuspects is the max number of queued suspects. The full pass finds any that did not fit.
 	maxSuspects = 1000
-	// againAfter is the time until a version that could not be decided on is
-	// looked into again, at first; it doubles up to againAtMost.
+	// againAfter is the initial delay before an undecided version is investigated again. It doubles
+	// up to againAtMost.
 	againAfter  = 2 * time.Second
 	againAtMost = time.Minute
 )
 
-// suspects are versions that do not verify here, or not at another node. The
-// zero value is empty.
+// suspects is the queue of versions that failed verification on this node or on another. The zero
+// value is empty.
 type suspects struct {
 	mu   sync.Mutex
 	list []suspect
@@ -31,12 +30,12 @@ type suspect struct {
 	version hawser.VersionRef
 	due     time.Time
 	again   time.Duration
-	// repairs counts the repairs after which it still did not verify.
+	// repairs counts the repairs after which the version still failed verification.
 	repairs int
 }
 
-// add adds a version, unless it is there or there are too many. It reports
-// whether it did.
+// add queues a version unless it is already queued or the queue is full. It reports whether it
+// added the version.
 func (s *suspects) add(version hawser.VersionRef, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,8 +51,8 @@ func (s *suspects) add(version hawser.VersionRef, now time.Time) bool {
 	return true
 }
 
-// next returns the version that has been due for longest, which is due again
-// later unless it is settled before.
+// next returns the most overdue version. It also schedules a retry, in case the version is not
+// resolved.
 func (s *suspects) next(now time.Time) (hawser.VersionRef, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,7 +82,7 @@ func (s *suspects) settle(version hawser.VersionRef) {
 	}
 }
 
-// repaired counts a repair that did not help and returns how many there were.
+// repaired records an ineffective repair and returns the version's total.
 func (s *suspects) repaired(version hawser.VersionRef) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,28 +12,27 @@ import (
 )
 
 const (
-	// passEvery is the time from the end of one pass over everything to the
-	// next, firstPass that from the start to the first.
+	// passEvery is the time from the end of one full pass to the start of the next. firstPass is
+	// the delay before the first pass.
 	passEvery = 24 * time.Hour
 	firstPass = 10 * time.Minute
-	// passShare is how long a pass rests, in times that its work took: three
-	// hundredths of a core.
+	// passShare is the pause during a pass, as a multiple of the time worked. It allows 3% of a
+	// core.
 	passShare = 30
-	// passVersions is how many versions it looks at in one view, walkAgents how
-	// many agents are looked at in one.
+	// passVersions and walkAgents are the numbers of versions and of agents visited per view.
 	passVersions = 64
 	walkAgents   = 100
-	// recentTime is how far back a look for new versions goes, of the cluster's
-	// time: what is older was noted by another run, or by other nodes.
+	// recentTime is the max age, in cluster time, of the versions that the walk for recent saves
+	// queues. An earlier process or other nodes have already queued older versions.
 	recentTime = 3 * time.Minute
 )
 
-// walk is a walk over all agents.
+// walk is the state of an iteration over all agents.
 type walk struct {
 	running bool
 	ended   time.Time
-	// after is the agent that it has come to, number where it goes on with the
-	// one after that, 0 for its first version.
+	// after is the last completed agent. number is the version at which to resume the next agent,
+	// or 0 for its first version.
 	after  hawser.AgentID
 	number uint64
 	// began is the cluster's time at the first step. A walk over a million agents takes longer than recentTime.
@@ -43,13 +42,14 @@ type walk struct {
 func (w *walk) begin()            { *w = walk{running: true, ended: w.ended} }
 func (w *walk) end(now time.Time) { *w = walk{ended: now} }
 
-// isRecent reports whether a version was made shortly before the walk began. Later ones are noted when they are applied.
+// isRecent reports whether a version was created shortly before the walk began. Later versions are
+// queued when they are applied.
 func (w *walk) isRecent(created time.Time) bool {
 	return created.After(w.began.Add(-recentTime)) && !created.After(w.began)
 }
 
-// lookForRecent notes the heads of agents that saved shortly before. It is
-// for what was not noted: at the start, and when too many saved at once.
+// lookForRecent queues the heads of agents that saved recently. It covers the saves that OnApplied
+// missed: those before the start, and those dropped when the queue was full.
 func (s *Scrubber) lookForRecent() {
 	w := &s.recent
 	room := s.agenda.room()
@@ -83,8 +83,7 @@ func (s *Scrubber) lookForRecent() {
 	}
 }
 
-// passOn does a step of the pass over everything: it verifies some versions of
-// one agent.
+// passOn runs one step of the full pass, which verifies some versions of one agent.
 func (s *Scrubber) passOn(ctx context.Context, now time.Time) (done work) {
 	w := &s.pass
 	if !w.running {

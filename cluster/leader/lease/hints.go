@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// maxHints bounds what is kept of how far leases follow agents, and
-	// maxLeaseHints the part of one of them. Beyond that the ranking
-	// goes by age.
+	// maxHints and maxLeaseHints limit the number of hints, in total and per lease. Beyond the
+	// limits, waiters are ranked by age.
 	maxHints      = 1 << 20
 	maxLeaseHints = 1000
 )
 
-// hints are how far the leases that wait for agents follow them.
+// hints records, for each lease that waits for an agent, the newest version of that agent that the
+// waiter has followed.
 type hints struct {
 	versions map[hawser.AgentID]map[hawser.LeaseID]uint64
 	agents   map[hawser.LeaseID][]hawser.AgentID
@@ -31,7 +31,7 @@ func newHints() hints {
 	}
 }
 
-// set notes that lease follows agent up to version.
+// set records that lease has followed agent up to version.
 func (h *hints) set(lease hawser.LeaseID, agent hawser.AgentID, version uint64) {
 	of := h.versions[agent]
 	if _, known := of[lease]; !known {
@@ -48,7 +48,7 @@ func (h *hints) set(lease hawser.LeaseID, agent hawser.AgentID, version uint64) 
 	of[lease] = version
 }
 
-// forget drops what is known of a lease that waits for agent no more.
+// forget drops the hint of a lease that no longer waits for agent.
 func (h *hints) forget(lease hawser.LeaseID, agent hawser.AgentID) {
 	if _, known := h.versions[agent][lease]; !known {
 		return
@@ -69,7 +69,7 @@ func (h *hints) forget(lease hawser.LeaseID, agent hawser.AgentID) {
 	h.agents[lease] = agents
 }
 
-// forgetLease drops all that is known of a lease.
+// forgetLease drops all hints of a lease.
 func (h *hints) forgetLease(lease hawser.LeaseID) {
 	for _, agent := range h.agents[lease] {
 		h.remove(lease, agent)
@@ -85,8 +85,8 @@ func (h *hints) remove(lease hawser.LeaseID, agent hawser.AgentID) {
 	h.count--
 }
 
-// rank orders waiters by priority, then by how they do, then by how far they follow the
-// agent, then as they are; empty when that is as they are.
+// rank orders waiters by priority, then by health, then by followed version, and then by their
+// queue order. It returns nil if the result equals the queue order.
 func (h *hints) rank(agent hawser.AgentID, waiters []hawser.Waiter, states map[hawser.LeaseID]hawser.HealthState) []hawser.LeaseID {
 	versions := h.versions[agent]
 	order := func(a, b hawser.Waiter) int {
@@ -104,7 +104,7 @@ func (h *hints) rank(agent hawser.AgentID, waiters []hawser.Waiter, states map[h
 	return ranking
 }
 
-// byHealth orders the better one of two states first.
+// byHealth sorts the healthier state first.
 func byHealth(a, b hawser.HealthState) int {
 	switch {
 	case a == b:

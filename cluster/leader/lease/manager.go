@@ -18,18 +18,18 @@ import (
 )
 
 const (
-	// lateTick is how late a tick may be before it counts as a pause of the
-	// process, which no deadline includes.
+	// lateTick is the tick delay above which the process counts as paused. Pauses do not count
+	// toward deadlines.
 	lateTick = 100 * time.Millisecond
-	// retryPause is how long a proposal that failed waits for its repetition.
+	// retryPause is the delay before a failed proposal is retried.
 	retryPause = 100 * time.Millisecond
-	// maxWorkers bounds the proposals under way.
+	// maxWorkers is the max number of proposals in flight.
 	maxWorkers = 32
-	// maxRanked is how many of a queue are ranked, and maxRankings of how many
-	// resources that one lease held.
+	// maxRanked is the max number of waiters ranked per resource. maxRankings is the max number of
+	// resources ranked per lease.
 	maxRanked   = 100
 	maxRankings = 400
-	// loadPage is how many leases are loaded at a time.
+	// loadPage is the number of leases loaded at a time.
 	loadPage = 10_000
 )
 
@@ -46,28 +46,28 @@ type View interface {
 type Config struct {
 	// Self is the node's ServerID.
 	Self string
-	// View returns the newest moment of the machine.
+	// View returns a view of the latest state.
 	View func() (View, error)
-	// Round returns after a term round that began after the call.
+	// Round returns once a read index round that began after the call has confirmed the leadership.
 	Round func(context.Context) error
-	// ReadyTerm returns the term in which this node leads and has applied its own
-	// LeaderStart, else 0.
+	// ReadyTerm returns the term in which this node leads and has applied its own LeaderStart, or
+	// 0.
 	ReadyTerm func() uint64
-	// Health returns how an instance does that waits for an agent.
+	// Health returns the health of an instance that waits for an agent.
 	Health func(hawser.AgentID, hawser.LeaseID) hawser.HealthState
 }
 
-// Manager keeps the deadlines of leases while its node leads. Make one with
-// [New]. Safe for concurrent use.
+// Manager tracks the deadlines of leases while its node leads. Create one with [New]. It is safe
+// for concurrent use.
 type Manager struct {
 	cfg   Config
 	start time.Time
-	// running are the goroutines of Run.
+	// running tracks the goroutines of Run.
 	running sync.WaitGroup
 
 	mu    sync.Mutex
 	table *table
-	// skew is how long this process did not run.
+	// skew is the total time for which this process was paused.
 	skew    time.Duration
 	pending []job
 	workers int
@@ -76,7 +76,7 @@ type Manager struct {
 // New returns a manager without leases.
 func New(cfg Config) *Manager { return &Manager{cfg: cfg, start: time.Now()} }
 
-// now is the time on the table's clock.
+// now returns the time on the table's clock, which excludes pauses.
 func (m *Manager) now() time.Duration { return time.Since(m.start) - m.skew }
 
 // Run is the [leader.Job] that ends leases whose deadlines have passed.
@@ -95,7 +95,7 @@ func (m *Manager) Run(ctx context.Context, term leader.Term) {
 	}
 }
 
-// advance looks at the deadlines, in a tick that came so late.
+// advance processes one tick, which arrived late by the given duration.
 func (m *Manager) advance(ctx context.Context, term leader.Term, late time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -135,7 +135,7 @@ func (m *Manager) work(ctx context.Context, term leader.Term) {
 	}
 }
 
-// later has a job looked at again after a while.
+// later schedules a retry of a job.
 func (m *Manager) later(j job) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -144,8 +144,8 @@ func (m *Manager) later(j job) {
 	}
 }
 
-// propose ends a lease, or the wait for the holder of an ended hold. What
-// becomes of that is seen by OnApplied; what fails is repeated.
+// propose proposes to end a lease, or to stop waiting for the holder of a revoked hold. OnApplied
+// sees the result. A failed proposal is retried.
 func (m *Manager) propose(ctx context.Context, term leader.Term, j job) {
 	var c fsm.Command
 	if j.lease != nil {
@@ -158,15 +158,15 @@ func (m *Manager) propose(ctx context.Context, term leader.Term, j job) {
 	if err == nil {
 		return
 	}
-	// What is refused as a whole, as while replicas differ, is told elsewhere.
+	// Cluster-wide rejections, such as while replicas differ, are logged elsewhere.
 	if ctx.Err() == nil && !errors.Is(err, hawser.ErrNotLeader) && !errors.Is(err, hawser.ErrUnavailable) {
 		term.Logger.WarnContext(ctx, "leases: an end was not executed", "err", err)
 	}
 	m.later(j)
 }
 
-// rankings are for what a lease holds, where the queue's order is not the one
-// to serve in.
+// rankings returns rankings for the resources that a lease holds. It omits resources whose waiters
+// should be served in queue order.
 func (m *Manager) rankings(lease hawser.LeaseID) []claim.Ranking {
 	view, err := m.cfg.View()
 	if err != nil {
@@ -186,9 +186,9 @@ func (m *Manager) rankings(lease hawser.LeaseID) []claim.Ranking {
 	return rankings
 }
 
-// Ranking returns who waits for a resource in the order in which to serve them,
-// empty when that is the order of the queue: by priority, then by health, then by how
-// far they follow the agent, then by age.
+// Ranking returns a resource's waiters in the order in which to serve them: by priority, then by
+// health, then by followed version, and then by age. The result is empty if that equals the queue
+// order.
 func (m *Manager) Ranking(name hawser.Resource) []hawser.LeaseID {
 	if name.Kind != hawser.ResourceClaim {
 		return nil
@@ -218,8 +218,8 @@ func (m *Manager) rank(view View, name hawser.Resource) []hawser.LeaseID {
 	return m.table.hints.rank(name.Name, waiters, states)
 }
 
-// OnApplied takes what the own machine has applied, in order, before anybody
-// learns of the results.
+// OnApplied processes the entries that the local state machine has applied, in order, before any
+// caller sees the results.
 func (m *Manager) OnApplied(applied []fsm.Applied) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -259,7 +259,7 @@ func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
 		}
 	case *claim.Succeed:
 		t.succeeded(c.Resource, c.Token)
-	default: // it may have ended claims whose holders do not know yet
+	default: // the command may have revoked claims without their holders knowing
 		for _, e := range res.Events {
 			if e.Kind == hawser.EventClaimEnded {
 				name := hawser.Resource{Kind: hawser.ResourceClaim, Name: e.Name}
@@ -276,16 +276,16 @@ func (m *Manager) retireLocked() {
 	m.table, m.pending = nil, nil
 }
 
-// load gives every lease that was open before the term its full TTL, and every
-// ended hold that of its holder's lease. The leases come first: what ends a hold
-// after the view of the ended ones finds its lease in the table.
+// load gives a full TTL to every lease that was open before the term, and to every revoked hold. It
+// loads the leases first, so that a hold revoked after the view of revoked holds was taken finds
+// its lease in the table.
 func (m *Manager) load(ctx context.Context, term leader.Term, t *table) {
 	for ctx.Err() == nil {
 		err := m.loadOnce(t)
 		if err == nil {
 			return
 		}
-		term.Logger.DebugContext(ctx, "leases: not loaded", "err", err) // as long as an archive is being restored
+		term.Logger.DebugContext(ctx, "leases: not loaded", "err", err) // fails while an archive is being restored
 		async.Sleep(ctx, retryPause)
 		m.mu.Lock()
 		stale := m.table != t
@@ -343,4 +343,4 @@ func (m *Manager) loadLeases(t *table) error {
 	}
 }
 
-func closeView(view View) { _ = view.Close() } // reads only
+func closeView(view View) { _ = view.Close() } // the view is read-only

@@ -10,27 +10,26 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 )
 
-// Followed says how far a lease that waits for an agent follows it.
+// Followed is the newest version of an agent that a waiting lease has followed.
 type Followed struct {
 	Lease   hawser.LeaseID
 	Agent   hawser.AgentID
 	Version uint64
 }
 
-// Renewed tells of leases that were renewed.
+// Renewed is the result of [Manager.Renew].
 type Renewed struct {
-	// Expired are those that are not open.
+	// Expired lists the leases that are not open.
 	Expired []hawser.LeaseID
-	// Ended are holds that somebody else has ended and that the holder has not
-	// acknowledged. The others hold.
+	// Ended lists the holds that a third party has revoked and that the holder has not
+	// acknowledged. All other holds remain valid.
 	Ended []claim.EndedHold
 }
 
-// Renew moves the deadlines of leases, and returns once it is certain that
-// those not in Renewed.Expired were open after the call had begun. It waits for
-// what becomes of a lease whose end is being proposed. It fails with
-// hawser.ErrNotLeader on another node than the leader, with
-// hawser.ErrUnavailable when no majority answered, and with the cause of ctx.
+// Renew extends the deadlines of leases. It returns once it is certain that the leases not listed
+// in Renewed.Expired were open after the call began. If a lease's end is being proposed, Renew
+// waits for the outcome. It fails with hawser.ErrNotLeader unless the node leads, with
+// hawser.ErrUnavailable if no majority answered, and with the cause of ctx.
 func (m *Manager) Renew(ctx context.Context, leases []hawser.LeaseID, followed []Followed) (Renewed, error) {
 	t, err := m.receive(leases, followed)
 	if err != nil {
@@ -49,7 +48,7 @@ func (m *Manager) Renew(ctx context.Context, leases []hawser.LeaseID, followed [
 
 var errNotLeader error = &hawser.Error{Code: hawser.CodeNotLeader, Op: "keep alive"}
 
-// receive moves the deadlines.
+// receive extends the deadlines and records the hints.
 func (m *Manager) receive(leases []hawser.LeaseID, followed []Followed) (*table, error) {
 	term := m.cfg.ReadyTerm()
 	m.mu.Lock()
@@ -70,7 +69,7 @@ func (m *Manager) receive(leases []hawser.LeaseID, followed []Followed) (*table,
 	return t, nil
 }
 
-// confirm tells which leases are open, after the round.
+// confirm determines which leases are open. Call it after the round.
 func (m *Manager) confirm(ctx context.Context, t *table, leases []hawser.LeaseID) (Renewed, error) {
 	for {
 		r, outcome, err := m.look(t, leases)
@@ -85,7 +84,8 @@ func (m *Manager) confirm(ctx context.Context, t *table, leases []hawser.LeaseID
 	}
 }
 
-// look returns what there is to say, or what to wait for first.
+// look returns the status of the leases. If a lease is closing, it instead returns a channel to
+// wait on before retrying.
 func (m *Manager) look(t *table, leases []hawser.LeaseID) (r Renewed, outcome <-chan struct{}, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -111,7 +111,7 @@ func (m *Manager) look(t *table, leases []hawser.LeaseID) (r Renewed, outcome <-
 	return r, nil, nil
 }
 
-// Len returns how many leases there are, 0 on another node than the leader.
+// Len returns the number of leases, or 0 unless the node leads.
 func (m *Manager) Len() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()

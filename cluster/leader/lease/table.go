@@ -10,48 +10,47 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 )
 
-// table has the leases as one leader knows them in one term. Times are on a clock
-// of its own, which does not count pauses of the process. It is not safe for
-// concurrent use.
+// table holds one leader's view of the leases during one term. Its times come from a clock that
+// excludes pauses of the process. It is not safe for concurrent use.
 type table struct {
 	term   uint64
 	leases map[hawser.LeaseID]*lease
-	// endings are holds that somebody else has ended and whose holders have not
-	// acknowledged it.
+	// endings holds the revoked holds whose holders have not acknowledged the revocation.
 	endings map[holdKey]*ending
 	wheel   wheel
 	hints   hints
 
-	// loaded is closed once the table holds what was open before the term; loading is
-	// set when that has begun.
+	// loaded is closed once the table contains the leases that were open before the term. loading
+	// is set once the load has started.
 	loaded  chan struct{}
 	loading bool
-	// gone and settled left the table before it was loaded: nil after.
+	// gone and settled record the leases and holds that were removed before the load finished. Both
+	// are nil afterwards.
 	gone    map[hawser.LeaseID]struct{}
 	settled map[holdKey]struct{}
 }
 
-// lease is one that is open, or not ended altogether.
+// lease is a lease that is open, or has not finished ending.
 type lease struct {
 	id    hawser.LeaseID
 	ttl   time.Duration
 	state leaseState
 	timer timer
-	// outcome is closed when it is known what became of a lease that is
-	// closing; nil while nobody waits for that.
+	// outcome is closed once the fate of a closing lease is known. It is nil while no caller waits
+	// for that.
 	outcome chan struct{}
-	// ended are its holds in table.endings.
+	// ended lists the lease's entries in table.endings.
 	ended []*ending
 }
 
 type leaseState uint8
 
 const (
-	// open: it can be renewed.
+	// open means that the lease can be renewed.
 	open leaseState = iota
-	// closing: its deadline has passed, and its end is being proposed.
+	// closing means that the deadline has passed, and the lease's end is being proposed.
 	closing
-	// remaining: it has ended, but more of what it held has to be given up.
+	// remaining means that the lease has ended, but still has holds to release.
 	remaining
 )
 
@@ -60,7 +59,7 @@ type holdKey struct {
 	lease    hawser.LeaseID
 }
 
-// ending is a hold that somebody else has ended.
+// ending is a hold that a third party has revoked.
 type ending struct {
 	holdKey
 
@@ -79,8 +78,7 @@ func newTable(term uint64) *table {
 
 func (t *table) isLoaded() bool { return t.gone == nil }
 
-// open notes that the log has opened a lease. An open lease keeps
-// its deadline.
+// open records that a log entry opened a lease. A lease that is already open keeps its deadline.
 func (t *table) open(id hawser.LeaseID, ttl, now time.Duration) {
 	if l := t.leases[id]; l != nil && l.state != remaining {
 		return
@@ -93,8 +91,7 @@ func (t *table) open(id hawser.LeaseID, ttl, now time.Duration) {
 	t.wheel.add(&l.timer)
 }
 
-// end notes that the log has ended a lease, and whether anything is left to be
-// given up.
+// end records that a log entry ended a lease. more means that the lease still has holds to release.
 func (t *table) end(id hawser.LeaseID, more bool, now time.Duration) {
 	t.drop(id)
 	if !t.isLoaded() {
@@ -108,7 +105,7 @@ func (t *table) end(id hawser.LeaseID, more bool, now time.Duration) {
 	}
 }
 
-// drop removes a lease with all that is about it.
+// drop removes a lease, its revoked holds and its hints.
 func (t *table) drop(id hawser.LeaseID) {
 	l := t.leases[id]
 	if l == nil {
@@ -126,17 +123,16 @@ func (t *table) drop(id hawser.LeaseID) {
 	t.hints.forgetLease(id)
 }
 
-// renew moves the deadline of a lease that is open.
+// renew extends the deadline of an open lease.
 func (t *table) renew(id hawser.LeaseID, now time.Duration) {
 	if l := t.leases[id]; l != nil && l.state == open {
 		l.timer.due = now + l.ttl
 	}
 }
 
-// endHold notes that somebody else has ended a hold. It is given to the
-// successor once the holder's deadline, as it is now, has passed: no renewal
-// that was answered without this end reaches further. Until the table is
-// loaded the holder may not be known; then the hold is found when it is.
+// endHold records that a third party has revoked a hold. The successor gets the resource once the
+// holder's current deadline has passed, because no renewal answered before the revocation extends
+// further. If the table is still loading and does not know the holder, the load finds the hold.
 func (t *table) endHold(key holdKey, token uint64, reason string) {
 	if l := t.leases[key.lease]; l != nil {
 		t.addEnding(l, key, token, reason, l.timer.due)
@@ -153,7 +149,7 @@ func (t *table) addEnding(l *lease, key holdKey, token uint64, reason string, du
 	t.wheel.add(&e.timer)
 }
 
-// settle notes that an ended hold of a lease needs no more attention.
+// settle removes a revoked hold that is resolved.
 func (t *table) settle(key holdKey) {
 	if !t.isLoaded() {
 		t.settled[key] = struct{}{}
@@ -174,7 +170,7 @@ func (t *table) settle(key holdKey) {
 	}
 }
 
-// succeeded notes that the wait for the holder of an ended hold is over.
+// succeeded records that the wait for the holder of a revoked hold is over.
 func (t *table) succeeded(resource hawser.Resource, token uint64) {
 	for key, e := range t.endings {
 		if key.resource == resource && e.token == token {
@@ -184,7 +180,7 @@ func (t *table) succeeded(resource hawser.Resource, token uint64) {
 	}
 }
 
-// known takes a lease that was there before the term.
+// known adds a lease that existed before the term.
 func (t *table) known(info claim.LeaseInfo, now time.Duration) {
 	if info.Ended {
 		l := &lease{id: info.ID, state: remaining, timer: timer{due: now}}
@@ -196,7 +192,7 @@ func (t *table) known(info claim.LeaseInfo, now time.Duration) {
 	t.open(info.ID, info.TTL, now)
 }
 
-// load takes the ended holds, and completes the table.
+// load adds the revoked holds, and marks the table as loaded.
 func (t *table) load(ended []claim.EndedHold, now time.Duration) {
 	for _, h := range ended {
 		key := holdKey{h.Resource, h.Lease}
@@ -209,15 +205,14 @@ func (t *table) load(ended []claim.EndedHold, now time.Duration) {
 	close(t.loaded)
 }
 
-// job is something to propose, for the lease or the ending that is set.
+// job is a pending proposal for either a lease or a revoked hold.
 type job struct {
 	term   uint64
 	lease  *lease
 	ending *ending
 }
 
-// due closes the leases whose deadlines have passed and appends to jobs what
-// is to be proposed.
+// due closes the leases whose deadlines have passed, and appends the due proposals to jobs.
 func (t *table) due(now time.Duration, jobs []job) []job {
 	t.wheel.advance(now, func(m *timer) {
 		if m.lease != nil && m.lease.state == open {
@@ -228,8 +223,7 @@ func (t *table) due(now time.Duration, jobs []job) []job {
 	return jobs
 }
 
-// retry puts a job back that has to be proposed again, unless the log has
-// settled it meanwhile.
+// retry reschedules a job, unless a log entry has resolved it in the meantime.
 func (t *table) retry(j job, now time.Duration) {
 	m := j.timer()
 	if j.term == t.term && !m.dropped {
@@ -245,7 +239,7 @@ func (j job) timer() *timer {
 	return &j.ending.timer
 }
 
-// retire tells who waits for an outcome that there will be none here.
+// retire wakes all callers that wait on this table, because it will produce no more outcomes.
 func (t *table) retire() {
 	for _, l := range t.leases {
 		if l.outcome != nil {

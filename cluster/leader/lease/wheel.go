@@ -6,38 +6,35 @@ package lease
 import "time"
 
 const (
-	// tick is how often deadlines are looked at, and so how late they are
-	// noticed at most.
+	// tick is the interval between deadline checks, and therefore the max delay in noticing a
+	// deadline.
 	tick = 20 * time.Millisecond
-	// slots times tick is how far ahead the wheel reaches. Later timers are
-	// looked at once in a turn.
+	// The wheel spans slots times tick. Later timers are revisited once per revolution.
 	slots = 512
 )
 
-// timer is something that is due once. Its fields belong to the table.
+// timer is a one-shot deadline. The table owns its fields.
 type timer struct {
-	// due may be moved at will while the timer is in the wheel, but not to
-	// before the slot that it is in: to a later time it just is.
+	// due may be changed while the timer is in the wheel, but not to a time before its slot.
+	// Postponing it requires no other step.
 	due time.Duration
-	// dropped: it is no longer of interest and leaves the wheel when its slot
-	// comes.
+	// dropped marks a canceled timer, which leaves the wheel when its slot is reached.
 	dropped bool
 	// Exactly one is set.
 	lease  *lease
 	ending *ending
 }
 
-// wheel holds timers by when they have to be looked at. Times are the table's.
-// The zero value is empty.
+// wheel is a timing wheel that uses the table's clock. The zero value is empty.
 type wheel struct {
 	slots [slots][]*timer
-	// at is the slot that was looked at last, counted from time 0.
+	// at is the last processed slot, counted from time 0.
 	at int64
-	// held counts the timers, those dropped included.
+	// held counts the timers, including dropped ones.
 	held int
 }
 
-// add puts t in. It must not be in.
+// add inserts t, which must not already be in the wheel.
 func (w *wheel) add(t *timer) {
 	slot := int64((t.due + tick - 1) / tick)
 	slot = min(max(slot, w.at+1), w.at+slots-1)
@@ -45,22 +42,21 @@ func (w *wheel) add(t *timer) {
 	w.held++
 }
 
-// advance moves the wheel to now and calls fire for each timer that is due,
-// which is then out of the wheel.
+// advance moves the wheel to now. It removes each due timer and calls fire for it.
 func (w *wheel) advance(now time.Duration, fire func(*timer)) {
 	target := int64(now / tick)
 	if w.held == 0 {
 		w.at = max(w.at, target)
 		return
 	}
-	w.at = max(w.at, target-slots) // no slot need be looked at twice
+	w.at = max(w.at, target-slots) // visit each slot at most once
 	for w.at < target {
 		w.at++
 		w.look(now, fire)
 	}
 }
 
-// look goes through the slot at w.at.
+// look processes the slot at w.at.
 func (w *wheel) look(now time.Duration, fire func(*timer)) {
 	slot := w.at % slots
 	timers := w.slots[slot]
@@ -76,5 +72,5 @@ func (w *wheel) look(now time.Duration, fire func(*timer)) {
 		}
 	}
 	clear(timers)
-	w.slots[slot] = timers[:0] // no timer was put back into it: see add
+	w.slots[slot] = timers[:0] // add never reinserts a timer into the current slot
 }
