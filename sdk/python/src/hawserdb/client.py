@@ -117,7 +117,7 @@ class Hawser:
             method: The HTTP method.
             path: The route, such as ``agents/writer``.
             query: The query parameters.
-            **more: Further options of the request, such as ``headers`` and ``body``.
+            **kwargs: Further options of the request, such as ``headers`` and ``body``.
 
         Returns:
             The node's response.
