@@ -34,7 +34,7 @@ func TestJudge_DocumentsEveryField(t *testing.T) {
 			continue
 		}
 		for field := range typ.Fields() {
-			if !strings.Contains(doc, "- "+field.Name+" "+strings.ReplaceAll(field.Type.String(), "judge.", "")) {
+			if !strings.Contains(doc, "- "+field.Name+" "+strings.ReplaceAll(field.Type.String(), "evaluator.", "")) {
 				t.Errorf("%s: the field %s %s is missing in\n%s", name, field.Name, field.Type, doc)
 			}
 		}
