@@ -16,42 +16,42 @@ import (
 	"github.com/hawserdb/hawser/internal/health/iforest"
 )
 
-// Bounds of a [Config], and of what is kept.
+// Limits on a [Config] and on the stored data.
 const (
-	// MaxWindow vectors are kept at most.
+	// MaxWindow is the maximum number of vectors that a detector keeps.
 	MaxWindow = 10_000
-	// MaxMetrics is how many values a vector may have.
+	// MaxMetrics is the maximum number of values in a vector.
 	MaxMetrics = 64
 	// maxTrees and maxSubsample bound a forest; the paper finds no gain beyond 100 and
 	// 256.
 	maxTrees, maxSubsample = 1000, iforest.MaxSubsample
 )
 
-// Config says what is watched. Zero values are the defaults that are named.
+// Config configures a [Detector]. A zero field selects the stated default.
 type Config struct {
-	// Metrics names the values of a vector, in their order: [MaxMetrics] at most, each name
-	// once. [Detector.ObserveMap] adds those that it is given, so it needs none.
+	// Metrics names the values of a vector, in order. There may be at most [MaxMetrics] names, all
+	// distinct. It may be empty with [Detector.ObserveMap], which adds new names as they appear.
 	Metrics []string
-	// Window is how many vectors are learned from, and how many verdicts are kept: the
-	// newest ones; [MaxWindow], which is also the most.
+	// Window is the number of recent vectors used for training, and of recent verdicts kept. The
+	// default and maximum is [MaxWindow].
 	Window int
-	// MinTrain is how many vectors there must be before one is judged; 100. At least 2,
-	// at most Window.
+	// MinTrain is the number of vectors needed before scoring starts. The default is 100. It must
+	// be between 2 and Window.
 	MinTrain int
-	// Every is after how many vectors they are learned from anew. 0: when a tenth of
-	// those that are kept is new, MinTrain at least.
+	// Every is the number of vectors between retrainings. If zero, the detector retrains when a
+	// tenth of the stored vectors is new, and after at least MinTrain vectors.
 	Every int
-	// Trees, 100, of Subsample vectors each, 256, make a forest; at most 1000 and 1024,
-	// at least 1 and 2.
+	// Trees is the number of trees in a forest (1 to 1000, default 100). Subsample is the number of
+	// vectors per tree (2 to 1024, default 256).
 	Trees, Subsample int
-	// Contamination is the part of the vectors that may be taken to be odd while they are as
-	// they were before; 0.1. Below 0.5.
+	// Contamination is the fraction of vectors that may be flagged as anomalies while their
+	// distribution is unchanged. The default is 0.1. It must be below 0.5.
 	Contamination float64
-	// Seed decides what is drawn. 0 is one like any other.
+	// Seed seeds the random sampling. Zero is a valid seed.
 	Seed uint64
 }
 
-// withDefaults returns the configuration with its defaults, or what is wrong with it.
+// withDefaults applies the defaults to c and validates it.
 func (c Config) withDefaults() (Config, error) {
 	c.Metrics = slices.Clone(c.Metrics)
 	c.Window = cmp.Or(c.Window, MaxWindow)
@@ -75,7 +75,7 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// badNames says what is wrong with the names of the metrics, "" for nothing.
+// badNames describes what is wrong with the metric names, or returns "".
 func (c Config) badNames() string {
 	names := slices.Sorted(slices.Values(c.Metrics))
 	switch {
@@ -89,39 +89,39 @@ func (c Config) badNames() string {
 	return ""
 }
 
-// Detector judges vectors. It is safe for concurrent use: calls wait for each other,
-// mostly for the time of one score, and vectors are taken in the order in which that
-// happens to be.
+// Detector scores vectors of metrics. It is safe for concurrent use. Calls are serialized, usually
+// for the time of one score, and vectors are processed in the order in which the calls get the
+// lock.
 type Detector struct {
-	mu      sync.Mutex // guards what follows
-	cfg     Config     // a new metric replaces its list, and changes none that is in use
+	mu      sync.Mutex // guards the fields below
+	cfg     Config     // cfg.Metrics is copied on write
 	closed  bool
-	seen    uint64            // vectors that were taken
-	vectors window[[]float64] // NaN is a value that is missing, as are those after the last
+	seen    uint64            // number of accepted vectors
+	vectors window[[]float64] // NaN and values beyond a vector's length are missing
 	history history
 	forest  *iforest.Forest // nil until there are enough vectors
-	// training is the forest that is being made, nil for none; it judges from a vector
-	// on that is fixed when it is begun, however long it takes, so that verdicts do not
-	// depend on the machine. next is the vector after which the next one is begun.
-	// Invariant: training is nil when next is reached.
+	// training is the forest being trained, or nil. It takes effect at a vector that is fixed when
+	// training starts, however long training takes, so that verdicts do not depend on the machine's
+	// speed. next is the vector after which the next training starts. Invariant: training is nil
+	// when next is reached.
 	training *training
 	next     uint64
-	// begun counts the forests that were begun. Keep has been called if kept is set, and has
-	// last kept what the forest keptAt was made of.
+	// begun counts the trainings started. kept is true once Keep has been called, and keptAt is the
+	// training whose vectors Keep last stored.
 	begun, keptAt uint64
 	kept          bool
 	// unsent counts the newest vectors that Unsent has not returned yet.
 	unsent int
 }
 
-// training is a forest that is being made.
+// training is a forest that is being trained.
 type training struct {
-	from   uint64 // the first vector that it judges
+	from   uint64 // the first vector that the forest scores
 	done   chan struct{}
-	forest *iforest.Forest // once done is closed
+	forest *iforest.Forest // valid once done is closed
 }
 
-// New returns a detector that has seen nothing. Errors match hawser.ErrInvalid.
+// New returns an untrained detector. Its errors match hawser.ErrInvalid.
 func New(cfg Config) (*Detector, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -134,16 +134,15 @@ func New(cfg Config) (*Detector, error) {
 	}, nil
 }
 
-// Observe judges a vector by those before it, and keeps both. The time is only noted,
-// for [Detector.Summary]. The values are copied.
+// Observe scores a vector against earlier vectors, and stores a copy of the vector and the verdict.
+// The time at is used only by [Detector.Summary].
 //
-// A vector of another length, and one with a value that is not finite, is refused with
-// an error that matches hawser.ErrInvalid, and nothing is changed by it. After Close
-// the error matches hawser.ErrCanceled.
+// A vector with the wrong length or a non-finite value is rejected with an error that matches
+// hawser.ErrInvalid, and changes nothing. After Close the error matches hawser.ErrCanceled.
 //
-// It takes some tens of microseconds, for an anomaly that times the number of metrics.
-// Once in as many vectors as [Config.Every] says it also copies what is kept, and if vectors come faster than a forest is made it
-// waits for that, up to some tenths of a second.
+// A call takes tens of microseconds, multiplied by the number of metrics for an anomaly. At each
+// retraining ([Config.Every]) it also copies the stored vectors. If vectors arrive faster than a
+// forest can be trained, Observe waits for the training, for up to a few tenths of a second.
 func (d *Detector) Observe(at time.Time, values []float64) (Verdict, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -153,9 +152,9 @@ func (d *Detector) Observe(at time.Time, values []float64) (Verdict, error) {
 	return d.takeLocked(at, slices.Clone(values))
 }
 
-// ObserveMap is [Detector.Observe] for values by the names of their metrics. A metric that is
-// new is watched from then on, and judged as soon as it has had enough values, [Config.MinTrain]
-// of them; one that is missing makes no vector odd. There must be one value at least.
+// ObserveMap is like [Detector.Observe], but takes values by metric name. A new metric is tracked
+// from then on, and is scored once it has [Config.MinTrain] values. A missing metric never makes a
+// vector anomalous. values must not be empty.
 func (d *Detector) ObserveMap(at time.Time, values map[string]float64) (Verdict, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -188,7 +187,7 @@ func (d *Detector) ObserveMap(at time.Time, values map[string]float64) (Verdict,
 	return d.takeLocked(at, vector)
 }
 
-// takeLocked judges a vector and keeps it.
+// addLocked scores a vector and stores it.
 func (d *Detector) takeLocked(at time.Time, vector []float64) (Verdict, error) {
 	if d.closed {
 		return Verdict{}, errClosed()
@@ -216,7 +215,7 @@ func invalid(op, format string, args ...any) error {
 	return &hawser.Error{Code: hawser.CodeInvalid, Op: op, Msg: fmt.Sprintf(format, args...)}
 }
 
-// checkLocked says whether a vector can be judged.
+// checkLocked returns an error if a vector cannot be scored.
 func (d *Detector) checkLocked(values []float64) error {
 	if len(values) != len(d.cfg.Metrics) || len(values) == 0 {
 		return invalid("observe", "a vector has %d values for %d metrics", len(values), len(d.cfg.Metrics))
@@ -229,8 +228,7 @@ func (d *Detector) checkLocked(values []float64) error {
 
 func notFinite(v float64) bool { return math.IsNaN(v) || math.IsInf(v, 0) }
 
-// judgeLocked judges a vector by the forest that there is. What is missing in it counts as
-// usual.
+// scoreLocked scores a vector with the current forest. Missing values count as normal.
 func (d *Detector) judgeLocked(at time.Time, vector []float64) Verdict {
 	v := Verdict{At: at, Number: d.seen}
 	if d.forest == nil {
@@ -244,8 +242,8 @@ func (d *Detector) judgeLocked(at time.Time, vector []float64) Verdict {
 	return v
 }
 
-// beginLocked begins to make a forest of what is kept. The first one judges from the
-// next vector on; later ones have half the time until the next is due.
+// beginLocked starts training a forest on the stored vectors. The first forest takes effect with
+// the next vector. Later forests take effect halfway to the next training.
 func (d *Detector) beginLocked() {
 	every := d.cfg.Every
 	if every == 0 {
@@ -274,9 +272,8 @@ func (d *Detector) beginLocked() {
 	}()
 }
 
-// Vector returns values in the order of the metrics, for [Detector.Observe]. Each
-// metric must have one, and nothing else may; else the error matches
-// hawser.ErrInvalid.
+// Vector arranges values in the order of the metrics, for [Detector.Observe]. values must contain
+// exactly the detector's metrics. Otherwise the error matches hawser.ErrInvalid.
 func (d *Detector) Vector(values map[string]float64) ([]float64, error) {
 	d.mu.Lock()
 	metrics := d.cfg.Metrics
@@ -295,16 +292,16 @@ func (d *Detector) Vector(values map[string]float64) ([]float64, error) {
 	return vector, nil
 }
 
-// Summary says what was found in the vectors whose time is not before from and is
-// before to; a zero time is no bound. It looks through all verdicts that are kept.
+// Summary summarizes the verdicts whose time is in [from, to). A zero time means no bound. It scans
+// all stored verdicts.
 func (d *Detector) Summary(from, to time.Time) Summary {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.history.summary(from, to)
 }
 
-// Close waits for the forest that is being made, if there is one. What was found can
-// still be asked for. It may be called more than once.
+// Close waits for any training in progress. Summary still works after Close. Close may be called
+// more than once.
 func (d *Detector) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

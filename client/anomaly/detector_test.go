@@ -33,10 +33,10 @@ func detector(t testing.TB, cfg anomaly.Config) *anomaly.Detector {
 
 var epoch = time.Unix(1_700_000_000, 0)
 
-// at is when vector n is seen: one a second.
+// at returns the time of vector n, at one vector per second.
 func at(n int) time.Time { return epoch.Add(time.Duration(n) * time.Second) }
 
-// observe has a detector judge vectors.
+// observe passes vectors to a detector and returns the verdicts.
 func observe(t testing.TB, d *anomaly.Detector, vectors [][]float64) []anomaly.Verdict {
 	t.Helper()
 	verdicts := make([]anomaly.Verdict, len(vectors))
@@ -75,8 +75,8 @@ func TestDetector_IsDeterministic(t *testing.T) {
 	if other := judge(8); reflect.DeepEqual(first, other) {
 		t.Error("another seed gives the same verdicts")
 	}
-	// The first forest is made of 100 vectors and judges the next one; each later one is
-	// begun 100 vectors after the one before, and judges when half of the next are there.
+	// The first forest is trained on 100 vectors and scores the next one. Each later training
+	// starts 100 vectors after the previous one, and takes effect 50 vectors later.
 	var changes []uint64
 	for i, v := range first[1:] {
 		if v.Threshold != first[i].Threshold {
@@ -92,9 +92,8 @@ func TestDetector_IsDeterministic(t *testing.T) {
 	}
 }
 
-// Claim: nothing is judged before there are 100 vectors, everything is from the next
-// one on; an odd one is found at once, with what makes it odd, and of the usual ones
-// about as many as the contamination says.
+// Claim: scoring starts after 100 vectors. An anomaly is found at once with its cause, and about
+// the contamination fraction of normal vectors is flagged.
 func TestDetector_Judges(t *testing.T) {
 	d := detector(t, anomaly.Config{Metrics: names})
 	anomalies := 0
@@ -118,7 +117,7 @@ func TestDetector_Judges(t *testing.T) {
 	}
 }
 
-// Claim: what lasts becomes usual, when the window has moved on.
+// Claim: a lasting change becomes normal once the window has moved past it.
 func TestDetector_WindowMoves(t *testing.T) {
 	d := detector(t, anomaly.Config{Metrics: names, Window: 1000})
 	observe(t, d, usual(3, 1000))
@@ -140,8 +139,8 @@ func TestDetector_WindowMoves(t *testing.T) {
 	}
 }
 
-// Claim: a vector that cannot be judged is refused by name, and all others are judged
-// as if it had never come.
+// Claim: an invalid vector is rejected with an error that names the metric, and does not affect
+// other verdicts.
 func TestDetector_RefusesAndLosesNothing(t *testing.T) {
 	vectors := usual(5, 400)
 	want := observe(t, detector(t, anomaly.Config{Metrics: names}), vectors)
@@ -170,8 +169,8 @@ func TestDetector_RefusesAndLosesNothing(t *testing.T) {
 	}
 }
 
-// Claim: vectors that are all alike are no anomalies. A metric that was always the same is one
-// as soon as it changes, and is usual again when that has lasted.
+// Claim: identical vectors are not anomalies. A constant metric is anomalous as soon as it changes,
+// and becomes normal again if the change lasts.
 func TestDetector_Constants(t *testing.T) {
 	d := detector(t, anomaly.Config{Metrics: names})
 	alike := make([][]float64, 1000)
@@ -211,9 +210,9 @@ func TestDetector_Constants(t *testing.T) {
 	}
 }
 
-// Claim: while vectors are as they were before, at most the configured share of them is odd,
-// whatever their distribution. Method: the mean of four seeds each, of 1,200 vectors, of which
-// the first forests have few to learn from.
+// Claim: for any unchanged distribution, at most the configured fraction of vectors is flagged.
+// Method: the mean over four seeds of 1,200 vectors each, so the first forests have little training
+// data.
 func TestDetector_FlagsAtMostTheShare(t *testing.T) {
 	testutil.Medium(t)
 	draw := map[string]func(*rand.Rand) float64{
@@ -248,8 +247,8 @@ func TestDetector_FlagsAtMostTheShare(t *testing.T) {
 	}
 }
 
-// Claim: metrics may come later, and be missing: neither makes a vector odd, and a new one is
-// judged when it has had enough values.
+// Claim: metrics may appear later or be missing without making a vector anomalous. A new metric is
+// scored once it has enough values.
 func TestDetector_ObserveMap(t *testing.T) {
 	d := detector(t, anomaly.Config{})
 	random := rand.New(rand.NewPCG(1, 12))
@@ -303,19 +302,19 @@ func TestDetector_ObserveMap(t *testing.T) {
 	}
 }
 
-// Claim: a summary counts what lies in its span, shows the last ten anomalies with
-// their causes, and says when some of the span is forgotten.
+// Claim: a summary counts the verdicts in its period, lists the last ten anomalies with their
+// causes, and reports whether part of the period was discarded.
 func TestDetector_Summary(t *testing.T) {
 	d := detector(t, anomaly.Config{Metrics: names, Window: 600})
 	vectors := usual(7, 1000)
-	for i := 500; i < 1000; i += 20 { // 25 that are odd
+	for i := 500; i < 1000; i += 20 { // 25 anomalies
 		vectors[i] = []float64{2000, 0}
 	}
 	verdicts := observe(t, d, vectors)
 	none := time.Time{}
 	for name, c := range map[string]struct {
 		from, to    time.Time
-		first, last int // of the vectors that it is to count
+		first, last int // the range of vectors that it should count
 		partial     bool
 	}{
 		"all that is kept":  {none, none, 400, 1000, true},
@@ -388,11 +387,10 @@ func TestDetector_Concurrent(t *testing.T) {
 	}
 }
 
-// Claim: after Close nothing is taken, what was found is still there, and it may be
-// closed again.
+// Claim: after Close, vectors are rejected, earlier verdicts remain, and Close may be called again.
 func TestDetector_Close(t *testing.T) {
 	d := detector(t, anomaly.Config{Metrics: names})
-	observe(t, d, usual(9, 100)) // a forest is being made
+	observe(t, d, usual(9, 100)) // a forest is being trained
 	d.Close()
 	d.Close()
 	if _, err := d.Observe(at(0), []float64{1, 2}); !errors.Is(err, hawser.ErrCanceled) {
@@ -403,7 +401,7 @@ func TestDetector_Close(t *testing.T) {
 	}
 }
 
-// Claim: what is named is put in order, and nothing is made up or left out.
+// Claim: Vector orders the named values, and accepts neither missing nor extra ones.
 func TestDetector_Vector(t *testing.T) {
 	d := detector(t, anomaly.Config{Metrics: names})
 	if v, err := d.Vector(map[string]float64{"errors": 2, "latency": 1}); err != nil || !reflect.DeepEqual(v, []float64{1, 2}) {
@@ -434,8 +432,7 @@ func TestNew_Refuses(t *testing.T) {
 	}
 }
 
-// Claim: no finite vectors, however far apart, close or alike, make it panic or give a
-// score that is not between 0 and 1; what is not finite is refused.
+// Claim: no finite vectors cause a panic or a score outside 0 to 1. Non-finite values are rejected.
 func FuzzDetector(f *testing.F) {
 	f.Add(uint8(1), uint8(1), []byte("all alike all alike all alike all alike all alike all alike "))
 	f.Add(uint8(3), uint8(0), make([]byte, 8*3*40))
@@ -449,7 +446,7 @@ func FuzzDetector(f *testing.F) {
 	f.Fuzz(func(t *testing.T, width, every uint8, data []byte) {
 		metrics := []string{"a", "b", "c", "d"}[:1+width%4]
 		d := detector(t, anomaly.Config{Metrics: metrics, Window: 16, MinTrain: 4, Every: int(every % 20), Trees: 5, Subsample: 8})
-		data = data[:min(len(data), 4096)] // each vector may make a forest
+		data = data[:min(len(data), 4096)] // each vector may trigger a training
 		taken := 0
 		for size := 8 * len(metrics); len(data) >= size; data = data[size:] {
 			vector, finite := make([]float64, len(metrics)), true
@@ -479,7 +476,7 @@ func FuzzDetector(f *testing.F) {
 	})
 }
 
-// What the caller of Observe waits for, forests included.
+// BenchmarkObserve measures the latency of Observe, including training.
 func BenchmarkObserve(b *testing.B) {
 	metrics := make([]string, 8)
 	for i := range metrics {
@@ -507,7 +504,7 @@ func BenchmarkObserve(b *testing.B) {
 	b.ReportMetric(float64(longest.Microseconds())/1000, "ms/longest")
 }
 
-// Claim: what makes a vector odd is said in words, also when no single metric does.
+// Claim: Why explains an anomaly, even if no single metric is responsible.
 func TestVerdict_Why(t *testing.T) {
 	causes := []anomaly.Cause{{Metric: "latency", Value: 4000.5, Median: 1.0 / 3}, {Metric: "errors"}}
 	for want, v := range map[string]anomaly.Verdict{

@@ -11,16 +11,16 @@
 // The detector is an isolation forest (Liu, Ting and Zhou, "Isolation Forest", ICDM 2008): trees
 // split random samples of the vectors at random values until each vector is isolated. A vector that
 // is isolated after few splits is an outlier. The detector does not know what the metrics mean. It
-// ignores trends, and judges each vector by itself.
+// ignores trends, and scores each vector by itself.
 //
-// # What is promised
+// # Guarantees
 //
 // A [Detector] keeps the newest vectors, at most 10,000, and retrains as new vectors arrive. It
-// judges each vector with a forest that was trained on earlier vectors. On machines of one kind,
-// the same seed and the same vectors in the same order give the same verdicts. A refused vector
+// scores each vector with a forest that was trained on earlier vectors. On machines of one kind,
+// the same seed and the same vectors in the same order give the same verdicts. A rejected vector
 // changes nothing. Memory and work are bounded.
 //
-// # What is not
+// # Limitations
 //
 // The detector reports up to a tenth of the vectors ([Config.Contamination]) as outliers, even if
 // nothing is wrong. So one anomaly means little: look for a rate well above that share. A lasting

@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser/client/anomaly"
 )
 
-// An agent whose model answers in 200 ms or so, until it does not.
+// An agent's model usually responds in about 200 ms, and then becomes slow.
 func ExampleDetector() {
 	d, err := anomaly.New(anomaly.Config{Metrics: []string{"latency_ms", "tokens"}})
 	if err != nil {

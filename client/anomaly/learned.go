@@ -15,19 +15,17 @@ import (
 	"github.com/hawserdb/hawser/internal/health/iforest"
 )
 
-// maxLearned is how many vectors outlast a restart, if not more are needed to judge by. With 8
+// maxLearned is the number of vectors that survive a restart, unless MinTrain is larger. With 8
 // metrics they take 64 KB.
 const maxLearned = 1000
 
-// Keep carries what the detector has learned over restarts, by a field of the agent's state, a
-// file, or any other place of the caller: it is to be called before vectors are observed, each
-// time. At first it takes up what learned holds from before the restart, so that the next
-// vector is judged; later it puts there what was learned since, as often as the detector learns
-// anew. It leaves an empty value alone until there is something.
+// Keep preserves the detector's training data across restarts in *learned, which the caller stores
+// in the agent's state, a file or elsewhere. Call it before each observation. The first call loads
+// *learned, so that the next vector can be scored. Later calls update *learned after each
+// retraining. An empty value stays empty until there is data to store.
 //
-// A value that is damaged, or that another version of this package has written in a form of its
-// own, is an error that matches hawser.ErrCorrupt. The detector then begins anew, and later
-// calls replace the value.
+// If the value is damaged or has the format of another version of this package, the error matches
+// hawser.ErrCorrupt. The detector then starts untrained, and later calls replace the value.
 func (d *Detector) Keep(learned *[]byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -47,7 +45,7 @@ func (d *Detector) Keep(learned *[]byte) error {
 	return nil
 }
 
-// resumeLocked goes on from what was learned before a restart.
+// resumeLocked loads the training data from before a restart.
 func (d *Detector) resumeLocked(learned []byte) error {
 	metrics, vectors, err := decode(learned)
 	if err != nil {
@@ -60,9 +58,9 @@ func (d *Detector) resumeLocked(learned []byte) error {
 	return nil
 }
 
-// Learn takes up sets of metrics that an earlier process has observed, the oldest first, without
-// judging them. It does nothing if the detector can judge already. agent.Run calls Learn
-// with the sets that the cluster keeps.
+// Learn loads metric sets that an earlier process observed, oldest first, without scoring them. It
+// does nothing if training has already started. agent.Run calls Learn with the sets that the
+// cluster stores.
 func (d *Detector) Learn(sets []map[string]float64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -71,8 +69,8 @@ func (d *Detector) Learn(sets []map[string]float64) {
 	}
 }
 
-// Unsent returns the sets of metrics that were observed since the last call, the oldest first: the
-// newest limit at most. agent.Run sends them to the cluster.
+// Unsent returns the metric sets observed since the last call, oldest first. If there are more than
+// limit, it returns the newest. agent.Run sends them to the cluster.
 func (d *Detector) Unsent(limit int) (sets []map[string]float64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -122,14 +120,14 @@ func (d *Detector) learnLocked(metrics []string, vectors []float64) {
 	}
 }
 
-// learnedLocked returns vectors that are spread evenly over those that are kept.
+// learnedLocked encodes an evenly spaced sample of the stored vectors.
 func (d *Detector) learnedLocked() []byte {
 	count := len(d.vectors.items)
 	most := max(maxLearned, d.cfg.MinTrain)
 	step := uint64((count + most - 1) / most)
 	width := len(d.cfg.Metrics)
 	var vectors []float64
-	number := d.seen - min(d.seen, uint64(count)) // so that the same are chosen again
+	number := d.seen - min(d.seen, uint64(count)) // so that the next call selects the same vectors
 	for v := range d.vectors.all {
 		if number++; number%step == 0 {
 			vectors = append(vectors, *v...)
@@ -141,10 +139,10 @@ func (d *Detector) learnedLocked() []byte {
 	return encode(d.cfg.Metrics, vectors)
 }
 
-// The form of what was learned: magic, which ends with the version; the number of metrics, and
-// of each the length of its name and that; all vectors, a value as 8 bytes, NaN for one that is
-// missing; a CRC-32C of all that. Counts and
-// lengths are uvarints, all else is little endian.
+// The encoded training data consists of magic, which ends with the format version; the number of
+// metrics; the length and name of each metric; all vectors, with 8 bytes per value and NaN for a
+// missing value; and a CRC-32C of everything before it. Counts and lengths are uvarints, and all
+// other numbers are little endian.
 const magic = "hawser anomaly 1\n"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -161,7 +159,7 @@ func encode(metrics []string, vectors []float64) []byte {
 	return binary.LittleEndian.AppendUint32(data, crc32.Checksum(data, castagnoli))
 }
 
-// decode takes no more memory than the data has.
+// decode parses training data. Its allocations are bounded by the size of data.
 func decode(data []byte) (metrics []string, vectors []float64, err error) {
 	rest, ok := bytes.CutPrefix(data, []byte(magic))
 	if !ok {
@@ -193,7 +191,7 @@ func decode(data []byte) (metrics []string, vectors []float64, err error) {
 	return metrics, vectors, nil
 }
 
-// uvarint returns a number of at most limit, and what follows it.
+// uvarint decodes a number of at most limit, and returns the remaining data.
 func uvarint(data []byte, limit uint64) (n uint64, rest []byte, ok bool) {
 	n, size := binary.Uvarint(data)
 	if size <= 0 || n > limit {

@@ -27,7 +27,7 @@ func newDetector(t testing.TB, cfg Config) *Detector {
 	return d
 }
 
-// learn has a detector keep what it learns from usual vectors.
+// learn trains a detector on normal vectors and returns the data from Keep.
 func learn(t testing.TB, d *Detector, count int) (learned []byte) {
 	t.Helper()
 	random := rand.New(rand.NewPCG(1, 13))
@@ -42,8 +42,8 @@ func learn(t testing.TB, d *Detector, count int) (learned []byte) {
 	return learned
 }
 
-// Claim: after a restart the first vector is judged by what was learned before, by a detector
-// with other metrics too; and what is kept has a bound.
+// Claim: after a restart, the first vector is scored with the earlier training data, even if the
+// metrics differ. The stored data is bounded.
 func TestKeep_OutlastsARestart(t *testing.T) {
 	learned := learn(t, newDetector(t, Config{}), 5000)
 	if n := len(learned); n > 100+16*maxLearned || n < 8*maxLearned {
@@ -64,7 +64,7 @@ func TestKeep_OutlastsARestart(t *testing.T) {
 	}
 }
 
-// Claim: what is damaged is an error, after which the detector begins anew and keeps that.
+// Claim: damaged data is an error, after which the detector starts untrained and stores new data.
 func TestKeep_Damaged(t *testing.T) {
 	good := learn(t, newDetector(t, Config{}), 300)
 	flipped := slices.Clone(good)
@@ -93,14 +93,14 @@ func TestKeep_Damaged(t *testing.T) {
 	}
 }
 
-// Claim: no bytes make it panic; those that it takes it can go on from.
+// Claim: no input causes a panic, and the detector can resume from any input that it accepts.
 func FuzzKeep(f *testing.F) {
 	f.Add(encode([]string{"a", "b"}, []float64{1, 2, 3, math.NaN(), 5, 6, 7, 8}))
 	f.Add(encode([]string{"a"}, nil))
 	f.Add([]byte(magic))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, learned []byte) {
-		if len(learned) > 4 { // so that more than the checksum is looked at
+		if len(learned) > 4 { // so that the input gets past the checksum
 			body := learned[:len(learned)-4]
 			learned = binary.LittleEndian.AppendUint32(slices.Clone(body), crc32.Checksum(body, castagnoli))
 		}

@@ -10,38 +10,38 @@ import (
 	"github.com/hawserdb/hawser/internal/health/iforest"
 )
 
-// Verdict is what was found of one vector.
+// Verdict is the result of scoring one vector.
 type Verdict struct {
 	At time.Time `json:"at"`
-	// Number counts the vectors that the detector has taken, from 1.
+	// Number is the vector's sequence number in the detector, starting at 1.
 	Number uint64 `json:"number"`
-	// Judged: there were enough vectors before it. If not, what follows is zero.
+	// Judged is true if enough earlier vectors existed to score this one. Otherwise the fields
+	// below are zero.
 	Judged bool `json:"judged"`
-	// Score lies between 0 and 1: the nearer to 1, the odder; below one half are vectors
-	// that lie close to others. Threshold is what it is measured by, and it is an Anomaly
-	// if it is above.
+	// Score is between 0 and 1, and is closer to 1 for a more anomalous vector. A vector that is
+	// close to others scores below 0.5. Anomaly is true if Score exceeds Threshold.
 	Score     float64 `json:"score"`
 	Threshold float64 `json:"threshold"`
 	Anomaly   bool    `json:"anomaly"`
-	// Causes are the metrics that make an anomaly one, up to five, those that do most
-	// first. They are shared with what is kept: do not change them. None says that no
-	// single one does.
+	// Causes lists up to five metrics that are responsible for an anomaly, the strongest first. It
+	// is empty if no single metric is responsible. The detector shares the slice, so do not modify
+	// it.
 	Causes []Cause `json:"causes,omitempty"`
 }
 
-// Cause is a metric that makes a vector odd.
+// Cause is a metric that makes a vector anomalous.
 type Cause struct {
 	Metric string `json:"metric"`
-	// Value is the one in the vector, Median that of the vectors that were learned from.
+	// Value is the metric's value in the vector, and Median is its median in the training data.
 	Value  float64 `json:"value"`
 	Median float64 `json:"median"`
-	// Drop is by how much the score would be less if the metric had its median and
-	// everything else were as it is. Always above 0.
+	// Drop is the amount by which the score would fall if only this metric were replaced by its
+	// median. It is always positive.
 	Drop float64 `json:"drop"`
 }
 
-// Why says in words what makes a vector odd: "latency_ms is 4000, its median 210". It
-// is "" for one that is not odd.
+// Why explains an anomaly, for example "latency_ms is 4000, its median 210". It returns "" for a
+// normal vector.
 func (v Verdict) Why() string {
 	found := iforest.Verdict{Anomaly: v.Anomaly}
 	if len(v.Causes) > 0 {
@@ -50,21 +50,21 @@ func (v Verdict) Why() string {
 	return found.Why()
 }
 
-// lastKept is how many anomalies a summary shows.
+// lastKept is the number of anomalies that a summary lists.
 const lastKept = 10
 
-// Summary is what was found in a span of time.
+// Summary summarizes the verdicts of a period.
 type Summary struct {
-	// Count vectors were judged, of which Anomalies are odd; Rate is that part, 0 of
-	// none. About [Config.Contamination] is usual.
+	// Count is the number of scored vectors, and Anomalies is the number of anomalies among them.
+	// Rate is their ratio, or 0 if Count is 0. A rate of about [Config.Contamination] is normal.
 	Count     int     `json:"count"`
 	Anomalies int     `json:"anomalies"`
 	Rate      float64 `json:"rate"`
-	// Unjudged came before there were enough to judge by.
+	// Unjudged is the number of vectors that arrived before scoring started.
 	Unjudged int `json:"unjudged"`
-	// Last are the anomalies that came last, up to ten, the last one first.
+	// Last holds up to ten of the latest anomalies, newest first.
 	Last []Verdict `json:"last,omitempty"`
-	// Partial: verdicts of the span are not kept any more.
+	// Partial is true if some verdicts of the period have been discarded.
 	Partial bool `json:"partial"`
 }
 
@@ -72,7 +72,7 @@ type Summary struct {
 type history struct {
 	window[Verdict]
 
-	// gone: some are not kept any more. Their times lie between earliest and latest.
+	// gone is true if verdicts were discarded. Their times are between earliest and latest.
 	gone             bool
 	earliest, latest time.Time
 }
@@ -110,7 +110,7 @@ func (h *history) summary(from, to time.Time) Summary {
 	return s
 }
 
-// add counts a verdict that is newer than those before.
+// add counts a verdict. Verdicts must be added oldest first.
 func (s *Summary) add(v Verdict) {
 	s.Count++
 	if v.Anomaly {

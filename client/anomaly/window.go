@@ -3,15 +3,14 @@
 
 package anomaly
 
-// window holds the newest of what is put into it. The zero value holds nothing and
-// needs a limit.
+// window is a ring buffer of the newest items. limit must be set before use.
 type window[T any] struct {
 	limit int
 	items []T
-	first int // the place of the oldest once the limit is reached; 0 before
+	first int // index of the oldest item; 0 until the buffer is full
 }
 
-// put adds an item, and returns the one that had to go for it.
+// put adds an item. If the buffer was full, it returns the evicted item.
 func (w *window[T]) put(item T) (gone T, full bool) {
 	if len(w.items) < w.limit {
 		w.items = append(w.items, item)
@@ -22,7 +21,7 @@ func (w *window[T]) put(item T) (gone T, full bool) {
 	return gone, true
 }
 
-// all yields what is held, the oldest first.
+// all yields the items, oldest first.
 func (w *window[T]) all(yield func(*T) bool) {
 	for i := range w.items {
 		if !yield(&w.items[(w.first+i)%len(w.items)]) {

@@ -14,28 +14,27 @@ import (
 	"time"
 )
 
-// Check is one that a [Monitor] runs by turns.
+// Check is a health check that a [Monitor] runs periodically.
 type Check struct {
-	// Name tells it from others. Required.
+	// Name identifies the check and must be unique. Required.
 	Name string
-	// Run returns nil if all is well. It must return when its context ends. [Measured] adds
-	// metrics to the result. Required.
+	// Run returns nil if the check passes. It must return when its context ends. It may call
+	// [Measured] to add metrics to the result. Required.
 	Run func(context.Context) error
-	// Interval is from one run to the next; 10 s, and 5 s between a failed run and the verdict.
-	// The first one is at once.
+	// Interval is the time between runs. The default is 10 s, shortened to 5 s between a failed run
+	// and the verdict. The first run starts at once.
 	Interval time.Duration
-	// Timeout is how long a run may take before it counts as failed and its context
-	// ends; 10 s.
+	// Timeout limits each run. A run that exceeds it fails, and its context ends. The default is 10
+	// s.
 	Timeout time.Duration
-	// Limits are those of its results. Limits.Window is 30 intervals by default.
+	// Limits determine when the results count as a failure. Limits.Window defaults to 30 intervals.
 	Limits Limits
-	// ReadyOnly: while it fails the instance is not ready, but it is not unhealthy
-	// either. For what others do: that a model does not answer is no reason to end the
-	// agent that asks it.
+	// ReadyOnly makes a failing check affect readiness but not health. Use it for external
+	// dependencies: an unresponsive model is no reason to restart the agent that calls it.
 	ReadyOnly bool
 }
 
-// Goroutines returns a check that fails when there are more than so many.
+// Goroutines returns a check that fails when there are more than limit goroutines.
 func Goroutines(limit int) func(context.Context) error {
 	return func(ctx context.Context) error {
 		n := runtime.NumGoroutine()
@@ -47,16 +46,16 @@ func Goroutines(limit int) func(context.Context) error {
 	}
 }
 
-// maxBody is how much of an answer is read, in bytes.
+// maxBody limits the bytes read from a response.
 const maxBody = 64 << 10
 
-// HTTP returns a check that asks for a URL and fails unless the answer has the status,
-// or any from 200 to 299 for 0. Up to 64 KiB of the answer are read, and count for the
-// time that it takes. Each run makes a connection of its own, as far as the transport is an
-// *http.Transport, and follows no
-// redirection, and says nothing of the address in its errors, since that may hold a
-// secret. A nil client is one with the defaults; another one is not changed, and
-// follows redirections as it says.
+// HTTP returns a check that requests address and fails unless the response has the given status, or
+// any 2xx status if status is 0. It reads up to 64 KiB of the body, which counts toward the
+// response time. Each run opens its own connection if the transport is an *http.Transport. Errors
+// omit the address, because it may contain a secret.
+//
+// If client is nil, the check uses a default client that follows no redirects. Any other client is
+// not modified, and keeps its own redirect policy.
 func HTTP(client *http.Client, address string, status int) func(context.Context) error {
 	if client == nil {
 		client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
@@ -84,8 +83,9 @@ func HTTP(client *http.Client, address string, status int) func(context.Context)
 	}
 }
 
-// aside returns a copy of a client that shares no connections with it: a check must not take
-// an idle one from the work of the agent. A transport that is no *http.Transport stays.
+// isolatedClient returns a copy of client that shares no connections with it, so that a check never
+// takes an idle connection from the agent. A transport other than *http.Transport is shared
+// unchanged.
 func aside(client *http.Client) *http.Client {
 	own := *client
 	base := own.Transport

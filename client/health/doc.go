@@ -14,8 +14,8 @@
 // # The parts
 //
 // A [Judge] turns check results and steps into a [Verdict]. It has no clock and no goroutine. The
-// caller passes in the times, so a Judge accepts results from any source and is easy to test. A
-// [Monitor] runs checks and has a judge for each check.
+// caller passes in the times, so it accepts results from any source and is easy to test. A
+// [Monitor] runs checks and evaluates each check separately.
 //
 // # Goroutines
 //

@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/client/health"
 )
 
-// An instance that is well, and not ready while the model that it asks is away.
+// An instance is healthy, but not ready while its model is unavailable.
 func ExampleStart() {
 	checked := make(chan struct{}, 1)
 	m, err := health.Start(health.Config{
@@ -45,7 +45,7 @@ func ExampleStart() {
 	// /ready 503
 }
 
-// Results from anywhere can be judged: it needs no clock.
+// Results from any source can be evaluated, because the caller supplies the times.
 func ExampleJudge() {
 	j, err := health.NewJudge(health.Limits{Progress: time.Minute})
 	if err != nil {

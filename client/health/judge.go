@@ -8,48 +8,50 @@ import (
 	"github.com/hawserdb/hawser/internal/health/evaluator"
 )
 
-// Judge judges results and steps by limits, as the cluster's leader judges what instances
-// report. It reads no clock and is not safe for concurrent use. Make one with [NewJudge].
+// Judge evaluates check results and steps against limits, in the same way as the cluster's leader
+// evaluates the reports of instances. It reads no clock and is not safe for concurrent use. Create
+// one with [NewJudge].
 //
-//   - Note(Result) and Step(at, counter) tell it what has happened.
-//   - Wait(at) and Resume(at) enclose a time in which no step is expected.
-//   - Expect(progress) sets how long the counter of steps may stand still.
-//   - Verdict(now) and State(now) judge. Results() and Passed() tell what was noted.
-//   - Keep(n) limits how many results it keeps, and Size() is about what they take, in bytes.
+//   - Note(Result) records a result, and Step(at, counter) records progress.
+//   - Wait(at) and Resume(at) enclose a period in which no step is expected.
+//   - Expect(progress) sets the longest allowed time between steps.
+//   - Verdict(now) and State(now) evaluate the recorded data.
+//   - Results() returns the recorded results, and Passed() reports whether one of them is good.
+//   - Keep(n) limits the number of results kept, and Size() estimates their size in bytes.
 type Judge = evaluator.Judge
 
-// Limits say what a failure is. A zero value stands for the default.
+// Limits define when a check is failing. A zero field selects the default.
 //
-//   - Failures int: so many failures in a row fail a check; 3. As many good results in a
-//     row end the failure.
-//   - Rate float64: this part of the results within Window fails a check; 0.5.
-//   - Window time.Duration: 5 minutes.
-//   - MinSample int: so many results within Window are needed for a rate and a trend; 10.
-//   - ResponseTime time.Duration: a check that takes longer has failed; 5 s.
-//   - Progress time.Duration: how long the counter of steps may stand still; for ever.
+//   - Failures int: the number of consecutive failures that fail a check (default 3). The same
+//     number of consecutive good results ends the failure.
+//   - Rate float64: the fraction of failed results within Window that fails a check (default 0.5).
+//   - Window time.Duration: the period for the rate and the trend (default 5 minutes).
+//   - MinSample int: the number of results within Window that a rate and a trend need (default 10).
+//   - ResponseTime time.Duration: a run that takes longer fails (default 5 s).
+//   - Progress time.Duration: the longest allowed time between steps (default unlimited).
 type Limits = evaluator.Limits
 
 // Result is the result of one run of a check.
 //
-//   - At time.Time: when it ended.
-//   - Took time.Duration: how long it took.
-//   - Problem string: what was wrong, "" for nothing.
+//   - At time.Time: when the run ended.
+//   - Took time.Duration: the duration of the run.
+//   - Problem string: why the run failed, or "" if it passed.
 type Result = evaluator.Result
 
-// Verdict is the judgement of a [Judge] on results and steps at one time.
+// Verdict is the evaluation of the results and steps at one time.
 //
-//   - Failing bool: a limit is exceeded.
-//   - Reasons []string: one for each limit that is exceeded.
-//   - Failures int: the newest results that failed in a row.
-//   - Idle time.Duration: how long there was no step, without declared waits.
-//   - Trend hawser.HealthTrend: where the results are going.
-//   - Last *Result: the newest result, nil if there is none.
+//   - Failing bool: whether a limit is exceeded.
+//   - Reasons []string: one entry for each exceeded limit.
+//   - Failures int: the number of consecutive failures among the newest results.
+//   - Idle time.Duration: the time since the last step, excluding declared waits.
+//   - Trend hawser.HealthTrend: the recent trend of the results.
+//   - Last *Result: the newest result, or nil.
 type Verdict = evaluator.Verdict
 
-// State says how a check has done for a while.
+// State summarizes the recent results of a check.
 type State = hawser.HealthState
 
-// The states, from the worst to the best, and the one of too few results.
+// The states from worst to best. Unknown means that there are too few results.
 const (
 	Unhealthy = hawser.HealthUnhealthy
 	Degrading = hawser.HealthDegrading
@@ -57,5 +59,5 @@ const (
 	Unknown   = hawser.HealthUnknown
 )
 
-// NewJudge returns a judge that knows nothing yet. Errors match hawser.ErrInvalid.
+// NewJudge returns an evaluator with no recorded results. Its errors match hawser.ErrInvalid.
 func NewJudge(limits Limits) (*Judge, error) { return evaluator.New(limits) }

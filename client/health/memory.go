@@ -11,10 +11,9 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
-// Memory returns a check that fails when the Go runtime holds more memory than so many
-// bytes: what it has from the system, less what it has given back, which is what
-// GOMEMLIMIT means too. Memory that C code or mappings take is not in it. It stops
-// nothing and costs microseconds.
+// Memory returns a check that fails when the Go runtime holds more than limit bytes. Like
+// GOMEMLIMIT, it counts the memory obtained from the system minus the memory released. It does not
+// count memory of C code or of mappings. The check does not stop the world, and takes microseconds.
 func Memory(limit uint64) func(context.Context) error {
 	return func(ctx context.Context) error {
 		held := held()
@@ -32,22 +31,22 @@ func held() uint64 {
 	metrics.Read(samples)
 	for _, s := range samples {
 		if s.Value.Kind() != metrics.KindUint64 {
-			return 0 // a runtime that does not tell
+			return 0 // the runtime does not support the metric
 		}
 	}
 	return samples[0].Value.Uint64() - samples[1].Value.Uint64()
 }
 
-// MemoryShare returns a check that fails when more than a share of the memory is taken, such as
-// 0.9. In a container, or any other cgroup with a limit, it counts what all processes in it
-// take of that limit, files that are cached left out: there the kernel ends one of them. Without
-// a limit it counts what the Go runtime of this process holds of the machine's memory, as
-// [Memory] does. Where neither is known, as on systems other than Linux, it never fails.
+// MemoryShare returns a check that fails when more than the fraction share of the memory is in use,
+// for example 0.9. In a container or another cgroup with a limit, it compares the usage of all
+// processes in the cgroup, excluding the page cache, with that limit, at which the kernel would
+// kill a process. Without a limit, it compares the Go runtime's memory (see [Memory]) with the
+// machine's memory. If neither is known, as on systems other than Linux, the check never fails.
 func MemoryShare(share float64) func(context.Context) error {
 	return memoryShare(share, "/")
 }
 
-// memoryShare reads the files of the kernel below a root.
+// memoryShare implements MemoryShare, reading the kernel's files under root.
 func memoryShare(share float64, root string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if !(share > 0 && share <= 1) {

@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// Claim: memory counts as a share of the innermost limit of the process's cgroups, of both
-// versions and however they are seen, files that are cached left out; without a limit below
-// the machine's memory, as a share of that.
+// Claim: memory is measured against the innermost limit of the process's cgroups, for both cgroup
+// versions and any mount layout, excluding the page cache. Without a lower limit, it is measured
+// against the machine's memory.
 func TestMemoryShare(t *testing.T) {
 	const (
 		machine   = "MemTotal:       1048576 kB\nMemFree: 1 kB\n" // 1 GiB
@@ -22,7 +22,7 @@ func TestMemoryShare(t *testing.T) {
 	for name, c := range map[string]struct {
 		files map[string]string
 		share float64
-		says  string // "" for nothing
+		says  string // "" for no error
 	}{
 		"version 2": {map[string]string{
 			"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "104857600\n", "sys/fs/cgroup/memory.current": "94371840\n",

@@ -12,10 +12,10 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Measured adds a metric to what a check has found: [Check].Run calls it with its context.
-// The report shows it beside the result, good or bad. Of a name the last value counts. A run
-// has 16 metrics at most, with names of up to 64 bytes; others, and values that are not finite,
-// are left out. Outside of a check it does nothing.
+// Measured adds a metric to the result of the current run. Call it from [Check].Run with the run's
+// context. The report shows the metric whether the run passes or fails. The last value for a name
+// wins. A run has at most 16 metrics, with names of up to 64 bytes. Other metrics and non-finite
+// values are dropped. Outside a check, Measured does nothing.
 func Measured(ctx context.Context, metric string, value float64) {
 	if n, ok := ctx.Value(notesKey{}).(*notes); ok {
 		n.set(metric, value)
@@ -24,7 +24,8 @@ func Measured(ctx context.Context, metric string, value float64) {
 
 type notesKey struct{}
 
-// notes are the metrics of one run. A check that is late may add to them while they are read.
+// runMetrics holds the metrics of one run. A check that overruns its timeout may write them while
+// they are being read.
 type notes struct {
 	mu      sync.Mutex
 	metrics map[string]float64

@@ -16,25 +16,26 @@ import (
 )
 
 const (
-	// maxChecks is how many checks a monitor runs at most.
+	// maxChecks limits the number of checks in a monitor.
 	maxChecks = 64
-	// windowTurns is how many intervals of a check its window has by default.
+	// windowIntervals is the default length of a check's window, in intervals.
 	windowTurns = 30
-	// closeGrace is how long Close waits for checks that do not heed their context.
+	// closeGrace is the time that Close waits for checks that ignore their context.
 	closeGrace = 5 * time.Second
-	// progressName is that of the progress beside the checks.
+	// progressName is the name under which progress is listed among the checks.
 	progressName = "progress"
 )
 
-// Config says what is watched.
+// Config configures a [Monitor].
 type Config struct {
-	// Checks are run, 64 at most; none is for one that watches progress alone.
+	// Checks lists up to 64 checks. It may be empty if the monitor only watches progress.
 	Checks []Check
-	// Progress is how long there may be no [Monitor.Step], waits left out; 0 is for ever.
+	// Progress is the longest allowed time between calls to [Monitor.Step], excluding waits. Zero
+	// means no limit.
 	Progress time.Duration
 }
 
-// withDefaults returns a check with its defaults, or what is wrong with it.
+// withDefaults applies the defaults to c and validates it.
 func (c Check) withDefaults() (Check, error) {
 	c.Interval = cmp.Or(c.Interval, 10*time.Second)
 	c.Timeout = cmp.Or(c.Timeout, 10*time.Second)
@@ -55,19 +56,19 @@ type Monitor struct {
 	ended   <-chan struct{}
 	stop    context.CancelFunc
 	launch  func(*watcher)
-	loops   sync.WaitGroup // of the watchers
-	calls   sync.WaitGroup // of checks that run
+	loops   sync.WaitGroup // the loops of the checks
+	calls   sync.WaitGroup // the running calls of Check.Run
 	closing sync.Once
 	closed  error
 
-	progress *Judge // nil if it has no limit
+	progress *Judge // nil without a progress limit
 
-	mu       sync.Mutex // guards what the judges hold, and what follows
+	mu       sync.Mutex // guards the evaluators and the fields below
 	watchers []*watcher // none is added after Close
 	steps    uint64
 }
 
-// Start begins to run checks, each at once and then by its interval. The caller must
+// Start returns a monitor that runs each check at once and then at its interval. The caller must
 // call Close. Errors match hawser.ErrInvalid.
 func Start(cfg Config) (*Monitor, error) {
 	if cfg.Progress < 0 {
@@ -91,9 +92,8 @@ func Start(cfg Config) (*Monitor, error) {
 	return m, nil
 }
 
-// Add begins to run more checks, all of them or, with an error, none. The instance is not
-// ready until each has passed. Errors match hawser.ErrInvalid, and hawser.ErrCanceled after
-// Close.
+// Add starts more checks. If it returns an error, it adds none of them. The instance is not ready
+// until each check has passed. Errors match hawser.ErrInvalid, or hawser.ErrCanceled after Close.
 func (m *Monitor) Add(checks ...Check) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -139,10 +139,10 @@ func errClosed() error {
 	return &hawser.Error{Code: hawser.CodeCanceled, Op: "health monitor", Msg: "is closed"}
 }
 
-// CheckNow has the named checks run at once, all of them without a name, waits until they
-// have, and returns how the instance does then. What they come to counts as that of any other
-// run. A check that is under way is run again after that. Errors are that of ctx, one that
-// matches hawser.ErrInvalid for a name that no check has, and hawser.ErrCanceled after Close.
+// CheckNow runs the named checks at once, or all checks if names is empty. It waits for them and
+// returns the resulting report. The results count like those of any other run. A check that is
+// already running runs again afterwards. The error is that of ctx, or matches hawser.ErrInvalid for
+// an unknown name or hawser.ErrCanceled after Close.
 func (m *Monitor) CheckNow(ctx context.Context, names ...string) (Report, error) {
 	watchers, err := m.named(names)
 	if err != nil {
@@ -162,7 +162,7 @@ func (m *Monitor) CheckNow(ctx context.Context, names ...string) (Report, error)
 	return m.Report(), nil
 }
 
-// named returns the watchers of checks, all without a name.
+// named returns the runners of the named checks, or all runners if names is empty.
 func (m *Monitor) named(names []string) ([]*watcher, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -180,7 +180,7 @@ func (m *Monitor) named(names []string) ([]*watcher, error) {
 	return found, nil
 }
 
-// Step notes that the agent has done a step.
+// Step records that the agent has completed a step.
 func (m *Monitor) Step() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -189,9 +189,8 @@ func (m *Monitor) Step() {
 	}
 }
 
-// Wait notes that the agent waits for something, so that no step is to be expected
-// until the function that it returns is called. That may be called more than once.
-// Waits may overlap.
+// Wait records that the agent is waiting, so that no step is expected until resume is called.
+// resume may be called more than once. Waits may overlap.
 func (m *Monitor) Wait() (resume func()) {
 	if m.progress == nil {
 		return func() {}
@@ -206,17 +205,17 @@ func (m *Monitor) Wait() (resume func()) {
 	})
 }
 
-// Close ends all checks and waits for them. It returns an error that names those that
-// still run 5 s after their context has ended; they are left to themselves, and what
-// they come to is not noted. It may be called more than once.
+// Close cancels all checks and waits for them. It returns an error that names the checks that are
+// still running 5 s later. Those checks are abandoned and their results are ignored. Close may be
+// called more than once.
 func (m *Monitor) Close() error {
 	m.closing.Do(func() {
-		m.mu.Lock() // Add does not launch meanwhile
+		m.mu.Lock() // keeps Add from launching a check concurrently
 		m.stop()
 		m.mu.Unlock()
 		m.loops.Wait()
 		done := make(chan struct{})
-		go func() { // which ends with the last call
+		go func() { // exits when the last call returns
 			defer close(done)
 			m.calls.Wait()
 		}()
@@ -231,7 +230,7 @@ func (m *Monitor) Close() error {
 	return m.closed
 }
 
-// left says which checks still run. The watchers have ended.
+// left returns an error that names the checks that are still running. All loops must have ended.
 func (m *Monitor) left() error {
 	var names []string
 	for _, w := range m.watchers {

@@ -32,7 +32,7 @@ func start(t *testing.T, cfg health.Config) *health.Monitor {
 	return m
 }
 
-// closed closes a monitor, which no check holds up.
+// closed closes a monitor and expects no check to block it.
 func closed(t *testing.T, m *health.Monitor) {
 	t.Helper()
 	begin := time.Now()
@@ -44,8 +44,8 @@ func closed(t *testing.T, m *health.Monitor) {
 	}
 }
 
-// Claim: each check is run at once and then by its interval, by itself; it fails with
-// its third failure in a row, and is well with the next good result.
+// Claim: each check runs at once and then at its own interval. It fails on its third consecutive
+// failure, and recovers with the next good result.
 func TestMonitor_RunsChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var fast, slow atomic.Int64
@@ -96,9 +96,9 @@ func TestMonitor_RunsChecks(t *testing.T) {
 	})
 }
 
-// Claim: a check that hangs fails when its time is over and again at each turn, is not
-// begun a second time beside itself, holds up no other, and is begun again once it has
-// returned; what it says then, too late, is not counted.
+// Claim: a hung check fails at its timeout and again at each interval. It never runs twice
+// concurrently, blocks no other check, and restarts once it has returned. Its late result is
+// ignored.
 func TestMonitor_Hangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
@@ -107,7 +107,7 @@ func TestMonitor_Hangs(t *testing.T) {
 		m := start(t, health.Config{Checks: []health.Check{
 			{Name: "hangs", Interval: 10 * time.Second, Timeout: 4 * time.Second, Run: func(context.Context) error {
 				if begun.Add(1) == 1 {
-					<-release // whatever its context says
+					<-release // ignores its context
 				}
 				return nil
 			}},
@@ -138,8 +138,8 @@ func TestMonitor_Hangs(t *testing.T) {
 	})
 }
 
-// Claim: Close ends what runs and waits for it; what does not heed its context is
-// waited for 5 s, and named. A run that Close ends is no result.
+// Claim: Close cancels running checks and waits for them. It waits 5 s for a check that ignores its
+// context, and names that check. A canceled run has no result.
 func TestMonitor_Close(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ended atomic.Bool
@@ -156,7 +156,7 @@ func TestMonitor_Close(t *testing.T) {
 			t.Errorf("%v after %v, ended %t", err, time.Since(begin), ended.Load())
 		}
 		quick := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
-		for i := range 40 { // a turn is due as well when it is closed
+		for i := range 40 { // a run is also due at the moment of Close
 			run := []func(context.Context) error{heeds.Run, quick}[i%2]
 			m := start(t, health.Config{Checks: []health.Check{{Name: "a", Interval: time.Second, Timeout: time.Hour, Run: run}}})
 			time.Sleep(10 * time.Second)
@@ -178,8 +178,8 @@ func TestMonitor_Close(t *testing.T) {
 	})
 }
 
-// Claim: a check that ends with its context, one that panics, one whose error says
-// nothing, and one whose error says too much, have failed, and say so.
+// Claim: a check fails with a message if it times out, panics, or returns an empty or overlong
+// error.
 func TestMonitor_Problems(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := start(t, health.Config{Checks: []health.Check{
@@ -202,8 +202,8 @@ func TestMonitor_Problems(t *testing.T) {
 	})
 }
 
-// Claim: an instance that does no step within the limit is not healthy; while it says
-// that it waits it is.
+// Claim: an instance that completes no step within the limit is unhealthy, unless it has declared a
+// wait.
 func TestMonitor_Progress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := start(t, health.Config{Progress: 10 * time.Second})
@@ -236,9 +236,8 @@ func TestMonitor_Progress(t *testing.T) {
 	})
 }
 
-// Claim: /health and /ready answer 200 and 503 by what fails: what is for readiness
-// alone does not make the instance unhealthy, and it is ready only when each check has
-// passed. Both carry the report.
+// Claim: /health and /ready respond with 200 or 503 and the report. A ReadyOnly check does not make
+// the instance unhealthy, and the instance is ready only after each check has passed.
 func TestMonitor_Handler(t *testing.T) {
 	good := func(context.Context) error { return nil }
 	bad := func(context.Context) error { return errBroken }
@@ -302,7 +301,7 @@ func TestReport_JSON(t *testing.T) {
 		if err != nil || json.Unmarshal(got, &g) != nil || json.Unmarshal([]byte(want), &w) != nil {
 			t.Fatal(err, string(got))
 		}
-		for _, v := range []any{g, w} { // whose time zones differ by machine
+		for _, v := range []any{g, w} { // time zones differ between machines
 			v.(map[string]any)["at"] = ""
 			v.(map[string]any)["checks"].([]any)[0].(map[string]any)["last"].(map[string]any)["at"] = ""
 		}
@@ -312,8 +311,8 @@ func TestReport_JSON(t *testing.T) {
 	})
 }
 
-// Claim: the check of an endpoint judges its status, follows nothing by itself, reads
-// an endless answer up to a bound, ends with its context, and gives no secret away.
+// Claim: the HTTP check verifies the status, follows no redirect by default, reads an endless
+// response only up to a limit, honors its context, and leaks no secret.
 func TestHTTP(t *testing.T) {
 	release := make(chan struct{})
 	mux := http.NewServeMux()

@@ -21,8 +21,8 @@ import (
 
 func good(context.Context) error { return nil }
 
-// Claim: checks that are added to a monitor run as those do with which it was started; a
-// faulty one adds none, and after Close none is added.
+// Claim: added checks run like the initial ones. Add adds nothing if one check is invalid or the
+// monitor is closed.
 func TestMonitor_Add(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := start(t, health.Config{Checks: []health.Check{{Name: "first", Run: good}}})
@@ -56,8 +56,8 @@ func TestMonitor_Add(t *testing.T) {
 	})
 }
 
-// Claim: checks run on demand, each once for all that ask at the same time, after the run
-// that is under way; the caller gets a report of the new results, also of a check that hangs.
+// Claim: CheckNow runs each check once for all concurrent callers, after any run in flight. The
+// report has the new results, even for a hung check.
 func TestMonitor_CheckNow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var slow, quick atomic.Int64
@@ -65,7 +65,7 @@ func TestMonitor_CheckNow(t *testing.T) {
 			{Name: "slow", Interval: time.Hour, Run: func(context.Context) error { slow.Add(1); time.Sleep(time.Second); return nil }},
 			{Name: "quick", Interval: time.Hour, Run: func(context.Context) error { quick.Add(1); return errBroken }},
 		}})
-		synctest.Wait() // one is under way
+		synctest.Wait() // a run is in flight
 		begin := time.Now()
 		var asking sync.WaitGroup
 		for range 3 {
@@ -106,8 +106,8 @@ func TestMonitor_CheckNow(t *testing.T) {
 	})
 }
 
-// Claim: a run's metrics are in the report with its result, good or bad, until the next one;
-// there are 16 at most, and what JSON cannot hold is left out.
+// Claim: a run's metrics stay in the report until the next run, whether it passed or failed. There
+// are at most 16, and values that JSON cannot encode are dropped.
 func TestMeasured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var runs atomic.Int64

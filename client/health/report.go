@@ -10,35 +10,35 @@ import (
 	"time"
 )
 
-// Report is how an instance does at one time.
+// Report describes the health of an instance at one time.
 type Report struct {
 	At time.Time `json:"at"`
-	// Healthy: no check fails but those that are ReadyOnly, and there is progress.
-	// Without any results yet it is, as nothing is wrong.
+	// Healthy is true if the agent makes progress and only ReadyOnly checks are failing, if any. It
+	// is also true before the first results.
 	Healthy bool `json:"healthy"`
-	// Ready: no check fails, each has had a good result at least once, and there is
-	// progress.
+	// Ready is true if the agent makes progress, no check is failing, and each check has passed at
+	// least once.
 	Ready bool `json:"ready"`
-	// Trend is the worst of those of the checks; Unknown without checks.
+	// Trend is the worst trend among the checks, or Unknown if there are no checks.
 	Trend State `json:"trend"`
-	// Checks are in the order in which they were given; the progress, if it has a limit,
-	// comes last.
+	// Checks lists the checks in the order in which they were added. Progress comes last, if it has
+	// a limit.
 	Checks []CheckReport `json:"checks"`
 }
 
-// CheckReport is how one check does.
+// CheckReport describes the state of one check.
 type CheckReport struct {
 	Name      string `json:"name"`
 	ReadyOnly bool   `json:"ready_only,omitempty"`
-	// Passed: the newest results, 100 at most, have a good one among them.
+	// Passed is true if any of the newest results, up to 100, is good.
 	Passed bool `json:"passed"`
-	// Metrics are what the newest run has measured. Do not change them.
+	// Metrics holds the measurements of the newest run. Do not modify it.
 	Metrics map[string]float64 `json:"metrics,omitempty"`
 	Verdict
 }
 
-// Unhealthy says why the instance is not healthy, as "name: reason", and nothing if it
-// is: what recovery.Evidence takes.
+// Unhealthy lists the reasons that the instance is unhealthy as "name: reason", the form that
+// recovery.Evidence uses. It is empty for a healthy instance.
 func (r Report) Unhealthy() []string {
 	var list []string
 	for _, c := range r.Checks {
@@ -49,7 +49,7 @@ func (r Report) Unhealthy() []string {
 	return list
 }
 
-// Report returns how the instance does now.
+// Report returns the instance's current health.
 func (m *Monitor) Report() Report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -74,9 +74,9 @@ func (r *Report) add(c CheckReport) {
 	r.Ready = r.Ready && !c.Failing && c.Passed
 }
 
-// Handler serves the report as JSON: /health with 200 if the instance is healthy,
-// /ready with 200 if it is ready, both with 503 if not. The report holds the texts of
-// errors: serve it to those who may read them.
+// Handler returns a handler that serves the report as JSON. /health responds with 200 if the
+// instance is healthy, and /ready if it is ready. Otherwise they respond with 503. The report
+// contains error messages, so expose it only to clients that may read them.
 func (m *Monitor) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) {
@@ -84,7 +84,7 @@ func (m *Monitor) Handler() http.Handler {
 		r.write(w, r.Healthy)
 	})
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, req *http.Request) {
-		if req.URL.Query().Has("active") { // every instance would say yes
+		if req.URL.Query().Has("active") { // every instance would claim to be active
 			http.Error(w, "only agent.HealthHandler knows which instance is active", http.StatusBadRequest)
 			return
 		}
@@ -94,10 +94,10 @@ func (m *Monitor) Handler() http.Handler {
 	return mux
 }
 
-// write answers with the report.
+// write sends the report as the response.
 func (r Report) write(w http.ResponseWriter, good bool) {
 	body, err := json.Marshal(r)
-	if err != nil { // a time that JSON cannot hold
+	if err != nil { // a time that JSON cannot encode
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
@@ -106,5 +106,5 @@ func (r Report) write(w http.ResponseWriter, good bool) {
 	if !good {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	_, _ = w.Write(append(body, '\n')) // who asked may be gone
+	_, _ = w.Write(append(body, '\n')) // the client may have disconnected
 }

@@ -10,24 +10,25 @@ import (
 	"time"
 )
 
-// maxProblem is how long the text of a problem may be, in bytes.
+// maxProblem limits the text of a problem, in bytes.
 const maxProblem = 512
 
-// watcher runs one check by turns.
+// checkRunner runs one check periodically.
 type watcher struct {
 	Check
 
-	// hurries halves the interval while runs fail and the check does not fail yet. With the
-	// defaults a takeover then comes within 30 s.
+	// fastRetry halves the interval while runs fail but the check is not failing yet. With the
+	// defaults, a takeover then happens within 30 s.
 	hurries bool
 	monitor *Monitor
 	judge   *Judge             // guarded by the monitor's mutex
-	metrics map[string]float64 // of the newest run, not changed once it is here; guarded too
-	// asks are for a run that begins after them. The channel in each is closed after it.
+	metrics map[string]float64 // of the newest run; the map is immutable, and the monitor's mutex guards the field
+	// requests receives requests for a new run. The channel in each request is closed after that
+	// run.
 	asks chan chan<- struct{}
 
-	// run is the one under way, or the one that hangs; nil for none. It belongs to the
-	// loop, and to whoever has waited for that to end.
+	// run is the latest run, which may be in flight or hung, or nil. Only the loop accesses it
+	// until the loop has ended.
 	run *run
 }
 
@@ -35,7 +36,7 @@ type watcher struct {
 type run struct {
 	began time.Time
 	done  chan struct{}
-	err   error // once done is closed
+	err   error // valid once done is closed
 	notes notes
 }
 
@@ -48,12 +49,12 @@ func (r *run) over() bool {
 	}
 }
 
-// loop ends with ctx, whatever the check does.
+// loop runs the check until ctx ends. It returns even if the check hangs.
 func (w *watcher) loop(ctx context.Context) {
 	ticker := time.NewTicker(w.Interval)
 	defer ticker.Stop()
 	var asked []chan<- struct{}
-	for ctx.Err() == nil { // also if a turn is due
+	for ctx.Err() == nil { // stop even if a run is due
 		w.turn(ctx)
 		for _, ran := range asked {
 			close(ran)
@@ -83,7 +84,7 @@ func (w *watcher) isSuspect() bool {
 	return w.hurries && v.Failures > 0 && !v.Failing
 }
 
-// more adds those who ask for the same run.
+// more appends all pending requests, so that they share one run.
 func (w *watcher) more(asked []chan<- struct{}) []chan<- struct{} {
 	for {
 		select {
@@ -95,7 +96,7 @@ func (w *watcher) more(asked []chan<- struct{}) []chan<- struct{} {
 	}
 }
 
-// ask waits for a run that begins after the call, at most until ctx or the monitor ends.
+// requestRun waits for a run that starts after the call, or until ctx or the monitor ends.
 func (w *watcher) ask(ctx context.Context) {
 	ran := make(chan struct{})
 	select {
@@ -112,8 +113,8 @@ func (w *watcher) ask(ctx context.Context) {
 	}
 }
 
-// turn runs the check once, unless it still runs, and notes what comes of it. What a
-// check says after its time is not asked for.
+// runOnce runs the check, unless it is still running, and records the result. A result that arrives
+// after the timeout is ignored.
 func (w *watcher) turn(ctx context.Context) {
 	if w.run == nil || w.run.over() {
 		w.begin(ctx)
@@ -126,7 +127,7 @@ func (w *watcher) turn(ctx context.Context) {
 		}
 	}
 	if ctx.Err() != nil {
-		return // what was ended is no result
+		return // a canceled run has no result
 	}
 	now := time.Now()
 	r := Result{At: now, Took: now.Sub(w.run.began)}
@@ -142,7 +143,7 @@ func (w *watcher) turn(ctx context.Context) {
 	w.metrics = w.run.notes.copy()
 }
 
-// begin calls the check, by a goroutine that ends with it.
+// begin calls the check in a new goroutine.
 func (w *watcher) begin(ctx context.Context) {
 	r := &run{began: time.Now(), done: make(chan struct{})}
 	w.run = r
@@ -151,7 +152,7 @@ func (w *watcher) begin(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(context.WithValue(ctx, notesKey{}, &r.notes), w.Timeout)
 		defer cancel()
 		defer func() {
-			if p := recover(); p != nil { // a check is to find failures, not to be one
+			if p := recover(); p != nil { // a panicking check must not crash the process
 				r.err = fmt.Errorf("panic: %v", p)
 			}
 		}()
@@ -159,8 +160,8 @@ func (w *watcher) begin(ctx context.Context) {
 	})
 }
 
-// bounded returns a text that is not too long. An error that says nothing is one all
-// the same.
+// bounded truncates an error message. It replaces an empty message, which would otherwise mean
+// success.
 func bounded(text string) string {
 	if text == "" {
 		return "failed"

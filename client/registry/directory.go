@@ -21,63 +21,65 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// Instance is one that is registered.
+// Instance is a registered instance of a service.
 type Instance struct {
 	Name, Address string
 	Labels        map[string]string
 	// Since is when it registered, by the cluster's clock.
 	Since time.Time
-	// Load is what it last told, and State how the cluster's leader judges it.
+	// Load is the load that the instance last reported, and State is its health according to the
+	// cluster's leader.
 	Load  float64
 	State hawser.HealthState
-	// Token is that of its claim, by which its registrations are told apart.
+	// Token is the token of the instance's claim, which distinguishes its registrations.
 	Token uint64
-	// Shed is how often its supervisor has told it to do less, because it ran out of memory:
-	// each time it gets half as many calls.
+	// Shed counts its supervisor's requests to shed load after it ran out of memory. Each request
+	// halves its share of the calls.
 	Shed int
 }
 
 const (
-	// lookEvery is how often a directory looks, lookTimeout how long that may take, and
-	// lookPause what is between two looks at least.
+	// refreshInterval is the time between periodic refreshes of a directory, and refreshTimeout
+	// limits each refresh. refreshDelay is the delay between a change and the refresh that it
+	// triggers.
 	lookEvery, lookTimeout, lookPause = time.Second, 5 * time.Second, 20 * time.Millisecond
-	// maxInstances is the most of a service.
+	// maxInstances limits the instances of one service.
 	maxInstances = 10_000
-	// restores is how many records are read at a time.
+	// restores limits the records that are read concurrently.
 	restores = 16
 )
 
-// Directory knows the instances of a service. It is safe for concurrent use.
+// Directory tracks the instances of a service. It is safe for concurrent use.
 type Directory struct {
 	client  *client.Client
 	service string
 	log     *slog.Logger
 	cancel  context.CancelFunc
 	tasks   sync.WaitGroup
-	// changed has capacity 1: it is time to look.
+	// changed requests a refresh. Its capacity is 1.
 	changed chan struct{}
 
 	mu        sync.Mutex
-	instances []Instance  // by name
-	usable    []*Instance // scratch of a choice
-	seen      time.Time   // when they were looked for
-	// shunned are instances that have failed calls, until when; calls are those under way
-	// from here.
+	instances []Instance  // sorted by name
+	usable    []*Instance // scratch space for usableLocked
+	seen      time.Time   // time of the last successful refresh
+	// ejected holds the instances that have failed calls. calls counts this process's calls in
+	// flight to each instance.
 	shunned map[string]shun
 	calls   map[string]int
-	// usual is how long the slowest of the recent good calls took, 0 before the first.
+	// usual is the duration of the slowest recent successful call, or 0 before the first.
 	usual time.Duration
 }
 
-// shun is that an instance has failed calls from here.
+// ejection records an instance's failed calls, and the time until which it is avoided.
 type shun struct {
 	until    time.Time
 	failures int
 }
 
-// Open returns a directory of a service, with those that are registered now; there may
-// be none. Close ends it. The context is for the first look only.
-func Open(ctx context.Context, c *client.Client, service string) (*Directory, error) { //nolint:contextcheck // what it starts lives until Close
+// Open returns a directory of a service, loaded with the currently registered instances, if any.
+// ctx applies only to that initial load. The caller must call Close.
+func Open(ctx context.Context, c *client.Client, service string) (*Directory, error) { //nolint:contextcheck // the goroutines run until Close
 	if _, err := hawser.NewAgentID(hawser.DefaultNamespace, service); err != nil {
 		return nil, err
 	}
@@ -95,7 +97,7 @@ func Open(ctx context.Context, c *client.Client, service string) (*Directory, er
 	return d, nil
 }
 
-// Close ends the directory, and waits for what it has started.
+// Close stops the directory's goroutines and waits for them.
 func (d *Directory) Close() {
 	d.cancel()
 	d.tasks.Wait()
@@ -104,9 +106,8 @@ func (d *Directory) Close() {
 // Service returns the name of the service.
 func (d *Directory) Service() string { return d.service }
 
-// Instances returns those that are known, by name, and how old that knowledge is. It is
-// about a second old at most while the cluster answers; when it does not, the last that
-// were known stay.
+// Instances returns the known instances, sorted by name, and the age of that list. The age is at
+// most about a second while the cluster responds. Otherwise the last known list is returned.
 func (d *Directory) Instances() (list []Instance, age time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -130,7 +131,7 @@ func (d *Directory) listen(ctx context.Context) {
 	}
 }
 
-// keep looks, until ctx ends.
+// refreshLoop refreshes the directory until ctx ends.
 func (d *Directory) keep(ctx context.Context) {
 	ticker := time.NewTicker(lookEvery)
 	defer ticker.Stop()
@@ -139,7 +140,7 @@ func (d *Directory) keep(ctx context.Context) {
 		select {
 		case <-ticker.C:
 		case <-d.changed:
-			async.Sleep(ctx, lookPause) // for what comes with it
+			async.Sleep(ctx, lookPause) // batch related changes
 		case <-ctx.Done():
 			return
 		}
@@ -151,7 +152,7 @@ func (d *Directory) keep(ctx context.Context) {
 	}
 }
 
-// look reads who is registered, and how they do.
+// refresh reads the registered instances and their health.
 func (d *Directory) look(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
@@ -189,8 +190,8 @@ func (d *Directory) known() map[string]Instance {
 	return known
 }
 
-// take makes these the instances that are known. What calls came to of one that is gone,
-// or has registered anew since, is forgotten.
+// setInstances replaces the known instances. It discards the failure record of an instance that is
+// gone or has registered again.
 func (d *Directory) take(list []Instance) {
 	slices.SortFunc(list, func(a, b Instance) int { return strings.Compare(a.Name, b.Name) })
 	d.mu.Lock()
@@ -211,8 +212,8 @@ func (d *Directory) take(list []Instance) {
 	d.instances, d.seen = list, time.Now()
 }
 
-// holder returns who holds the claim of an instance, if that is an instance of the
-// service and its hold is good.
+// holder returns the instance that holds a claim. It reports false if the claim is not for an
+// instance of the service, or is not held or is ending.
 func (d *Directory) holder(h hawser.Holding) (Instance, bool) {
 	segment, ok := strings.CutPrefix(h.Resource.Name.Name, d.service+"/")
 	if !ok || strings.Contains(segment, "/") || len(h.Holders) == 0 || h.Holders[0].Ending {
@@ -225,8 +226,8 @@ func (d *Directory) holder(h hawser.Holding) (Instance, bool) {
 	return Instance{Name: name, Since: h.Holders[0].Since, Token: h.Holders[0].Token, State: h.Holders[0].Health}, true
 }
 
-// locate reads the records of those of which no address is known. One that has none yet
-// is left without.
+// locate reads the records of instances whose address is unknown. An instance without a record
+// keeps an empty address.
 func (d *Directory) locate(ctx context.Context, list []Instance) error {
 	places := make(chan struct{}, restores)
 	errs := make([]error, len(list))
@@ -245,7 +246,7 @@ func (d *Directory) locate(ctx context.Context, list []Instance) error {
 	return errors.Join(errs...)
 }
 
-// locateOne reads one record. One that is corrupt costs its instance alone.
+// locateOne reads one record. A corrupt record affects only its own instance.
 func (d *Directory) locateOne(ctx context.Context, i *Instance) error {
 	cp, err := d.client.Agent(agentOf(d.service, i.Name)).Restore(ctx)
 	switch {
@@ -258,7 +259,7 @@ func (d *Directory) locateOne(ctx context.Context, i *Instance) error {
 		return err
 	}
 	if _, epoch := hawser.SplitToken(i.Token); cp.Version.Epoch != epoch {
-		return nil // it is of the registration before; the new one is about to save
+		return nil // the record is from the previous registration; the new one is about to be saved
 	}
 	var r record
 	if err := json.Unmarshal(cp.State, &r); err != nil || cp.Version.Schema != schema {
@@ -295,11 +296,10 @@ func (d *Directory) addHealth(ctx context.Context, list []Instance) {
 	}
 }
 
-// NoInstanceError is a service that nobody can be called of. It matches
-// hawser.ErrUnavailable.
+// NoInstanceError reports that a service has no instance to call. It matches hawser.ErrUnavailable.
 type NoInstanceError struct {
 	Service string
-	// Age is how old the knowledge is that it has none.
+	// Age is the time since the directory was last refreshed.
 	Age time.Duration
 }
 

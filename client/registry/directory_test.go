@@ -18,9 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a record that is corrupt, or of another kind, or of another registration, costs
-// its instance alone; the addresses of the others are read. A cluster that does not answer
-// is an error.
+// Claim: a record that is corrupt, has another schema or is from another registration affects only
+// its own instance. An unresponsive cluster is an error.
 func TestDirectory_LocatesAllButTheBad(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := fakecluster.Start(t, 1)
@@ -51,7 +50,7 @@ func TestDirectory_LocatesAllButTheBad(t *testing.T) {
 			return call.Execute()
 		}))
 
-		fresh, err := client.Dial(client.Config{Endpoints: cluster.Endpoints(), DialOptions: cluster.DialOptions()}) // it has no copies
+		fresh, err := client.Dial(client.Config{Endpoints: cluster.Endpoints(), DialOptions: cluster.DialOptions()}) // has no cached records
 		if err != nil {
 			t.Fatal(err)
 		}

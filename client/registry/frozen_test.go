@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// Claim: a call that may happen twice leaves a frozen instance after a few times the usual time.
-// Other calls wait, and a call that is long everywhere finishes.
+// Claim: an idempotent call abandons a frozen instance after a few times the usual latency. Other
+// calls wait, and a call that is slow on every instance still finishes.
 func TestDo_LeavesAFrozenInstance(t *testing.T) {
 	t.Parallel()
 	const frozen, ms, s = time.Hour, time.Millisecond, time.Second

@@ -17,37 +17,37 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// Choice says which instance is to be called.
+// Choice is a strategy for selecting the instance to call.
 type Choice struct {
 	key   string
 	keyed bool
 }
 
-// Anyone is the less busy one of two that are drawn, independently of each other (Mitzenmacher, "The Power of Two
-// Choices in Randomized Load Balancing", 2001): what is known of loads is up to a second
-// old, and if all went to the one that was the least busy then, it would not be for long.
-// The calls under way from here count too.
+// Anyone selects the less busy of two independently drawn instances (Mitzenmacher, "The Power of
+// Two Choices in Randomized Load Balancing", 2001). Reported loads are up to a second old, so
+// always choosing the least busy instance would overload it. This process's calls in flight count
+// toward the load.
 var Anyone = Choice{}
 
-// For is the same instance for the same key as long as there is it, by rendezvous hashing
-// (Thaler and Ravishankar, 1998): when one goes, only its keys move, and when it is back
-// they return.
+// For selects the same instance for the same key while that instance exists, using rendezvous
+// hashing (Thaler and Ravishankar, 1998). When an instance leaves, only its keys move, and they
+// move back when it returns.
 func For(key string) Choice { return Choice{key, true} }
 
 const (
-	// firstShun is how long an instance is left alone after it has failed a call from
-	// here, twice as long after each further one, up to maxShun.
+	// firstEjection is the time for which an instance is avoided after it fails a call. The time
+	// doubles with each further failure, up to maxEjection.
 	firstShun, maxShun = time.Second, 30 * time.Second
-	// maxTries is how many instances a call of [Do] goes to within an attempt.
+	// maxTries limits the instances that [Do] tries within one attempt.
 	maxTries = 3
-	// leastPatience is how long an instance may always take to answer, and firstPatience how long
-	// before any call has succeeded.
+	// minTimeout is the shortest time that an instance gets to respond. initialTimeout applies
+	// until a call has succeeded.
 	leastPatience, firstPatience = time.Second, 5 * time.Second
 )
 
-// Pick returns an instance. Those that are unhealthy are left out, and those that have
-// failed calls from here a moment ago; if that leaves none, they are not: all that fail
-// may be what fails them. The error is a *[NoInstanceError].
+// Pick selects an instance. It skips instances that are unhealthy or have recently failed a call
+// from this process. If that leaves none, it considers them anyway, because a failure of all
+// instances may have a common external cause. The error is a *[NoInstanceError].
 func (d *Directory) Pick(choice Choice) (Instance, error) { return d.pick(choice, nil) }
 
 func (d *Directory) pick(choice Choice, tried []string) (Instance, error) {
@@ -60,20 +60,20 @@ func (d *Directory) pick(choice Choice, tried []string) (Instance, error) {
 	case choice.keyed:
 		return *heaviest(choice.key, usable), nil
 	}
-	// The two may be the same one, as in the paper. Were they never, the busiest would get
-	// nothing at all for as long as its number is known, and of two instances one all.
-	i, k := rand.IntN(len(usable)), rand.IntN(len(usable)) //nolint:gosec // a balance, not a secret
+	// The two draws may be equal, as in the paper. Otherwise the busiest instance would get no
+	// calls until its next report, and one of two instances would get all of them.
+	i, k := rand.IntN(len(usable)), rand.IntN(len(usable)) //nolint:gosec // load balancing needs no secure randomness
 	if d.isFreerLocked(usable[k], usable[i]) {
 		i = k
 	}
 	return *usable[i], nil
 }
 
-// heaviest returns the instance that weighs most for a key. One that was told to do less
-// counts for half of the keys each time, unless there is no other.
+// heaviest returns the instance with the highest weight for a key. Each request to shed load halves
+// the keys for which an instance is eligible, unless no instance is eligible.
 func heaviest(key string, usable []*Instance) *Instance {
 	best, most, bestCounts := usable[0], uint64(0), false
-	for _, i := range usable { // in the order of their names, which decides between equals
+	for _, i := range usable { // sorted by name, which breaks ties
 		w := rendezvousWeight(key, i.Name)
 		counts := w%(1<<i.Shed) == 0
 		if counts && !bestCounts || counts == bestCounts && w > most {
@@ -83,15 +83,15 @@ func heaviest(key string, usable []*Instance) *Instance {
 	return best
 }
 
-// isFreerLocked reports whether an instance is less busy than another one. What one that was
-// told to do less is busy with counts twice each time.
+// isFreerLocked reports whether i is less busy than the other instance. Each request to shed load
+// doubles an instance's effective load.
 func (d *Directory) isFreerLocked(i, than *Instance) bool {
 	busy := func(i *Instance) float64 { return math.Ldexp(i.Load+float64(d.calls[i.Name]), i.Shed) }
 	return busy(i) < busy(than) || busy(i) == busy(than) && i.Shed < than.Shed
 }
 
-// usableLocked returns the best that can be chosen from: healthy ones that were not
-// shunned or tried, else any that was not tried.
+// usableLocked returns the best untried candidates: instances that are neither unhealthy nor
+// ejected, or else those that are not unhealthy, or else all.
 func (d *Directory) usableLocked(tried []string) []*Instance {
 	now := time.Now()
 	for _, level := range [...]func(*Instance) bool{
@@ -114,9 +114,9 @@ func (d *Directory) usableLocked(tried []string) []*Instance {
 	return d.usable
 }
 
-// Failed notes that an instance has failed a call: for a second others are chosen, twice
-// as long after each further failure, up to 30 s. Failures while it is left alone say
-// nothing new: they are of calls that were under way before.
+// Failed records that an instance has failed a call. The instance is avoided for one second, and
+// the time doubles with each further failure, up to 30 s. Failures during that time are ignored,
+// because they come from calls that were already in flight.
 func (d *Directory) Failed(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -129,7 +129,7 @@ func (d *Directory) Failed(name string) {
 	d.shunned[name] = s
 }
 
-// Answered notes that it has not.
+// Answered records that an instance has answered a call, and clears its failures.
 func (d *Directory) Answered(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -150,13 +150,13 @@ func (d *Directory) end(name string) {
 	}
 }
 
-// Do calls an instance of the service, as [call.Do] does, whose target is the service.
-// Within an attempt it goes to another instance at once when one has failed (up to 3),
-// if the error is transient; if it is unknown, only with idempotent set. When no instance
-// is left the attempt has failed, and is repeated as the policy says.
+// Do calls an instance of the service through [call.Do], with the service as the target. Within one
+// attempt it tries up to 3 instances. It moves to the next instance at once after a transient
+// error, or after an unknown error if idempotent is true. When no instance is left, the attempt
+// fails and the policy decides whether to retry.
 //
-// With idempotent set, the first attempt also leaves an instance that takes four times as long
-// as usual, and at least a second, if there is another instance. The context of f ends then.
+// If idempotent is true and another instance exists, the first attempt also abandons an instance
+// that takes four times as long as usual, and at least a second. The context of f then ends.
 func Do[T any](
 	ctx context.Context, d *Directory, p *call.Policy, choice Choice, idempotent bool, f func(ctx context.Context, i Instance) (T, error),
 ) (T, error) {
@@ -164,7 +164,7 @@ func Do[T any](
 	if idempotent {
 		opts = append(opts, call.Idempotent())
 	}
-	var repeated atomic.Bool // later attempts have all their time: the call may just be long
+	var repeated atomic.Bool // later attempts get their full timeout, because the call may just be slow
 	return call.Do(ctx, p, d.service, func(ctx context.Context) (T, error) {
 		return attempt(ctx, d, p, choice, idempotent, idempotent && !repeated.Swap(true), f)
 	}, opts...)
@@ -178,7 +178,7 @@ func attempt[T any](
 		i, pickErr := d.pick(choice, tried)
 		if pickErr != nil {
 			if err == nil {
-				err = call.Transient(pickErr) // one may come
+				err = call.Transient(pickErr) // an instance may register soon
 			}
 			return result, err
 		}
@@ -193,10 +193,10 @@ func attempt[T any](
 		}
 		class := p.Class(err)
 		if class == call.ClassPermanent {
-			d.Answered(i.Name) // it is well
+			d.Answered(i.Name) // the instance is healthy
 			return result, err
 		}
-		if ctx.Err() != nil && context.Cause(ctx) == context.Canceled { //nolint:errorlint // the very one: the caller has gone, or another attempt was faster
+		if ctx.Err() != nil && context.Cause(ctx) == context.Canceled { //nolint:errorlint // exactly this error: the caller canceled, or another attempt was faster
 			return result, err
 		}
 		d.Failed(i.Name)
@@ -207,7 +207,7 @@ func attempt[T any](
 	return result, err
 }
 
-// try calls an instance, and gives up after patience unless that is 0.
+// try calls an instance. A timeout of 0 means no limit.
 func try[T any](ctx context.Context, d *Directory, i Instance, patience time.Duration, f func(ctx context.Context, i Instance) (T, error)) (T, error) {
 	d.begin(i.Name)
 	defer d.end(i.Name)
@@ -224,20 +224,20 @@ func try[T any](ctx context.Context, d *Directory, i Instance, patience time.Dur
 	case err == nil:
 		d.took(time.Since(began))
 	case slow != nil && errors.Is(context.Cause(ctx), slow):
-		err = call.Unknown(slow) // whatever f makes of the end of its context
+		err = call.Unknown(slow) // whatever f returned when its context ended
 	}
 	return result, err
 }
 
-// took notes the time of a good call.
+// took records the duration of a successful call.
 func (d *Directory) took(t time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.usual = max(t, d.usual-d.usual/10, 1)
 }
 
-// patience returns how long to wait for the last of the tried instances. It is 0, for no limit,
-// unless another instance is healthy and would have time to answer.
+// tryTimeout returns the timeout for the last of the tried instances. It is 0, for no limit, unless
+// another instance is healthy and would have time to answer.
 func (d *Directory) patience(ctx context.Context, tried []string) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()

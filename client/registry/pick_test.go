@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// known is a directory of instances that never change.
+// known returns a directory with a fixed list of instances.
 func known(instances ...Instance) *Directory {
 	return &Directory{service: "s", instances: instances, seen: time.Now(), shunned: map[string]shun{}, calls: map[string]int{}}
 }
@@ -66,8 +66,8 @@ func TestPick_Balance(t *testing.T) {
 	}
 }
 
-// Claim: an instance that was told to do less gets half as many calls, and half of its keys;
-// the others keep theirs.
+// Claim: an instance that sheds load gets half as many calls and half of its keys. The others keep
+// their keys.
 func TestPick_DoesLess(t *testing.T) {
 	t.Parallel()
 	d := several(10)
@@ -113,8 +113,7 @@ func TestPick_DoesLess(t *testing.T) {
 	}
 }
 
-// Claim: with two choices among calls that last, no instance has many more under way than
-// another: what this process has under way counts at once.
+// Claim: long calls spread evenly, because this process's calls in flight count at once.
 func TestPick_CountsItsOwnCalls(t *testing.T) {
 	t.Parallel()
 	d := several(10)
@@ -132,8 +131,9 @@ func TestPick_CountsItsOwnCalls(t *testing.T) {
 	}
 }
 
-// Claim: a key goes to the same instance while there is it; when one goes only its keys
-// move, when one comes it takes keys from all and moves no others, and each has its part.
+// Claim: a key stays with its instance while the instance exists. Only the keys of a departing
+// instance move, a new instance takes keys from all others and moves no other keys, and each
+// instance gets its share.
 func TestPick_Keys(t *testing.T) {
 	t.Parallel()
 	where := func(d *Directory) map[string]string {
@@ -171,9 +171,9 @@ func TestPick_Keys(t *testing.T) {
 	}
 }
 
-// Claim: one that has failed is left alone for a second, then two, then four, until it
-// answers; unhealthy ones are left out; if nobody else is there they are chosen all the
-// same; a service without instances is an error that says so.
+// Claim: a failing instance is avoided for one, two and then four seconds, until it answers.
+// Unhealthy instances are skipped. Both are chosen if no other exists, and a service without
+// instances gives a clear error.
 func TestPick_LeavesOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -197,7 +197,7 @@ func TestPick_LeavesOut(t *testing.T) {
 			}
 		}
 		d.Answered("i000")
-		for range 20 { // calls that were under way together
+		for range 20 { // calls that were in flight together
 			d.Failed("i000")
 		}
 		time.Sleep(time.Second)
@@ -220,8 +220,8 @@ func TestPick_LeavesOut(t *testing.T) {
 	}
 }
 
-// Claim: what calls came to of an instance is forgotten when it is gone, and when it has
-// registered anew; not while its registration lasts.
+// Claim: an instance's failures are discarded when it leaves or registers again, but not while its
+// registration lasts.
 func TestDirectory_ForgetsFailures(t *testing.T) {
 	t.Parallel()
 	list := func(d *Directory) []Instance { return slices.Clone(d.instances) }
@@ -247,9 +247,9 @@ func TestDirectory_ForgetsFailures(t *testing.T) {
 	}
 }
 
-// Claim: a call moves to another instance at once when one fails in a way that harms
-// nothing, and not when it may have happened, unless it may happen twice; the one that
-// has failed is left alone, unless it is the caller that has gone, or it is well.
+// Claim: a call moves to another instance at once after a transient error, and after an unknown
+// error only if it is idempotent. The failed instance is avoided, unless the caller canceled or the
+// error was permanent.
 func TestDo(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")
@@ -257,7 +257,7 @@ func TestDo(t *testing.T) {
 		err        error
 		idempotent bool
 		instances  int
-		failing    int // how many instances fail, the first ones that are called
+		failing    int // the number of instances that fail, in call order
 		calls      int
 		ok         bool
 		shunned    int

@@ -24,29 +24,31 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// Registration is what an instance tells others.
+// Registration describes an instance to the callers of its service.
 type Registration struct {
-	// Service is the name of what it is an instance of. Required.
+	// Service is the name of the service. Required.
 	Service string
-	// Address is where it can be called, in whatever form its callers take. Required, 1
-	// KiB at most.
+	// Address is the instance's address, in any form that its callers understand. Required, and at
+	// most 1 KiB.
 	Address string
-	// Labels say more, such as a zone or a version; 16 KiB in all at most.
+	// Labels hold additional information, such as a zone or a version, up to 16 KiB in total.
 	Labels map[string]string
-	// Load returns how busy it is: any number that grows with its work, by the same
-	// measure in all instances, such as the calls under way. Nil is always 0. It is
-	// called every second, and must not block.
+	// Load returns any number that grows with the instance's work, such as its calls in flight. All
+	// instances must use the same measure. It is called every second and must not block. If nil,
+	// the load is 0.
 	Load func() float64
-	// Health are its checks; nil is none. While one fails, callers go to others.
+	// Health holds the instance's optional checks. While a check fails, callers prefer other
+	// instances.
 	Health *health.Monitor
-	// TTL is how soon others notice that it is gone when it does not say so; 0 is
-	// hawser.DefaultTTL.
+	// TTL is the time after which others notice that the instance has died. If zero,
+	// hawser.DefaultTTL is used.
 	TTL time.Duration
-	// Logger is told when it is not registered for a while; nil is slog.Default().
+	// Logger receives a warning while the instance is not registered. If nil, slog.Default() is
+	// used.
 	Logger *slog.Logger
 }
 
-// record is the state of the agent of an instance.
+// record is the state of the agent that represents an instance.
 type record struct {
 	Address string            `json:"address"`
 	Labels  map[string]string `json:"labels,omitempty"`
@@ -55,27 +57,27 @@ type record struct {
 
 const (
 	maxAddress, maxLabels = 1 << 10, 16 << 10
-	// reportEvery is how often load and health are told.
+	// reportInterval is the interval for reporting load and health.
 	reportEvery = time.Second
-	// metricLoad is the name under which the load is told.
+	// metricLoad is the name of the load metric.
 	metricLoad = "load"
-	// releaseTime bounds the end of a registration.
+	// releaseTimeout limits the time for deregistering.
 	releaseTime = 5 * time.Second
-	// retryPause is between two attempts to register.
+	// retryPause is the delay between attempts to register.
 	retryPause = 500 * time.Millisecond
-	// lateAfter is how long after the end of a time to live it says that it waits.
+	// lateAfter is the time beyond one TTL after which a waiting instance logs a warning.
 	lateAfter = 2 * time.Second
 	schema    = "hawser.registry/1"
-	// sweepAfter is how old the record of an instance is that may be swept, sweepTime how
-	// long that may take.
+	// sweepAfter is the age at which an instance's record may be deleted, and sweepTimeout limits
+	// one sweep.
 	sweepAfter, sweepTime = 24 * time.Hour, 30 * time.Second
 )
 
-// Register has others know of this instance, under the name of the client's instance
-// (client.Config.Instance), until ctx ends; then it says that it is gone, and returns
-// nil. When the claim is lost, because this process stood still for example, it
-// registers anew. An instance of the same name that comes later waits until this one is
-// gone. Errors match hawser.ErrInvalid, or are those of the store that do not pass.
+// Register registers this instance under the client's instance name (client.Config.Instance) until
+// ctx ends. It then deregisters the instance and returns nil. If the claim is lost, for example
+// because the process was paused, Register registers again. A later instance with the same name
+// waits until this one is gone. The error matches hawser.ErrInvalid or is a permanent error of the
+// store.
 func Register(ctx context.Context, c *client.Client, r Registration) error {
 	state, err := r.encode()
 	if err != nil {
@@ -88,7 +90,7 @@ func Register(ctx context.Context, c *client.Client, r Registration) error {
 	for ctx.Err() == nil {
 		err := r.serve(ctx, c, state)
 		if ctx.Err() != nil {
-			return nil //nolint:nilerr // the end was asked for
+			return nil //nolint:nilerr // the caller asked to stop
 		}
 		if !transient.Lost(err) && !transient.Is(err) {
 			return withServiceGrant(err, c.Instance())
@@ -113,7 +115,7 @@ func withServiceGrant(err error, instance string) error {
 	return &changed
 }
 
-// encode returns the record, or what is wrong with the registration.
+// encode validates the registration and returns its encoded record.
 func (r *Registration) encode() ([]byte, error) {
 	size := 0
 	for k, v := range r.Labels {
@@ -136,7 +138,7 @@ func agentOf(service, instance string) string {
 	return strings.TrimSuffix(service, "/") + "/" + url.PathEscape(instance)
 }
 
-// serve is registered until the claim or ctx ends.
+// serve keeps the instance registered until the claim or ctx ends.
 func (r *Registration) serve(ctx context.Context, c *client.Client, state []byte) error {
 	var reporter client.Reporter
 	reporter.Set(r.report())
@@ -147,8 +149,8 @@ func (r *Registration) serve(ctx context.Context, c *client.Client, state []byte
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
 		defer cancel()
-		_ = claim.Delete(ctx)  // else a later instance does
-		_ = claim.Release(ctx) // else it ends with its time to live
+		_ = claim.Delete(ctx)  // otherwise a later instance sweeps the record
+		_ = claim.Release(ctx) // otherwise the claim expires after its TTL
 	}()
 	if _, err := claim.Save(ctx, state, client.Schema(schema), client.ContentType("application/json")); err != nil {
 		return err
@@ -172,8 +174,8 @@ func (r *Registration) serve(ctx context.Context, c *client.Client, state []byte
 	}
 }
 
-// claim waits for the claim that says that the instance lives. If it takes longer than
-// one that was killed would hold it, another one of its name lives, and it says so.
+// claim waits for the claim that marks the instance as alive. If the wait outlasts the claim of a
+// killed process, a live instance has the same name, and claim logs a warning.
 func (r *Registration) claim(ctx context.Context, c *client.Client, reporter *client.Reporter) (*client.Claim, error) {
 	late := time.AfterFunc(r.TTL+lateAfter, func() {
 		r.Logger.Warn("registry: this instance waits to be registered; does another one have its name?", "service", r.Service, "instance", c.Instance())
@@ -182,28 +184,29 @@ func (r *Registration) claim(ctx context.Context, c *client.Client, reporter *cl
 	return c.Agent(agentOf(r.Service, c.Instance())).Claim(ctx, client.TTL(r.TTL), client.Reports(reporter))
 }
 
-// sweep deletes records of instances that are long gone and could not do it themselves.
+// sweep deletes the old records of instances that died without deregistering.
 func (r *Registration) sweep(ctx context.Context, c *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, sweepTime)
 	defer cancel()
 	before := time.Now().Add(-sweepAfter)
 	for a, err := range c.Agents(ctx, strings.TrimSuffix(r.Service, "/")+"/", client.Stale()) {
 		if err != nil {
-			return // the next one does it
+			return // the next instance will sweep
 		}
 		if a.Version == nil || a.Version.Schema != schema || a.Version.CreatedAt.After(before) || a.Owner != "" {
 			continue
 		}
 		claim, err := c.Agent(a.ID.Name).Claim(ctx, client.NoWait())
 		if err != nil {
-			continue // it lives, again
+			continue // the instance is alive again
 		}
 		_ = claim.Delete(ctx)
 		_ = claim.Release(ctx)
 	}
 }
 
-// report is what goes with the signs of life. That there are steps nobody is to expect.
+// report returns the health report for the keep-alives. It sets Waiting, because an instance runs
+// no steps.
 func (r *Registration) report() hawser.HealthReport {
 	report := hawser.HealthReport{Waiting: true}
 	if r.Load != nil {

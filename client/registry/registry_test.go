@@ -36,8 +36,8 @@ const (
 	ttl          = time.Second
 )
 
-// TestMain runs an instance of the service instead, in a process that was started for
-// that.
+// TestMain runs an instance of the service instead of the tests if a test started this process for
+// that purpose.
 func TestMain(m *testing.M) {
 	if endpoints := os.Getenv(envEndpoints); endpoints != "" {
 		if err := serve(strings.Split(endpoints, ",")); err != nil {
@@ -49,8 +49,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// serve answers each connection with its name, until SIGTERM. A line on its standard
-// input makes it ill.
+// serve answers each connection with its name, until SIGTERM. A line on its standard input makes it
+// unhealthy.
 func serve(endpoints []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
@@ -119,7 +119,7 @@ func start(t *testing.T, endpoints, instance string) *process {
 }
 
 func (p *process) end(s syscall.Signal) {
-	_ = p.cmd.Process.Signal(s) // maybe it is gone
+	_ = p.cmd.Process.Signal(s) // it may have exited already
 	_ = p.cmd.Wait()
 }
 
@@ -158,7 +158,7 @@ func names(d *registry.Directory) (list []string) {
 	return list
 }
 
-// asker calls all the time and counts what comes.
+// asker calls the service continuously and counts the results.
 type asker struct {
 	stop func()
 
@@ -198,7 +198,7 @@ func startAsker(t *testing.T, d *registry.Directory) *asker {
 	return a
 }
 
-// take returns what came since the last time.
+// take returns the results since the last call.
 func (a *asker) take() (answers map[string]int, failed []error, tries int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -207,11 +207,10 @@ func (a *asker) take() (answers map[string]int, failed []error, tries int64) {
 	return answers, failed, tries
 }
 
-// Claim: instances of a service are found, and calls spread over them. One that is
-// killed costs no call, is tried again seldom, and is not listed any more a time to live
-// later; one that ends as it should is gone at once; one that fails its checks gets no
-// more calls within some seconds, though it lives. Method: processes and sockets, and
-// three nodes.
+// Claim: the instances of a service are discovered and share the calls. A killed instance causes no
+// failed call, is rarely retried, and is unlisted after one TTL. An instance that exits cleanly is
+// unlisted at once. One that fails its checks gets no more calls within seconds. Method: real
+// processes and sockets, and three nodes.
 func TestRegistry_Processes(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -291,14 +290,14 @@ func TestRegistry_Processes(t *testing.T) {
 	a.take()
 	time.Sleep(300 * time.Millisecond)
 	a.stop()
-	if answers, failed, _ := a.take(); answers["one"] > 1 || answers["two/2"] == 0 || len(failed) > 0 { // one may have been under way
+	if answers, failed, _ := a.take(); answers["one"] > 1 || answers["two/2"] == 0 || len(failed) > 0 { // one call may have been in flight
 		t.Errorf("answers %v, failed %v", answers, failed)
 	}
 	t.Logf("ill: left alone %v later", ill.Round(time.Millisecond))
 }
 
-// Claim: what cannot be registered is refused, and an instance that comes again under
-// its name while the first one lives waits for it.
+// Claim: an invalid registration is rejected, and a second instance with the same name waits for
+// the first.
 func TestRegister_Refuses(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.Start(t)

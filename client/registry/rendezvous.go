@@ -8,12 +8,11 @@ import (
 	"encoding/binary"
 )
 
-// rendezvousWeight is that of a node for a key. It is the same in every process.
+// rendezvousWeight returns the weight of a node for a key, which is the same in every process.
 //
-// The registry ranks nodes for keys by rendezvous hashing (Thaler and Ravishankar, "Using
-// Name-Based Mappings to Increase Hit Rates", IEEE/ACM Transactions on Networking 6, 1998): each
-// key goes to the node with which it hashes highest, so that when a node goes only its keys move.
-// All processes compute the same ranking.
+// The registry ranks nodes by rendezvous hashing (Thaler and Ravishankar, "Using Name-Based
+// Mappings to Increase Hit Rates", IEEE/ACM Transactions on Networking 6, 1998). Each key goes to
+// the node with the highest weight, so only the keys of a departing node move.
 func rendezvousWeight(key, node string) uint64 {
 	sum := sha256.Sum256([]byte(node + "\x00" + key))
 	return binary.LittleEndian.Uint64(sum[:])

@@ -53,9 +53,9 @@ func dial(t *testing.T, cluster *hawsertest.Cluster, instance string) *client.Cl
 	return c
 }
 
-// Claim: when the leader dies, a directory goes on: its instances stay, none of them looks
-// idle because the new leader has not heard of it yet, and one that comes is found.
-// Nothing of it runs after Close, and nothing of a registration after its end.
+// Claim: a directory survives the leader's death. Its instances stay listed, none looks idle to the
+// new leader, and new instances are found. No goroutine outlives Close or the end of a
+// registration.
 func TestDirectory_LeaderDies(t *testing.T) {
 	testutil.Medium(t)
 	cluster := hawsertest.StartCluster(t, 3)
@@ -101,8 +101,8 @@ func TestDirectory_LeaderDies(t *testing.T) {
 	}
 }
 
-// Claim: an instance of whose load the leader does not know keeps the one that was told
-// last. Method: it stops to tell one; a second instance has the directory look again.
+// Claim: an instance whose load the leader does not know keeps its last reported load. Method: it
+// stops reporting a load, and a second instance triggers a refresh.
 func TestDirectory_KeepsTheLastLoad(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c := cluster.Client()
@@ -142,7 +142,7 @@ func TestDirectory_KeepsTheLastLoad(t *testing.T) {
 	}
 }
 
-// running returns the stacks of goroutines that have a part of a name in them.
+// running returns the goroutine stacks that contain part.
 func running(part string) (stacks string) {
 	buffer := make([]byte, 4<<20)
 	for stack := range strings.SplitSeq(string(buffer[:runtime.Stack(buffer, true)]), "\n\n") {
@@ -153,7 +153,7 @@ func running(part string) (stacks string) {
 	return stacks
 }
 
-// lines takes what is logged.
+// lines collects log output.
 type lines struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -171,8 +171,8 @@ func (l *lines) has(part string) bool {
 	return strings.Contains(l.text.String(), part)
 }
 
-// Claim: an instance that waits because another one of its name lives says so, and the
-// first one does not.
+// Claim: an instance that waits for a live instance of the same name logs a warning, and the live
+// instance does not.
 func TestRegister_TellsThatItWaits(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	d, err := registry.Open(t.Context(), cluster.Client(), "s")

@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
 
-// DialOptions are for [github.com/hawserdb/hawser/client.Config].DialOptions. A call is traced
-// if its context has a span that is recorded.
+// DialOptions returns the options for [github.com/hawserdb/hawser/client.Config].DialOptions. A
+// call is traced if its context has a recording span.
 func DialOptions(provider trace.TracerProvider) []grpc.DialOption {
 	t := tracing.New(provider)
 	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(t.Call), grpc.WithChainStreamInterceptor(t.CallStream)}

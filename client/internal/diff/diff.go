@@ -8,7 +8,7 @@ import (
 	"encoding/json"
 )
 
-// Kind says what happened to a path.
+// Kind is the type of change at a path.
 type Kind uint8
 
 const (
@@ -23,12 +23,10 @@ const (
 // Change is one difference between two JSON documents.
 type Change struct {
 	Kind Kind
-	// Path is a JSON Pointer (RFC 6901); empty for the whole document. An
-	// index counts in the second document, that of a removed element in the
-	// first.
+	// Path is a JSON Pointer (RFC 6901), or empty for the whole document. Array indexes refer to
+	// the second document, except that a removed element's index refers to the first.
 	Path string
-	// Old and New are the values as compact JSON, shortened; empty where there
-	// is none.
+	// Old and New are the values as truncated, compact JSON. Each is empty if there is no value.
 	Old, New string
 }
 
@@ -43,25 +41,24 @@ type Span struct {
 	Start, End int64
 }
 
-// Result is what differs.
+// Result holds the differences between two states.
 type Result struct {
-	// JSON says that both states were compared as JSON: Changes tells what
-	// differs, nothing if only the spelling does. Otherwise Ranges does.
+	// JSON is true if both states were compared as JSON. Changes then lists the differences, and is
+	// empty if only the formatting differs. Otherwise Ranges lists them.
 	JSON    bool
 	Changes []Change
 	Ranges  []Range
-	// Truncated says that more may differ than is told, or that it is told more
-	// coarsely than it could be.
+	// Truncated is true if the differences are incomplete or less precise than possible.
 	Truncated bool
 }
 
 // Limits bound a result. Zero fields take the defaults.
 type Limits struct {
-	// Changes is the most changes or ranges, by default 1,000.
+	// Changes is the maximum number of changes or ranges, by default 1,000.
 	Changes int
-	// Value is the most bytes of a value that is shown, by default 80.
+	// Value is the maximum number of bytes shown of a value, by default 80.
 	Value int
-	// Depth is how many containers deep paths go, by default 64.
+	// Depth is the maximum nesting depth of a path, by default 64.
 	Depth int
 }
 
@@ -84,8 +81,7 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// Compare returns what differs between the states from and to. It retains
-// neither.
+// Compare returns the differences between the states from and to. It retains neither.
 func Compare(from, to []byte, limits Limits) Result {
 	limits = limits.withDefaults()
 	if json.Valid(from) && (bytes.Equal(from, to) || json.Valid(to)) {

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/client/internal/diff"
 )
 
-// Each kind of difference between JSON documents is told by its path, and
-// what only is written differently is not one.
+// Each kind of difference between JSON documents is reported with its path. Formatting differences
+// are ignored.
 func TestCompare_JSON(t *testing.T) {
 	for name, tc := range map[string]struct {
 		from, to string
@@ -71,8 +71,7 @@ func printed(changes []diff.Change) []string {
 	return lines
 }
 
-// What is not JSON on both sides, or means different things to different
-// readers, is compared as bytes.
+// States are compared as bytes if either is not JSON or has a duplicate key.
 func TestCompare_Bytes(t *testing.T) {
 	type r = diff.Range
 	span := func(start, end int64) diff.Span { return diff.Span{Start: start, End: end} }
@@ -108,7 +107,7 @@ func TestCompare_Bytes(t *testing.T) {
 	}
 }
 
-// A result is bounded in every direction, and says so.
+// A result respects every limit, and is marked as truncated.
 func TestCompare_Limits(t *testing.T) {
 	var many, none, others bytes.Buffer
 	for i := range 5000 {
@@ -144,7 +143,7 @@ func TestCompare_Limits(t *testing.T) {
 	}
 }
 
-// A long value is cut between characters, and its length told.
+// A long value is truncated at a character boundary, and its length is shown.
 func TestCompare_ShortensValues(t *testing.T) {
 	long := `"` + strings.Repeat("é", 100) + `"`
 	got := diff.Compare([]byte(`1`), []byte(` [ 1 , `+long+` ] `), diff.Limits{Value: 9})

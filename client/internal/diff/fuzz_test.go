@@ -17,9 +17,8 @@ import (
 	"github.com/hawserdb/hawser/client/internal/diff"
 )
 
-// Whatever two states hold: nothing panics, equal states have no difference,
-// applying the differences to the first makes the second, and comparing the
-// other way round tells the same differences the other way round.
+// For any two states, Compare does not panic, equal states have no differences, applying the
+// differences to the first yields the second, and swapping the states mirrors the differences.
 func FuzzCompare(f *testing.F) {
 	for _, seed := range [][2]string{
 		{"", "x"},
@@ -50,7 +49,7 @@ func FuzzCompare(f *testing.F) {
 			return
 		}
 		if !utf8.Valid(from) || !utf8.Valid(to) {
-			return // values are shown as valid UTF-8, and so not what they were
+			return // values are shown as valid UTF-8, which alters them
 		}
 		if got, want := applyChanges(t, decode(t, from), r.Changes), decode(t, to); !reflect.DeepEqual(got, want) {
 			t.Fatalf("%+v make %v, want %v", r.Changes, got, want)
@@ -105,8 +104,8 @@ func decode(t *testing.T, b []byte) any {
 	return v
 }
 
-// applyChanges changes what is in both, then removes from the end of each
-// array, then adds from its beginning.
+// applyChanges applies the modifications, then the removals from the end of each array, then the
+// additions from its start.
 func applyChanges(t *testing.T, doc any, changes []diff.Change) any {
 	t.Helper()
 	for _, c := range changes {

@@ -3,13 +3,11 @@
 
 package diff
 
-// maxGap is how many equal bytes between two differences count as part of
-// one.
+// maxGap is the longest run of equal bytes that does not split a range.
 const maxGap = 32
 
-// compareBytes leaves aside what the states have in common at the beginning
-// and at the end. If what is left is of one length, it is compared byte by
-// byte, else it is one range.
+// compareBytes skips the common prefix and suffix. It compares the remainders byte by byte if they
+// have the same length, and otherwise reports them as one range.
 func compareBytes(from, to []byte, limits Limits) Result {
 	begin := commonPrefix(from, to)
 	end := commonSuffix(from[begin:], to[begin:])
@@ -30,8 +28,8 @@ func compareBytes(from, to []byte, limits Limits) Result {
 	return r
 }
 
-// differing returns how long the difference is with which a and b, of one
-// length, begin.
+// differing returns the length of the difference at the start of a and b, which have the same
+// length.
 func differing(a, b []byte) int {
 	last := 0
 	for i := range a {

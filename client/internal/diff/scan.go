@@ -59,7 +59,7 @@ func skipContainer(b []byte, i int) int {
 	}
 }
 
-// elements goes through an array.
+// elements iterates over a JSON array.
 type elements struct {
 	array []byte
 	at    int // where the next element begins, or the closing bracket
@@ -81,7 +81,7 @@ func (e *elements) peek() (element []byte, next int) {
 	return e.array[e.at:end], next
 }
 
-// rest returns the elements from here on, false if there are too many.
+// rest returns the remaining elements. It reports false if there are too many.
 func (e *elements) rest() ([][]byte, bool) {
 	var found [][]byte
 	for {
@@ -97,8 +97,7 @@ func (e *elements) rest() ([][]byte, bool) {
 	}
 }
 
-// skipCommon skips the elements at the beginning that are written alike, and
-// returns how many.
+// skipCommon skips the leading elements that are byte-for-byte equal, and returns their number.
 func skipCommon(a, b *elements) int {
 	for n := 0; ; n++ {
 		x, afterX := a.peek()
@@ -110,13 +109,13 @@ func skipCommon(a, b *elements) int {
 	}
 }
 
-// member is one of an object.
+// member is a key and value of a JSON object.
 type member struct {
 	key   string
 	value []byte
 }
 
-// object are the members of an object, in order.
+// object holds the members of a JSON object, in order.
 type object struct {
 	list  []member
 	index map[string]int
@@ -130,8 +129,7 @@ func (o *object) find(key string) ([]byte, bool) {
 	return o.list[i].value, true
 }
 
-// members reads an object. It reports false if it has too many, or has a key
-// twice.
+// members parses an object. It reports false if the object has too many members or a duplicate key.
 func (w *walk) members(b []byte) (object, bool) {
 	w.left -= int64(len(b))
 	o := object{index: make(map[string]int)}

@@ -12,11 +12,10 @@ import (
 )
 
 const (
-	// maxMembers is the most members of one container that are told apart.
+	// maxMembers limits the members of one container that are compared individually.
 	maxMembers = 1 << 18
-	// Scanning goes over a state once for each level that differs. budget
-	// times the length of both states, and a little for small ones, is
-	// enough for anything but hostile nesting.
+	// Scanning passes over a state once for each level that differs. The allowance of budget times
+	// the total length, plus minBudget, is enough except for pathological nesting.
 	budget, minBudget = 32, 1 << 20
 )
 
@@ -28,7 +27,7 @@ type walk struct {
 	left int64
 	// path are the escaped segments of the current path.
 	path []string
-	// ambiguous: an object has a key twice.
+	// ambiguous is true if an object has a duplicate key.
 	ambiguous bool
 }
 
@@ -39,7 +38,7 @@ func compareJSON(from, to []byte, limits Limits) (Result, bool) {
 	return w.result, !w.ambiguous
 }
 
-// stopped reports whether nothing more is to be found out.
+// stopped reports whether the comparison should end.
 func (w *walk) stopped() bool { return w.ambiguous || len(w.result.Changes) >= w.limits.Changes }
 
 func (w *walk) compare(from, to []byte) {
@@ -58,7 +57,7 @@ func (w *walk) compare(from, to []byte) {
 	}
 }
 
-// coarse reports two containers that are not looked into.
+// coarse reports two containers as changed without comparing their members.
 func (w *walk) coarse(from, to []byte) {
 	w.result.Truncated = true
 	w.report(Changed, from, to)
@@ -142,14 +141,14 @@ func (w *walk) compareArrays(from, to []byte) {
 	}
 }
 
-// sameScalar reports whether two values that are spelled differently, not
-// both of them containers of one kind, mean the same.
+// sameScalar reports whether two values with different bytes are equal. They must not both be
+// objects or both be arrays.
 func sameScalar(from, to []byte) bool {
 	if from[0] != '"' || to[0] != '"' {
 		return false
 	}
 	a, b := unquote(from), unquote(to)
-	// What is not UTF-8 reads as this character, whatever it was.
+	// All invalid UTF-8 decodes to RuneError, so such strings may differ.
 	return a == b && !strings.ContainsRune(a, utf8.RuneError)
 }
 

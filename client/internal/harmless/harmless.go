@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package harmless marks calls that create something but do no harm in the wrong cluster. For
-// example, the lock through which members of a pool find each other has a name that nobody else
-// uses.
+// example, the lock through which members of a pool find each other has a name that no other
+// program uses.
 package harmless
 
 import "context"

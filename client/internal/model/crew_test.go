@@ -37,7 +37,8 @@ const (
 	crewJobs    = 16
 	crewCredits = 1000
 	crewTTL     = 1500 * time.Millisecond
-	// crewPatience is how long a step waits for a transaction or an answer, and how long it hangs.
+	// crewTimeout limits a step's wait for a transaction or an answer, and is the duration of an
+	// injected hang.
 	crewPatience = 2 * time.Second
 )
 
@@ -147,9 +148,9 @@ type ledger struct {
 	Credits int
 	// Steps counts the jobs that the boss has sent, and the messages that the clerk has taken.
 	Steps int
-	// Entries counts how often something has happened to the agent.
+	// Entries counts the occurrences of each event at the agent.
 	Entries map[string]int
-	// Receipts has the result of each effect, "" if nobody knows whether it has happened.
+	// Receipts holds the result of each effect, or "" if its outcome is unknown.
 	Receipts map[string]string
 }
 
@@ -164,8 +165,8 @@ func (c *crew) transfer(id, from, to string) client.Txn {
 	}}
 }
 
-// book is the part of each agent in a transfer. It refuses a job's payment that was made before,
-// as the manual advises. It takes other transfers as they come, so that a repeat would show.
+// book is each agent's Prepare function for a transfer. It rejects a repeated payment for a job, as
+// the manual advises. It accepts all other transfers, so that a duplicate would show.
 func book(_ context.Context, l *ledger, req client.TxnRequest) (*ledger, error) {
 	id, text, _ := strings.Cut(string(req.Payload), " ")
 	amount, err := strconv.Atoi(text)
@@ -244,8 +245,8 @@ func (m *crewMember) run(ctx context.Context, name string) error {
 	return agent.Run(ctx, m.client, cfg, m.work)
 }
 
-// stumble is called between any two things that a step does. The step may fail there. During
-// the storm it may also hang, or die with its process.
+// maybeFail is called between any two operations of a step, and may fail the step. During the storm
+// it may also hang or kill the process.
 func (m *crewMember) stumble(ctx context.Context) error {
 	luck := m.draw(200)
 	if luck >= 20 {
@@ -264,7 +265,7 @@ func (m *crewMember) stumble(ctx context.Context) error {
 	return call.Transient(errors.New("the model is away"))
 }
 
-// think stands for a call to a model.
+// think simulates a call to a model.
 func (m *crewMember) think(ctx context.Context) error {
 	select {
 	case <-time.After(time.Duration(m.draw(200)) * time.Millisecond):
@@ -277,7 +278,7 @@ func (m *crewMember) think(ctx context.Context) error {
 // lead is the step of the boss.
 func (m *crewMember) lead(ctx context.Context, t *agent.Turn[ledger]) error {
 	if t.State.Steps == len(m.jobs) {
-		_, err := t.Message(ctx) // none comes
+		_, err := t.Message(ctx) // no message ever arrives
 		return err
 	}
 	j := m.jobs[t.State.Steps]
@@ -402,7 +403,7 @@ func (m *crewMember) query(t *agent.Turn[ledger], a action, do func(func(context
 	return string(answer.Payload), err
 }
 
-// charge is a call to the outside world, which notes it in a file. The answer may be lost.
+// charge simulates an external call, and records it in a file. The response may be lost.
 func (m *crewMember) charge(ctx context.Context, id, key string) ([]byte, error) {
 	bank, err := os.OpenFile(filepath.Join(m.dir, bankFile), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {

@@ -33,7 +33,7 @@ var modelTime = flag.Duration("model.time", 4*time.Second, "for how long TestRun
 const (
 	// stormFile exists while steps hang and die. bankFile has a line for each call to the outside.
 	stormFile, bankFile = "storm", "bank"
-	// calmLimit is how long a crew may take to finish after the storm.
+	// calmLimit is the time that a crew gets to finish after the storm.
 	calmLimit = 3 * time.Minute
 )
 
@@ -125,25 +125,25 @@ func startNodes(t *testing.T, logs string) *localcluster.Cluster {
 	return nodes
 }
 
-// victim is a node, or a process of a crew. It is started again when it has ended.
+// victim is a node or a process of a crew. It is restarted after it ends.
 type victim struct {
 	name    string
 	start   func() (*localcluster.Process, error)
 	process *localcluster.Process // nil while none runs
-	// until is when it starts or thaws.
+	// until is when the victim restarts or resumes.
 	until    time.Time
 	isFrozen bool
 }
 
 func (v *victim) isAway() bool { return v.process == nil || v.isFrozen }
 
-// transfer is a transaction from outside the crew, and what its initiator was told.
+// transfer is a transaction from outside the crew, with the result that its initiator received.
 type transfer struct {
 	from, to string
 	err      error
 }
 
-// storm is the trial of one crew.
+// storm is one run of a crew under faults.
 type storm struct {
 	*crew
 
@@ -156,12 +156,12 @@ type storm struct {
 	victims []*victim
 	lives   uint64 // processes of the crew that were started
 	faults  map[string]int
-	// transfers belongs to the goroutine that makes them, until that has ended.
+	// transfers is accessed only by the goroutine that makes the transfers, until it has ended.
 	transfers map[string]transfer
 }
 
-// try runs the crew in a storm that lasts until the crew is finished, or for some time at most.
-// Then it lets the crew finish, and judges what happened.
+// try runs the crew under faults until it finishes or the time limit passes. It then lets the crew
+// finish without faults, and checks the results.
 func (s *storm) try(most time.Duration) {
 	began := time.Now()
 	s.check(errors.Join(os.RemoveAll(s.dir), os.Mkdir(s.dir, 0o700)))
@@ -205,7 +205,7 @@ func (s *storm) check(err error) {
 	}
 }
 
-// cast lists the victims. The processes of the crew start in random order, some agents in two.
+// cast lists the victims. The crew's processes start in random order, and some agents get two.
 func (s *storm) cast() {
 	for i, node := range s.nodes.Nodes() {
 		s.victims = append(s.victims, &victim{name: node.Name, process: s.nodes.Process(i), start: func() (*localcluster.Process, error) {
@@ -259,7 +259,8 @@ func (s *storm) dismiss() {
 	}
 }
 
-// tend starts and thaws the victims whose time has come. A process must not end by itself.
+// tend restarts and resumes the victims that are due. It fails the test if a process exited on its
+// own.
 func (s *storm) tend() {
 	for _, v := range s.victims {
 		if v.process != nil && hasEnded(v.process) {
@@ -366,7 +367,7 @@ func (s *storm) settle() {
 	}
 }
 
-// isFinished reports whether each agent has all that it is to have.
+// isFinished reports whether each agent has all of its expected entries.
 func (s *storm) isFinished(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, crewPatience)
 	defer cancel()
@@ -390,7 +391,7 @@ func (s *storm) outcome(ctx context.Context) (ledgers map[string]*ledger, left [
 	for _, name := range s.agents {
 		a := s.client.Agent(s.name(name))
 		l, err := client.RestoreJSON[ledger](ctx, a)
-		if errors.Is(err, hawser.ErrNotFound) { // nothing has happened to it
+		if errors.Is(err, hawser.ErrNotFound) { // the agent never saved
 			l, err = *newLedger(), nil
 		}
 		if err != nil {
@@ -444,7 +445,7 @@ func (s *storm) checkLedgers() {
 	s.judgeEffects(ledgers)
 }
 
-// judgeEffects compares the calls that the bank has seen with the policies and the receipts.
+// checkEffects compares the calls that the bank has seen with the policies and the receipts.
 func (s *storm) judgeEffects(ledgers map[string]*ledger) {
 	bank, err := os.ReadFile(filepath.Join(s.dir, bankFile))
 	s.check(err)
@@ -460,7 +461,7 @@ func (s *storm) judgeEffects(ledgers map[string]*ledger) {
 			}
 			keys := calls[a.id]
 			if a.policy == hawser.OnUnknownRetry {
-				keys = slices.Compact(keys) // the bank knows a repeat by its key
+				keys = slices.Compact(keys) // the bank deduplicates by key
 			}
 			receipt, ok := ledgers[j.worker].Receipts[a.id]
 			isInDoubt := ok && receipt == "" && a.policy != hawser.OnUnknownRetry && len(keys) <= 1

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package shed is how a supervisor tells a process to do less.
+// Package shed defines how a supervisor asks a process to reduce its load.
 package shed
 
 import (
@@ -9,15 +9,15 @@ import (
 	"strconv"
 )
 
-// Variable is the one of the environment by which it does.
+// Variable is the environment variable that holds the number of requests.
 const Variable = "HAWSER_SHED"
 
-// Most is how often the work is halved at most.
+// Most is the maximum number of times that the load is halved.
 const Most = 10
 
-// Level returns how often this process was told to do less. Each time is to halve its work.
+// Level returns the number of times that this process should halve its load.
 func Level() int {
-	n, err := strconv.Atoi(os.Getenv(Variable)) //nolint:forbidigo // so that every program heeds it by itself
+	n, err := strconv.Atoi(os.Getenv(Variable)) //nolint:forbidigo // so that every program obeys it without configuration
 	if err != nil {
 		return 0
 	}

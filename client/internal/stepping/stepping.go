@@ -23,12 +23,12 @@ type stepper struct {
 	aside func(wait func()) error
 }
 
-// steppers has a stepper for each goroutine that does steps.
+// steppers maps the ID of each goroutine that runs steps to its stepper.
 var steppers sync.Map
 
-// Enter notes that the calling goroutine does the steps of an agent, until leave is called.
-// Aside must call wait and let transactions change the agent meanwhile. It returns an error if
-// the step cannot go on.
+// Enter records that the calling goroutine runs the steps of an agent, until leave is called. aside
+// must call wait and let transactions change the agent during that call. It returns an error if the
+// step cannot continue.
 func Enter(agent hawser.AgentID, aside func(wait func()) error) (leave func()) {
 	id := goroutine()
 	outer, isNested := steppers.Swap(id, stepper{agent, aside})
@@ -41,8 +41,8 @@ func Enter(agent hawser.AgentID, aside func(wait func()) error) (leave func()) {
 	}
 }
 
-// Wait calls wait. If the caller is a step of one of the agents, transactions may change that
-// agent meanwhile, and an error says that the step cannot go on.
+// Wait calls wait. If the caller is a step of one of the agents, transactions may change that agent
+// during the call, and an error means that the step cannot continue.
 func Wait(agents []hawser.AgentID, wait func()) error {
 	found, _ := steppers.Load(goroutine())
 	if s, ok := found.(stepper); ok && slices.Contains(agents, s.agent) {

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Refused reports whether err is an answer that a repetition would get again: an HTTP status
-// such as 400 or 401, a code of gRPC such as INVALID_ARGUMENT, or a refusal of the store.
+// Refused reports whether err is a response that a retry would get again: an HTTP status such as
+// 400 or 401, a gRPC code such as INVALID_ARGUMENT, or a permanent error of the store.
 func Refused(err error) bool {
 	if OfStore(err) {
 		return !Outage(err) && !Partner(err)
@@ -43,7 +43,7 @@ func shouldRetry(err error) bool {
 	return slices.ContainsFunc(causes(err), func(cause error) bool { return headerOf(cause).Get("X-Should-Retry") == "true" })
 }
 
-// Says reports whether the text of an error says that a service is away or busy.
+// Says reports whether an error message indicates that a service is unavailable or overloaded.
 func Says(text string) bool {
 	if code := statusIn(text); code != 0 {
 		return BusyStatus(code)
@@ -51,8 +51,8 @@ func Says(text string) bool {
 	return away.MatchString(text)
 }
 
-// busy reports whether err is the error of a service that is busy, as SDKs and programs write it.
-// The store's errors have codes, and their texts quote names and reasons.
+// busy reports whether err, from an SDK or a program, indicates an overloaded service. It ignores
+// the store's errors, which have codes and whose messages quote arbitrary names and reasons.
 func busy(err error) bool {
 	if OfStore(err) {
 		return false
@@ -77,7 +77,7 @@ func BusyStatus(code int) bool {
 		code >= http.StatusInternalServerError && code != http.StatusNotImplemented && code != http.StatusHTTPVersionNotSupported
 }
 
-// away matches the errors of networks and busy services that have lost their type.
+// unavailable matches the messages of network and overload errors that have lost their type.
 var away = regexp.MustCompile(`(?i)connection (refused|reset)|no such host|name resolution|i/o timeout|timed out|deadline.?exceeded|` +
 	`network is unreachable|no route to host|econnrefused|econnreset|etimedout|code = (Unavailable|ResourceExhausted)|` +
 	`service.?unavailable|too.?many.?requests|bad gateway|gateway time-?out|overloaded_error|(is|are|currently|server|model|service) overloaded|` +

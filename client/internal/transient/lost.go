@@ -10,14 +10,14 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// lost are the errors of a process that stood still, was cut off, or was relieved, or whose
-// cluster has another state than it thought.
+// lost lists the errors of a process that was paused, cut off or replaced, or whose view of the
+// cluster's state is outdated.
 var lost = []error{
 	hawser.ErrOwnershipLost, hawser.ErrLeaseExpired, hawser.ErrFenced, hawser.ErrConflict, hawser.ErrRequestExpired, hawser.ErrWrongGeneration, hawser.ErrMessageGone,
 }
 
-// Lost reports whether a process has lost what it held or waited for, so that it is to begin
-// anew: claim, then restore.
+// Lost reports whether a process has lost what it held or waited for, so that it must claim and
+// restore again.
 func Lost(err error) bool {
 	return slices.ContainsFunc(lost, func(target error) bool { return errors.Is(err, target) })
 }

@@ -21,15 +21,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Marked is an error that says itself whether it is transient.
+// Marked is an error that reports whether it is transient.
 type Marked interface {
 	error
 	Transient() bool
 }
 
-// Outage reports whether err says that somebody else is away, slow or overloaded, so that
-// the same may succeed later: what is marked so, errors of the network, timeouts, answers
-// of gRPC such as UNAVAILABLE, of HTTP such as 503, and those of the store that [Is] knows.
+// Outage reports whether err indicates that a dependency is down, slow or overloaded, so that a
+// retry may succeed. That covers errors [Marked] as transient, network errors, timeouts, gRPC codes
+// such as UNAVAILABLE, HTTP statuses such as 503, and the store's errors that [Is] accepts.
 func Outage(err error) bool {
 	if marked, ok := errors.AsType[Marked](err); ok {
 		return marked.Transient()
@@ -37,8 +37,8 @@ func Outage(err error) bool {
 	return err != nil && (Is(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || network(err) || grpcOutage(err) || busy(err))
 }
 
-// OpenUntil reports whether err is that of a call which an open breaker refused, and when the
-// breaker lets one through; zero while one is under way.
+// OpenUntil reports whether an open breaker rejected the call that returned err, and when the
+// breaker will allow a call. The time is zero while a trial call is in flight.
 func OpenUntil(err error) (until time.Time, isOpen bool) {
 	refused, ok := errors.AsType[interface {
 		error
@@ -50,18 +50,18 @@ func OpenUntil(err error) (until time.Time, isOpen bool) {
 	return refused.OpenUntil()
 }
 
-// reset are what the kernel says of connections that cannot be made, or broke.
+// reset lists the system errors of connections that failed or broke.
 var reset = []error{
 	syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.ECONNABORTED, syscall.EPIPE, syscall.ETIMEDOUT,
 	syscall.ENETUNREACH, syscall.ENETDOWN, syscall.EHOSTUNREACH, syscall.EHOSTDOWN,
 }
 
-// network is for errors of connections. An address that makes no sense is none of them.
+// network reports whether err is a connection error. A malformed address is not one.
 func network(err error) bool {
 	if slices.ContainsFunc(reset, func(target error) bool { return errors.Is(err, target) }) {
 		return true
 	}
-	if _, ok := errors.AsType[*net.DNSError](err); ok { // a name can be missing while its service is started
+	if _, ok := errors.AsType[*net.DNSError](err); ok { // a name may not resolve while its service is starting
 		return true
 	}
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
@@ -93,13 +93,14 @@ func interrupted(err error) bool {
 // response was complete.
 func Broken(err error) bool { return errors.Is(err, io.EOF) || interrupted(err) }
 
-// grpcOutage is for answers of gRPC. One that is too large will be so again.
+// grpcOutage reports whether err is a gRPC error that a retry may resolve. An oversized message
+// would be rejected again.
 func grpcOutage(err error) bool {
 	s, ok := status.FromError(err)
 	if !ok {
 		return false
 	}
-	switch s.Code() { //nolint:exhaustive // the others say something about the call
+	switch s.Code() { //nolint:exhaustive // the other codes concern the call itself
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Aborted:
 		return true
 	case codes.ResourceExhausted:
@@ -108,7 +109,7 @@ func grpcOutage(err error) bool {
 	return false
 }
 
-// TooLarge reports whether a status is that of a message above a limit of gRPC's.
+// TooLarge reports whether a status means that a message exceeded a gRPC size limit.
 func TooLarge(s *status.Status) bool {
 	return s.Code() == codes.ResourceExhausted && strings.Contains(s.Message(), "larger than max")
 }

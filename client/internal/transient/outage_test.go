@@ -54,8 +54,8 @@ func get(t *testing.T, handler http.HandlerFunc) error {
 	return err
 }
 
-// Claim: errors of those who are away, slow or overloaded are outages; those that say
-// something about the call are not.
+// Claim: errors from services that are down, slow or overloaded are outages. Errors about the call
+// itself are not.
 func TestOutage(t *testing.T) {
 	dial := func(err error) error {
 		return &url.Error{Op: "Get", Err: &net.OpError{Op: "dial", Net: "tcp", Err: err}}

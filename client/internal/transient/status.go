@@ -107,11 +107,12 @@ func statusOfBody(text string) int {
 	return 0
 }
 
-// numbered matches a number that may be a status, and the word before it that says so.
+// numbered matches a number that may be an HTTP status, and an optional preceding word that marks
+// it as one.
 var numbered = regexp.MustCompile(`(?i)((?:status|code|http(?:/[\d.]+)?|error|answered|returned|responded|replied|says|said)(?: with)?[ :=(]+)?\b([45]\d\d)\b`)
 
 // statusIn returns the first status in a text such as "status code: 429" or "503 Service
-// Unavailable", 0 for none. A number alone is no status.
+// Unavailable", or 0. A bare number does not count.
 func statusIn(text string) int {
 	for _, at := range numbered.FindAllStringSubmatchIndex(text, -1) {
 		code, _ := strconv.Atoi(text[at[4]:at[5]]) // three digits

@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Is reports whether a write may succeed later that has failed with err, however long the
-// client has repeated it: disks get room again, transactions end, leaders come back.
+// Is reports whether a write that failed with err may succeed later, even after the client has
+// given up its own retries. Disks get free space, transactions end, and leaders are elected.
 func Is(err error) bool {
 	return errors.Is(err, hawser.ErrTxnLocked) || errors.Is(err, hawser.ErrStorageFull) || errors.Is(err, hawser.ErrDeadline) ||
 		hawser.CodeOf(err).Retry() != hawser.RetryNever

@@ -6,16 +6,16 @@ package watchdog
 
 import "time"
 
-// SeemsToHang ends the problem that an instance reports when this rule finds a hang. Supervisors look
-// for it, and the libraries for Python and TypeScript write it too.
+// SeemsToHang is the suffix of the problem that an instance reports when this rule detects a hang.
+// Supervisors match it, and the Python and TypeScript libraries send it too.
 const SeemsToHang = "seems to hang"
 
-// Quiet is the shortest silence that counts as a hang.
+// Quiet is the shortest time without progress that counts as a hang.
 const Quiet = 20 * time.Second
 
-// Long is the shortest silence that counts as a hang while a takeover could do harm, such as during
-// an effect.
+// Long replaces Quiet while a takeover could do harm, such as during an effect.
 const Long = 10 * time.Minute
 
-// Limit returns how long a program may be silent whose longest silence so far has ended well.
+// Limit returns the allowed time without progress, given the longest such period that has ended
+// normally.
 func Limit(longest time.Duration) time.Duration { return max(Quiet, 4*longest) }
