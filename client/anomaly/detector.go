@@ -149,7 +149,7 @@ func (d *Detector) Observe(at time.Time, values []float64) (Verdict, error) {
 	if err := d.checkLocked(values); err != nil {
 		return Verdict{}, err
 	}
-	return d.takeLocked(at, slices.Clone(values))
+	return d.addLocked(at, slices.Clone(values))
 }
 
 // ObserveMap is like [Detector.Observe], but takes values by metric name. A new metric is tracked
@@ -184,11 +184,11 @@ func (d *Detector) ObserveMap(at time.Time, values map[string]float64) (Verdict,
 	if !d.closed {
 		d.cfg = cfg
 	}
-	return d.takeLocked(at, vector)
+	return d.addLocked(at, vector)
 }
 
 // addLocked scores a vector and stores it.
-func (d *Detector) takeLocked(at time.Time, vector []float64) (Verdict, error) {
+func (d *Detector) addLocked(at time.Time, vector []float64) (Verdict, error) {
 	if d.closed {
 		return Verdict{}, errClosed()
 	}
@@ -197,7 +197,7 @@ func (d *Detector) takeLocked(at time.Time, vector []float64) (Verdict, error) {
 		<-d.training.done
 		d.forest, d.training = d.training.forest, nil
 	}
-	v := d.judgeLocked(at, vector)
+	v := d.scoreLocked(at, vector)
 	d.history.note(v)
 	d.vectors.put(vector)
 	d.unsent = min(d.unsent+1, len(d.vectors.items))
@@ -229,7 +229,7 @@ func (d *Detector) checkLocked(values []float64) error {
 func notFinite(v float64) bool { return math.IsNaN(v) || math.IsInf(v, 0) }
 
 // scoreLocked scores a vector with the current forest. Missing values count as normal.
-func (d *Detector) judgeLocked(at time.Time, vector []float64) Verdict {
+func (d *Detector) scoreLocked(at time.Time, vector []float64) Verdict {
 	v := Verdict{At: at, Number: d.seen}
 	if d.forest == nil {
 		return v

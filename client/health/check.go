@@ -8,10 +8,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"math"
 	"net/http"
 	"net/url"
 	"runtime"
+	"runtime/metrics"
+	"sync"
 	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 // Check is a health check that a [Monitor] runs periodically.
@@ -60,7 +67,7 @@ func HTTP(client *http.Client, address string, status int) func(context.Context)
 	if client == nil {
 		client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	}
-	client = aside(client)
+	client = isolatedClient(client)
 	return func(ctx context.Context) error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
 		if err != nil {
@@ -86,7 +93,7 @@ func HTTP(client *http.Client, address string, status int) func(context.Context)
 // isolatedClient returns a copy of client that shares no connections with it, so that a check never
 // takes an idle connection from the agent. A transport other than *http.Transport is shared
 // unchanged.
-func aside(client *http.Client) *http.Client {
+func isolatedClient(client *http.Client) *http.Client {
 	own := *client
 	base := own.Transport
 	if base == nil {
@@ -98,4 +105,102 @@ func aside(client *http.Client) *http.Client {
 		own.Transport = t
 	}
 	return &own
+}
+
+// Memory returns a check that fails when the Go runtime holds more than limit bytes. Like
+// GOMEMLIMIT, it counts the memory obtained from the system minus the memory released. It does not
+// count memory of C code or of mappings. The check does not stop the world, and takes microseconds.
+func Memory(limit uint64) func(context.Context) error {
+	return func(ctx context.Context) error {
+		held := held()
+		Measured(ctx, "bytes", float64(held))
+		if held > limit {
+			return fmt.Errorf("%d MiB are held, more than %d MiB", held>>20, limit>>20)
+		}
+		return nil
+	}
+}
+
+// held returns the bytes that the runtime holds.
+func held() uint64 {
+	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(samples)
+	for _, s := range samples {
+		if s.Value.Kind() != metrics.KindUint64 {
+			return 0 // the runtime does not support the metric
+		}
+	}
+	return samples[0].Value.Uint64() - samples[1].Value.Uint64()
+}
+
+// MemoryShare returns a check that fails when more than the fraction share of the memory is in use,
+// for example 0.9. In a container or another cgroup with a limit, it compares the usage of all
+// processes in the cgroup, excluding the page cache, with that limit, at which the kernel would
+// kill a process. Without a limit, it compares the Go runtime's memory (see [Memory]) with the
+// machine's memory. If neither is known, as on systems other than Linux, the check never fails.
+func MemoryShare(share float64) func(context.Context) error {
+	return memoryShare(share, "/")
+}
+
+// memoryShare implements MemoryShare, reading the kernel's files under root.
+func memoryShare(share float64, root string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if !(share > 0 && share <= 1) {
+			return fmt.Errorf("a share of %v must lie above 0 and be at most 1", share)
+		}
+		m := procfs.Files(root).GroupOf("self").Memory()
+		of, taken, limit := "container's", m.Taken, m.Limit
+		if !m.IsBounded {
+			of, taken = "machine's", held()
+		}
+		Measured(ctx, "bytes", float64(taken))
+		if limit == 0 {
+			return nil
+		}
+		Measured(ctx, "share", float64(taken)/float64(limit))
+		if float64(taken) > share*float64(limit) {
+			return fmt.Errorf("%d of the %s %d MiB are taken, more than %g %%", taken>>20, of, limit>>20, 100*share)
+		}
+		return nil
+	}
+}
+
+// Measured adds a metric to the result of the current run. Call it from [Check].Run with the run's
+// context. The report shows the metric whether the run passes or fails. The last value for a name
+// wins. A run has at most 16 metrics, with names of up to 64 bytes. Other metrics and non-finite
+// values are dropped. Outside a check, Measured does nothing.
+func Measured(ctx context.Context, metric string, value float64) {
+	if n, ok := ctx.Value(runMetricsKey{}).(*runMetrics); ok {
+		n.set(metric, value)
+	}
+}
+
+type runMetricsKey struct{}
+
+// runMetrics holds the metrics of one run. A check that overruns its timeout may write them while
+// they are being read.
+type runMetrics struct {
+	mu      sync.Mutex
+	metrics map[string]float64
+}
+
+func (n *runMetrics) set(metric string, value float64) {
+	if metric == "" || len(metric) > hawser.MaxMetricName || math.IsNaN(value) || math.IsInf(value, 0) {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if _, known := n.metrics[metric]; !known && len(n.metrics) == hawser.MaxMetrics {
+		return
+	}
+	if n.metrics == nil {
+		n.metrics = map[string]float64{}
+	}
+	n.metrics[metric] = value
+}
+
+func (n *runMetrics) copy() map[string]float64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return maps.Clone(n.metrics)
 }

@@ -19,7 +19,7 @@ const (
 	// maxChecks limits the number of checks in a monitor.
 	maxChecks = 64
 	// windowIntervals is the default length of a check's window, in intervals.
-	windowTurns = 30
+	windowIntervals = 30
 	// closeGrace is the time that Close waits for checks that ignore their context.
 	closeGrace = 5 * time.Second
 	// progressName is the name under which progress is listed among the checks.
@@ -39,7 +39,7 @@ type Config struct {
 func (c Check) withDefaults() (Check, error) {
 	c.Interval = cmp.Or(c.Interval, 10*time.Second)
 	c.Timeout = cmp.Or(c.Timeout, 10*time.Second)
-	c.Limits.Window = cmp.Or(c.Limits.Window, windowTurns*c.Interval)
+	c.Limits.Window = cmp.Or(c.Limits.Window, windowIntervals*c.Interval)
 	if c.Name == "" || c.Name == progressName || c.Run == nil || c.Interval < 0 || c.Timeout < 0 || c.Limits.Progress != 0 {
 		return c, invalid("check %q: it needs a name other than %q, something to run, times that are not negative, and no limit for progress", c.Name, progressName)
 	}
@@ -55,7 +55,7 @@ type Monitor struct {
 	// ended is closed when Close is called.
 	ended   <-chan struct{}
 	stop    context.CancelFunc
-	launch  func(*watcher)
+	launch  func(*checkRunner)
 	loops   sync.WaitGroup // the loops of the checks
 	calls   sync.WaitGroup // the running calls of Check.Run
 	closing sync.Once
@@ -63,9 +63,9 @@ type Monitor struct {
 
 	progress *Judge // nil without a progress limit
 
-	mu       sync.Mutex // guards the evaluators and the fields below
-	watchers []*watcher // none is added after Close
-	steps    uint64
+	mu      sync.Mutex     // guards the evaluators and the fields below
+	runners []*checkRunner // none is added after Close
+	steps   uint64
 }
 
 // Start returns a monitor that runs each check at once and then at its interval. The caller must
@@ -76,7 +76,7 @@ func Start(cfg Config) (*Monitor, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &Monitor{ended: ctx.Done(), stop: cancel}
-	m.launch = func(w *watcher) { m.loops.Go(func() { w.loop(ctx) }) }
+	m.launch = func(w *checkRunner) { m.loops.Go(func() { w.loop(ctx) }) }
 	if cfg.Progress > 0 {
 		var err error
 		if m.progress, err = NewJudge(Limits{Progress: cfg.Progress}); err != nil {
@@ -100,29 +100,29 @@ func (m *Monitor) Add(checks ...Check) error {
 	if m.isClosed() {
 		return errClosed()
 	}
-	if n := len(m.watchers) + len(checks); n > maxChecks {
+	if n := len(m.runners) + len(checks); n > maxChecks {
 		return invalid("%d checks, %d are possible", n, maxChecks)
 	}
-	all := slices.Clone(m.watchers)
+	all := slices.Clone(m.runners)
 	for _, check := range checks {
-		hurries := check.Interval == 0
+		fastRetry := check.Interval == 0
 		check, err := check.withDefaults()
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(all, func(w *watcher) bool { return w.Name == check.Name }) {
+		if slices.ContainsFunc(all, func(w *checkRunner) bool { return w.Name == check.Name }) {
 			return invalid("two checks are called %q", check.Name)
 		}
 		judge, err := NewJudge(check.Limits)
 		if err != nil {
 			return fmt.Errorf("check %q: %w", check.Name, err)
 		}
-		all = append(all, &watcher{Check: check, hurries: hurries, monitor: m, judge: judge, asks: make(chan chan<- struct{})})
+		all = append(all, &checkRunner{Check: check, fastRetry: fastRetry, monitor: m, evaluator: judge, requests: make(chan chan<- struct{})})
 	}
-	for _, w := range all[len(m.watchers):] {
+	for _, w := range all[len(m.runners):] {
 		m.launch(w)
 	}
-	m.watchers = all
+	m.runners = all
 	return nil
 }
 
@@ -144,13 +144,13 @@ func errClosed() error {
 // already running runs again afterwards. The error is that of ctx, or matches hawser.ErrInvalid for
 // an unknown name or hawser.ErrCanceled after Close.
 func (m *Monitor) CheckNow(ctx context.Context, names ...string) (Report, error) {
-	watchers, err := m.named(names)
+	runners, err := m.named(names)
 	if err != nil {
 		return Report{}, err
 	}
 	var asking sync.WaitGroup
-	for _, w := range watchers {
-		asking.Go(func() { w.ask(ctx) })
+	for _, w := range runners {
+		asking.Go(func() { w.requestRun(ctx) })
 	}
 	asking.Wait()
 	switch {
@@ -163,19 +163,19 @@ func (m *Monitor) CheckNow(ctx context.Context, names ...string) (Report, error)
 }
 
 // named returns the runners of the named checks, or all runners if names is empty.
-func (m *Monitor) named(names []string) ([]*watcher, error) {
+func (m *Monitor) named(names []string) ([]*checkRunner, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(names) == 0 {
-		return m.watchers, nil
+		return m.runners, nil
 	}
-	var found []*watcher
+	var found []*checkRunner
 	for _, name := range names {
-		i := slices.IndexFunc(m.watchers, func(w *watcher) bool { return w.Name == name })
+		i := slices.IndexFunc(m.runners, func(w *checkRunner) bool { return w.Name == name })
 		if i < 0 {
 			return nil, invalid("no check is called %q", name)
 		}
-		found = append(found, m.watchers[i])
+		found = append(found, m.runners[i])
 	}
 	return found, nil
 }
@@ -233,7 +233,7 @@ func (m *Monitor) Close() error {
 // left returns an error that names the checks that are still running. All loops must have ended.
 func (m *Monitor) left() error {
 	var names []string
-	for _, w := range m.watchers {
+	for _, w := range m.runners {
 		if w.run != nil && !w.run.over() {
 			names = append(names, w.Name)
 		}

@@ -54,15 +54,15 @@ func (m *Monitor) Report() Report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := Report{At: time.Now(), Healthy: true, Ready: true, Trend: Healthy}
-	for _, w := range m.watchers {
-		r.add(CheckReport{Name: w.Name, ReadyOnly: w.ReadyOnly, Passed: w.judge.Passed(), Metrics: w.metrics, Verdict: w.judge.Verdict(r.At)})
+	for _, w := range m.runners {
+		r.add(CheckReport{Name: w.Name, ReadyOnly: w.ReadyOnly, Passed: w.evaluator.Passed(), Metrics: w.metrics, Verdict: w.evaluator.Verdict(r.At)})
 		r.Trend = r.Trend.Worse(r.Checks[len(r.Checks)-1].Trend.State)
 	}
 	if m.progress != nil {
 		v := m.progress.Verdict(r.At)
 		r.add(CheckReport{Name: progressName, Passed: !v.Failing, Verdict: v})
 	}
-	if len(m.watchers) == 0 {
+	if len(m.runners) == 0 {
 		r.Trend = Unknown
 	}
 	return r

@@ -42,7 +42,7 @@ const (
 	// refreshInterval is the time between periodic refreshes of a directory, and refreshTimeout
 	// limits each refresh. refreshDelay is the delay between a change and the refresh that it
 	// triggers.
-	lookEvery, lookTimeout, lookPause = time.Second, 5 * time.Second, 20 * time.Millisecond
+	refreshInterval, refreshTimeout, refreshDelay = time.Second, 5 * time.Second, 20 * time.Millisecond
 	// maxInstances limits the instances of one service.
 	maxInstances = 10_000
 	// restores limits the records that are read concurrently.
@@ -65,14 +65,14 @@ type Directory struct {
 	seen      time.Time   // time of the last successful refresh
 	// ejected holds the instances that have failed calls. calls counts this process's calls in
 	// flight to each instance.
-	shunned map[string]shun
+	ejected map[string]ejection
 	calls   map[string]int
 	// usual is the duration of the slowest recent successful call, or 0 before the first.
 	usual time.Duration
 }
 
 // ejection records an instance's failed calls, and the time until which it is avoided.
-type shun struct {
+type ejection struct {
 	until    time.Time
 	failures int
 }
@@ -85,15 +85,15 @@ func Open(ctx context.Context, c *client.Client, service string) (*Directory, er
 	}
 	d := &Directory{
 		client: c, service: strings.TrimSuffix(service, "/"), log: slog.Default(), changed: make(chan struct{}, 1),
-		shunned: map[string]shun{}, calls: map[string]int{},
+		ejected: map[string]ejection{}, calls: map[string]int{},
 	}
-	if err := d.look(ctx); err != nil {
+	if err := d.refresh(ctx); err != nil {
 		return nil, err
 	}
 	working, cancel := context.WithCancel(context.Background())
 	d.cancel = cancel
 	d.tasks.Go(func() { d.listen(working) })
-	d.tasks.Go(func() { d.keep(working) })
+	d.tasks.Go(func() { d.refreshLoop(working) })
 	return d, nil
 }
 
@@ -132,19 +132,19 @@ func (d *Directory) listen(ctx context.Context) {
 }
 
 // refreshLoop refreshes the directory until ctx ends.
-func (d *Directory) keep(ctx context.Context) {
-	ticker := time.NewTicker(lookEvery)
+func (d *Directory) refreshLoop(ctx context.Context) {
+	ticker := time.NewTicker(refreshInterval)
 	defer ticker.Stop()
 	failed := false
 	for {
 		select {
 		case <-ticker.C:
 		case <-d.changed:
-			async.Sleep(ctx, lookPause) // batch related changes
+			async.Sleep(ctx, refreshDelay) // batch related changes
 		case <-ctx.Done():
 			return
 		}
-		err := d.look(ctx)
+		err := d.refresh(ctx)
 		if err != nil && ctx.Err() == nil && !failed {
 			d.log.Warn("registry: the instances cannot be listed; the last that were known stay", "service", d.service, "error", err)
 		}
@@ -153,8 +153,8 @@ func (d *Directory) keep(ctx context.Context) {
 }
 
 // refresh reads the registered instances and their health.
-func (d *Directory) look(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+func (d *Directory) refresh(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	known := d.known()
 	var list []Instance
@@ -175,7 +175,7 @@ func (d *Directory) look(ctx context.Context) error {
 	}
 	list = slices.DeleteFunc(list, func(i Instance) bool { return i.Address == "" })
 	d.addHealth(ctx, list)
-	d.take(list)
+	d.setInstances(list)
 	return nil
 }
 
@@ -192,11 +192,11 @@ func (d *Directory) known() map[string]Instance {
 
 // setInstances replaces the known instances. It discards the failure record of an instance that is
 // gone or has registered again.
-func (d *Directory) take(list []Instance) {
+func (d *Directory) setInstances(list []Instance) {
 	slices.SortFunc(list, func(a, b Instance) int { return strings.Compare(a.Name, b.Name) })
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	before := make(map[string]uint64, len(d.shunned))
+	before := make(map[string]uint64, len(d.ejected))
 	for _, i := range d.instances {
 		before[i.Name] = i.Token
 	}
@@ -204,9 +204,9 @@ func (d *Directory) take(list []Instance) {
 	for _, i := range list {
 		stays[i.Name] = before[i.Name] == i.Token
 	}
-	for name := range d.shunned {
+	for name := range d.ejected {
 		if !stays[name] {
-			delete(d.shunned, name)
+			delete(d.ejected, name)
 		}
 	}
 	d.instances, d.seen = list, time.Now()
@@ -229,16 +229,16 @@ func (d *Directory) holder(h hawser.Holding) (Instance, bool) {
 // locate reads the records of instances whose address is unknown. An instance without a record
 // keeps an empty address.
 func (d *Directory) locate(ctx context.Context, list []Instance) error {
-	places := make(chan struct{}, restores)
+	slots := make(chan struct{}, restores)
 	errs := make([]error, len(list))
 	var group sync.WaitGroup
 	for i := range list {
 		if list[i].Address != "" {
 			continue
 		}
-		places <- struct{}{}
+		slots <- struct{}{}
 		group.Go(func() {
-			defer func() { <-places }()
+			defer func() { <-slots }()
 			errs[i] = d.locateOne(ctx, &list[i])
 		})
 	}

@@ -5,6 +5,8 @@ package registry
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -37,12 +39,12 @@ func For(key string) Choice { return Choice{key, true} }
 const (
 	// firstEjection is the time for which an instance is avoided after it fails a call. The time
 	// doubles with each further failure, up to maxEjection.
-	firstShun, maxShun = time.Second, 30 * time.Second
+	firstEjection, maxEjection = time.Second, 30 * time.Second
 	// maxTries limits the instances that [Do] tries within one attempt.
 	maxTries = 3
 	// minTimeout is the shortest time that an instance gets to respond. initialTimeout applies
 	// until a call has succeeded.
-	leastPatience, firstPatience = time.Second, 5 * time.Second
+	minTimeout, initialTimeout = time.Second, 5 * time.Second
 )
 
 // Pick selects an instance. It skips instances that are unhealthy or have recently failed a call
@@ -72,12 +74,12 @@ func (d *Directory) pick(choice Choice, tried []string) (Instance, error) {
 // heaviest returns the instance with the highest weight for a key. Each request to shed load halves
 // the keys for which an instance is eligible, unless no instance is eligible.
 func heaviest(key string, usable []*Instance) *Instance {
-	best, most, bestCounts := usable[0], uint64(0), false
+	best, bestWeight, bestCounts := usable[0], uint64(0), false
 	for _, i := range usable { // sorted by name, which breaks ties
 		w := rendezvousWeight(key, i.Name)
 		counts := w%(1<<i.Shed) == 0
-		if counts && !bestCounts || counts == bestCounts && w > most {
-			best, most, bestCounts = i, w, counts
+		if counts && !bestCounts || counts == bestCounts && w > bestWeight {
+			best, bestWeight, bestCounts = i, w, counts
 		}
 	}
 	return best
@@ -96,7 +98,7 @@ func (d *Directory) usableLocked(tried []string) []*Instance {
 	now := time.Now()
 	for _, level := range [...]func(*Instance) bool{
 		func(i *Instance) bool {
-			return i.State != hawser.HealthUnhealthy && !now.Before(d.shunned[i.Name].until)
+			return i.State != hawser.HealthUnhealthy && !now.Before(d.ejected[i.Name].until)
 		},
 		func(i *Instance) bool { return i.State != hawser.HealthUnhealthy },
 		func(*Instance) bool { return true },
@@ -120,20 +122,20 @@ func (d *Directory) usableLocked(tried []string) []*Instance {
 func (d *Directory) Failed(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	now, s := time.Now(), d.shunned[name]
+	now, s := time.Now(), d.ejected[name]
 	if now.Before(s.until) {
 		return
 	}
-	s.until = now.Add(min(firstShun<<min(s.failures, 10), maxShun))
+	s.until = now.Add(min(firstEjection<<min(s.failures, 10), maxEjection))
 	s.failures++
-	d.shunned[name] = s
+	d.ejected[name] = s
 }
 
 // Answered records that an instance has answered a call, and clears its failures.
 func (d *Directory) Answered(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.shunned, name)
+	delete(d.ejected, name)
 }
 
 func (d *Directory) begin(name string) {
@@ -171,7 +173,7 @@ func Do[T any](
 }
 
 func attempt[T any](
-	ctx context.Context, d *Directory, p *call.Policy, choice Choice, idempotent, hurries bool, f func(ctx context.Context, i Instance) (T, error),
+	ctx context.Context, d *Directory, p *call.Policy, choice Choice, idempotent, abandonSlow bool, f func(ctx context.Context, i Instance) (T, error),
 ) (result T, err error) {
 	var tried []string
 	for len(tried) < maxTries {
@@ -183,11 +185,11 @@ func attempt[T any](
 			return result, err
 		}
 		tried = append(tried, i.Name)
-		var patience time.Duration
-		if hurries {
-			patience = d.patience(ctx, tried)
+		var timeout time.Duration
+		if abandonSlow {
+			timeout = d.tryTimeout(ctx, tried)
 		}
-		if result, err = try(ctx, d, i, patience, f); err == nil {
+		if result, err = try(ctx, d, i, timeout, f); err == nil {
 			d.Answered(i.Name)
 			return result, nil
 		}
@@ -208,14 +210,14 @@ func attempt[T any](
 }
 
 // try calls an instance. A timeout of 0 means no limit.
-func try[T any](ctx context.Context, d *Directory, i Instance, patience time.Duration, f func(ctx context.Context, i Instance) (T, error)) (T, error) {
+func try[T any](ctx context.Context, d *Directory, i Instance, timeout time.Duration, f func(ctx context.Context, i Instance) (T, error)) (T, error) {
 	d.begin(i.Name)
 	defer d.end(i.Name)
 	var slow error
-	if patience > 0 {
-		slow = fmt.Errorf("instance %q has not answered within %v", i.Name, patience)
+	if timeout > 0 {
+		slow = fmt.Errorf("instance %q has not answered within %v", i.Name, timeout)
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, patience, slow)
+		ctx, cancel = context.WithTimeoutCause(ctx, timeout, slow)
 		defer cancel()
 	}
 	began := time.Now()
@@ -238,17 +240,27 @@ func (d *Directory) took(t time.Duration) {
 
 // tryTimeout returns the timeout for the last of the tried instances. It is 0, for no limit, unless
 // another instance is healthy and would have time to answer.
-func (d *Directory) patience(ctx context.Context, tried []string) time.Duration {
+func (d *Directory) tryTimeout(ctx context.Context, tried []string) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	patience := max(4*d.usual, leastPatience)
+	timeout := max(4*d.usual, minTimeout)
 	if d.usual == 0 {
-		patience = firstPatience
+		timeout = initialTimeout
 	}
-	patience <<= len(tried) - 1
+	timeout <<= len(tried) - 1
 	others := d.usableLocked(tried)
-	if end, ok := ctx.Deadline(); len(tried) == maxTries || len(others) == 0 || others[0].State == hawser.HealthUnhealthy || ok && time.Until(end) < 2*patience {
+	if end, ok := ctx.Deadline(); len(tried) == maxTries || len(others) == 0 || others[0].State == hawser.HealthUnhealthy || ok && time.Until(end) < 2*timeout {
 		return 0
 	}
-	return patience
+	return timeout
+}
+
+// rendezvousWeight returns the weight of a node for a key, which is the same in every process.
+//
+// The registry ranks nodes by rendezvous hashing (Thaler and Ravishankar, "Using Name-Based
+// Mappings to Increase Hit Rates", IEEE/ACM Transactions on Networking 6, 1998). Each key goes to
+// the node with the highest weight, so only the keys of a departing node move.
+func rendezvousWeight(key, node string) uint64 {
+	sum := sha256.Sum256([]byte(node + "\x00" + key))
+	return binary.LittleEndian.Uint64(sum[:])
 }

@@ -18,7 +18,7 @@ import (
 
 // known returns a directory with a fixed list of instances.
 func known(instances ...Instance) *Directory {
-	return &Directory{service: "s", instances: instances, seen: time.Now(), shunned: map[string]shun{}, calls: map[string]int{}}
+	return &Directory{service: "s", instances: instances, seen: time.Now(), ejected: map[string]ejection{}, calls: map[string]int{}}
 }
 
 func several(n int) *Directory {
@@ -68,7 +68,7 @@ func TestPick_Balance(t *testing.T) {
 
 // Claim: an instance that sheds load gets half as many calls and half of its keys. The others keep
 // their keys.
-func TestPick_DoesLess(t *testing.T) {
+func TestPick_ShedsLoad(t *testing.T) {
 	t.Parallel()
 	d := several(10)
 	keys := func() map[string]string {
@@ -191,7 +191,7 @@ func TestPick_LeavesOut(t *testing.T) {
 		}
 		for range 20 {
 			d.Failed("i000")
-			time.Sleep(maxShun)
+			time.Sleep(maxEjection)
 			if n := picks(t, d, 100, Anyone)["i000"]; n == 0 {
 				t.Error("shunned for longer than the most")
 			}
@@ -240,8 +240,8 @@ func TestDirectory_ForgetsFailures(t *testing.T) {
 	} {
 		d := several(3)
 		d.Failed("i000")
-		d.take(c.next(list(d)))
-		if _, left := d.shunned["i000"]; left != c.left {
+		d.setInstances(c.next(list(d)))
+		if _, left := d.ejected["i000"]; left != c.left {
 			t.Errorf("%s: left %v", name, left)
 		}
 	}
@@ -286,8 +286,8 @@ func TestDo(t *testing.T) {
 			return "from " + i.Name, nil
 		})
 		slices.Sort(called)
-		if len(slices.Compact(called)) != c.calls || (err == nil) != c.ok || c.ok && got == "" || len(d.shunned) != c.shunned || len(d.calls) != 0 {
-			t.Errorf("%s: called %q, %q, %v, shunned %v", name, called, got, err, d.shunned)
+		if len(slices.Compact(called)) != c.calls || (err == nil) != c.ok || c.ok && got == "" || len(d.ejected) != c.shunned || len(d.calls) != 0 {
+			t.Errorf("%s: called %q, %q, %v, shunned %v", name, called, got, err, d.ejected)
 		}
 		if c.instances == 0 && !errors.Is(err, hawser.ErrUnavailable) || c.failing > 0 && !c.ok && !errors.Is(err, broken) {
 			t.Errorf("%s: %v", name, err)
@@ -304,8 +304,8 @@ func TestDo(t *testing.T) {
 		<-ctx.Done()
 		return 0, ctx.Err()
 	})
-	if !errors.Is(err, context.Canceled) || len(d.shunned) != 0 {
-		t.Errorf("the caller has gone: %v, shunned %v", err, d.shunned)
+	if !errors.Is(err, context.Canceled) || len(d.ejected) != 0 {
+		t.Errorf("the caller has gone: %v, shunned %v", err, d.ejected)
 	}
 }
 
@@ -318,6 +318,57 @@ func BenchmarkPick(b *testing.B) {
 				if _, err := d.Pick(choice); err != nil {
 					b.Fatal(err)
 				}
+			}
+		})
+	}
+}
+
+// Claim: an idempotent call abandons a frozen instance after a few times the usual latency. Other
+// calls wait, and a call that is slow on every instance still finishes.
+func TestDo_LeavesAFrozenInstance(t *testing.T) {
+	t.Parallel()
+	const frozen, ms, s = time.Hour, time.Millisecond, time.Second
+	for name, c := range map[string]struct {
+		instances            int
+		usual, first, others time.Duration
+		once                 bool
+		want                 time.Duration
+	}{
+		"quick calls":            {instances: 3, usual: 10 * ms, first: frozen, others: 10 * ms, want: s + 10*ms},
+		"slow calls":             {instances: 3, usual: 2 * s, first: frozen, others: 2 * s, want: 10 * s},
+		"the first call":         {instances: 3, first: frozen, others: s, want: 6 * s},
+		"long everywhere":        {instances: 5, usual: 10 * ms, first: 20 * s, others: 20 * s, want: 23 * s},
+		"long, and a first call": {instances: 5, first: 20 * s, others: 20 * s, want: 50*s + ms},
+		"no other instance":      {instances: 1, usual: 10 * ms, first: 20 * s, want: 20 * s},
+		"must not happen twice":  {instances: 3, usual: 10 * ms, first: 20 * s, once: true, want: 20 * s},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d := several(c.instances)
+			p, err := call.New(call.Config{Delay: ms, MaxDelay: ms})
+			if err != nil {
+				t.Fatal(err)
+			}
+			do := func(takes, others time.Duration) time.Duration {
+				began := time.Now()
+				_, err := Do(t.Context(), d, p, Anyone, !c.once, func(ctx context.Context, _ Instance) (int, error) {
+					defer func() { takes = others }()
+					select {
+					case <-time.After(takes):
+						return 0, nil
+					case <-ctx.Done():
+						return 0, ctx.Err()
+					}
+				})
+				if err != nil {
+					t.Errorf("%s: %v", name, err)
+				}
+				return time.Since(began)
+			}
+			if c.usual > 0 {
+				do(c.usual, c.usual)
+			}
+			if took := do(c.first, c.others); (took - c.want).Abs() > ms {
+				t.Errorf("%s: took %v, want %v", name, took, c.want)
 			}
 		})
 	}

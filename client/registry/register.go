@@ -58,11 +58,11 @@ type record struct {
 const (
 	maxAddress, maxLabels = 1 << 10, 16 << 10
 	// reportInterval is the interval for reporting load and health.
-	reportEvery = time.Second
+	reportInterval = time.Second
 	// metricLoad is the name of the load metric.
 	metricLoad = "load"
 	// releaseTimeout limits the time for deregistering.
-	releaseTime = 5 * time.Second
+	releaseTimeout = 5 * time.Second
 	// retryPause is the delay between attempts to register.
 	retryPause = 500 * time.Millisecond
 	// lateAfter is the time beyond one TTL after which a waiting instance logs a warning.
@@ -70,7 +70,7 @@ const (
 	schema    = "hawser.registry/1"
 	// sweepAfter is the age at which an instance's record may be deleted, and sweepTimeout limits
 	// one sweep.
-	sweepAfter, sweepTime = 24 * time.Hour, 30 * time.Second
+	sweepAfter, sweepTimeout = 24 * time.Hour, 30 * time.Second
 )
 
 // Register registers this instance under the client's instance name (client.Config.Instance) until
@@ -147,7 +147,7 @@ func (r *Registration) serve(ctx context.Context, c *client.Client, state []byte
 		return err
 	}
 	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 		defer cancel()
 		_ = claim.Delete(ctx)  // otherwise a later instance sweeps the record
 		_ = claim.Release(ctx) // otherwise the claim expires after its TTL
@@ -160,7 +160,7 @@ func (r *Registration) serve(ctx context.Context, c *client.Client, state []byte
 	sweeping, stop := context.WithCancel(ctx)
 	defer stop()
 	tasks.Go(func() { r.sweep(sweeping, c) })
-	ticker := time.NewTicker(reportEvery)
+	ticker := time.NewTicker(reportInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -186,7 +186,7 @@ func (r *Registration) claim(ctx context.Context, c *client.Client, reporter *cl
 
 // sweep deletes the old records of instances that died without deregistering.
 func (r *Registration) sweep(ctx context.Context, c *client.Client) {
-	ctx, cancel := context.WithTimeout(ctx, sweepTime)
+	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
 	before := time.Now().Add(-sweepAfter)
 	for a, err := range c.Agents(ctx, strings.TrimSuffix(r.Service, "/")+"/", client.Stale()) {

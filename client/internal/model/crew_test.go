@@ -39,7 +39,7 @@ const (
 	crewTTL     = 1500 * time.Millisecond
 	// crewTimeout limits a step's wait for a transaction or an answer, and is the duration of an
 	// injected hang.
-	crewPatience = 2 * time.Second
+	crewTimeout = 2 * time.Second
 )
 
 // The agents of a crew, besides its workers. The boss sends jobs to the workers, the oracle
@@ -160,7 +160,7 @@ func newLedger() *ledger {
 
 // transfer returns a transaction that moves credits.
 func (c *crew) transfer(id, from, to string) client.Txn {
-	return client.Txn{Timeout: crewPatience, Participants: []client.TxnTask{
+	return client.Txn{Timeout: crewTimeout, Participants: []client.TxnTask{
 		{Agent: c.name(from), Payload: []byte(id + " -7")}, {Agent: c.name(to), Payload: []byte(id + " 7")},
 	}}
 }
@@ -247,7 +247,7 @@ func (m *crewMember) run(ctx context.Context, name string) error {
 
 // maybeFail is called between any two operations of a step, and may fail the step. During the storm
 // it may also hang or kill the process.
-func (m *crewMember) stumble(ctx context.Context) error {
+func (m *crewMember) maybeFail(ctx context.Context) error {
 	luck := m.draw(200)
 	if luck >= 20 {
 		return nil
@@ -257,7 +257,7 @@ func (m *crewMember) stumble(ctx context.Context) error {
 	case luck == 0 && calm == nil:
 		return syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	case luck == 1 && calm == nil:
-		ctx, cancel := context.WithTimeout(ctx, crewPatience)
+		ctx, cancel := context.WithTimeout(ctx, crewTimeout)
 		defer cancel()
 		<-ctx.Done()
 		return ctx.Err()
@@ -269,7 +269,7 @@ func (m *crewMember) stumble(ctx context.Context) error {
 func (m *crewMember) think(ctx context.Context) error {
 	select {
 	case <-time.After(time.Duration(m.draw(200)) * time.Millisecond):
-		return m.stumble(ctx)
+		return m.maybeFail(ctx)
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -321,7 +321,7 @@ func (m *crewMember) file(ctx context.Context, t *agent.Turn[ledger]) error {
 		t.State.Steps++
 		t.State.Entries["got "+text]++
 	}
-	return m.stumble(ctx)
+	return m.maybeFail(ctx)
 }
 
 // work is the step of a worker: it does one job.
@@ -340,7 +340,7 @@ func (m *crewMember) work(ctx context.Context, t *agent.Turn[ledger]) error {
 		if err := m.act(ctx, t, j.worker, a); err != nil {
 			return err
 		}
-		if err := m.stumble(ctx); err != nil {
+		if err := m.maybeFail(ctx); err != nil {
 			return err
 		}
 	}
@@ -395,7 +395,7 @@ func (m *crewMember) act(ctx context.Context, t *agent.Turn[ledger], worker stri
 func (m *crewMember) query(t *agent.Turn[ledger], a action, do func(func(context.Context) error) error) (string, error) {
 	var answer hawser.Message
 	err := do(func(ctx context.Context) (err error) {
-		ctx, cancel := context.WithTimeout(ctx, crewPatience)
+		ctx, cancel := context.WithTimeout(ctx, crewTimeout)
 		defer cancel()
 		answer, err = t.Ask(ctx, m.name(oracle), []byte(a.id))
 		return err

@@ -135,7 +135,7 @@ type victim struct {
 	isFrozen bool
 }
 
-func (v *victim) isAway() bool { return v.process == nil || v.isFrozen }
+func (v *victim) isDown() bool { return v.process == nil || v.isFrozen }
 
 // transfer is a transaction from outside the crew, with the result that its initiator received.
 type transfer struct {
@@ -302,8 +302,8 @@ func (s *storm) strike() {
 		whom = "nodes"
 	}
 	// Without a majority no step runs that could go wrong, so a second node is mostly spared.
-	isSpared := whom == "nodes" && s.rng.IntN(4) > 0 && slices.ContainsFunc(s.victims[:len(s.nodes.Nodes())], (*victim).isAway)
-	if v.isAway() || isSpared {
+	isSpared := whom == "nodes" && s.rng.IntN(4) > 0 && slices.ContainsFunc(s.victims[:len(s.nodes.Nodes())], (*victim).isDown)
+	if v.isDown() || isSpared {
 		return
 	}
 	switch {
@@ -330,8 +330,8 @@ func (s *storm) transact(ctx context.Context) {
 		id, pair := fmt.Sprint("gift", n), rng.Perm(len(s.agents))
 		t := transfer{from: s.agents[pair[0]], to: s.agents[pair[1]]}
 		txn := s.transfer(id, t.from, t.to)
-		txn.Timeout = crewPatience / 4
-		patience, cancel := context.WithTimeout(context.WithoutCancel(ctx), crewPatience)
+		txn.Timeout = crewTimeout / 4
+		patience, cancel := context.WithTimeout(context.WithoutCancel(ctx), crewTimeout)
 		_, t.err = s.client.Transact(patience, txn)
 		cancel()
 		s.transfers[id] = t
@@ -369,7 +369,7 @@ func (s *storm) settle() {
 
 // isFinished reports whether each agent has all of its expected entries.
 func (s *storm) isFinished(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, crewPatience)
+	ctx, cancel := context.WithTimeout(ctx, crewTimeout)
 	defer cancel()
 	for name, entries := range s.expected() {
 		l, err := client.RestoreJSON[ledger](ctx, s.client.Agent(s.name(name)))
@@ -442,11 +442,11 @@ func (s *storm) checkLedgers() {
 	if want := crewCredits * len(s.agents); credits != want {
 		s.t.Errorf("the crew has %d credits of %d", credits, want)
 	}
-	s.judgeEffects(ledgers)
+	s.checkEffects(ledgers)
 }
 
 // checkEffects compares the calls that the bank has seen with the policies and the receipts.
-func (s *storm) judgeEffects(ledgers map[string]*ledger) {
+func (s *storm) checkEffects(ledgers map[string]*ledger) {
 	bank, err := os.ReadFile(filepath.Join(s.dir, bankFile))
 	s.check(err)
 	calls := map[string][]string{}

@@ -48,7 +48,7 @@ func Says(text string) bool {
 	if code := statusIn(text); code != 0 {
 		return BusyStatus(code)
 	}
-	return away.MatchString(text)
+	return unavailable.MatchString(text)
 }
 
 // busy reports whether err, from an SDK or a program, indicates an overloaded service. It ignores
@@ -60,7 +60,7 @@ func busy(err error) bool {
 	if code := httpStatus(err); code != 0 {
 		return BusyStatus(code) || shouldRetry(err)
 	}
-	return !Refused(err) && away.MatchString(err.Error())
+	return !Refused(err) && unavailable.MatchString(err.Error())
 }
 
 // OfStore reports whether err is an error of Hawser itself.
@@ -78,7 +78,7 @@ func BusyStatus(code int) bool {
 }
 
 // unavailable matches the messages of network and overload errors that have lost their type.
-var away = regexp.MustCompile(`(?i)connection (refused|reset)|no such host|name resolution|i/o timeout|timed out|deadline.?exceeded|` +
+var unavailable = regexp.MustCompile(`(?i)connection (refused|reset)|no such host|name resolution|i/o timeout|timed out|deadline.?exceeded|` +
 	`network is unreachable|no route to host|econnrefused|econnreset|etimedout|code = (Unavailable|ResourceExhausted)|` +
 	`service.?unavailable|too.?many.?requests|bad gateway|gateway time-?out|overloaded_error|(is|are|currently|server|model|service) overloaded|` +
 	`rate.?limit(ed|.?exceeded|.?reached|.?error)|ThrottlingException`)

@@ -14,18 +14,18 @@ import (
 const maxProblem = 512
 
 // checkRunner runs one check periodically.
-type watcher struct {
+type checkRunner struct {
 	Check
 
 	// fastRetry halves the interval while runs fail but the check is not failing yet. With the
 	// defaults, a takeover then happens within 30 s.
-	hurries bool
-	monitor *Monitor
-	judge   *Judge             // guarded by the monitor's mutex
-	metrics map[string]float64 // of the newest run; the map is immutable, and the monitor's mutex guards the field
+	fastRetry bool
+	monitor   *Monitor
+	evaluator *Judge             // guarded by the monitor's mutex
+	metrics   map[string]float64 // of the newest run; the map is immutable, and the monitor's mutex guards the field
 	// requests receives requests for a new run. The channel in each request is closed after that
 	// run.
-	asks chan chan<- struct{}
+	requests chan chan<- struct{}
 
 	// run is the latest run, which may be in flight or hung, or nil. Only the loop accesses it
 	// until the loop has ended.
@@ -34,10 +34,10 @@ type watcher struct {
 
 // run is one call of a check.
 type run struct {
-	began time.Time
-	done  chan struct{}
-	err   error // valid once done is closed
-	notes notes
+	began   time.Time
+	done    chan struct{}
+	err     error // valid once done is closed
+	metrics runMetrics
 }
 
 func (r *run) over() bool {
@@ -50,12 +50,12 @@ func (r *run) over() bool {
 }
 
 // loop runs the check until ctx ends. It returns even if the check hangs.
-func (w *watcher) loop(ctx context.Context) {
+func (w *checkRunner) loop(ctx context.Context) {
 	ticker := time.NewTicker(w.Interval)
 	defer ticker.Stop()
 	var asked []chan<- struct{}
 	for ctx.Err() == nil { // stop even if a run is due
-		w.turn(ctx)
+		w.runOnce(ctx)
 		for _, ran := range asked {
 			close(ran)
 		}
@@ -68,7 +68,7 @@ func (w *watcher) loop(ctx context.Context) {
 		case <-sooner:
 			ticker.Reset(w.Interval)
 		case <-ticker.C:
-		case ran := <-w.asks:
+		case ran := <-w.requests:
 			asked = append(asked, ran)
 		case <-ctx.Done():
 			return
@@ -77,18 +77,18 @@ func (w *watcher) loop(ctx context.Context) {
 	}
 }
 
-func (w *watcher) isSuspect() bool {
+func (w *checkRunner) isSuspect() bool {
 	w.monitor.mu.Lock()
 	defer w.monitor.mu.Unlock()
-	v := w.judge.Verdict(time.Now())
-	return w.hurries && v.Failures > 0 && !v.Failing
+	v := w.evaluator.Verdict(time.Now())
+	return w.fastRetry && v.Failures > 0 && !v.Failing
 }
 
 // more appends all pending requests, so that they share one run.
-func (w *watcher) more(asked []chan<- struct{}) []chan<- struct{} {
+func (w *checkRunner) more(asked []chan<- struct{}) []chan<- struct{} {
 	for {
 		select {
-		case ran := <-w.asks:
+		case ran := <-w.requests:
 			asked = append(asked, ran)
 		default:
 			return asked
@@ -97,10 +97,10 @@ func (w *watcher) more(asked []chan<- struct{}) []chan<- struct{} {
 }
 
 // requestRun waits for a run that starts after the call, or until ctx or the monitor ends.
-func (w *watcher) ask(ctx context.Context) {
+func (w *checkRunner) requestRun(ctx context.Context) {
 	ran := make(chan struct{})
 	select {
-	case w.asks <- ran:
+	case w.requests <- ran:
 	case <-ctx.Done():
 		return
 	case <-w.monitor.ended:
@@ -115,7 +115,7 @@ func (w *watcher) ask(ctx context.Context) {
 
 // runOnce runs the check, unless it is still running, and records the result. A result that arrives
 // after the timeout is ignored.
-func (w *watcher) turn(ctx context.Context) {
+func (w *checkRunner) runOnce(ctx context.Context) {
 	if w.run == nil || w.run.over() {
 		w.begin(ctx)
 		timer := time.NewTimer(w.Timeout)
@@ -139,17 +139,17 @@ func (w *watcher) turn(ctx context.Context) {
 	}
 	w.monitor.mu.Lock()
 	defer w.monitor.mu.Unlock()
-	w.judge.Note(r)
-	w.metrics = w.run.notes.copy()
+	w.evaluator.Note(r)
+	w.metrics = w.run.metrics.copy()
 }
 
 // begin calls the check in a new goroutine.
-func (w *watcher) begin(ctx context.Context) {
+func (w *checkRunner) begin(ctx context.Context) {
 	r := &run{began: time.Now(), done: make(chan struct{})}
 	w.run = r
 	w.monitor.calls.Go(func() {
 		defer close(r.done)
-		ctx, cancel := context.WithTimeout(context.WithValue(ctx, notesKey{}, &r.notes), w.Timeout)
+		ctx, cancel := context.WithTimeout(context.WithValue(ctx, runMetricsKey{}, &r.metrics), w.Timeout)
 		defer cancel()
 		defer func() {
 			if p := recover(); p != nil { // a panicking check must not crash the process

@@ -5,6 +5,7 @@ package registry_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/registry"
 	"github.com/hawserdb/hawser/hawsertest"
@@ -173,7 +175,7 @@ func (l *lines) has(part string) bool {
 
 // Claim: an instance that waits for a live instance of the same name logs a warning, and the live
 // instance does not.
-func TestRegister_TellsThatItWaits(t *testing.T) {
+func TestRegister_LogsNameConflict(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	d, err := registry.Open(t.Context(), cluster.Client(), "s")
 	if err != nil {
@@ -191,5 +193,35 @@ func TestRegister_TellsThatItWaits(t *testing.T) {
 	eventually(t, "the second one says so", func() bool { return logs[1].has(told) })
 	if instances, _ := d.Instances(); logs[0].has(told) || len(instances) != 1 || instances[0].Address != "0" {
 		t.Errorf("%+v; the first one says it too: %v", instances, logs[0].has(told))
+	}
+}
+
+// Claim: a refused registration suggests a grant for the service, which also covers later processes.
+func TestRegister_SuggestsGrantForTheService(t *testing.T) {
+	c := hawsertest.StartCluster(t, 1)
+	check := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	dial := func(token string) *client.Client {
+		conn, err := client.Dial(client.Config{Endpoints: []string{c.Endpoint(0)}, Token: token})
+		check(err)
+		t.Cleanup(func() { _ = conn.Close() })
+		return conn
+	}
+	var admin string
+	c.Eventually("the cluster creates tokens", func() (err error) {
+		admin, _, err = c.Client().Access().CreateAdminToken(t.Context(), "root", 0)
+		return err
+	})
+	access := dial(admin).Access()
+	token, _, err := access.CreateToken(t.Context(), "ci", 0)
+	check(err)
+	check(access.Grant(t.Context(), client.AccessRule{Identity: "ci", Role: "write", Namespace: hawser.DefaultNamespace, Prefix: "other"}))
+	check(access.Enforce(t.Context(), true))
+	err = registry.Register(t.Context(), dial(token), registry.Registration{Service: "search", Address: "a:1"})
+	if !errors.Is(err, hawser.ErrPermissionDenied) || !strings.HasSuffix(err.Error(), "hawser access grant ci write search") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -123,8 +123,8 @@ func (d *Detector) learnLocked(metrics []string, vectors []float64) {
 // learnedLocked encodes an evenly spaced sample of the stored vectors.
 func (d *Detector) learnedLocked() []byte {
 	count := len(d.vectors.items)
-	most := max(maxLearned, d.cfg.MinTrain)
-	step := uint64((count + most - 1) / most)
+	limit := max(maxLearned, d.cfg.MinTrain)
+	step := uint64((count + limit - 1) / limit)
 	width := len(d.cfg.Metrics)
 	var vectors []float64
 	number := d.seen - min(d.seen, uint64(count)) // so that the next call selects the same vectors
