@@ -17,10 +17,10 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// maxRuns bounds the runs in which a mutant must be found.
+// maxRuns is the max number of runs in which a mutant must be detected.
 const maxRuns = 3
 
-// hunt looks for every mutant that is named, and prints how long that took.
+// hunt tries to detect each named mutant, and prints how long each one took.
 func hunt(ctx context.Context, plan Plan, names string) (code int, err error) {
 	mutants := mutant.All()
 	if names != "all" {
@@ -59,7 +59,7 @@ func hunt(ctx context.Context, plan Plan, names string) (code int, err error) {
 	return code, nil
 }
 
-// control runs the program without a defect, which nobody may find.
+// control runs the unmodified program, and fails if any checker reports a problem.
 func control(ctx context.Context, plan Plan) (err error) {
 	if plan.Program, err = build(ctx, plan.Dir); err != nil {
 		return err
@@ -76,15 +76,15 @@ func control(ctx context.Context, plan Plan) (err error) {
 	return err
 }
 
-// finding is whether a mutant was found by one who is to find it, and by whom. One that
-// was not may say who else has found something.
+// finding records whether one of a mutant's expected detectors found it, and which one. If none
+// did, text may list the other detectors that reported a problem.
 type finding struct {
 	found bool
 	text  string
 }
 
-// noticed returns who has noticed a mutant in a run, of those who are to, or else the
-// others.
+// noticed returns the expected detector that found m in a run. If there is none, it returns the
+// other detectors that reported a problem.
 func noticed(m mutant.Mutant, report *Report, failure error) (by string, others []string) {
 	for _, v := range report.Verdicts {
 		if len(v.Violations) == 0 {
@@ -111,8 +111,8 @@ func noticed(m mutant.Mutant, report *Report, failure error) (by string, others 
 	return "", others
 }
 
-// find runs a mutant, or its test, until one notices it who is to. What else is found,
-// such as a cluster that does not recover on a busy machine, does not count.
+// find runs a mutant, or its test, until an expected detector reports it. Other findings, such as a
+// cluster that does not recover on a busy machine, do not count.
 func find(ctx context.Context, plan Plan, m mutant.Mutant, root string) (how finding, err error) {
 	if m.Test != "" {
 		if how.found, err = m.Fails(ctx, root, plan.Dir); how.found {

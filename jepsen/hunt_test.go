@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// Claim: only those who are to find a mutant certify it, and not a cluster that is slow.
+// Claim: only a mutant's expected detectors count as finding it. A slow cluster does not.
 func TestNoticed(t *testing.T) {
 	found := func(name string) *Report {
 		return &Report{Verdicts: []check.Verdict{{Name: "other"}, {Name: name, Violations: []string{"x"}}}}

@@ -26,22 +26,22 @@ import (
 )
 
 const (
-	// progressWithin is how soon after the beginning of a lasting fault every client
-	// must have a save answered, and the longest gap from then on: three times raft's
-	// election timeout, and half a second for one that a lost vote repeats.
+	// progressWithin is the max time from the start of a lasting fault to each client's first
+	// acknowledged save, and the max gap between later saves. It is three Raft election timeouts,
+	// plus half a second to repeat an election after a lost vote.
 	progressWithin = 5 * time.Second
-	// probePause is the time between two saves of a probe.
+	// probePause is the delay between two saves of a probe client.
 	probePause = 20 * time.Millisecond
-	// probes is how many clients save.
+	// probes is the number of probe clients.
 	probes = 4
 )
 
-// lived is what one lasting fault has shown.
+// lived is the result of one lasting fault.
 type lived struct {
 	name, what string
 	saves      int
-	// first is the time to the first answered save of the client that waited longest,
-	// gap the longest time without one of any client.
+	// first is the longest time that any client waited for its first acknowledged save. gap is the
+	// longest time that any client spent without an acknowledged save.
 	first, gap time.Duration
 	within     time.Duration
 	err        error
@@ -49,7 +49,7 @@ type lived struct {
 
 func (l lived) good() bool { return l.err == nil && l.gap <= l.within }
 
-// verdict is what was seen, in words.
+// verdict formats the result for the report.
 func (l lived) verdict() string {
 	switch {
 	case l.err != nil:
@@ -60,9 +60,9 @@ func (l lived) verdict() string {
 	return "ok"
 }
 
-// liveness holds one lasting fault after the other for a while, and reports whether
-// clients go on saving, and whether what they were told makes sense. Faults by name are
-// those of the plan, none of them all.
+// liveness injects lasting faults one at a time, each for at least hold. It reports whether clients
+// keep saving and whether their history is consistent. It runs the faults that the plan names, or
+// all of them if the plan names none.
 func liveness(ctx context.Context, plan Plan, hold time.Duration) (code int, err error) {
 	faults, err := lasting(plan.Faults) //nolint:contextcheck // a fault lasts until its Heal, which also runs after ctx has ended
 	if err != nil {
@@ -97,7 +97,7 @@ func liveness(ctx context.Context, plan Plan, hold time.Duration) (code int, err
 	return code, errors.Join(err, h.report.Write(plan.Dir), os.WriteFile(filepath.Join(plan.Dir, "liveness.md"), []byte(text), 0o600))
 }
 
-// holding holds lasting faults.
+// holding is the state of one liveness run.
 type holding struct {
 	Plan
 
@@ -107,7 +107,7 @@ type holding struct {
 	list     []lived
 }
 
-// all holds faults in a cluster of their own.
+// all starts a new cluster and injects each of the faults in turn.
 func (h *holding) all(ctx context.Context, faults []nemesis.Lasting) (err error) {
 	cfg := h.rig()
 	cfg.Secure = false
@@ -146,7 +146,7 @@ func (h *holding) all(ctx context.Context, faults []nemesis.Lasting) (err error)
 	return nil
 }
 
-// lasting returns the lasting faults of some names, all of them for none.
+// lasting returns the named lasting faults, or all of them if names is empty.
 func lasting(names []string) (chosen []nemesis.Lasting, err error) {
 	for _, f := range nemesis.AllLasting() {
 		if len(names) == 0 || slices.Contains(names, f.Name) {
@@ -159,7 +159,7 @@ func lasting(names []string) (chosen []nemesis.Lasting, err error) {
 	return chosen, nil
 }
 
-// live lets clients save while a fault lasts, and heals it.
+// live runs the probe clients during one fault, and then heals the fault.
 func (h *holding) live(ctx context.Context, r *testcluster.Rig, f nemesis.Lasting, rng *rand.Rand) lived {
 	l := lived{name: f.Name, within: max(f.Within, progressWithin)}
 	saving, cancel := context.WithCancel(ctx)
@@ -174,7 +174,7 @@ func (h *holding) live(ctx context.Context, r *testcluster.Rig, f nemesis.Lastin
 	injury, err := f.Begin(ctx, r, rng)
 	if err != nil {
 		cancel()
-		if l.err = err; injury.Heal != nil { // of a part of it
+		if l.err = err; injury.Heal != nil { // undo a partial injection
 			l.err = errors.Join(err, injury.Heal(ctx))
 		}
 		return l
@@ -191,17 +191,17 @@ func (h *holding) live(ctx context.Context, r *testcluster.Rig, f nemesis.Lastin
 	return l
 }
 
-// probing are clients that save, each an agent of its own.
+// probing runs the probe clients, each of which saves its own agent.
 type probing struct {
 	recorder *history.Recorder
-	fault    string // whose agents they save
+	fault    string // part of the agents' names
 	clients  sync.WaitGroup
 
 	mu    sync.Mutex
-	saves [][]answered // of each client
+	saves [][]answered // indexed by client
 }
 
-// answered is a save that was, by the clock of the recorder.
+// answered is the start and end of an acknowledged save, on the recorder's clock.
 type answered struct{ call, end time.Duration }
 
 func (p *probing) start(ctx context.Context, r *testcluster.Rig) error {
@@ -230,9 +230,9 @@ func (p *probing) run(ctx context.Context, id int, agent *client.Agent) {
 	}
 }
 
-// gaps returns how many saves were begun and answered between two times, and what
-// the client that fared worst has seen: how long its first one took to come, and
-// the longest time without one.
+// gaps returns the number of saves that started and finished between from and to. It also returns
+// the longest wait of any client for its first save, and the longest time that any client spent
+// without a save.
 func (p *probing) gaps(from, to time.Duration) (saves int, first, gap time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -255,7 +255,7 @@ func (p *probing) gaps(from, to time.Duration) (saves int, first, gap time.Durat
 	return saves, first, gap
 }
 
-// steady waits until all nodes are well again.
+// steady waits until all nodes are ready and there is a leader.
 func steady(ctx context.Context, r *testcluster.Rig) error {
 	ctx, cancel := context.WithTimeout(ctx, runner.RecoverTime)
 	defer cancel()
@@ -269,7 +269,7 @@ func steady(ctx context.Context, r *testcluster.Rig) error {
 	}
 }
 
-// text is the report for people.
+// text returns the human-readable report.
 func (h *holding) text() string {
 	var b strings.Builder
 	p := func(format string, args ...any) { _, _ = fmt.Fprintf(&b, format+"\n", args...) }

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// The client that fares worst counts, and a save that was begun before the fault
-// shows nothing.
+// The slowest client determines the result, and a save that started before the fault is ignored.
 func TestProbing_Gaps(t *testing.T) {
 	s := func(call, end int) answered { return answered{seconds(call), seconds(end)} }
 	for _, test := range []struct {

@@ -1,10 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Jepsen runs a real cluster, lets clients use it while faults happen to it, and
-// checks that what the clients saw is what Hawser guarantees. See README.md. The
-// packages below it are internals, although Go can import them: their names may change
-// with any version.
+// Jepsen runs clients against a real cluster, injects faults, and checks the clients' history
+// against Hawser's guarantees. See README.md. The packages below it are internal, although Go can
+// import them: their names may change in any version.
 package main
 
 import (
@@ -40,8 +39,8 @@ func main() {
 	os.Exit(code)
 }
 
-// Exit codes: a promise was broken or could not be judged, the run itself went wrong, a
-// fault that was asked for showed no effect, or somebody has ended it.
+// Exit codes. codeBroken means that a guarantee was violated or could not be checked, codeFailed
+// that the run itself failed, and codeUnproved that a requested fault had no visible effect.
 const (
 	codeOK          = 0
 	codeBroken      = 1
@@ -50,7 +49,7 @@ const (
 	codeInterrupted = 130
 )
 
-// processes are what the executable also is, when a run starts it.
+// processes maps a first argument to the child process that this executable runs as.
 var processes = map[string]func(ctx context.Context, task string, in io.Reader, out io.Writer) error{
 	clientproc.Command: clientproc.Main, fencedresource.Command: fencedresource.Main,
 }
@@ -87,7 +86,7 @@ func command(ctx context.Context, args []string) (code int, err error) {
 	return code, err
 }
 
-// orders are what the flags ask for.
+// orders holds the parsed command-line flags.
 type orders struct {
 	plan          Plan
 	mutants, out  string
@@ -95,7 +94,8 @@ type orders struct {
 	lives         bool
 }
 
-// parse returns nil if the flags are not valid and that is printed already.
+// parse parses the flags. It returns nil, nil if they are invalid and the error has already been
+// printed.
 func parse(args []string) (*orders, error) {
 	var o orders
 	var workloads, faults string
@@ -128,7 +128,7 @@ func parse(args []string) (*orders, error) {
 	return &o, o.check()
 }
 
-// check looks at all names and numbers before anything is started.
+// check validates all names and numbers before anything starts.
 func (o *orders) check() error {
 	p := &o.plan
 	switch {
@@ -148,7 +148,7 @@ func (o *orders) check() error {
 	return err
 }
 
-// place makes the directory, and the programs.
+// place creates the output directory and builds the executables.
 func (o *orders) place(ctx context.Context) (err error) {
 	p := &o.plan
 	p.Dir = o.out
@@ -192,7 +192,7 @@ func (o *orders) place(ctx context.Context) (err error) {
 	return err
 }
 
-// identify checks that a program is a hawser.
+// identify makes *program an absolute path, and checks that it is a hawser executable.
 func identify(ctx context.Context, program *string) (err error) {
 	if *program, err = filepath.Abs(*program); err != nil {
 		return err
@@ -204,7 +204,7 @@ func identify(ctx context.Context, program *string) (err error) {
 	return nil
 }
 
-// run does what was asked for.
+// run runs the mode that the flags select, and returns the exit code.
 func (o *orders) run(ctx context.Context) (code int, err error) {
 	switch {
 	case o.mutants != "":
@@ -235,7 +235,7 @@ func unprovedError(missing []string) error {
 	return fmt.Errorf("no effect was seen of these faults, which were asked for: %s; it proves nothing of them", strings.Join(missing, ", "))
 }
 
-// build builds the program of this checkout.
+// build builds hawser from this checkout and returns its path.
 func build(ctx context.Context, dir string) (string, error) {
 	program := filepath.Join(dir, "hawser")
 	out, err := exec.CommandContext(ctx, "go", "build", "-o", program, "github.com/hawserdb/hawser/cmd/hawser").CombinedOutput()

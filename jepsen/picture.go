@@ -15,14 +15,14 @@ import (
 	"github.com/hawserdb/hawser/jepsen/nemesis"
 )
 
-// picture is a run over time: how many operations had which outcome in each
-// slot, and which faults were there.
+// picture is the data for the timeline of a run: the number of operations by outcome in each time
+// slot, and the active faults.
 type picture struct {
 	Report        *Report
 	Width, Height float64
 	Bars          []bar
 	Rows          []row
-	// Text is what is printed.
+	// Text is the plain-text report.
 	Text    string
 	Seconds []tick
 }
@@ -57,7 +57,7 @@ const (
 	slots        = 200
 )
 
-// Draw writes the report as a page with a picture.
+// Draw writes the report as an HTML page with a timeline.
 func (r *Report) Draw(w io.Writer) error {
 	end := time.Second
 	for _, op := range r.Ops {
@@ -89,7 +89,7 @@ func (r *Report) Draw(w io.Writer) error {
 	return page.Execute(w, p)
 }
 
-// bars counts outcomes by the time of the answers.
+// bars builds the bar chart, which counts outcomes by response time.
 func (p *picture) bars(ops []history.Op, end time.Duration, x func(time.Duration) float64) {
 	outcomes := []history.Outcome{history.OK, history.Failed, history.Unknown}
 	var counts [slots + 1][3]int

@@ -16,12 +16,12 @@ import (
 // releasedCommit is the commit of the newest release, 0.2.0, from which clusters are upgraded.
 const releasedCommit = "8fa9f673"
 
-// upgrades reports whether a run needs the released program and was given none.
+// upgrades reports whether the run needs a released executable and -previous did not name one.
 func (o *orders) upgrades() bool {
 	return o.plan.Previous == "" && o.mutants == "" && !o.lives && (o.soaking > 0 || slices.Contains(o.plan.Faults, "upgrade"))
 }
 
-// buildReleased builds the released program from the history of this checkout.
+// buildReleased builds the released executable from this checkout's git history.
 func buildReleased(ctx context.Context, dir string) (program string, err error) {
 	sources, archive := filepath.Join(dir, "released"), filepath.Join(dir, "released.tar")
 	program = filepath.Join(dir, "hawser-"+releasedCommit)

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/nemesis"
 )
 
-// Report is what a run has shown.
+// Report is the result of a run.
 type Report struct {
 	Plan     string          `json:"plan"`
 	Seed     uint64          `json:"seed"`
@@ -30,24 +30,24 @@ type Report struct {
 	Events   []nemesis.Event `json:"events"`
 	Verdicts []check.Verdict `json:"verdicts"`
 	Ops      []history.Op    `json:"-"`
-	// Possible are the faults of which those that happened were drawn.
+	// Possible lists the faults that the nemesis could choose from.
 	Possible []string `json:"possible,omitempty"`
-	// Failure is why the run did not come to its end, "" if it did.
+	// Failure is the error that ended the run early, or "" if the run completed.
 	Failure string `json:"failure,omitempty"`
 }
 
-// Good reports whether every promise was kept, and that could be seen.
+// Good reports whether every checker ran and confirmed its guarantee.
 func (r *Report) Good() bool {
 	return len(r.Verdicts) > 0 && !slices.ContainsFunc(r.Verdicts, func(v check.Verdict) bool { return !v.Good() })
 }
 
-// Broken reports whether a promise was broken, whatever else became of the run.
+// Broken reports whether any guarantee was violated, even if the run did not complete.
 func (r *Report) Broken() bool {
 	return slices.ContainsFunc(r.Verdicts, func(v check.Verdict) bool { return len(v.Violations) > 0 })
 }
 
-// Unproved returns the faults of which the run proves nothing, though they were asked for:
-// by name, or any.
+// Unproved returns the requested faults that had no visible effect in this run. If asked is empty
+// and no fault had an effect, it returns "any".
 func (r *Report) Unproved(asked []string) []string {
 	seen := map[string]bool{}
 	for _, e := range r.Events {
@@ -56,8 +56,8 @@ func (r *Report) Unproved(asked []string) []string {
 	return unproved(asked, seen)
 }
 
-// unproved returns the faults that had no effect that was seen, of those that were asked
-// for; "any" if none was and all may happen.
+// unproved returns the faults in asked that had no visible effect. An empty asked allows all
+// faults; then the result is "any" if none of them had an effect.
 func unproved(asked []string, seen map[string]bool) (missing []string) {
 	switch {
 	case len(asked) == 1 && asked[0] == "none":
@@ -73,7 +73,7 @@ func unproved(asked []string, seen map[string]bool) (missing []string) {
 	return []string{"any"}
 }
 
-// Write writes the report, and pictures of what was broken, into a directory.
+// Write writes the report and the visualizations of violations to dir.
 func (r *Report) Write(dir string) error {
 	text, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
@@ -90,7 +90,7 @@ func (r *Report) Write(dir string) error {
 	return errors.Join(errs...)
 }
 
-// Print prints the report for people.
+// Print writes the human-readable report to w.
 func (r *Report) Print(w io.Writer) {
 	p := func(format string, args ...any) { _, _ = fmt.Fprintf(w, format+"\n", args...) }
 	p("seed %d, nodes %s", r.Seed, r.Level)
@@ -138,27 +138,27 @@ func (r *Report) printVerdicts(w io.Writer) {
 	}
 }
 
-// missed are the faults that were possible and not drawn.
+// missed returns the faults that were possible but never chosen.
 func (r *Report) missed() []string {
 	return slices.DeleteFunc(slices.Clone(r.Possible), func(name string) bool {
 		return slices.ContainsFunc(r.Events, func(e nemesis.Event) bool { return e.Fault == name })
 	})
 }
 
-// faultSummary is what a run shows of one kind of fault.
+// faultSummary holds the statistics of one kind of fault.
 type faultSummary struct {
 	name           string
 	times, without int
-	// gap is the longest time without an answered save that it had a part in.
+	// gap is the longest interval without an acknowledged save that overlapped the fault.
 	gap time.Duration
-	// outcomes count what became of it, where that differs.
+	// outcomes counts the results of a fault that can end in several ways.
 	outcomes outcomes
 }
 
-// outcomes are numbers of outcomes of a fault by their names.
+// outcomes counts the outcomes of a fault by name.
 type outcomes map[string]int
 
-// String lists them.
+// String returns the counts, sorted by name.
 func (o outcomes) String() string {
 	var list []string
 	for _, name := range slices.Sorted(maps.Keys(o)) {
@@ -194,7 +194,7 @@ func (r *Report) faults() (list []faultSummary) {
 	return list
 }
 
-// gaps are the times between one answered save and the next.
+// gaps returns the intervals between consecutive acknowledged saves.
 func gaps(ops []history.Op) (gaps [][2]time.Duration) {
 	var ends []time.Duration
 	for _, op := range ops {

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/nemesis"
 )
 
-// Claim: a run proves nothing of a fault that had no effect, and nothing of any if none had
-// one; unless none was to be there.
+// Claim: a fault without a visible effect is unproved. A run in which no fault had an effect is
+// unproved too, unless faults were disabled.
 func TestReport_Unproved(t *testing.T) {
 	events := []nemesis.Event{{Fault: "a"}, {Fault: "a", Error: "no effect was seen"}, {Fault: "b", Error: "no effect was seen"}}
 	for _, test := range []struct {
@@ -35,8 +35,8 @@ func TestReport_Unproved(t *testing.T) {
 	}
 }
 
-// Claim: a soak that was ended before it found something has not found anything, and its
-// report names the faults that were skipped.
+// Claim: a soak that is interrupted before it finds a problem reports no violation, and its report
+// names the skipped faults.
 func TestSoaked(t *testing.T) {
 	s := &soaked{faults: map[string]*faultSummary{"a": {times: 2, without: 1}}, skipped: map[string]int{"upgrade": 3}}
 	if code, err := s.code(nil); code != codeOK || err != nil {

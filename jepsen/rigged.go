@@ -12,14 +12,14 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// rigged is a rig as a runner.Cluster.
+// rigged adapts a test cluster to runner.Cluster.
 type rigged struct{ rig *testcluster.Rig }
 
 // Nodes implements runner.Cluster.
 func (r rigged) Nodes() (nodes []runner.Node) {
 	for _, n := range r.rig.Nodes()[:r.rig.Size()] {
 		node := runner.Node{Name: n.Name, Client: n.Client}
-		if r.rig.Previous == "" { // which does not have the API
+		if r.rig.Previous == "" { // an older version may lack the HTTP API
 			node.API = n.HTTP
 		}
 		nodes = append(nodes, node)
@@ -36,8 +36,8 @@ func (r rigged) Metric(ctx context.Context, i int, name string) (float64, error)
 	return value, err
 }
 
-// Ready implements runner.Cluster. Nodes that end themselves meanwhile,
-// because of what their disks did before, are started again.
+// Ready implements runner.Cluster. While it waits, it restarts nodes that exit because of an
+// earlier disk fault.
 func (r rigged) Ready(ctx context.Context) error {
 	for {
 		if err := r.rig.Revive(); err != nil {

@@ -25,20 +25,21 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// Plan is what is to be run.
+// Plan configures a run.
 type Plan struct {
 	Seed     uint64
 	Duration time.Duration
 	Nodes    int
-	// Clients of each workload.
+	// Clients is the number of clients per workload.
 	Clients int
-	// Workloads and Faults by name; none of them is all, and the fault "none" none.
+	// Workloads and Faults select by name; an empty list selects all. The fault "none" disables
+	// faults.
 	Workloads []string
 	Faults    []string
 	Program   string
-	// Given: the program was not built from this checkout.
+	// Given is true if Program was not built from this checkout.
 	Given bool
-	// Previous is a program of an older version, "" for none.
+	// Previous is the executable of an older version, or "".
 	Previous string
 	Dir      string
 	Log      *slog.Logger
@@ -62,7 +63,7 @@ func (p *Plan) Again() string {
 	return flags
 }
 
-// Run runs it. The report is of as much as came about.
+// Run executes the plan. After an error, the report covers the part that did run.
 func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	report = &Report{Plan: p.Again(), Seed: p.Seed}
 	recorder, err := history.Create(filepath.Join(p.Dir, "history.jsonl"))
@@ -75,7 +76,7 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 		return report, errors.Join(err, closeErr)
 	}
 	end := sync.OnceValue(func() error { return r.Close(ctx) })
-	defer func() { _ = end() }() // after a panic
+	defer func() { _ = end() }() // in case of a panic
 	report.Level = level(r)
 	run := &run{Plan: p, rig: r, recorder: recorder, report: report, trial: &runner.Trial{
 		Seed: p.Seed, Cluster: rigged{r}, Recorder: recorder, Log: p.Log, Clients: p.Clients, Crewed: true, Token: r.Token, Stranger: r.Stranger(),
@@ -83,7 +84,7 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	if r.Resource, err = clientproc.StartResource(ctx, p.Dir, recorder); err == nil {
 		err = run.all(ctx)
 	}
-	err = errors.Join(err, end()) // before the checks, which take all of the machine
+	err = errors.Join(err, end()) // stop the cluster first, because the checks use all CPUs
 	ops, closeErr := recorder.Close()
 	report.Ops = ops
 	err = errors.Join(err, closeErr)
@@ -102,13 +103,14 @@ func (p *Plan) rig() testcluster.Config {
 	}
 }
 
-// guarded reports whether clients have to prove who they are: in all runs with identities, which an older
-// program does not know.
+// guarded reports whether clients must authenticate. They must in every run that includes the
+// identities workload, unless the run starts with an older version, which may not support it.
 func (p *Plan) guarded() bool {
 	return p.Previous == "" && (len(p.Workloads) == 0 || slices.Contains(p.Workloads, workload.IdentitiesName))
 }
 
-// level says what of a rig can be spoilt.
+// level describes the network, disks, clocks and security of the cluster, which determine the
+// possible faults.
 func level(r *testcluster.Rig) string {
 	level := "joined by " + r.Joined
 	if r.WithoutDisks == "" {
@@ -125,7 +127,7 @@ func level(r *testcluster.Rig) string {
 	return level
 }
 
-// run is a plan while its cluster runs.
+// run is the state of a plan while its cluster is running.
 type run struct {
 	*Plan
 
@@ -133,11 +135,11 @@ type run struct {
 	recorder *history.Recorder
 	report   *Report
 	trial    *runner.Trial
-	// others are the verdicts that the trial does not make.
+	// others holds the verdicts that do not come from the runner.
 	others []check.Verdict
 }
 
-// all lets clients work while there are faults, and looks at what there is in the end.
+// all runs the workloads under faults, and then inspects the final state.
 func (r *run) all(ctx context.Context) error {
 	n, err := r.choose()
 	if err != nil {
@@ -163,7 +165,7 @@ func (r *run) all(ctx context.Context) error {
 	return err
 }
 
-// check judges what was recorded.
+// check runs the checkers on the recorded history.
 func (r *run) check(ops []history.Op) error {
 	r.Log.Info("checking", "operations", len(ops))
 	panics, err := panicsOf(r.rig)
@@ -171,13 +173,14 @@ func (r *run) check(ops []history.Op) error {
 	return err
 }
 
-// panicsOf looks for calls that have panicked, of which a client is told little.
+// panicsOf searches the nodes' logs for calls that panicked, because clients see only a generic
+// error.
 func panicsOf(r *testcluster.Rig) (check.Verdict, error) {
 	found, logs, err := r.Panics()
 	return check.Verdict{Name: "no call has panicked", Checked: logs, Violations: found[:min(len(found), 20)]}, err
 }
 
-// damaged returns when files were damaged, on the clock of the history.
+// damaged returns the intervals in which files were damaged, on the history's clock.
 func (r *run) damaged() (spans []check.Span) {
 	at := func(t time.Time) time.Duration { return r.recorder.Now() - time.Since(t) }
 	for _, d := range r.rig.Damages() {
@@ -186,8 +189,7 @@ func (r *run) damaged() (spans []check.Span) {
 	return spans
 }
 
-// choose makes the workloads, and the nemesis of the faults that can be injected
-// here.
+// choose creates the workloads, and a nemesis with the faults that this machine can inject.
 func (r *run) choose() (*nemesis.Nemesis, error) {
 	r.trial.Site = workload.Site{Resource: r.rig.Resource.Socket, Files: r.rig.Files, AuthorityKey: r.rig.AuthorityKey, Nodes: r.rig.Endpoints()}
 	for _, w := range workload.All(r.recorder, r.trial.Site) {
@@ -222,7 +224,7 @@ func (r *run) choose() (*nemesis.Nemesis, error) {
 	return n, nil
 }
 
-// faults starts the processes of clients, and lets faults happen until working ends.
+// faults starts the client processes, and injects faults until working is done.
 func (r *run) faults(ctx, working context.Context, n *nemesis.Nemesis) error {
 	err := r.startCrews()
 	// The calm start gives every checker something to check, even if the faults leave no majority afterwards.
@@ -232,8 +234,8 @@ func (r *run) faults(ctx, working context.Context, n *nemesis.Nemesis) error {
 	return errors.Join(err, r.closeCrews(ctx))
 }
 
-// crewed reports whether some clients are processes of their own: not those that
-// share what they know.
+// crewed reports whether some clients run in separate processes. Clients that share memory with
+// each other cannot.
 func (r *run) crewed() bool {
 	return r.Clients > 1 && slices.ContainsFunc(r.trial.Workloads, func(w workload.Workload) bool {
 		_, together := w.(workload.Together)
@@ -241,7 +243,7 @@ func (r *run) crewed() bool {
 	})
 }
 
-// noteBegun records when processes of nodes have begun or gone on, for who judges what they did then.
+// noteBegun records when each node process started or resumed, for the identities checker.
 func (r *run) noteBegun() {
 	for i, endpoint := range r.rig.Endpoints() {
 		for _, at := range r.rig.Begun(i) {
@@ -252,7 +254,7 @@ func (r *run) noteBegun() {
 	}
 }
 
-// startCrews starts the processes of clients, each with one of every workload.
+// startCrews starts the client processes. Each runs one client of every workload.
 func (r *run) startCrews() error {
 	if !r.crewed() {
 		return nil

@@ -15,13 +15,12 @@ import (
 	"time"
 )
 
-// upgradeEvery is how many runs of a soak there are for one that begins with the
-// previous version: the upgrade is its first fault, and takes much of its time.
+// upgradeEvery makes every fifth run of a soak start with the previous version. The upgrade is the
+// first fault of such a run, and takes much of its time.
 const upgradeEvery = 5
 
-// soak repeats the plan with one seed after the other until a time is over, and
-// writes what all runs together have shown. It goes on after a run that finds
-// something, whose directory stays.
+// soak repeats the plan with consecutive seeds for the given duration, and writes a combined
+// report. If a run finds a problem, soak keeps its directory and continues.
 func soak(ctx context.Context, plan Plan, duration time.Duration) (int, error) {
 	sum := &soaked{faults: map[string]*faultSummary{}, checked: map[string]int{}, level: map[string]int{}, skipped: map[string]int{}}
 	dir, begin, previous := plan.Dir, time.Now(), plan.Previous
@@ -48,19 +47,19 @@ func soak(ctx context.Context, plan Plan, duration time.Duration) (int, error) {
 	return sum.code(plan.Faults)
 }
 
-// soaked is what many runs have shown.
+// soaked accumulates the results of a soak.
 type soaked struct {
 	runs, ops int
 	working   time.Duration
 	faults    map[string]*faultSummary
 	checked   map[string]int
 	level     map[string]int
-	// skipped are the runs without a fault that could not be injected.
+	// skipped counts, by fault, the runs in which the fault could not be injected.
 	skipped map[string]int
 	broken  []string
 }
 
-// code is the exit code for what was found, whoever ended it.
+// code returns the exit code for the results so far, even if the soak was interrupted.
 func (s *soaked) code(asked []string) (int, error) {
 	if len(s.broken) > 0 {
 		return codeBroken, nil
@@ -75,11 +74,11 @@ func (s *soaked) code(asked []string) (int, error) {
 	return codeOK, nil
 }
 
-// run runs the plan and adds what it shows. It reports whether all was well.
+// run executes the plan and adds its results to s. It reports whether the run passed.
 func (s *soaked) run(ctx context.Context, plan Plan) (good bool) {
 	r, err := plan.Run(ctx)
 	if ctx.Err() != nil && !r.Broken() {
-		return false // it was interrupted, and shows nothing
+		return false // an interrupted run proves nothing
 	}
 	s.runs++
 	s.ops += len(r.Ops)

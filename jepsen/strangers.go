@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// strangers checks that clients have done nothing at the other cluster whose node is in
-// their lists, whatever became of their own.
+// strangers checks that no client wrote to the foreign cluster, even when its own cluster failed.
+// Some clients have a node of the foreign cluster in their endpoint lists.
 func (r *run) strangers(ctx context.Context) (check.Verdict, error) {
 	v := check.Verdict{Name: "clients stay with their cluster"}
 	for i := range r.trial.Workloads {
@@ -53,5 +53,5 @@ func (r *run) strangers(ctx context.Context) (check.Verdict, error) {
 	return v, nil
 }
 
-// mostEvents bounds what a verdict tells of the other cluster.
+// mostEvents is the max number of the foreign cluster's events that a verdict lists.
 const mostEvents = 10

@@ -10,13 +10,13 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Archives checks what archives that were made hold, by their names: of every agent
-// that had a version at the archive's revision exactly its versions up to then. One
-// that was made and is not among them could not be read. That the revision is not an
-// old one [Revisions] checks.
+// Archives checks the contents of the archives in made, which is keyed by archive name. For every
+// agent, an archive must contain exactly the versions up to the archive's revision. A successful
+// archive that is missing from made was unreadable. [Revisions] checks that the revision is not
+// stale.
 //
-// Not promised, and not checked: that an archive can be made while a node fails.
-// Without one the verdict has checked nothing.
+// Hawser does not guarantee that an archive can be created while a node is failing. Without any
+// archive, the verdict has checked nothing.
 func Archives(ops []history.Op, made map[string]map[string]Chain, final Final) Verdict {
 	v := Verdict{Name: "archives"}
 	for _, op := range ops {
@@ -35,7 +35,7 @@ func Archives(ops []history.Op, made map[string]map[string]Chain, final Final) V
 	return v
 }
 
-// archive compares one with what a node has.
+// archive compares one archive with the final state of a node.
 func (v *Verdict) archive(op history.Op, node string, holds, chains map[string]Chain) {
 	for _, agent := range slices.Sorted(maps.Keys(holds)) {
 		if _, ok := chains[agent]; !ok {
@@ -56,7 +56,7 @@ func (v *Verdict) archive(op history.Op, node string, holds, chains map[string]C
 			}
 			if i < until {
 				want = chain[i]
-				want.Txn = "" // archives do not tell
+				want.Txn = "" // archives do not record the transaction
 			}
 			if is != want {
 				v.add("it has %+v as version %d of agent %s, and node %s %+v up to its revision: %s", is, i+1, agent, node, want, describe(op))

@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Claim: an archive of revision 2 holds what agents had then, and nothing else.
+// Claim: an archive at revision 2 contains exactly the versions that existed then.
 func TestArchives(t *testing.T) {
 	op := history.Op{Kind: history.Archive, Value: "n", Revision: 2, Outcome: history.OK}
 	interrupted := op

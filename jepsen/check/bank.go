@@ -10,10 +10,11 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Bank checks transfers between accounts (G5): every read of all accounts at one
-// revision finds as much money as there was, what was committed is there in all
-// of its accounts, once and at one revision, and what was aborted in none, whoever asks
-// for it and how often. Nobody ever reads what was not committed.
+// Bank checks transfers between accounts (G5):
+//   - Every read of all accounts at one revision sums to money.
+//   - A committed transfer appears in all of its accounts, once and at one revision.
+//   - An aborted transfer appears in none, however often it is retried and by whichever client.
+//   - No client reads uncommitted data.
 func Bank(ops []history.Op, final Final, money int) Verdict {
 	v := Verdict{Name: "bank"}
 	transfers, seen := v.transfers(ops), map[string]history.Op{}

@@ -1,9 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package check tells whether a history of operations is one that Hawser's
-// guarantees allow. It knows nothing of how the cluster works: each checker
-// states a promise, and names the operations that break it.
+// Package check verifies a history of operations against Hawser's guarantees. It treats the cluster
+// as a black box: each checker states a guarantee, and lists the operations that violate it.
 package check
 
 import (
@@ -12,22 +11,22 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Verdict is what one checker found.
+// Verdict is the result of one checker.
 type Verdict struct {
 	Name string `json:"name"`
-	// Checked counts what was looked at: 0 proves nothing, and is not good.
+	// Checked is the number of items checked. Zero proves nothing, so the verdict is not good.
 	Checked int `json:"checked"`
-	// Violations are in words, maxViolations at most.
+	// Violations describes up to maxViolations violations.
 	Violations []string `json:"violations,omitempty"`
-	// Note says what else was seen, and is allowed.
+	// Note describes other observations, which the guarantee allows.
 	Note string `json:"note,omitempty"`
-	// Inconclusive is why it could not tell; "" if it could.
+	// Inconclusive is the reason that the checker could not decide, or "".
 	Inconclusive string `json:"inconclusive,omitempty"`
-	// Picture is an HTML page that shows a violation, nil for none.
+	// Picture is an HTML page that visualizes a violation, or nil.
 	Picture []byte `json:"-"`
 }
 
-// Good reports whether the promise was kept and that could be seen.
+// Good reports whether the checker checked something and confirmed the guarantee.
 func (v Verdict) Good() bool { return len(v.Violations) == 0 && v.Inconclusive == "" && v.Checked > 0 }
 
 const maxViolations = 20
@@ -45,7 +44,7 @@ func (v *Verdict) note(text string) {
 	v.Note = text
 }
 
-// describe shows an operation in a violation.
+// describe formats an operation for a violation message.
 func describe(op history.Op) string {
 	s := fmt.Sprintf("client %d %s %s", op.Client, op.Kind, op.Agent)
 	if op.Number != 0 {

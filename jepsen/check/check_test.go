@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// at is an operation from one second to another.
+// at sets the call and return times of op, in seconds.
 func at(call, end int, op history.Op) history.Op {
 	op.Agent, op.Call, op.Return = "a", time.Duration(call)*time.Second, time.Duration(end)*time.Second
 	if op.Outcome == "" {
@@ -123,7 +123,7 @@ func least(revision uint64, op history.Op) history.Op {
 	return op
 }
 
-// chain is the versions of an agent, each at the revision of its number.
+// chain returns the versions of an agent, where version n has revision n.
 func chain(values ...string) Chain {
 	c := make(Chain, len(values))
 	for i, value := range values {
@@ -137,8 +137,8 @@ func with(c Chain, i int, change func(*Version)) Chain {
 	return c
 }
 
-// Claim: a version that was made is not denied later, unless it may be deleted; and a
-// save does not meet with nothing.
+// Claim: an existing version is never reported as missing unless it may have been deleted, and a
+// save never fails with not-found.
 func TestVersions_Denied(t *testing.T) {
 	denied := history.Op{Kind: history.Restore, Agent: "a", Number: 1, Outcome: history.OK}
 	nothing := refused(0, save("z", 0))
@@ -218,8 +218,7 @@ func TestTimes(t *testing.T) {
 	}
 }
 
-// Claim: what a delete removed may be missing, and must be; a rollback doubles one
-// value once.
+// Claim: deleted versions must be missing, and a rollback repeats one value once.
 func TestVersions_DeletesAndRollbacks(t *testing.T) {
 	anew := chain("", "", "y")
 	anew[0], anew[1], anew[2].Parent = Version{}, Version{}, 0
@@ -250,8 +249,8 @@ func TestVersions_DeletesAndRollbacks(t *testing.T) {
 	}
 }
 
-// Claim: a version that was removed by its number is gone, and the one after it still
-// follows it; one that nobody removed is there.
+// Claim: a version that was removed by number is gone but remains the parent of the next version.
+// All other versions exist.
 func TestVersions_Removed(t *testing.T) {
 	of := func(number uint64) history.Op { return history.Op{Kind: history.Remove, Number: number} }
 	made := []history.Op{at(0, 1, save("x", 1)), at(2, 3, save("y", 2)), at(4, 5, save("z", 3))}
@@ -307,7 +306,7 @@ func TestReads(t *testing.T) {
 	}
 }
 
-// Claim: of an agent that was deleted, what was read since it is there again is checked.
+// Claim: reads of an agent that was deleted and recreated are checked.
 func TestReads_Deleted(t *testing.T) {
 	final := Final{"n1": {"a": {{}, {}, {Value: "x", Revision: 5}, {Value: "y", Revision: 8}}}}
 	for name, tt := range map[string]struct {
@@ -328,7 +327,7 @@ func TestReads_Deleted(t *testing.T) {
 	}
 }
 
-// Claim: a read of a head that was removed since may have been right.
+// Claim: a read of a head that was removed later is accepted.
 func TestReads_Removed(t *testing.T) {
 	final := Final{"n1": {"a": {{Value: "x", Revision: 5}, {}, {Value: "y", Revision: 8}}}}
 	for version, good := range map[uint64]bool{0: false, 1: true, 2: true, 3: false} {
@@ -361,7 +360,7 @@ func own(client int, epoch uint64) history.Op {
 	return history.Op{Kind: history.Own, Client: client, Epoch: epoch}
 }
 
-// sure is of an owner that was certain to be one until a second.
+// sure marks the owner in op as certain of its ownership until the given second.
 func sure(until int, op history.Op) history.Op {
 	op.Sure = time.Duration(until) * time.Second
 	return op
@@ -490,8 +489,8 @@ func TestWatches(t *testing.T) {
 	}
 }
 
-// Claim: of what was deleted since a watcher may tell or not; of what was made
-// afterwards it must.
+// Claim: a watcher may miss versions that were deleted later, but must receive versions created
+// after the deletion.
 func TestWatches_OfDeletedAgents(t *testing.T) {
 	final := Final{"n1": {"gone": nil, "anew": {{}, {}, {Revision: 6}}}}
 	last := Told{6, "anew", 3}
@@ -511,12 +510,12 @@ func TestWatches_OfDeletedAgents(t *testing.T) {
 	}
 }
 
-// hold is something that a watcher, a holder or the resource tells of a lock.
+// hold returns a lock operation as recorded by a watcher, a holder or the resource.
 func hold(kind history.Kind, client int, number uint64) history.Op {
 	return history.Op{Kind: kind, Client: client, Epoch: number, Revision: 10 * number}
 }
 
-// ended is that a watcher was told of the end of a hold: half way to the next grant.
+// ended returns an end event whose revision is halfway to the next grant.
 func ended(client int, number uint64, reason string) history.Op {
 	return history.Op{Kind: history.Ended, Client: client, Epoch: number, Revision: 10*number + 10, Reason: reason}
 }
@@ -565,7 +564,7 @@ func TestLocks(t *testing.T) {
 	}
 }
 
-// afterwards is of a revision after those of the first two grants.
+// afterwards gives op a revision after the first two grants.
 func afterwards(op history.Op) history.Op {
 	op.Revision = 30
 	return op
@@ -586,7 +585,8 @@ func TestHolds(t *testing.T) {
 	for name, tt := range map[string]struct {
 		ops  []history.Op
 		good bool
-		// watchers are -1 and as many as that; last is far unless it is said.
+		// watchers is the number of watchers, with IDs from -1 down. last defaults to a high
+		// revision.
 		watchers int
 		last     uint64
 	}{
@@ -669,7 +669,7 @@ func TestLeases(t *testing.T) {
 	}
 }
 
-// renewOther is of another lease.
+// renewOther turns op into a renewal of another lease.
 func renewOther(op history.Op) history.Op {
 	op.Value = "other"
 	return op

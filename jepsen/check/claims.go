@@ -11,13 +11,14 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Fencing checks agents that are written to by their owners, or while they are open
-// to everybody (G4): epochs never go back from version to version and rise with each
-// grant and each end, each version is of the client that owned that epoch and lies
-// between its grant and its end in the log, each epoch is one client's, and no two
-// own an agent at a time. A version of no epoch was saved when nobody owned the
-// agent, and somebody had unclaimed it since its last owner, or it never had one. A
-// claim that is handed over goes to the instance that was named, if it still waits.
+// Fencing checks agents that are written by their owners, or by any client while unclaimed (G4):
+//   - Epochs never decrease from version to version, and increase with each grant and each end of a
+//     claim.
+//   - Each version was saved by the owner of its epoch, between the grant and the end in log order.
+//   - Each epoch belongs to one client, and no two clients own an agent at once.
+//   - A version without an epoch was saved while the agent had no owner, and the agent had been
+//     unclaimed since its last owner or never had one.
+//   - A claim that is handed over goes to the named instance, if that instance is still waiting.
 func Fencing(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "fencing"}
 	f := fences{ops: ops, saved: map[string]history.Op{}, tenures: tenuresOf(ops)}
@@ -45,15 +46,14 @@ func Fencing(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// fences is what a history tells of who might save when.
+// fences indexes a history by which client was allowed to save when.
 type fences struct {
 	ops     []history.Op
 	saved   map[string]history.Op
 	tenures tenures
 }
 
-// chain checks what a node has of an agent, and returns how many versions are of no
-// epoch.
+// chain checks a node's versions of an agent, and returns the number of versions without an epoch.
 func (f *fences) chain(v *Verdict, node, agent string, chain Chain) (open int) {
 	last := uint64(0)
 	for i, made := range chain {
@@ -80,9 +80,9 @@ func (f *fences) chain(v *Verdict, node, agent string, chain Chain) (open int) {
 	return open
 }
 
-// closed is why an agent cannot have been open to a save without a claim, "" if it
-// can. When an unclaim was executed that has ended no claim is not told; it may be
-// at any time of its call.
+// closed returns the reason that the agent cannot have accepted a save without a claim, or "" if it
+// can have. An unclaim that ended no claim has no known revision, so it may have taken effect at
+// any time during its call.
 func (f *fences) closed(agent string, made Version, save history.Op) string {
 	last := f.tenures.before(agent, made.Revision)
 	if last == nil {
@@ -110,8 +110,8 @@ func (f *fences) closed(agent string, made Version, save history.Op) string {
 	return "nobody unclaimed it since " + describe(last.granted)
 }
 
-// rise checks that each end of a claim takes a number too: what was seen while one
-// was owned tells nothing of a later time.
+// rise checks that the end of a claim also consumes an epoch, so that an epoch observed during a
+// claim is not valid after it.
 func (v *Verdict) rise(all tenures) {
 	for _, agent := range slices.Sorted(maps.Keys(all)) {
 		list := all[agent]

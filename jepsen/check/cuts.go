@@ -10,14 +10,12 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Cuts checks groups of agents that are written to together only. By docs/several-agents.md:
+// Cuts checks groups of agents that are only written together. According to docs/several-agents.md:
 //
-//   - What is saved for several agents is there in all of them, at one revision, or
-//     in none, and nobody reads one without the others.
-//   - A cut has of each agent the version that was current at the cut's revision,
-//     and never another one.
-//   - Rolling back to a cut gives all of its agents what they have in it, at one
-//     revision, once; or none of them anything.
+//   - A save of several agents appears in all of them at one revision, or in none, and no read sees
+//     only part of it.
+//   - A cut always contains, for each agent, the version that was current at the cut's revision.
+//   - A rollback to a cut restores all of its agents, once and at one revision, or none of them.
 func Cuts(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "cuts"}
 	g := groupsOf(ops)
@@ -40,18 +38,18 @@ func Cuts(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// groups is what is known of groups and their cuts by the operations alone.
+// groups holds the information on groups and cuts that comes from the operations alone.
 type groups struct {
 	members map[string][]string
 	saves   map[string]history.Op
-	// cuts are the first answers about what is in a cut, by its name.
+	// cuts maps the name of a cut to the first response that listed its contents.
 	cuts map[string]history.Op
 }
 
 func groupsOf(ops []history.Op) groups {
 	g := groups{members: map[string][]string{}, saves: map[string]history.Op{}, cuts: map[string]history.Op{}}
 	for _, op := range ops {
-		switch op.Kind { //nolint:exhaustive // others say nothing of groups
+		switch op.Kind { //nolint:exhaustive // other kinds do not involve groups
 		case history.SaveAll:
 			g.members[op.Agent], g.saves[op.Value] = op.Agents, op
 		case history.Cut, history.ShowCut:
@@ -63,7 +61,7 @@ func groupsOf(ops []history.Op) groups {
 	return g
 }
 
-// crew is what a node has of a group.
+// crew checks one group against the final state of one node.
 type crew struct {
 	*Verdict
 	groups
@@ -72,8 +70,8 @@ type crew struct {
 	chains     map[string]Chain
 }
 
-// chain is what the first agent of the group has; the others have the same, or
-// together says so.
+// chain returns the versions of the group's first agent. [crew.together] checks that the other
+// agents match.
 func (c *crew) chain() Chain { return c.chains[c.members[c.name][0]] }
 
 // together checks that all agents of the group have the same versions.
@@ -93,13 +91,13 @@ func (c *crew) together() {
 			if a.Value != b.Value || a.Revision != b.Revision {
 				c.add("node %s has as version %d of agent %s %q of revision %d, and of agent %s %q of revision %d",
 					c.node, i+1, first, a.Value, a.Revision, agent, b.Value, b.Revision)
-				break // what follows differs too
+				break // later versions differ too
 			}
 		}
 	}
 }
 
-// at returns what the agent of an operation's i-th number has under it.
+// at returns version op.Numbers[i] of the agent op.Agents[i], or the zero Version.
 func (c *crew) at(op history.Op, i int) Version {
 	chain, n := c.chains[op.Agents[i]], op.Numbers[i]
 	if n == 0 || n > uint64(len(chain)) {
@@ -108,14 +106,14 @@ func (c *crew) at(op history.Op, i int) Version {
 	return chain[n-1]
 }
 
-// check checks what was answered.
+// check checks the group's successful operations.
 func (c *crew) check(ops []history.Op) {
 	for _, op := range ops {
 		if op.Agent != c.name || op.Outcome != history.OK {
 			continue
 		}
 		c.Checked++
-		switch op.Kind { //nolint:exhaustive // others say nothing of versions
+		switch op.Kind { //nolint:exhaustive // other kinds do not involve versions
 		case history.SaveAll:
 			c.made(op, func(int) string { return op.Value })
 		case history.Cut, history.ShowCut:
@@ -130,8 +128,8 @@ func (c *crew) check(ops []history.Op) {
 	}
 }
 
-// made checks that an operation made the versions that it says, of which value
-// tells the content.
+// made checks that op created the versions that it reports. value returns the expected content for
+// the i-th agent.
 func (c *crew) made(op history.Op, value func(i int) string) {
 	for i, agent := range op.Agents {
 		if is := c.at(op, i); is.Revision != op.Revision || is.Value != value(i) {
@@ -141,7 +139,7 @@ func (c *crew) made(op history.Op, value func(i int) string) {
 	}
 }
 
-// current checks that a cut is of its revision.
+// current checks that a cut contains the versions that were current at its revision.
 func (c *crew) current(op history.Op) {
 	if !slices.Equal(op.Agents, c.members[c.name]) {
 		c.add("not the agents of the group: %s", describe(op))
@@ -161,10 +159,11 @@ func (c *crew) current(op history.Op) {
 	}
 }
 
-// repeats checks that every version is a save, or a rollback, and each of them one.
+// repeats checks that every version comes from a save or a rollback, and that each of those created
+// at most one version.
 func (c *crew) repeats(ops []history.Op) {
 	done := map[uint64]bool{} // revisions of rollbacks
-	var open []string         // what those of which it is unknown make if they were done, "" for anything
+	var open []string         // values that rollbacks with unknown outcome may have restored; "" matches any value
 	for _, op := range ops {
 		if op.Kind != history.RollbackTo || op.Agent != c.name {
 			continue
@@ -191,7 +190,7 @@ func (c *crew) repeats(ops []history.Op) {
 			seen[made.Value] = true
 		case !done[made.Revision]:
 			j := slices.Index(open, made.Value)
-			if j < 0 { // a rollback to an unknown cut explains anything, so it goes last
+			if j < 0 { // a rollback to an unknown cut matches any value, so try it last
 				j = slices.Index(open, "")
 			}
 			if j < 0 {

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Claim: of a group of a and b that was saved twice, cut in between and rolled
-// back, what docs/several-agents.md allows passes, and nothing else does.
+// Claim: for a group of a and b that is saved, cut, saved again and rolled back, exactly the
+// histories that docs/several-agents.md allows pass.
 func TestCuts(t *testing.T) {
 	group := func(kind history.Kind, value string, revision uint64, numbers ...uint64) history.Op {
 		return history.Op{

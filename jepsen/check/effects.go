@@ -14,32 +14,30 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// FailedEnd is the end of an effect that is recorded as failed.
+// FailedEnd is the result recorded for a failed effect.
 const FailedEnd = "failed"
 
-// Effects checks what agents did at a server outside of the cluster. Those with
-// the policy retry have ids that begin with it. By docs/effects.md:
+// Effects checks the calls that agents made to an external server. The ID of an effect with the
+// retry policy begins with "retry". According to docs/effects.md:
 //
-//   - An effect whose end was recorded is not run again by this agent, nor by a
-//     fork that was made after that: who begins it is told the end (2, 4).
-//   - All are told the same end, it is the one that is in the journal at last, and
-//     it is what the server gave for the effect's key (2, 8). One that is known to
-//     have been begun is in the journal.
-//   - With the policies ask and skip there is one request for each key, at most (1).
-//   - There are no more requests than the journal counts permissions.
-//   - The key of an agent's effect stays the same. No two agents have the same, but
-//     for forks, which have it of what their source had begun, and of nothing that
-//     it began later (4, 5).
-//   - A fork that has not begun an effect itself learns how it ended at its source.
-//   - A version that was saved with the end of an effect, and that end, are both
-//     there or neither (6).
-//   - Nothing is begun under a claim that was given back (7).
-//   - A restore tells of every effect that was begun after the version was made,
-//     also after a rollback to it, and how it had ended by then (3).
+//   - Once the result of an effect is recorded, neither the agent nor a later fork runs the effect
+//     again. A caller that begins it receives the result (2, 4).
+//   - All callers receive the same result, which matches both the final journal and the server's
+//     response for the effect's key (2, 8). An effect that is known to have begun is in the
+//     journal.
+//   - With the ask and skip policies, the server receives at most one request per key (1).
+//   - The number of requests does not exceed the number of permissions in the journal.
+//   - The key of an agent's effect never changes. Agents do not share keys, except that a fork
+//     shares the keys of effects that its source began before the fork (4, 5).
+//   - A fork that has not begun an effect itself receives the result from its source.
+//   - A version and an effect result that were saved together both exist, or neither does (6).
+//   - No effect begins under a released claim (7).
+//   - A restore reports every effect that began after the version was created, even after a
+//     rollback to that version, with any result recorded by then (3).
 //
-// Not promised, and not checked: that an effect is run once with the policy retry,
-// or not by two at a time; that one is not open at last though the server did it;
-// that what a restore tells is not known to the version already.
+// Hawser does not guarantee, and Effects does not check, that an effect with the retry policy runs
+// only once or in one caller at a time, that an effect that the server executed is eventually
+// finished, or that a restore omits effects that the version already includes.
 func Effects(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "effects"}
 	j := &journals{Verdict: &v, effects: map[string]map[string]*effect{}, forks: map[string]history.Op{}, requests: map[string][]history.Op{}}
@@ -60,11 +58,11 @@ func Effects(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// journals is what is known of the effects of all agents.
+// journals holds the known effects of all agents.
 type journals struct {
 	*Verdict
 
-	// effects are by agent and id, forks by the agent that was made, requests by key.
+	// effects is keyed by agent and ID, forks by the new agent, and requests by effect key.
 	effects  map[string]map[string]*effect
 	forks    map[string]history.Op
 	requests map[string][]history.Op
@@ -72,22 +70,22 @@ type journals struct {
 
 const never = time.Duration(math.MaxInt64)
 
-// effect is what is known of an effect of an agent.
+// effect holds the operations on one effect of an agent.
 type effect struct {
 	agent, id string
-	// tries are those who tried to run it, paid the requests that they made.
+	// tries are the attempts to run the effect, and paid the resulting requests to the server.
 	tries, paid []history.Op
-	// ends are those who were told its end, or recorded it.
+	// ends are the operations that received or recorded the effect's result.
 	ends []history.Op
-	// journal is the last read of it.
+	// journal is the final read of the effect.
 	journal *history.Op
-	// first is when somebody first tried to begin it. From begun on it was certainly
-	// begun, and from ended on its end recorded.
+	// first is the time of the first attempt. The effect had certainly started by begun, and its
+	// result was certainly recorded by ended.
 	first, begun, ended time.Duration
 	key                 string
 }
 
-// of returns an effect, which is made if it is not known.
+// of returns the record of an effect, creating it if necessary.
 func (j *journals) of(agent, id string) *effect {
 	if j.effects[agent] == nil {
 		j.effects[agent] = map[string]*effect{}
@@ -100,7 +98,7 @@ func (j *journals) of(agent, id string) *effect {
 	return e
 }
 
-// end is the end that an operation was told, or recorded; "" for none.
+// end returns the effect result that op received or recorded, or "".
 func end(op history.Op) string {
 	if op.Kind == history.Save {
 		return op.Values[0]
@@ -108,7 +106,7 @@ func end(op history.Op) string {
 	return op.Value
 }
 
-// note takes down an operation.
+// note indexes an operation.
 func (j *journals) note(op history.Op) {
 	if op.Kind == history.Fork && op.Outcome == history.OK {
 		j.forks[op.Agent] = op
@@ -149,7 +147,7 @@ func (j *journals) note(op history.Op) {
 	}
 }
 
-// told takes down the ends of which a restore tells.
+// told records the effect results that a restore reported.
 func (j *journals) told(op history.Op) {
 	for i := 0; i+1 < len(op.Values); i += 2 {
 		e := j.of(op.Agent, op.Values[i])
@@ -162,7 +160,7 @@ func (j *journals) told(op history.Op) {
 	}
 }
 
-// saved takes down the ends that were recorded with versions that are there.
+// saved records the effect results that were saved with versions that exist on node.
 func (j *journals) saved(node string, ops []history.Op, chains map[string]Chain) {
 	there := map[string]bool{}
 	for agent, chain := range chains {
@@ -189,8 +187,8 @@ func (j *journals) saved(node string, ops []history.Op, chains map[string]Chain)
 	}
 }
 
-// only reports whether the end in the journal can be that of a save alone: nobody
-// else has run the effect, and it is not a fork's.
+// only reports whether the result in the journal can only have come from save: no other caller ran
+// the effect, and the agent is not a fork.
 func (j *journals) only(e *effect, save history.Op) bool {
 	_, isFork := j.forks[e.agent]
 	ran := 0
@@ -202,7 +200,7 @@ func (j *journals) only(e *effect, save history.Op) bool {
 	return !isFork && ran == 1 && e.journal != nil && e.journal.Value == save.Values[0]
 }
 
-// check checks what is known of one effect.
+// check checks one effect.
 func (j *journals) check(e *effect) {
 	ended := j.ended(e.agent, e.id)
 	for _, op := range e.tries {
@@ -220,7 +218,7 @@ func (j *journals) check(e *effect) {
 	}
 	j.inherited(e)
 	if e.journal == nil {
-		return // nobody has looked
+		return // the journal was never read
 	}
 	if e.journal.Outcome == history.Failed && e.begun < e.journal.Call {
 		j.add("it is not in the journal of agent %s, and was begun by %.3fs: %q", e.agent, e.begun.Seconds(), e.id)
@@ -233,7 +231,7 @@ func (j *journals) check(e *effect) {
 	}
 }
 
-// given reports whether the server gave an end for the key of an effect.
+// given reports whether the server returned the result end for the effect's key.
 func (j *journals) given(e *effect, end string) bool {
 	asked := j.requests[j.key(e.agent, e.id)]
 	if end == FailedEnd {
@@ -242,7 +240,8 @@ func (j *journals) given(e *effect, end string) bool {
 	return slices.ContainsFunc(asked, func(op history.Op) bool { return op.Value == end })
 }
 
-// key is the key of an effect, for a fork that has not begun it that of its source.
+// key returns the key of an effect. For a fork that has not begun the effect, it returns the
+// source's key.
 func (j *journals) key(agent, id string) string {
 	if e := j.effects[agent][id]; e != nil && e.key != "" {
 		return e.key
@@ -253,8 +252,8 @@ func (j *journals) key(agent, id string) string {
 	return ""
 }
 
-// ended is from when on an agent is known to have the end of an effect; never if it
-// is not known to. A fork has those that its source had.
+// ended returns the time by which the agent is known to have the effect's result, or never. A fork
+// inherits the results that its source had.
 func (j *journals) ended(agent, id string) time.Duration {
 	at := never
 	if e := j.effects[agent][id]; e != nil {
@@ -266,7 +265,7 @@ func (j *journals) ended(agent, id string) time.Duration {
 	return at
 }
 
-// inherited checks what a fork has of its source.
+// inherited checks the key and result that a fork inherits from its source.
 func (j *journals) inherited(e *effect) {
 	fork, ok := j.forks[e.agent]
 	if !ok {
@@ -297,7 +296,7 @@ func (j *journals) inherited(e *effect) {
 	}
 }
 
-// keys checks who has the same key, and how often it was used.
+// keys checks which effects share a key, and how often each key was used.
 func (j *journals) keys() {
 	for _, key := range slices.Sorted(maps.Keys(j.requests)) {
 		j.Checked++
@@ -313,7 +312,7 @@ func (j *journals) keys() {
 	}
 }
 
-// root is the agent that an agent was forked from in the end.
+// root follows the chain of forks from agent back to the original agent.
 func (j *journals) root(agent string) string {
 	for {
 		fork, ok := j.forks[agent]
@@ -324,8 +323,7 @@ func (j *journals) root(agent string) string {
 	}
 }
 
-// restores checks what restores tell of effects that were begun after what was
-// restored.
+// restores checks that each restore reports the effects that began after the restored version.
 func (j *journals) restores(ops []history.Op) {
 	type version struct {
 		agent  string
@@ -352,8 +350,8 @@ func (j *journals) restores(ops []history.Op) {
 	}
 }
 
-// first is when anybody of a family of forks first tried to begin an effect, by
-// the family's root and the effect's id.
+// first returns the time of the first attempt at each effect within a family of forks, keyed by
+// root agent and effect ID.
 func (j *journals) first() map[string]map[string]time.Duration {
 	first := map[string]map[string]time.Duration{}
 	for agent, effects := range j.effects {
@@ -370,7 +368,7 @@ func (j *journals) first() map[string]map[string]time.Duration {
 	return first
 }
 
-// tells checks one restore of what was made by a time.
+// tells checks one restore of a version that existed by the time made.
 func (j *journals) tells(op history.Op, made time.Duration, first map[string]time.Duration) {
 	j.Checked++
 	told := map[string]string{}

@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// of is an operation on the effect "ask-1" of agent a, unless it says otherwise.
+// of returns an operation that defaults to the effect "ask-1" of agent a.
 func of(kind history.Kind, call, end int, op history.Op) history.Op {
 	agent := op.Agent
 	op.Kind = kind
@@ -24,8 +24,8 @@ func of(kind history.Kind, call, end int, op history.Op) history.Op {
 	return op
 }
 
-// Claim: of an agent a that pays, and a fork f of it, what docs/effects.md allows
-// passes, and nothing else does.
+// Claim: for a paying agent a and its fork f, exactly the histories that docs/effects.md allows
+// pass.
 func TestEffects(t *testing.T) {
 	paid := of(history.Pay, 11, 12, history.Op{Key: "k", Value: "r"})
 	ran := of(history.Run, 10, 13, history.Op{Key: "k", Value: "r"})

@@ -16,7 +16,7 @@ const (
 	unclaimed  = "unclaimed"
 )
 
-// reasonOf is what watchers are told of why a claim ended that an operation took away.
+// reasonOf returns the reason that watchers receive when op ends a claim.
 func reasonOf(op history.Op) string {
 	if op.Kind == history.Unclaim {
 		return unclaimed + ": " + op.Value
@@ -24,12 +24,14 @@ func reasonOf(op history.Op) string {
 	return fmt.Sprintf("%s%q: %s", handedOver, op.To, op.Value)
 }
 
-// taken checks what took claims from their owners: if it was refused, no claim has
-// ended for it; a claim that was handed over has ended, or was the other's already;
-// none ends so unless somebody
-// asked for it; and after a handover the agent goes to the instance that was named,
-// if it still waits. It certainly does if the lease under which it waited before is
-// granted the agent later: one that has left the queue does not come back.
+// taken checks handovers and unclaims:
+//   - A refused operation ended no claim.
+//   - A successful handover ended a claim, unless the target already owned the agent.
+//   - No claim ends for either reason without a matching request.
+//   - After a handover, the agent goes to the named instance if that instance is still waiting.
+//
+// The instance was certainly still waiting if its lease is granted the agent later, because a lease
+// that leaves the queue never rejoins it.
 func (v *Verdict) taken(ops []history.Op, all tenures) {
 	asked := map[string]bool{}
 	handed, went, opened := 0, 0, 0
@@ -68,8 +70,8 @@ func (v *Verdict) taken(ops []history.Op, all tenures) {
 	}
 }
 
-// hadAlready reports whether nothing may have been left to do: somebody else has handed
-// a claim over to the same instance, or it was its turn while op was under way.
+// hadAlready reports whether the handover op may have been a no-op: another client handed a claim
+// to the same instance, or the instance reached the front of the queue while op was in flight.
 func (t tenures) hadAlready(ops []history.Op, op history.Op) bool {
 	return slices.ContainsFunc(t[op.Agent], func(one tenure) bool {
 		return strings.HasPrefix(one.ended.Reason, fmt.Sprintf("%s%q: ", handedOver, op.To)) ||
@@ -77,8 +79,8 @@ func (t tenures) hadAlready(ops []history.Op, op history.Op) bool {
 	})
 }
 
-// goesTo reports whether the lease that op names came next after the tenure i, and
-// adds what is wrong if it must have.
+// goesTo reports whether the lease that op names received the claim right after claim i. It adds a
+// violation if the lease should have and did not.
 func (t tenures) goesTo(v *Verdict, op history.Op, i int) bool {
 	list := t[op.Agent]
 	if i+1 == len(list) {

@@ -11,35 +11,35 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// grantTo is a grant of a number to a lease, at ten times that revision.
+// grantTo returns a grant of the epoch number to lease, at revision 10*number.
 func grantTo(lease string, number uint64) history.Op {
 	op := hold(history.Granted, -1, number)
 	op.Value, op.To = lease, "of "+lease
 	return op
 }
 
-// handOver hands a claim over to the instance i, which waited under a lease.
+// handOver returns a handover to the instance i, which waited under lease.
 func handOver(lease string) history.Op {
 	return history.Op{Kind: history.HandOver, Client: 9, To: "i", Lease: lease, Value: "h"}
 }
 
 const handed = `handed over to "i": h`
 
-// Claim: a claim that is taken from its owner for another instance ends, and goes to
-// it if it waits; histories in which it does not are found.
+// Claim: a handover must end the claim and grant it to the target if the target is waiting. The
+// checker rejects other histories.
 func TestFencing_HandedOver(t *testing.T) {
 	granted, next, later := at(0, 0, grantTo("k", 1)), at(4, 4, grantTo("l", 3)), at(8, 8, grantTo("l", 5))
 	other := at(4, 4, grantTo("m", 3))
 	taken, back := at(3, 3, ended(-1, 1, handed)), at(7, 7, ended(-1, 3, "released"))
 	ours := at(2, 3, handOver("l"))
-	// It was its turn: to i before the handover began, while it went on, after it.
+	// The instance i reaches the front of the queue before, during or after the handover.
 	turn := func(second int) history.Op {
 		op := at(second, second, grantTo("l", 3))
 		op.To = "i"
 		return op
 	}
 	released := at(1, 1, ended(-1, 1, "released"))
-	// What was called at second 4 is of revision 29: the second grant came later.
+	// A call at second 4 received revision 29, so the second grant came later.
 	early := at(4, 4, restore("x", 0))
 	early.Revision = 29
 	again := at(2, 3, func() history.Op { o := handOver("l"); o.Value = "h2"; return o }())
@@ -73,20 +73,20 @@ func TestFencing_HandedOver(t *testing.T) {
 	}
 }
 
-// Claim: an agent takes a save without a claim while it is unclaimed, and at no time
-// else, as far as one who does not know the revision of an unclaim can tell.
+// Claim: an agent accepts a save without a claim only while it is unclaimed, as far as the checker
+// can determine without the revision of the unclaim.
 func TestFencing_Unclaimed(t *testing.T) {
 	unclaim := func(call, end int) history.Op {
 		return at(call, end, history.Op{Kind: history.Unclaim, Client: 9, Value: "u"})
 	}
-	// It is owned from revision 10 to 20, and from 30 on.
+	// The agent is owned from revision 10 to 20, and from 30 on.
 	owned := []history.Op{at(1, 1, grantTo("k", 1)), at(4, 4, ended(-1, 1, "unclaimed: u")), at(7, 7, grantTo("l", 3))}
 	released := slices.Clip(slices.Clone(owned))
 	released[1] = at(4, 4, ended(-1, 1, "released"))
-	// What was called at second 6 is of revision 29: the second grant came later.
+	// A call at second 6 received revision 29, so the second grant came later.
 	early := at(6, 6, restore("x", 0))
 	early.Revision = 29
-	open := at(5, 6, save("z", 0)) // the checker has its revision from the node
+	open := at(5, 6, save("z", 0)) // the checker takes its revision from the node
 	for name, tt := range map[string]struct {
 		ops      []history.Op
 		revision uint64

@@ -5,10 +5,10 @@ package check
 
 import "github.com/hawserdb/hawser/jepsen/history"
 
-// Holds checks what watchers were told of grants and ends of claims and locks
-// (G6): all the same, each once, each end after its grant, and each grant after
-// the end before it, or of a semaphore when there is a place. All of the watchers have
-// seen what there is up to the last revision.
+// Holds checks the grant and end events of claims and locks (G6). All watchers must receive the
+// same events, each once. Each end must follow its grant, and each grant must follow the previous
+// end or, for a semaphore, find a free slot. The caller guarantees that all watchers have caught up
+// to the revision last.
 func Holds(ops []history.Op, watchers []int, last uint64) Verdict {
 	v := Verdict{Name: "watches of holds"}
 	told := map[int][]history.Op{}
@@ -26,7 +26,7 @@ func Holds(ops []history.Op, watchers []int, last uint64) Verdict {
 	return v
 }
 
-// same checks that two watchers were told the same.
+// same checks that two watchers received the same events.
 func (v *Verdict) same(one, other int, told map[int][]history.Op) {
 	first, second := told[one], told[other]
 	for k := range min(len(first), len(second)) {
@@ -46,9 +46,8 @@ func (v *Verdict) same(one, other int, told map[int][]history.Op) {
 	}
 }
 
-// turns checks that of each claim and lock no more are held than there are places,
-// and that what ends is held. The first end may be of something that was granted
-// before the watch began.
+// turns checks that no claim or lock has more holders than slots, and that each end matches a
+// current holder. The first end may belong to a grant from before the watch started.
 func (v *Verdict) turns(told []history.Op, places places) {
 	last := map[string]history.Op{}
 	held := map[grant]bool{}

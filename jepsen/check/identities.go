@@ -13,13 +13,13 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// revokedWithin is how soon after its answer a revocation holds everywhere.
+// revokedWithin is the max time from the response to a revocation until every node enforces it.
 const revokedWithin = 2 * time.Second
 
-// Identities checks who gets something done (G11). An identity that asks more than two seconds after it has lost
-// its right saves nothing, reads nothing and is told of nothing that has happened since then. Only a node that has
-// looked for a leader for two seconds may let it read, and nothing newer than the revocation. Who has
-// the right is not refused for lack of it.
+// Identities checks access control (G11). More than two seconds after a revocation, the identity
+// must not save, read, or receive new events. As the only exception, a node that has had no leader
+// for two seconds may serve a read that is no newer than the revocation. An identity with
+// permission must never be denied.
 func Identities(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "identities"}
 	who := newRights(ops, final)
@@ -31,7 +31,7 @@ func Identities(ops []history.Op, final Final) Verdict {
 		last := who.last(op)
 		isRefused := op.Code == hawser.CodeUnauthenticated || op.Code == hawser.CodePermissionDenied
 		switch {
-		case last.Outcome != history.OK: // it may have its right, or not
+		case last.Outcome != history.OK: // the permission is unknown
 		case last.Kind == history.Grant && last.Return <= op.Call:
 			v.Checked++
 			if isRefused {
@@ -66,15 +66,16 @@ func Identities(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// rights is what a history tells of who may do what.
+// rights indexes a history by which identity had permission when.
 type rights struct {
-	// changes are grants and revocations of each identity, one after the other.
+	// changes lists the grants and revocations of each identity, in order.
 	changes map[string][]history.Op
-	// saved are the calls of the saves that have made each revision, by anybody.
+	// saved maps a revision to the call time of the save that created it, by any client.
 	saved map[uint64]time.Duration
-	// there are the values that any node has at last.
+	// there is the set of values in the final state of any node.
 	there map[string]bool
-	// begun is when each node began or went on, and led are answers of it when it knew a leader.
+	// begun lists the times at which each node started or resumed. led lists each node's responses
+	// from when it knew a leader.
 	begun map[string][]time.Duration
 	led   map[string][]history.Op
 }
@@ -106,7 +107,7 @@ func newRights(ops []history.Op, final Final) *rights {
 	return r
 }
 
-// last returns the newest change of the rights of who does something that had begun by its end.
+// last returns the latest permission change of op's identity that started before op returned.
 func (r *rights) last(op history.Op) (last history.Op) {
 	for _, change := range r.changes[op.As] {
 		if change.Call <= op.Return && change.Call >= last.Call {
@@ -116,27 +117,27 @@ func (r *rights) last(op history.Op) (last history.Op) {
 	return last
 }
 
-// done reports whether something came of an operation that an identity without the right has begun.
+// done reports whether op took effect although it started after the revocation.
 func (r *rights) done(op, revoked history.Op) bool {
-	switch op.Kind { //nolint:exhaustive // it does no others
+	switch op.Kind { //nolint:exhaustive // identities perform no other kinds
 	case history.Save:
 		return op.Outcome == history.OK || r.there[op.Value]
 	case history.Restore:
 		return op.Outcome == history.OK && op.Version != 0
-	case history.Saw: // what had happened before may have been on its way
+	case history.Saw: // an older event may have been in flight
 		return r.saved[op.Revision] > revoked.Return+revokedWithin
 	}
 	return false
 }
 
-// unexcused returns why something must not have been done without the right, "" for a read that a node may allow
-// which has had no leader for a while.
+// unexcused returns the reason that op is a violation, or "" if op is a stale read that a node
+// without a leader may serve.
 func (r *rights) unexcused(op, revoked history.Op) string {
 	from := op.Return - revokedWithin
 	switch {
 	case op.Kind != history.Restore || !op.Stale:
 		return "it was done without the right"
-	case op.Revision > revoked.Revision: // which makes none of its own
+	case op.Revision > revoked.Revision: // a revocation creates no revision of its own
 		return "a node that knew of the revocation has let it read"
 	case slices.ContainsFunc(r.begun[op.Node], func(at time.Duration) bool { return from < at && at <= op.Return }):
 		return "a node that had just begun, or stood still, has let it read"
@@ -157,5 +158,5 @@ func (r *rights) unexcused(op, revoked history.Op) string {
 	return ""
 }
 
-// ledFor is for how long a node must have known a leader to have noticed it.
+// ledFor is how long a node must have known a leader before it is expected to act on it.
 const ledFor = 200 * time.Millisecond

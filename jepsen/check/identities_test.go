@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// by has an operation done by the identity i at a node.
+// by attributes op to the identity i and to node.
 func by(node string, op history.Op) history.Op {
 	op.As, op.Node = "i", node
 	return op
@@ -29,9 +29,9 @@ func forbidden(code hawser.Code, op history.Op) history.Op {
 	return op
 }
 
-// Claim: what an identity does while it has its right passes, as does what it does within two seconds after it
-// has lost it, and old reads at a node without a leader. All else that is done without the right does not, nor
-// does a refusal of who has it.
+// Claim: operations pass while the identity has permission and for two seconds after a revocation,
+// as do stale reads at a node without a leader. Any other unauthorized operation fails, as does the
+// denial of an authorized one.
 func TestIdentities(t *testing.T) {
 	testutil.Medium(t)
 	right := func(kind history.Kind, revision uint64) history.Op {

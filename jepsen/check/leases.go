@@ -13,21 +13,23 @@ import (
 )
 
 const (
-	// expired is why a hold ends whose lease was not renewed in time.
+	// expired is the end reason of a claim or lock whose lease was not renewed in time.
 	expired = "expired"
-	// lateEnd is how long after its time the end of a lease may be seen while the
-	// cluster serves: a leader does not count the time in which it does not run, and
-	// one that is starved may serve. ServesTime is the longest time between two
-	// answers of a cluster that serves.
+	// lateEnd is the max delay between a lease's deadline and its observed end while the cluster is
+	// available. A leader does not count time in which it is not scheduled, and a starved leader
+	// may still serve. servesTime is the max gap between two responses of an available cluster.
 	lateEnd    = 6 * time.Second
 	servesTime = 300 * time.Millisecond
 )
 
-// Leases checks that what is held under a lease does not expire before a TTL has
-// passed since a renewal was sent that was confirmed, nor since a leader began,
-// who counts anew, nor while its holder is certain of it; and that it ends soon after that when its holder has died, if a
-// majority serves. Times are of a clock that nobody sets. What watchers saw they
-// saw late, so an end is at least as early as that.
+// Leases checks lease expiry. A claim or lock must not expire:
+//   - within one TTL of sending a renewal that was confirmed,
+//   - within one TTL of the start of a term, because a new leader restarts the countdown, or
+//   - while its holder is still certain of it.
+//
+// If the holder dies and a majority is available, the lease must expire soon after these limits.
+// All times are monotonic. Watchers see events late, so the real end is no later than the observed
+// one.
 func Leases(ops []history.Op) Verdict {
 	v := Verdict{Name: "leases"}
 	l := learn(ops)
@@ -41,7 +43,7 @@ func Leases(ops []history.Op) Verdict {
 			v.add("its holder still counted on it: %s\n  after %s", describe(own), describe(end))
 		}
 	}
-	for lease, last := range l.renewed { // one that expires although it is renewed does not get as old
+	for lease, last := range l.renewed { // a lease that expires despite renewals would not live this long
 		if last.Call-l.opened[lease] > last.TTL {
 			v.Checked++
 		}
@@ -60,29 +62,30 @@ func Leases(ops []history.Op) Verdict {
 	return v
 }
 
-// leases is what a history tells of leases.
+// leases holds the lease information extracted from a history.
 type leases struct {
-	// renewed is the renewal of each lease that was confirmed and sent last.
+	// renewed is the last confirmed renewal of each lease, by send time.
 	renewed map[string]history.Op
-	// opened is when the first one was sent.
+	// opened is the send time of the first renewal of each lease.
 	opened map[string]time.Duration
-	// ends are in the order of the log, each as it was seen first.
+	// ends holds the first observation of each end, in log order.
 	ends    []history.Op
 	granted map[grant]history.Op
 	owned   map[grant]history.Op
 	terms   []term
-	// answers are when the cluster answered what needs a majority.
+	// answers holds the times of responses that required a majority.
 	answers []time.Duration
 	over    time.Duration // the end of the history
 }
 
-// term is a term of which clients were told.
+// term is a Raft term that clients observed.
 type term struct {
 	number uint64
-	// before is when the last request was sent that was answered in an earlier one:
-	// it had not begun then.
+	// before is the send time of the last request answered in an earlier term. This term had not
+	// started by then.
 	before time.Duration
-	// first is when it was told of first. Seen is when it was certain that it had begun, at that revision.
+	// first is the time of the first response with this term. By the time seen, the term had
+	// certainly started, at revision or earlier.
 	first, seen time.Duration
 	revision    uint64
 }
@@ -97,9 +100,9 @@ func learn(ops []history.Op) *leases {
 			l.answers = append(l.answers, op.Return)
 		}
 		at := grant{op.Agent, op.Epoch}
-		switch op.Kind { //nolint:exhaustive // the others say nothing of leases
+		switch op.Kind { //nolint:exhaustive // other kinds do not involve leases
 		case history.Renew:
-			if op.Term != 0 { // a node that stops has none any more
+			if op.Term != 0 { // a stopping node reports no term
 				terms[op.Term] = append(terms[op.Term], op)
 			}
 			if before, ok := l.renewed[op.Value]; !ok || op.Call > before.Call {
@@ -129,9 +132,9 @@ func learn(ops []history.Op) *leases {
 	return l
 }
 
-// begins tells when terms began, from the renewals that were confirmed in each. An
-// answer shows the term of its node, which may have changed since the renewal was
-// confirmed; that of a request that was sent after such an answer is certain.
+// begins estimates the start of each term from the renewals confirmed in it. A response carries the
+// node's current term, which may have changed since the renewal was confirmed. Only a request sent
+// after such a response certainly ran in that term.
 func begins(confirmed map[uint64][]history.Op) (list []term) {
 	before := time.Duration(0)
 	numbers := make([]uint64, 0, len(confirmed))
@@ -155,11 +158,11 @@ func begins(confirmed map[uint64][]history.Op) (list []term) {
 	return list
 }
 
-// early adds what is wrong if something expired too early.
+// early adds a violation if the lease behind end expired too early.
 func (l *leases) early(v *Verdict, end history.Op) {
 	renewed, ok := l.renewed[end.Value]
 	if !ok {
-		return // it was held by nobody whose renewals are known
+		return // the holder's renewals were not recorded
 	}
 	if left := renewed.Call + renewed.TTL - end.Call; left > 0 {
 		v.add("it expired %s too early: %s\n  was renewed by %s", left, describe(end), describe(renewed))
@@ -175,7 +178,7 @@ func (l *leases) early(v *Verdict, end history.Op) {
 	}
 }
 
-// late adds what is wrong if what a dead client owned did not end soon.
+// late adds a violation if a dead client's claim or lock did not end in time.
 func (l *leases) late(v *Verdict, own history.Op) {
 	is, ok := l.granted[grant{own.Agent, own.Epoch}]
 	renewed, known := l.renewed[is.Value]
@@ -190,7 +193,7 @@ func (l *leases) late(v *Verdict, own history.Op) {
 	}
 	from := died
 	for _, t := range l.terms {
-		if t.first < over { // it counts anew
+		if t.first < over { // a new leader restarts the countdown
 			from = max(from, t.first)
 		}
 	}
@@ -199,7 +202,7 @@ func (l *leases) late(v *Verdict, own history.Op) {
 	}
 }
 
-// silence is for how long the cluster did not serve between two times.
+// silence returns the total time between from and to in which the cluster was unavailable.
 func (l *leases) silence(from, to time.Duration) (sum time.Duration) {
 	i, _ := slices.BinarySearch(l.answers, from)
 	last := from

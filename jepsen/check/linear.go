@@ -14,11 +14,10 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Linearizable checks that saves and restores of heads took effect one after
-// the other between their calls and their answers (G2), each agent for itself,
-// within a time. Running out of it is inconclusive.
+// Linearizable checks that the saves and head restores of each agent are linearizable (G2). If the
+// search takes longer than within, the verdict is inconclusive.
 //
-// Herlihy and Wing, "Linearizability", 1990; the search is porcupine's.
+// See Herlihy and Wing, "Linearizability", 1990. The search uses porcupine.
 func Linearizable(ops []history.Op, within time.Duration) Verdict {
 	v := Verdict{Name: "linearizable"}
 	var events []porcupine.Operation
@@ -43,8 +42,8 @@ func Linearizable(ops []history.Op, within time.Duration) Verdict {
 	return v
 }
 
-// event returns an operation as porcupine takes it. One that was not executed
-// says nothing, and neither does a read that was not answered, or may be old.
+// event converts op to a porcupine operation. It returns false for operations that constrain
+// nothing: those that were not executed, and reads that are unanswered or may be stale.
 func event(op history.Op) (porcupine.Operation, bool) {
 	reads := op.Kind == history.Restore
 	switch {
@@ -55,13 +54,13 @@ func event(op history.Op) (porcupine.Operation, bool) {
 	}
 	end := int64(op.Return)
 	if op.Outcome == history.Unknown {
-		end = math.MaxInt64 // it may take effect at any time from its call on
+		end = math.MaxInt64 // it may take effect at any time after its call
 	}
 	return porcupine.Operation{ClientId: op.Client, Input: op, Output: op, Call: int64(op.Call), Return: end}, true
 }
 
-// head is the state of an agent: its version, 0 while it is deleted, and the number
-// that was used last.
+// head is the model state of an agent: its current version (0 while deleted), and the last version
+// number used.
 type head struct {
 	version, last uint64
 	value         string
@@ -93,7 +92,7 @@ var headModel = porcupine.Model{
 	},
 }
 
-// step reports whether an operation may take effect now, and what follows.
+// step reports whether op can take effect in state h, and returns the next state.
 func (h head) step(op history.Op) (bool, head) {
 	meets := op.Expect == nil || *op.Expect == h.version
 	switch {
@@ -102,7 +101,7 @@ func (h head) step(op history.Op) (bool, head) {
 	case op.Conflict:
 		return !meets && op.Version == h.version, h
 	case op.Outcome == history.Unknown && !meets:
-		return true, h // it fails, and nobody is told
+		return true, h // it fails, and the response is lost
 	case op.Kind == history.Delete:
 		return meets, head{last: h.last + 1}
 	case op.Outcome == history.Unknown:

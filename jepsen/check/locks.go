@@ -9,11 +9,12 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Locks checks locks that guard a resource elsewhere: fences rise from one grant of
-// a lock to the next, in the order of the log; each was granted before it was held
-// or shown; no two are certain at a time that they hold a lock; and what the
-// resource accepts never goes back to an older fence, and is what its writer was
-// told.
+// Locks checks locks that guard an external resource:
+//   - Fences increase from one grant to the next, in log order.
+//   - Each fence was granted before a client held or used it.
+//   - No two clients are certain at the same time that they hold a lock.
+//   - The resource never accepts an older fence after a newer one, and each writer receives the
+//     resource's actual decision.
 func Locks(ops []history.Op) Verdict {
 	v := Verdict{Name: "locks"}
 	v.owners(ops)
@@ -22,13 +23,13 @@ func Locks(ops []history.Op) Verdict {
 	return v
 }
 
-// grant is one grant of a claim or lock: its fence.
+// grant identifies one grant of a claim or lock by its fence.
 type grant struct {
 	agent  string
 	number uint64
 }
 
-// grants checks grants as watchers were told of them, and returns all.
+// grants checks the grant events that watchers received, and returns them all.
 func (v *Verdict) grants(ops []history.Op) map[grant]history.Op {
 	type stream struct {
 		watcher int
@@ -59,10 +60,10 @@ func (v *Verdict) grants(ops []history.Op) map[grant]history.Op {
 	return granted
 }
 
-// judged checks what the resource made of writes, in its own order, and whether
-// their writers know it.
+// judged checks the resource's decisions on writes, in the resource's order, and checks that the
+// writers received the same decisions.
 func (v *Verdict) judged(ops []history.Op, granted map[grant]history.Op) {
-	newest := map[string]history.Op{} // that was accepted, of each lock
+	newest := map[string]history.Op{} // the last accepted write of each lock
 	judged := map[string]history.Op{}
 	refused := 0
 	for _, op := range ops {

@@ -11,24 +11,22 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// wholeInbox is how many messages a restore shows at most: with fewer there are no
-// others.
+// wholeInbox is the max number of messages that a restore returns. A shorter list is the complete
+// inbox.
 const wholeInbox = 100
 
-// Messages checks a pipeline of messages, whose versions say what they consumed and
-// sent. By docs/messages.md:
+// Messages checks a message pipeline in which each version records the messages that it consumed
+// and sent. According to docs/messages.md:
 //
-//   - A message whose sending was answered is consumed by one version, or left in
-//     the inbox: not lost, not doubled. One whose outcome is unknown may be there,
-//     one that was refused never, nor one that nobody sent.
-//   - What a version says it sends is sent if and when there is the version.
-//   - An inbox numbers its messages without a gap.
-//   - What one sender sends stands in all inboxes in its order, and so does what
-//     one agent sends with its versions.
-//   - A restore shows the messages that wait at the revision of its answer.
+//   - An acknowledged message is consumed by exactly one version, or remains in the inbox. A
+//     message with an unknown outcome may exist. A refused or unsent message never does.
+//   - The messages of a version are sent atomically with the version.
+//   - An inbox numbers its messages without gaps.
+//   - Every inbox preserves the order of each sender, whether a client or an agent's versions.
+//   - A restore returns the messages that are pending at the revision of its response.
 //
-// Not promised, and not checked: the order in which messages are consumed, and
-// that what is read has not been consumed elsewhere by the time it is saved.
+// Hawser does not guarantee, and Messages does not check, the order of consumption, or that a
+// message is still unconsumed by the time its reader saves.
 func Messages(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "messages"}
 	saves := map[string]history.Op{}
@@ -44,31 +42,31 @@ func Messages(ops []history.Op, final Final) Verdict {
 		p.leave(ops)
 		p.account(ops)
 		p.order(ops, final[node], saves)
-		if i == 0 { // the others have the same, or [Replicas] says so
+		if i == 0 { // [Replicas] checks that the other nodes match
 			p.shown(ops)
 		}
 	}
 	return v
 }
 
-// letter is a message: a value is sent to an agent once.
+// letter identifies a message. Each value is sent to an agent only once.
 type letter struct{ agent, value string }
 
-// slot is a place in an inbox.
+// slot is a position in an inbox.
 type slot struct {
 	agent  string
 	number uint64
 }
 
-// post is what is known of a message.
+// post holds the known facts about one message.
 type post struct {
 	letter
 
-	// op sent it, or made the version that did, which is known to be there.
+	// op is the send, or the save of an existing version that sent the message.
 	op      history.Op
 	version bool
-	// number and sent are its place and revision, 0 while unknown; consumed is the
-	// revision of the version that consumed it, by is that version.
+	// number and sent are the message's inbox position and revision, or 0 if unknown. by is the
+	// version that consumed the message, and consumed is that version's revision.
 	number, sent, consumed uint64
 	by                     string
 	left                   bool
@@ -81,7 +79,7 @@ func (p *post) outcome() history.Outcome {
 	return p.op.Outcome
 }
 
-// pipeline is what one node has of it.
+// pipeline checks the messages against the final state of one node.
 type pipeline struct {
 	*Verdict
 
@@ -90,7 +88,7 @@ type pipeline struct {
 	held  map[slot]letter
 }
 
-// send notes what was sent, by clients and by versions.
+// send records the messages that clients and versions sent.
 func (p *pipeline) send(ops []history.Op, chains map[string]Chain, saves map[string]history.Op) {
 	for _, op := range ops {
 		if op.Kind == history.Send {
@@ -110,7 +108,7 @@ func (p *pipeline) send(ops []history.Op, chains map[string]Chain, saves map[str
 	}
 }
 
-// place notes which message has a number of an inbox, 0 if that is not known.
+// place records the inbox position of a message. It ignores the number 0, which means unknown.
 func (p *pipeline) place(is letter, number uint64) {
 	if number == 0 {
 		return
@@ -127,7 +125,8 @@ func (p *pipeline) place(is letter, number uint64) {
 	}
 }
 
-// find returns a message that was seen where an operation says, nil if it cannot be.
+// find returns the message that the operation by observed at the given position. If that message
+// cannot exist, find adds a violation and returns nil.
 func (p *pipeline) find(is letter, number uint64, by history.Op) *post {
 	m := p.posts[is]
 	switch {
@@ -142,7 +141,7 @@ func (p *pipeline) find(is letter, number uint64, by history.Op) *post {
 	return m
 }
 
-// consume notes what versions have consumed.
+// consume records the messages that versions consumed.
 func (p *pipeline) consume(chains map[string]Chain, saves map[string]history.Op) {
 	for _, agent := range slices.Sorted(maps.Keys(chains)) {
 		for _, made := range chains[agent] {
@@ -165,7 +164,7 @@ func (p *pipeline) consume(chains map[string]Chain, saves map[string]history.Op)
 	}
 }
 
-// leave notes what is left in inboxes.
+// leave records the messages that remain in inboxes.
 func (p *pipeline) leave(ops []history.Op) {
 	for _, op := range ops {
 		if op.Kind != history.Left {
@@ -184,8 +183,8 @@ func (p *pipeline) leave(ops []history.Op) {
 	}
 }
 
-// account says of every message that was sent what became of it, and of every
-// number of an inbox whose it is.
+// account checks that no acknowledged message is lost, and that every inbox position belongs to a
+// known message.
 func (p *pipeline) account(ops []history.Op) {
 	read := map[string]bool{}
 	for _, op := range ops {
@@ -216,15 +215,14 @@ func (p *pipeline) account(ops []history.Op) {
 	}
 }
 
-// sorted returns the messages in the order in which they were sent, by their
-// senders' clock.
+// sorted returns the messages ordered by send time.
 func (p *pipeline) sorted() []*post {
 	return slices.SortedFunc(maps.Values(p.posts), func(a, b *post) int {
 		return cmp.Or(cmp.Compare(a.op.Call, b.op.Call), cmp.Compare(a.value, b.value), cmp.Compare(a.agent, b.agent))
 	})
 }
 
-// order checks that messages stand in inboxes in the order of their senders.
+// order checks that inboxes preserve the order of each sender.
 func (p *pipeline) order(ops []history.Op, chains map[string]Chain, saves map[string]history.Op) {
 	byClient := map[int][]*post{}
 	for _, op := range ops {
@@ -266,8 +264,8 @@ func (p *pipeline) ascending(sent []*post) {
 	}
 }
 
-// shown checks what was read: messages that were sent, each once, in order, and
-// with a state those that waited at its revision.
+// shown checks reads of inboxes. A read must return only sent messages, each once and in order. A
+// read that comes with a state must return the messages pending at its revision.
 func (p *pipeline) shown(ops []history.Op) {
 	inboxes := map[string][]*post{}
 	for _, m := range p.posts {

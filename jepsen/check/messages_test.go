@@ -15,7 +15,7 @@ func send(client int, to, value string, number, revision uint64) history.Op {
 	return history.Op{Client: client, Kind: history.Send, Agent: to, Value: value, Version: number, Revision: revision, Outcome: history.OK}
 }
 
-// reading is what was read of an inbox, whose first message has a number.
+// reading returns a read of an inbox whose messages are numbered from first.
 func reading(kind history.Kind, agent string, revision, first uint64, values ...string) history.Op {
 	op := history.Op{Kind: kind, Agent: agent, Revision: revision, Outcome: history.OK, Values: values}
 	for i := range values {
@@ -24,7 +24,7 @@ func reading(kind history.Kind, agent string, revision, first uint64, values ...
 	return op
 }
 
-// consuming is a save that consumes one message and sends to agents.
+// consuming returns a save that consumes one message and sends to the agents in to.
 func consuming(agent, value, message string, number uint64, to ...string) history.Op {
 	op := reading(history.Save, agent, 0, number, message)
 	op.Value, op.Agents = value, to
@@ -36,8 +36,8 @@ func lost(op history.Op, outcome history.Outcome) history.Op {
 	return op
 }
 
-// Claim: of a pipeline in which b gets what a makes of x and y, what the promise
-// allows passes, and nothing else does.
+// Claim: for a pipeline in which a consumes x and y and sends the results to b, exactly the allowed
+// histories pass.
 func TestMessages(t *testing.T) {
 	x, y := send(1, "a", "x", 1, 10), send(1, "a", "y", 2, 20)
 	made, end := consuming("a", "v", "x", 1, "b"), consuming("b", "w", "v", 1)

@@ -13,14 +13,14 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// ownSlack is how long after the end of a claim or lock its owner may learn of it:
-// the harness runs on a machine that is busy.
+// ownSlack is the max delay before an owner learns that its claim or lock has ended. It allows for
+// a busy machine.
 const ownSlack = 250 * time.Millisecond
 
-// owners checks those who own a claim or a lock: each number is one client's,
-// numbers rise from one owner to the next, and no two own it at a time. One that
-// stood still may learn of its end when somebody else owns it; such overlaps are
-// counted. But it is never certain that it owns it then.
+// owners checks the owners of claims and locks: each epoch belongs to one client, epochs increase
+// from owner to owner, and ownership does not overlap. A paused owner may learn of its loss after
+// another client has taken over. owners counts and allows such overlaps, provided that the old
+// owner was not certain of its ownership.
 func (v *Verdict) owners(ops []history.Op) {
 	owned := v.numbers(ops)
 	allowed := 0
@@ -44,8 +44,8 @@ func (v *Verdict) owners(ops []history.Op) {
 	}
 }
 
-// numbers checks that each number of a claim or a lock is one client's, and returns
-// who owned each, in the order in which they began to.
+// numbers checks that each epoch of a claim or lock belongs to one client. It returns the owners of
+// each claim or lock, ordered by start time.
 func (v *Verdict) numbers(ops []history.Op) map[string][]history.Op {
 	owners := map[grant]history.Op{}
 	owned := map[string][]history.Op{}
@@ -60,7 +60,7 @@ func (v *Verdict) numbers(ops []history.Op) map[string][]history.Op {
 		}
 		owners[at] = op
 		if op.Paused && op.Sure == 0 {
-			continue // it learned of its grant when that was over, and never counted on it
+			continue // the grant arrived after it had ended, and the client never relied on it
 		}
 		owned[op.Agent] = append(owned[op.Agent], op)
 	}

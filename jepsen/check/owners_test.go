@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Claim: a process that wakes up with a grant that is over breaks nothing, unless it counts on the
-// grant. The simulator's seed 127024702 had this history.
+// Claim: a process that resumes with an expired grant violates nothing, unless it relies on the
+// grant. The simulator produced this history with seed 127024702.
 func TestOwners_GrantThatArrivesLate(t *testing.T) {
 	current := history.Op{Kind: history.Own, Client: 2, Epoch: 13, Call: time.Second, Sure: 3 * time.Second, Return: 3 * time.Second}
 	for certain, broken := range map[time.Duration]bool{0: false, 2 * time.Second: true} {

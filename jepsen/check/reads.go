@@ -10,9 +10,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Reads checks that a restore of a head, stale or not, read what the agent was at
-// the revision that it says it reflects: neither anything older nor anything of
-// after it. What an agent was before it was last deleted is left to others.
+// Reads checks that each restore of a head, stale or not, returned exactly the agent's state at the
+// revision that the restore reports. Other checkers cover versions from before the agent's last
+// deletion.
 func Reads(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "reads reflect their revision"}
 	nodes := slices.Sorted(maps.Keys(final))
@@ -22,13 +22,13 @@ func Reads(ops []history.Op, final Final) Verdict {
 	}
 	gone := deletes(ops)
 	for _, op := range ops {
-		at := max(op.Revision, op.Least) // that nothing is there has no revision
+		at := max(op.Revision, op.Least) // a not-found response has no revision
 		if op.Kind != history.Restore || op.Number != 0 || op.Outcome != history.OK || at == 0 {
 			continue
 		}
 		chain := final[nodes[0]][op.Agent]
 		oldest, newest := headAt(chain, at)
-		// Of versions that went with a delete, nothing but their numbers is there.
+		// Only the numbers of deleted versions are known.
 		if gone[op.Agent].most > 0 && oldest == 0 {
 			continue
 		}
@@ -40,8 +40,8 @@ func Reads(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// headAt returns which version was the head at a revision. Of versions that were removed
-// nobody knows when they were made: it was one from oldest to newest.
+// headAt returns the range of versions that may have been the head at a revision. It is a range
+// because the revisions of removed versions are unknown.
 func headAt(chain Chain, at uint64) (oldest, newest uint64) {
 	for i, made := range chain {
 		switch {

@@ -13,19 +13,19 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Restored is what a node gave at the end for a version that it lists.
+// Restored is a node's response, at the end of a run, to a read of a version that it lists.
 type Restored struct {
 	Agent string
-	// Number is the one that was asked for, 0 for the head; Version the one that came.
+	// Number is the requested version, or 0 for the head. Version is the returned version.
 	Number, Version uint64
-	// Value is what was saved, or stands for content that nobody has.
+	// Value is the saved value, or a placeholder for unrecognized content.
 	Value string
-	// Error is why nothing came, "" if it did.
+	// Error is the error of the read, or "".
 	Error string
 }
 
-// Contents checks that every node still has the bytes of what it lists (G1): it gives
-// them itself, and they are what was saved.
+// Contents checks that every node can serve each version that it lists from its own storage, with
+// the content that was saved (G1).
 func Contents(restored map[string][]Restored, final Final) Verdict {
 	v := Verdict{Name: "contents are there"}
 	heads := 0
@@ -54,11 +54,11 @@ func Contents(restored map[string][]Restored, final Final) Verdict {
 	return v
 }
 
-// Span is a time on the clock of the history.
+// Span is an interval on the history's clock.
 type Span struct{ Begin, End time.Duration }
 
-// Corrupt checks that nobody was ever told that something is corrupt (G1), but while a
-// file of a node was damaged.
+// Corrupt checks that no client received a corruption error (G1), except while a node's file was
+// damaged.
 func Corrupt(ops []history.Op, damaged []Span) Verdict {
 	v := Verdict{Name: "nothing is corrupt"}
 	explained := 0

@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Claim: a node that lists a version must give it, the one that was asked for, with the
-// content that was saved; and every node is asked.
+// Claim: a node must return each version that it lists, with the saved content, and every node must
+// be queried.
 func TestContents(t *testing.T) {
 	chain := Chain{{Value: "one"}, {Value: "two"}}
 	final := Final{"n1": {"a": chain}, "n2": {"a": chain, "deleted": nil}}
@@ -36,8 +36,8 @@ func TestContents(t *testing.T) {
 	}
 }
 
-// Claim: an operation of any kind that met something corrupt breaks a promise, unless a
-// file was damaged at that time.
+// Claim: a corruption error in any operation is a violation, unless a file was damaged at that
+// time.
 func TestCorrupt(t *testing.T) {
 	damaged := []Span{{Begin: 2 * time.Second, End: 3 * time.Second}}
 	for _, test := range []struct {

@@ -11,12 +11,13 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Revisions checks all operations against the order that the cluster itself
-// tells: a write that was answered before another one was sent has a smaller
-// revision, and a read reflects a revision not below that of anything that was
-// answered before it was sent, a stale read included; unless it may be old itself,
-// but not older than it asked for. Nor does anything show the revision of a write
-// that was sent afterwards. It takes no search, so that it looks at all of them.
+// Revisions checks that the revisions that the cluster reports agree with real time:
+//   - A write that returned before another write was sent has a lower revision.
+//   - A read reflects at least the revision of every operation that returned before it was sent,
+//     including stale reads. A stale read only has to reach the min revision that it requested.
+//   - No response shows the revision of a write that was sent later.
+//
+// The check needs no search, so it covers every operation.
 func Revisions(ops []history.Op) Verdict {
 	v := Verdict{Name: "revisions follow real time"}
 	type moment struct {
@@ -34,7 +35,7 @@ func Revisions(ops []history.Op) Verdict {
 		moments = append(moments, moment{op.Call, op, false}, moment{op.Return, op, true})
 	}
 	slices.SortStableFunc(moments, func(a, b moment) int { return cmp.Compare(a.at, b.at) })
-	var newest *history.Op // of what has been answered, that of the highest revision
+	var newest *history.Op // the completed operation with the highest revision
 	before := map[*history.Op]*history.Op{}
 	for _, m := range moments {
 		switch {

@@ -11,10 +11,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Semaphores checks locks that several may hold: fences rise from one grant to the
-// next, in the order of the log, and each is one client's; each was granted before
-// it was held; and no more than there are places are certain at a time that they
-// hold one.
+// Semaphores checks locks with several holders. Fences increase from grant to grant in log order,
+// each belongs to one client, and each was granted before it was held. The number of clients that
+// are certain of holding a semaphore never exceeds its slots.
 func Semaphores(ops []history.Op) Verdict {
 	v := Verdict{Name: "semaphores"}
 	v.grants(ops)
@@ -35,7 +34,7 @@ func Semaphores(ops []history.Op) Verdict {
 	return v
 }
 
-// certainAt returns those who are certain to hold something when op begins to.
+// certainAt returns the holders that are certain of their grant when op starts.
 func certainAt(owned []history.Op, op history.Op) (certain []history.Op) {
 	for _, other := range owned {
 		if other.Call <= op.Call && op.Call < other.Sure {
@@ -52,7 +51,7 @@ func describeAll(ops []history.Op) (text string) {
 	return text
 }
 
-// places is how many may hold what more than one may hold.
+// places maps the name of a semaphore to its number of slots.
 type places map[string]int
 
 func placesOf(ops []history.Op) places {

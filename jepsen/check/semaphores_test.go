@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Claim: of a semaphore with two places, two who are certain at a time pass, three
-// do not; nor do fences that do not rise, or are two clients'.
+// Claim: a semaphore with two slots allows two certain holders at once, but not three. Fences must
+// increase, and each must belong to one client.
 func TestSemaphores(t *testing.T) {
 	base := []history.Op{
 		at(0, 0, history.Op{Kind: history.Semaphore, Number: 2}),

@@ -14,16 +14,15 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Serializable checks that one order explains all transfers and all reads of several
-// accounts, and that it is an order in real time: what was answered before something
-// else was asked for comes before it (G5, strict serializability).
+// Serializable checks that transfers and multi-account reads are strictly serializable (G5): a
+// single order explains them all, and an operation that returned before another was called comes
+// first.
 //
-// Every version tells which transfer has made it and which version that one had read, so
-// the order between any two that touch an account is known, and nothing has to be tried
-// out: these relations and those of time form a graph, and a promise is broken exactly
-// if it has a circle (Adya, "Weak Consistency", 1999; Kingsbury and Alvaro, "Elle", VLDB
-// 2020). A lost update, a write skew and a read of half a transfer are circles, and so is
-// a read of what was over before it began.
+// Every version records the transfer that created it and the version that the transfer read, so the
+// order of any two operations on an account is known and no search is needed. These dependencies
+// and the real-time order form a graph, and the guarantee is violated exactly if the graph has a
+// cycle (Adya, "Weak Consistency", 1999; Kingsbury and Alvaro, "Elle", VLDB 2020). Lost updates,
+// write skew, reads of half a transfer and stale reads all appear as cycles.
 func Serializable(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "serializable"}
 	nodes := slices.Sorted(maps.Keys(final))
@@ -31,7 +30,7 @@ func Serializable(ops []history.Op, final Final) Verdict {
 		v.Inconclusive = "there is no node"
 		return v
 	}
-	var none Verdict // Bank tells of contradictions
+	var none Verdict // Bank reports contradictory decisions
 	g := &orders{chains: final[nodes[0]], of: map[string]int{}}
 	g.write(&v, none.transfers(ops), votes(ops))
 	for _, op := range ops {
@@ -50,10 +49,10 @@ func Serializable(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// staged is what an owner has staged in a transaction for an agent.
+// staged identifies the state that an owner staged for an agent in a transaction.
 type staged struct{ txn, agent, sha string }
 
-// votes returns which versions owners had read when they voted.
+// votes returns the version that each owner had read when it voted.
 func votes(ops []history.Op) map[staged]uint64 {
 	read := map[staged]uint64{}
 	for _, op := range ops {
@@ -64,29 +63,29 @@ func votes(ops []history.Op) map[staged]uint64 {
 	return read
 }
 
-// orders is the graph: an event is a transfer that is committed, or a read, and after it
-// come moments, which relations of time go through.
+// orders is the dependency graph. Its first vertices are events: committed transfers and reads. The
+// remaining vertices are points in time, which carry the real-time edges.
 type orders struct {
 	chains map[string]Chain
 	events []history.Op
-	of     map[string]int // the events of transactions
+	of     map[string]int // event index by transaction
 	next   []map[int]string
 }
 
-// add adds an event without relations.
+// add adds an event without edges and returns its index.
 func (g *orders) add(op history.Op) int {
 	g.events, g.next = append(g.events, op), append(g.next, map[int]string{})
 	return len(g.events) - 1
 }
 
-// relate notes that a comes before b, and why.
+// relate adds an edge from a to b, labeled why.
 func (g *orders) relate(a, b int, why string) {
 	if _, ok := g.next[a][b]; a != b && !ok {
 		g.next[a][b] = why
 	}
 }
 
-// write adds what has made versions.
+// write adds the transfers that created versions, with their dependencies.
 func (g *orders) write(v *Verdict, transfers map[string]history.Op, read map[staged]uint64) {
 	agents := slices.Sorted(maps.Keys(g.chains))
 	for _, agent := range agents {
@@ -116,13 +115,13 @@ func (g *orders) write(v *Verdict, transfers map[string]history.Op, read map[sta
 	}
 }
 
-// maker returns the transfer that has made a version.
+// maker returns the event of the transfer that created a version.
 func (g *orders) maker(agent string, number uint64) (int, bool) {
 	event, ok := g.of[g.chains[agent].at(number).Txn]
 	return event, ok
 }
 
-// reads notes that an event has read a version, and not the next one.
+// reads adds the edges for an event that read the given version and not the next one.
 func (g *orders) reads(event int, agent string, number uint64) {
 	if made, ok := g.maker(agent, number); ok {
 		g.relate(made, event, "is read in "+agent+" by")
@@ -132,8 +131,8 @@ func (g *orders) reads(event int, agent string, number uint64) {
 	}
 }
 
-// inTime relates events of which one was answered before the other was asked for. Each
-// answer makes a moment after the one before, so that there are few relations.
+// inTime adds real-time edges, from each event to those called after it returned. Each response
+// adds a vertex to a chain of points in time, which keeps the number of edges linear.
 func (g *orders) inTime() {
 	type end struct {
 		at    time.Duration
@@ -143,12 +142,12 @@ func (g *orders) inTime() {
 	var ends []end
 	for i, op := range g.events {
 		ends = append(ends, end{op.Call, i, true})
-		if op.Outcome == history.OK { // of others nobody knows when they were done
+		if op.Outcome == history.OK { // otherwise the completion time is unknown
 			ends = append(ends, end{op.Return, i, false})
 		}
 	}
 	slices.SortStableFunc(ends, func(a, b end) int {
-		if a.at == b.at && a.call != b.call { // what is at the same time has no order
+		if a.at == b.at && a.call != b.call { // simultaneous operations are unordered
 			return map[bool]int{true: -1, false: 1}[a.call]
 		}
 		return cmp.Compare(a.at, b.at)
@@ -171,8 +170,8 @@ func (g *orders) inTime() {
 	}
 }
 
-// circle returns the events and moments of a short circle, nil if there is none: the
-// shortest through an event of the first one that is met.
+// circle returns the vertices of a short cycle, or nil if there is none. It finds any cycle, and
+// returns the shortest cycle through one of its events.
 func (g *orders) circle() (shortest []int) {
 	for _, i := range g.anyCircle() {
 		if i >= len(g.events) {
@@ -185,8 +184,8 @@ func (g *orders) circle() (shortest []int) {
 	return shortest
 }
 
-// anyCircle returns some circle, nil if there is none. It takes everything away before
-// which nothing is left; from what remains one can go back for ever.
+// anyCircle returns some cycle, or nil if there is none. It repeatedly removes vertices without
+// predecessors. Walking backward from any remaining vertex must then reach a cycle.
 func (g *orders) anyCircle() []int {
 	before := make([]int, len(g.next))
 	for _, next := range g.next {
@@ -230,7 +229,7 @@ func (g *orders) anyCircle() []int {
 	return way[slices.Index(way, at):]
 }
 
-// back returns a shortest way from an event to itself, nil if there is none.
+// back returns a shortest path from an event to itself, or nil if there is none.
 func (g *orders) back(event int) []int {
 	from, reached := map[int]int{}, []int{event}
 	for len(reached) > 0 {
@@ -256,7 +255,7 @@ func (g *orders) back(event int) []int {
 	return nil
 }
 
-// describe shows a circle: its events, and how each is related to the next.
+// describe formats a cycle as its events and the edges between them.
 func (g *orders) describe(circle []int) string {
 	var b strings.Builder
 	for k, i := range circle {

@@ -13,26 +13,26 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// transferred is a transfer between a and b from call to end, in seconds.
+// transferred returns a transfer between a and b that lasts from call to end, in seconds.
 func transferred(id string, outcome history.Outcome, call, end int) history.Op {
 	return history.Op{
 		Kind: history.Transfer, Value: id, Agents: []string{"a", "b"}, Outcome: outcome, Call: time.Duration(call) * time.Second, Return: time.Duration(end) * time.Second,
 	}
 }
 
-// totalled reads a version of a and one of b.
+// totalled returns a read of the given versions of a and b.
 func totalled(a, b uint64, call, end int) history.Op {
 	return history.Op{
 		Kind: history.Total, Agents: []string{"a", "b"}, Numbers: []uint64{a, b}, Outcome: history.OK, Call: time.Duration(call) * time.Second, Return: time.Duration(end) * time.Second,
 	}
 }
 
-// voted is that of the owner of an agent, who had read a version.
+// voted returns the vote of an agent's owner that had read the given version.
 func voted(id, agent string, read uint64) history.Op {
 	return history.Op{Kind: history.Vote, Agent: agent, Value: id, Number: read, Key: id, Outcome: history.OK}
 }
 
-// account has a first version, and one of each transaction.
+// account returns a chain with an initial version and one version per transaction.
 func account(txns ...string) Chain {
 	c := Chain{{Value: "first"}}
 	for _, id := range txns {
@@ -41,7 +41,7 @@ func account(txns ...string) Chain {
 	return c
 }
 
-// Claim: a history is good exactly if one order explains it, and that is one in time.
+// Claim: a history passes exactly if it is strictly serializable.
 func TestSerializable(t *testing.T) {
 	s, u := transferred("s", history.OK, 1, 2), transferred("u", history.OK, 3, 4)
 	inOrder := []history.Op{voted("s", "a", 1), voted("s", "b", 1), voted("u", "a", 2), voted("u", "b", 2)}
@@ -75,7 +75,7 @@ func TestSerializable(t *testing.T) {
 	}
 }
 
-// Claim: whoever asks for a transfer is told the same of it, and it happens once.
+// Claim: all calls for a transfer receive the same decision, and the transfer happens once.
 func TestBank_AskedForAgain(t *testing.T) {
 	op := func(outcome history.Outcome, reason string, numbers ...uint64) history.Op {
 		return history.Op{Kind: history.Transfer, Value: "t", Agents: []string{"a", "b"}, Outcome: outcome, Reason: reason, Numbers: numbers}

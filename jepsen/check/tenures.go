@@ -11,25 +11,25 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// tenure is one claim of an agent, from its grant to its end in the order of the
-// log, as the first watcher was told of each.
+// tenure is one claim of an agent, from its grant to its end in log order. It holds the first
+// observation of each event.
 type tenure struct {
 	granted history.Op
-	// ended has the revision 0 as long as nobody was told of an end.
+	// ended has revision 0 if no watcher saw the claim end.
 	ended history.Op
 }
 
-// over reports whether it had ended before a revision.
+// over reports whether the claim ended before revision.
 func (t *tenure) over(revision uint64) bool {
 	return t.ended.Revision != 0 && t.ended.Revision < revision
 }
 
-// has reports whether a revision lies in it.
+// has reports whether the claim was held at revision.
 func (t *tenure) has(revision uint64) bool {
 	return t.granted.Revision < revision && (t.ended.Revision == 0 || revision < t.ended.Revision)
 }
 
-// tenures are those of each agent, in order.
+// tenures lists the claims of each agent, in order.
 type tenures map[string][]tenure
 
 func tenuresOf(ops []history.Op) tenures {
@@ -62,7 +62,7 @@ func tenuresOf(ops []history.Op) tenures {
 	return all
 }
 
-// of returns the tenure of an epoch, nil if no watcher was told of it.
+// of returns the claim with the given epoch, or nil if no watcher saw it.
 func (t tenures) of(agent string, epoch uint64) *tenure {
 	list := t[agent]
 	if i := slices.IndexFunc(list, func(one tenure) bool { return one.granted.Epoch == epoch }); i >= 0 {
@@ -71,7 +71,7 @@ func (t tenures) of(agent string, epoch uint64) *tenure {
 	return nil
 }
 
-// before returns the tenure that was granted last before a revision, nil for none.
+// before returns the last claim granted before revision, or nil.
 func (t tenures) before(agent string, revision uint64) (last *tenure) {
 	for i, one := range t[agent] {
 		if one.granted.Revision < revision {
@@ -81,14 +81,13 @@ func (t tenures) before(agent string, revision uint64) (last *tenure) {
 	return last
 }
 
-// endedBy returns the index of the tenure whose reason to end says that an operation
-// has ended it, -1 for none.
+// endedBy returns the index of the claim whose end reason matches op, or -1.
 func (t tenures) endedBy(op history.Op) int {
 	return slices.IndexFunc(t[op.Agent], func(one tenure) bool { return one.ended.Reason == reasonOf(op) })
 }
 
-// notBefore is a time at which nothing of a revision had happened yet: something that
-// was called then got an earlier one.
+// notBefore returns a lower bound for the time of a revision: the latest call time of an operation
+// that received an earlier revision.
 func notBefore(ops []history.Op, revision uint64) (last time.Duration) {
 	for _, op := range ops {
 		if op.Outcome == history.OK && op.Revision != 0 && op.Revision < revision && !op.Stale {

@@ -11,20 +11,21 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// The cluster's clock follows the median of the voters' wall clocks, so one that
-// jumps does not move it. It may stand while the cluster has no leader, and is
-// slewed by a tenth at most towards what it should be.
+// The cluster's clock follows the median of the voters' wall clocks, so a jump of one clock does
+// not move it. It may stall while there is no leader, and it slews toward the correct time by at
+// most 10%.
 const (
 	maxAhead  = 2 * time.Second
 	maxBehind = 10 * time.Second
 )
 
-// Times checks the cluster's clock by the times of versions (G8): it never goes
-// back from one revision to the next, and is about that of the harness, whose
-// clock nobody changes and began at a time of the wall clock.
+// Times uses version timestamps to check the cluster's clock (G8). The clock must never decrease
+// from one revision to the next, and must stay close to the harness's monotonic clock, which
+// started at the wall time began.
 //
-// A new leader that hears a right clock and a slow one takes the slow one, so it does not make up
-// for the time without a leader. Times excuses a lag that arises while a clock is wrong.
+// A new leader that sees one correct clock and one slow clock follows the slow one, so it does not
+// make up for the time without a leader. Times therefore allows lag that arises while a clock is
+// wrong.
 func Times(ops []history.Op, began time.Time) Verdict {
 	v := Verdict{Name: "machine time"}
 	var saves, wrong []history.Op

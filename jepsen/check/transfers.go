@@ -10,9 +10,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// transfers returns what is known of every transaction, by its id, from all calls for
-// it: a decision never changes, whoever is told, and a call that comes again is for the
-// same transaction.
+// transfers merges all calls for each transaction, and returns the results by transaction ID. It
+// checks that all callers receive the same decision, and that a retry is recognized as the same
+// transaction.
 func (v *Verdict) transfers(ops []history.Op) map[string]history.Op {
 	all := map[string]history.Op{}
 	for _, op := range ops {
@@ -35,14 +35,14 @@ func (v *Verdict) transfers(ops []history.Op) map[string]history.Op {
 	return all
 }
 
-// isDecided reports whether a call was told the decision.
+// isDecided reports whether op received the transaction's decision.
 func isDecided(op history.Op) bool {
 	return op.Outcome == history.OK || op.Outcome == history.Failed && op.Reason != ""
 }
 
-// joined is what two calls for a transaction say of it: the decision if one of them knows
-// it, and that it was never begun if both say so. It took from the first call to the
-// first answer that it is committed.
+// joined merges two calls for one transaction. The result has the decision if either call received
+// it, and counts as never begun only if both calls do. It spans from the first call to the first
+// response with the decision.
 func joined(a, b history.Op) history.Op {
 	known := a
 	switch {

@@ -10,9 +10,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Unarchived checks what was restored out of archives into the running cluster: each
-// one is there once, as the version after the head that it depended on, with the
-// content of the version that was archived. One that was refused has made no agent.
+// Unarchived checks restores from archives into the running cluster. Each must appear once, as the
+// version after the expected head, with the archived content. A refused restore must not create an
+// agent.
 func Unarchived(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "restores from archives"}
 	for _, op := range ops {
@@ -30,9 +30,9 @@ func Unarchived(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// unarchived compares one with what a node has.
+// unarchived compares one restore with the final state of a node.
 func (v *Verdict) unarchived(op history.Op, node string, chains map[string]Chain) {
-	number, isNew := *op.Expect+1, *op.Expect == 0 // nobody else makes an agent of that name
+	number, isNew := *op.Expect+1, *op.Expect == 0 // no other client creates an agent with this name
 	made, archived := chains[op.Agent].at(number), chains[op.Agents[0]].at(op.Number)
 	switch {
 	case op.Outcome == history.OK:
@@ -48,7 +48,7 @@ func (v *Verdict) unarchived(op history.Op, node string, chains map[string]Chain
 	}
 }
 
-// at returns a version of a chain, the zero value if there is none.
+// at returns the version with the given number, or the zero Version.
 func (c Chain) at(number uint64) Version {
 	if number == 0 || number > uint64(len(c)) {
 		return Version{}

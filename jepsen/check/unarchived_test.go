@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Claim: a restore out of an archive makes the version that was archived, where it says
-// so, and nothing if it is refused.
+// Claim: a restore from an archive creates the archived version under the reported number, and a
+// refused restore creates nothing.
 func TestUnarchived(t *testing.T) {
 	restored := func(outcome history.Outcome, agent string, number, expect, version uint64) history.Op {
 		return history.Op{

@@ -12,25 +12,24 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Chain is what a node has of an agent at the end: its versions in the order of
-// their numbers, which begin at 1.
+// Chain lists a node's versions of an agent at the end of a run, in order, starting with version 1.
 type Chain []Version
 
-// Version is what is known of one. The zero value stands for one that is missing.
+// Version describes one stored version. The zero value represents a missing version.
 type Version struct {
-	// Value is what was saved, or stands for content that nobody has.
+	// Value is the saved value, or a placeholder for unrecognized content.
 	Value           string
 	Revision, Epoch uint64
-	// Parent is the number of the version that it follows, 0 for none.
+	// Parent is the number of the preceding version, or 0.
 	Parent uint64
-	// Txn is the transaction that made it, "" for none.
+	// Txn is the transaction that created the version, or "".
 	Txn string
 }
 
-// Final is what the nodes have at the end, by node and agent.
+// Final is the state at the end of a run, keyed by node and agent.
 type Final map[string]map[string]Chain
 
-// Below returns the part of it that is of the agents below a prefix.
+// Below returns the subset of f with the agents under prefix.
 func (f Final) Below(prefix string) Final {
 	part := Final{}
 	for node, chains := range f {
@@ -44,11 +43,10 @@ func (f Final) Below(prefix string) Final {
 	return part
 }
 
-// Versions checks agents whose every version was saved by a client: that no save
-// is lost, doubled or made up, and that versions
-// never change (G1, G3): every answered save is there under its number, every
-// value that is there was sent, and once; and whatever was ever read of a
-// version is what it is at the end.
+// Versions checks agents whose versions were all saved by clients. No save may be lost, duplicated
+// or invented, and versions never change (G1, G3). Every acknowledged save must exist under its
+// number, every stored value must have been sent and appear once, and every read of a version must
+// match the final state.
 func Versions(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "versions"}
 	sent := map[string]history.Op{}
@@ -88,8 +86,8 @@ func Versions(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// missing checks what clients were told is not there: a save cannot meet with that, and a
-// version that was made before it was asked for is there, unless it may be deleted.
+// missing checks not-found responses. A save must never receive one, and a version created before a
+// read must be found unless it may have been deleted.
 func (v *Verdict) missing(ops []history.Op, gone map[string]deleted) {
 	type version struct {
 		agent  string
@@ -120,11 +118,11 @@ func (v *Verdict) missing(ops []history.Op, gone map[string]deleted) {
 	}
 }
 
-// deleted is up to which version deletes have removed those of an agent: for
-// certain, and at the most. The number after each is of a delete.
+// deleted records the highest version of an agent that was certainly deleted, and the highest that
+// may have been. A delete consumes a version number of its own.
 type deleted struct {
 	certain, most uint64
-	// removed are the versions that were removed by their numbers, or may have been.
+	// removed holds the versions that were, or may have been, removed individually.
 	removed map[uint64]history.Op
 }
 
@@ -155,15 +153,15 @@ func deletes(ops []history.Op) map[string]deleted {
 	return gone
 }
 
-// tooLate reports whether a delete of which nobody knows what became of it cannot have
-// been done: the head was another one for certain before it was asked for.
+// tooLate reports whether a delete with an unknown outcome cannot have succeeded, because the head
+// had certainly changed before the call.
 func tooLate(del history.Op, ops []history.Op) bool {
 	return slices.ContainsFunc(ops, func(op history.Op) bool {
 		return op.Agent == del.Agent && op.Outcome == history.OK && op.MakesVersion() && op.Version > *del.Expect && op.Return < del.Call
 	})
 }
 
-// maybe reports whether a version may be gone, surely whether it must be.
+// maybe reports whether a version may have been deleted or removed.
 func (d deleted) maybe(number uint64) bool {
 	return number <= d.most || d.removed[number].Outcome != ""
 }
@@ -201,7 +199,7 @@ func (v *Verdict) chain(node, agent string, chain Chain, sent map[string]history
 	}
 }
 
-// parentOf is which version the one at i must follow: the one before, or none if that was
+// parentOf returns the expected parent of chain[i]: the previous version, or 0 if that version was
 // deleted.
 func parentOf(chain Chain, i int, gone deleted) uint64 {
 	before := uint64(i)
@@ -217,7 +215,7 @@ func parentOf(chain Chain, i int, gone deleted) uint64 {
 	return 0
 }
 
-// Replicas checks that all nodes have the same at the end.
+// Replicas checks that all nodes have the same final state.
 func Replicas(final Final) Verdict {
 	v := Verdict{Name: "replicas are equal"}
 	nodes := slices.Sorted(maps.Keys(final))

@@ -9,16 +9,15 @@ import (
 	"slices"
 )
 
-// Told is that a watcher was told of a version.
+// Told records one version event that a watcher received.
 type Told struct {
 	Revision uint64
 	Agent    string
 	Number   uint64
 }
 
-// Watches checks what watchers were told from the beginning to the end (G6):
-// every version once, at its revision, in order, and nothing else. Of those that
-// were deleted since nobody knows any more.
+// Watches checks the events that watchers received over the whole run (G6): every version once, at
+// its revision, in order, and nothing else. Versions that were deleted later cannot be checked.
 func Watches(watchers map[string][]Told, final Final) Verdict {
 	v := Verdict{Name: "watches"}
 	nodes := slices.Sorted(maps.Keys(final))
@@ -51,13 +50,13 @@ func Watches(watchers map[string][]Told, final Final) Verdict {
 			chain, ok := final[nodes[0]][t.Agent]
 			return ok && (len(chain) == 0 || t.Number <= uint64(len(chain)) && chain[t.Number-1] == Version{})
 		})
-		slices.SortFunc(told, order) // those of one revision come in any order
+		slices.SortFunc(told, order) // events of one revision arrive in any order
 		v.difference(name, told, there)
 	}
 	return v
 }
 
-// difference reports where two sorted lists differ.
+// difference adds a violation for each difference between two sorted lists.
 func (v *Verdict) difference(name string, told, there []Told) {
 	for len(told) > 0 || len(there) > 0 {
 		switch {

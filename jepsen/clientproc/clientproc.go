@@ -1,11 +1,10 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package clientproc runs clients in processes of their own, which can be paused and
-// killed as those of users are.
+// Package clientproc runs clients in separate processes, so that faults can pause and kill them.
 //
-// Such a process is the harness's own executable with [Command] as its first argument. It reports
-// each result on its standard output before the client continues, and it ends when its standard
+// A client process is the harness's own executable with [Command] as its first argument. It reports
+// each result on its standard output before the client continues, and it exits when its standard
 // input closes.
 package clientproc
 
@@ -26,31 +25,31 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// Command is the argument that makes the executable a crew.
+// Command is the argument that runs the executable as a client process.
 const Command = "crew"
 
-// Member is one client of a crew.
+// Member is one client in a client process.
 type Member struct {
 	ID       int      `json:"id"`
 	Workload string   `json:"workload"`
-	Know     []string `json:"know"` // the endpoints that it knows
+	Know     []string `json:"know"` // the client's endpoints
 }
 
-// Task is what a crew is to do.
+// Task configures a client process.
 type Task struct {
 	Members []Member `json:"members"`
 	Seed    uint64   `json:"seed"`
-	// Site is what its clients know of the cluster.
+	// Site describes the cluster to the clients.
 	Site workload.Site `json:"site"`
 
-	// Begin is that of the run, First the number after which values are counted.
+	// Begin is the start of the run. The process numbers its values from First+1.
 	Begin time.Duration `json:"begin"`
 	First int64         `json:"first"`
 }
 
-// Crew is a process of clients. It is safe for concurrent use.
+// Crew manages one client process across restarts. It is safe for concurrent use.
 type Crew struct {
-	// Name is how people call it.
+	// Name identifies the process in logs and reports.
 	Name string
 
 	task     Task
@@ -63,21 +62,21 @@ type Crew struct {
 	starts   int
 }
 
-// values is how many values a process may have, and lives how many clients there
-// may be beside those of earlier processes.
+// values is the size of the range of values reserved for each process. lives is the offset added to
+// client IDs at each restart.
 const (
 	values = 1 << 32
 	lives  = 10_000
 )
 
-// New returns a crew that does a task; its Begin and First are filled in.
-// Nothing runs yet.
+// New returns a client process for task, without starting it. Start sets the task's Begin and
+// First.
 func New(name, dir string, task Task, recorder *history.Recorder) *Crew {
 	return &Crew{Name: name, task: task, log: filepath.Join(dir, name+".log"), recorder: recorder}
 }
 
-// Start starts the process, unless it runs. Clients of a process that comes after
-// another one have other numbers: they are others.
+// Start starts the process unless it is running. After a restart, the clients have new IDs, because
+// they are new clients.
 func (c *Crew) Start() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,7 +99,7 @@ func (c *Crew) Start() error {
 	return nil
 }
 
-// launch starts the harness's own executable for a task, and follows what it tells.
+// launch runs the harness's own executable with task, and records the operations that it reports.
 func launch(command string, task any, log string, recorder *history.Recorder) (*localcluster.Process, chan error, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -122,24 +121,24 @@ func launch(command string, task any, log string, recorder *history.Recorder) (*
 	}()
 	go func() {
 		err := recorder.Follow(told)
-		_ = told.Close() // so that nobody waits for a reader that has given up
+		_ = told.Close() // unblocks the writer if Follow failed
 		followed <- err
 	}()
 	return p, followed, nil
 }
 
-// Running reports whether the newest process has not ended.
+// Running reports whether the current process is running.
 func (c *Crew) Running() bool { return c.Process().Running() }
 
-// Process returns the newest process, nil before the first.
+// Process returns the current process, or nil before the first Start.
 func (c *Crew) Process() *localcluster.Process {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.process
 }
 
-// Kill ends the process with SIGKILL, and returns when all is recorded that its
-// clients had told.
+// Kill sends SIGKILL to the process, and waits until all the operations that it reported are
+// recorded.
 func (c *Crew) Kill() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -150,7 +149,7 @@ func (c *Crew) Kill() error {
 	return errors.Join(err, <-c.followed)
 }
 
-// Close ends the process gracefully. One that has ended by itself is an error.
+// Close stops the process gracefully. It returns an error if the process had already exited.
 func (c *Crew) Close(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

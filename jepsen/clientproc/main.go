@@ -18,7 +18,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// Main is a process of clients: it works on a task until in ends.
+// Main is the entry point of a client process. It runs the JSON-encoded task in text until in is
+// closed.
 func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 	var task Task
 	if err := json.Unmarshal([]byte(text), &task); err != nil {
@@ -27,7 +28,7 @@ func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		_, _ = io.Copy(io.Discard, in) // whatever ends it
+		_, _ = io.Copy(io.Discard, in) // an error also means stop
 		cancel()
 	}()
 	return task.work(ctx, history.Told(out, task.Begin, task.First))
@@ -48,7 +49,7 @@ func (t Task) work(ctx context.Context, recorder *history.Recorder) error {
 		members.Go(func() {
 			conn, err := workload.Dial(ctx, recorder, t.Site, w, m.ID, m.Know)
 			if err != nil {
-				return // its time is over: the endpoints are addresses, and the files are there
+				return // the run is over; with valid addresses and files, Dial has no other way to fail
 			}
 			defer func() { _ = conn.Close() }()
 			w.Run(ctx, m.ID, conn, rand.New(rand.NewPCG(t.Seed, uint64(m.ID)+2)))
@@ -57,10 +58,10 @@ func (t Task) work(ctx context.Context, recorder *history.Recorder) error {
 	return nil
 }
 
-// stopTime bounds the end of a process.
+// stopTime is the timeout for stopping a process.
 const stopTime = 30 * time.Second
 
-// stop ends a process gracefully, also when ctx has ended, or kills it.
+// stop stops p gracefully, even if ctx is done, and kills it after stopTime.
 func stop(ctx context.Context, p *localcluster.Process) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
 	defer cancel()

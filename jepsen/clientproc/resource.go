@@ -17,9 +17,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Resource is the process of the guarded resource.
+// Resource is the process that runs the fenced resource.
 type Resource struct {
-	// Socket is where it listens.
+	// Socket is the path on which the resource listens.
 	Socket string
 
 	dir      string
@@ -27,9 +27,9 @@ type Resource struct {
 	followed chan error
 }
 
-// StartResource starts it, and waits until it listens. Its log is in dir.
+// StartResource starts the resource and waits until it listens. It writes the log to dir.
 func StartResource(ctx context.Context, dir string, recorder *history.Recorder) (*Resource, error) {
-	own, err := os.MkdirTemp("", "hawser-resource-") // the name of a socket must be short
+	own, err := os.MkdirTemp("", "hawser-resource-") // a socket path must be short
 	if err != nil {
 		return nil, fmt.Errorf("a directory for the resource: %w", err)
 	}
@@ -49,10 +49,10 @@ func StartResource(ctx context.Context, dir string, recorder *history.Recorder) 
 	return nil, errors.Join(errors.New("the resource does not listen"), r.Close(ctx))
 }
 
-// Process returns its process.
+// Process returns the resource's process.
 func (r *Resource) Process() *localcluster.Process { return r.process }
 
-// Close ends it.
+// Close stops the resource and removes its directory.
 func (r *Resource) Close(ctx context.Context) error {
 	err := stop(ctx, r.process)
 	if code := r.process.ExitCode(); err == nil && code != 0 {

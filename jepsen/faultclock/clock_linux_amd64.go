@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// code is the function that stands in: clock_gettime(clockid, timespec).
+// code is the machine code that replaces clock_gettime(clockid, timespec).
 var code = []byte{
 	0xb8, 0xe4, 0, 0, 0, // mov eax, 228 (clock_gettime)
 	0x0f, 0x05, // syscall
@@ -25,17 +25,17 @@ var code = []byte{
 	0x75, 0x0a, // jnz ret
 	0x48, 0x8b, 0x0d, 0x04, 0, 0, 0, // mov rcx, [rip+4] (the offset)
 	0x48, 0x01, 0x0e, // add [rsi], rcx
-	0xc3, // ret; here lies the offset, 8 bytes in seconds
+	0xc3, // ret; followed by the 8-byte offset in seconds
 }
 
 // Clock is the wall clock of a process.
 type Clock struct {
 	pid    int
-	offset int64 // where the offset lies in its memory
+	offset int64 // address of the offset in the process's memory
 }
 
-// Take puts the function in its place. The process stands still for that, and
-// goes on afterwards; it must not be stopped by anybody else.
+// Take replaces clock_gettime in the process pid. It stops the process briefly and then resumes it,
+// so nothing else may have stopped the process.
 func Take(pid int) (*Clock, error) {
 	begin, end, err := vdso(pid)
 	if err != nil {
@@ -68,8 +68,8 @@ func Take(pid int) (*Clock, error) {
 	return nil, fmt.Errorf("process %d always reads its clock", pid)
 }
 
-// install writes the function while the process stands still, unless a thread is
-// just in it.
+// install stops the process and writes the code. It returns false without writing if a thread is
+// still running or is inside the function.
 func install(pid int, memory *os.File, at, size int64) (done bool, err error) {
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		return false, err
@@ -88,12 +88,12 @@ func install(pid int, memory *os.File, at, size int64) (done bool, err error) {
 			return false, nil
 		}
 	}
-	// The offset lies behind the code, and is 0 until it is set.
+	// The offset follows the code, and starts as 0.
 	_, err = memory.WriteAt(append(bytes.Clone(code), make([]byte, 8)...), at)
 	return err == nil, err
 }
 
-// threadAt returns where a thread is, and whether it stands still.
+// threadAt returns a thread's program counter, and reports whether the thread is stopped.
 func threadAt(pid int, task string) (pc int64, still bool, err error) {
 	where, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/syscall", pid, task))
 	if err != nil {
@@ -107,7 +107,7 @@ func threadAt(pid int, task string) (pc int64, still bool, err error) {
 	return pc, true, err
 }
 
-// vdso returns where the vDSO of a process lies.
+// vdso returns the address range of a process's vDSO.
 func vdso(pid int) (begin, end int64, err error) {
 	maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", pid))
 	if err != nil {
@@ -122,7 +122,7 @@ func vdso(pid int) (begin, end int64, err error) {
 	return 0, 0, errors.New("it has no vDSO")
 }
 
-// function returns where clock_gettime lies in a vDSO.
+// function returns the offset and size of clock_gettime in a vDSO image.
 func function(image []byte) (at, size int64, err error) {
 	f, err := elf.NewFile(bytes.NewReader(image))
 	if err != nil {
@@ -150,8 +150,7 @@ func function(image []byte) (at, size int64, err error) {
 	return 0, 0, errors.New("it has no clock_gettime")
 }
 
-// Set makes the wall clock differ from the machine's by whole seconds, from now
-// on and all at once.
+// Set steps the process's wall clock to the machine's time plus offset, truncated to whole seconds.
 func (c *Clock) Set(offset time.Duration) error {
 	memory, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", c.pid), os.O_RDWR, 0)
 	if err != nil {

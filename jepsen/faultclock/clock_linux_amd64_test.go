@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// TestMain lets a child of the test tell the time, again and again.
+// TestMain makes a child process of the test print the time repeatedly.
 func TestMain(m *testing.M) {
 	if os.Getenv("CLOCK_CHILD") == "" {
 		os.Exit(m.Run())
@@ -22,8 +22,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// Claim: the wall clock of the process is set, there and back, and its monotonic
-// clock, and ours, are as they were.
+// Claim: Set changes the child's wall clock and can change it back. The child's monotonic clock and
+// the parent's clock are unaffected.
 func TestClock_OfAChild(t *testing.T) {
 	child := exec.Command(os.Args[0])
 	child.Env = append(os.Environ(), "CLOCK_CHILD=1")
@@ -40,7 +40,7 @@ func TestClock_OfAChild(t *testing.T) {
 	}()
 	lines := bufio.NewScanner(out)
 	last := int64(0)
-	// differs waits until the child's clock differs from ours by so much.
+	// differs waits until the child's clock differs from ours by want.
 	differs := func(want time.Duration) {
 		t.Helper()
 		for deadline := time.Now().Add(30 * time.Second); lines.Scan(); {

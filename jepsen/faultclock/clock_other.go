@@ -13,7 +13,7 @@ import (
 // Clock is the wall clock of a process; see the version for Linux on amd64.
 type Clock struct{}
 
-// Take fails: it is written for Linux on amd64.
+// Take returns an error, because it requires Linux on amd64.
 func Take(int) (*Clock, error) {
 	return nil, errors.New("the clock of one process is set on Linux on amd64 only")
 }

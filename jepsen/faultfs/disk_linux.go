@@ -25,43 +25,42 @@ type Disk struct {
 	server      *fuse.Server
 	root        *node
 
-	mu     sync.Mutex // guards all below, and the order of changes
+	mu     sync.Mutex // guards the fields below, and serializes changes
 	state  *volatile
 	faults Faults
 	count  Counts
-	// hanging is closed when syncs that hang may go on.
+	// hanging is closed to release hung syncs.
 	hanging chan struct{}
-	// free is when a disk with a Rate has written all that it was given.
+	// free is the time at which a rate-limited disk finishes its queued writes.
 	free time.Time
 }
 
-// Faults are what a disk does wrong. The zero value is a good one.
+// Faults configures the failures of a disk. The zero value is a healthy disk.
 type Faults struct {
-	// SyncError is what the next syncs fail with; SyncErrors of them do, or all if
-	// that is negative.
+	// The next SyncErrors syncs fail with SyncError. If SyncErrors is negative, all syncs fail.
 	SyncError  syscall.Errno
 	SyncErrors int
 	// SyncDelay is how long a sync takes.
 	SyncDelay time.Duration
-	// SyncHangs: no sync ends while it is set.
+	// SyncHangs blocks all syncs while it is set.
 	SyncHangs bool
-	// Rate is how many bytes a second it writes, 0 for any number.
+	// Rate limits writes, in bytes per second. Zero means no limit.
 	Rate int
-	// Full: nothing more can be written.
+	// Full makes writes fail with ENOSPC.
 	Full bool
-	// SyncLies are patterns, as of [filepath.Match], of files below the mount whose syncs
-	// succeed and make nothing safe: LoseSynced loses it.
+	// SyncLies holds [filepath.Match] patterns, relative to the mount. Syncs of matching files
+	// succeed without making the data durable; LoseSynced discards that data.
 	SyncLies []string
 }
 
-// Counts are what a disk has done, and done wrong.
+// Counts holds the numbers of a disk's operations and injected faults.
 type Counts struct {
 	Writes, Syncs                             uint64
 	SyncErrors, SlowSyncs, HungSyncs, Refused uint64
 	SlowWrites, SyncLies                      uint64
 }
 
-// Mount makes a disk in dir and mounts it at dir/disk. It takes root and /dev/fuse.
+// Mount creates a disk in dir and mounts it at dir/disk. It requires root and /dev/fuse.
 func Mount(dir string) (*Disk, error) {
 	d := &Disk{back: filepath.Join(dir, "behind"), mount: filepath.Join(dir, "disk"), hanging: make(chan struct{})}
 	lost := filepath.Join(dir, "removed")
@@ -78,7 +77,7 @@ func (d *Disk) start() error {
 	data := &fs.LoopbackRoot{Path: d.back}
 	d.root = &node{LoopbackNode: &fs.LoopbackNode{RootData: data}, disk: d}
 	data.RootNode = d.root
-	syscall.ForkLock.RLock() // no process starts before the device is ours alone
+	syscall.ForkLock.RLock() // prevent forks until the device is close-on-exec
 	defer syscall.ForkLock.RUnlock()
 	var err error
 	d.server, err = fs.Mount(d.mount, d.root, &fs.Options{MountOptions: fuse.MountOptions{DirectMount: true, DirectMountStrict: true, FsName: sourceOf(os.Getpid()), Name: "faultfs"}})
@@ -88,11 +87,10 @@ func (d *Disk) start() error {
 	return keepDevices()
 }
 
-// keepDevices keeps processes that are started from inheriting the devices of
-// mounts, which the library opens without saying so. The kernel gives up a file
-// system whose server is gone when nobody has its device any more: a node that has
-// it would wait for an answer for ever, and with it all that it has open, while it
-// is being killed.
+// keepDevices sets close-on-exec on all open FUSE devices, which the library does not do. The
+// kernel aborts a file system whose server has died only when no process has the device open. A
+// node that inherited the device would block forever, with all its open files, even while being
+// killed.
 func keepDevices() error {
 	const open = "/proc/self/fd"
 	files, err := os.ReadDir(open)
@@ -111,13 +109,13 @@ func keepDevices() error {
 	return nil
 }
 
-// Path is where it is mounted.
+// Path returns the mount point.
 func (d *Disk) Path() string { return d.mount }
 
-// Set says what it does wrong. Syncs that hang go on if that is over.
+// Set replaces the disk's faults. Clearing SyncHangs releases hung syncs.
 func (d *Disk) Set(f Faults) { d.Change(func(now *Faults) { *now = f }) }
 
-// Change changes something of what it does wrong, and leaves the rest.
+// Change calls change to modify some of the disk's faults.
 func (d *Disk) Change(change func(*Faults)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -129,7 +127,7 @@ func (d *Disk) Change(change func(*Faults)) {
 	}
 }
 
-// Release lets syncs that hang go on, if there are any, and no more hang.
+// Release clears SyncHangs, which releases any hung syncs.
 func (d *Disk) Release() { d.Change(func(f *Faults) { f.SyncHangs = false }) }
 
 // Hangs reports whether syncs hang.
@@ -139,16 +137,16 @@ func (d *Disk) Hangs() bool {
 	return d.faults.SyncHangs
 }
 
-// Counts returns what it has done so far.
+// Counts returns the current counters.
 func (d *Disk) Counts() Counts {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.count
 }
 
-// PowerFail loses what was not synced, or some of it, as rng says, and mounts the
-// disk again. Nothing may use it: the processes that did were killed. It returns
-// how many changes were lost.
+// PowerFail discards some or all unsynced changes, as chosen by rng, and remounts the disk. The
+// caller must have killed every process that used the disk. PowerFail returns the number of lost
+// changes.
 func (d *Disk) PowerFail(rng *rand.Rand) (lost int, err error) {
 	if err := d.unmount(); err != nil {
 		return 0, err
@@ -159,9 +157,9 @@ func (d *Disk) PowerFail(rng *rand.Rand) (lost int, err error) {
 	return lost, errors.Join(err, d.start())
 }
 
-// LoseSynced loses what was written to files that match one of the patterns since
-// the last sync that was no lie, and nothing else, and mounts the disk again. Nothing
-// may use it. It returns how many writes were lost, of up to a sector each.
+// LoseSynced discards all writes since the last honest sync to the files that match patterns, and
+// remounts the disk. The disk must not be in use. LoseSynced returns the number of lost writes,
+// each of at most one sector.
 func (d *Disk) LoseSynced(patterns []string) (lost int, err error) {
 	if err := d.unmount(); err != nil {
 		return 0, err
@@ -172,8 +170,8 @@ func (d *Disk) LoseSynced(patterns []string) (lost int, err error) {
 	return lost, errors.Join(err, d.start())
 }
 
-// Wipe moves all that is on the disk into a directory outside, and mounts it
-// again, empty: what a new one in the old one's place is. Nothing may use it.
+// Wipe simulates a disk replacement: it moves the contents to the directory into, and remounts the
+// disk empty. The disk must not be in use.
 func (d *Disk) Wipe(into string) error {
 	if err := d.unmount(); err != nil {
 		return err
@@ -183,13 +181,13 @@ func (d *Disk) Wipe(into string) error {
 	if err == nil {
 		err = os.Mkdir(d.back, 0o700)
 	}
-	// Not one change is left to be undone: the inodes may be given out again.
+	// Drop all undo records, because the inodes may be reused.
 	d.state = newVolatile(d.back, d.state.lost)
 	d.mu.Unlock()
 	return errors.Join(err, d.start())
 }
 
-// Below returns where a file of the disk lies behind the mount.
+// Below returns the backing path of a file on the disk.
 func (d *Disk) Below(path string) string {
 	relative, err := filepath.Rel(d.mount, path)
 	if err != nil {
@@ -198,8 +196,7 @@ func (d *Disk) Below(path string) string {
 	return filepath.Join(d.back, relative)
 }
 
-// Changed makes the system forget what it has read of a file that was changed
-// behind the mount.
+// Changed invalidates the kernel's cache of a file whose backing file was modified.
 func (d *Disk) Changed(path string) {
 	relative, err := filepath.Rel(d.mount, path)
 	if err != nil {
@@ -208,13 +205,13 @@ func (d *Disk) Changed(path string) {
 	inode := d.root.EmbeddedInode()
 	for name := range strings.SplitSeq(relative, string(filepath.Separator)) {
 		if inode = inode.GetChild(name); inode == nil {
-			return // it has read nothing of it
+			return // nothing is cached
 		}
 	}
 	_ = inode.NotifyContent(0, 0)
 }
 
-// unmount waits a little for processes that were just killed.
+// unmount unmounts the disk, retrying briefly while killed processes exit.
 func (d *Disk) unmount() (err error) {
 	for range 100 {
 		if err = d.server.Unmount(); err == nil {
@@ -225,14 +222,14 @@ func (d *Disk) unmount() (err error) {
 	return fmt.Errorf("unmount %s: %w", d.mount, err)
 }
 
-// Close unmounts it. What was written is behind the mount.
+// Close unmounts the disk. The data remains in the backing directory.
 func (d *Disk) Close() error {
 	d.Set(Faults{})
 	return d.unmount()
 }
 
-// sync is a sync of a file or a directory: it waits and fails as it is to, or
-// calls done with the number of the newest change that was there when it began.
+// sync applies the configured faults to a sync of a file or directory. If the sync succeeds, it
+// calls done with the number of the last change made before the sync started.
 func (d *Disk) sync(done func(upTo uint64)) syscall.Errno {
 	d.mu.Lock()
 	f, hanging, upTo := d.faults, d.hanging, d.state.last
@@ -259,7 +256,7 @@ func (d *Disk) sync(done func(upTo uint64)) syscall.Errno {
 	return 0
 }
 
-// syncedLocked notes that a file was synced, or that this was said.
+// syncedLocked records a sync of f, which is a lie if f matches SyncLies.
 func (d *Disk) syncedLocked(f *file, upTo uint64) {
 	if matches(d.faults.SyncLies, f.name) {
 		d.count.SyncLies++
@@ -269,8 +266,7 @@ func (d *Disk) syncedLocked(f *file, upTo uint64) {
 	d.state.synced(f.inode, upTo)
 }
 
-// pace waits until a disk with a Rate has written so many bytes, behind what it was
-// given before.
+// pace waits until a rate-limited disk has written its backlog and size more bytes.
 func (d *Disk) pace(size int) {
 	d.mu.Lock()
 	if d.faults.Rate == 0 {
@@ -287,7 +283,7 @@ func (d *Disk) pace(size int) {
 	time.Sleep(wait)
 }
 
-// refusesLocked reports whether the disk is full, before something is written.
+// refusesLocked counts an attempted write, and reports whether the disk is full.
 func (d *Disk) refusesLocked() bool {
 	if d.faults.Full {
 		d.count.Refused++

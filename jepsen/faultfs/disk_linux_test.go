@@ -44,8 +44,8 @@ func syncDir(t *testing.T, path string) {
 	must(t, f.Sync(), f.Close())
 }
 
-// Claim: a process that is started does not have the device of the file system,
-// without which the kernel would not give it up when its server is gone.
+// Claim: a child process does not inherit the FUSE device. Otherwise the kernel would not abort the
+// file system when its server dies.
 func TestDisk_DeviceIsNotInherited(t *testing.T) {
 	mount(t)
 	out, err := exec.CommandContext(t.Context(), "ls", "-l", "/proc/self/fd").CombinedOutput()
@@ -54,8 +54,8 @@ func TestDisk_DeviceIsNotInherited(t *testing.T) {
 	}
 }
 
-// Claim: what was synced survives a power failure, whatever happened to it since;
-// what was not is lost in some failures, kept in others, and in part in others.
+// Claim: synced data survives a power failure, regardless of later changes. Unsynced data is lost,
+// kept or partly kept, depending on the failure.
 func TestDisk_PowerFailure(t *testing.T) {
 	d := mount(t)
 	dir := filepath.Join(d.Path(), "data")
@@ -106,9 +106,8 @@ func TestDisk_PowerFailure(t *testing.T) {
 	}
 }
 
-// Claim: a disk fails as it is told to, and is well again after that.
-// Claim: a power failure brings nothing of a removed file back into a new one that has
-// its inode.
+// Claim: a power failure does not restore a removed file's data into a new file that reuses its
+// inode.
 func TestDisk_PowerFailure_ReusedInodes(t *testing.T) {
 	d := mount(t)
 	for seed := range uint64(6) {
@@ -168,7 +167,7 @@ func TestDisk_Faults(t *testing.T) {
 	if took := time.Since(begin); took < 100*time.Millisecond {
 		t.Errorf("a slow sync took %s", took)
 	}
-	d.Set(Faults{Rate: 50}) // bytes a second
+	d.Set(Faults{Rate: 50}) // bytes per second
 	begin = time.Now()
 	must(t, write())
 	if took := time.Since(begin); took < 100*time.Millisecond {
@@ -189,8 +188,8 @@ func TestDisk_Faults(t *testing.T) {
 	}
 }
 
-// Claim: what a sync was a lie for is there until it is lost on purpose, also after a
-// power failure; what was synced before, and other files, stay.
+// Claim: data covered by a lying sync survives, even a power failure, until LoseSynced discards it.
+// Data synced earlier and other files are unaffected.
 func TestDisk_SyncLies(t *testing.T) {
 	d := mount(t)
 	must(t, os.Mkdir(filepath.Join(d.Path(), "log"), 0o700))
@@ -234,8 +233,7 @@ func TestDisk_SyncLies(t *testing.T) {
 	}
 }
 
-// An empty disk takes the place of another: nothing of the old one is left, nor
-// comes back with a power failure.
+// After Wipe, nothing of the old disk remains, and a power failure does not bring it back.
 func TestDisk_Wipe(t *testing.T) {
 	d := mount(t)
 	path := filepath.Join(d.Path(), "old")
@@ -254,7 +252,7 @@ func TestDisk_Wipe(t *testing.T) {
 	}
 }
 
-// What is changed behind the mount is what a process reads that has the file open.
+// A process that has a file open sees changes to the backing file.
 func TestDisk_Changed(t *testing.T) {
 	d := mount(t)
 	path := filepath.Join(d.Path(), "file")

@@ -15,7 +15,7 @@ import (
 // Disk is a mounted file system; see the version for Linux.
 type Disk struct{}
 
-// Faults are what a disk does wrong.
+// Faults configures the failures of a disk.
 type Faults struct {
 	SyncError       syscall.Errno
 	SyncErrors      int
@@ -25,12 +25,12 @@ type Faults struct {
 	SyncLies        []string
 }
 
-// Counts are what a disk has done, and done wrong.
+// Counts holds the numbers of a disk's operations and injected faults.
 type Counts struct {
 	Writes, Syncs, SyncErrors, SlowSyncs, HungSyncs, Refused, SlowWrites, SyncLies uint64
 }
 
-// Mount fails: it is written for Linux.
+// Mount returns an error, because it requires Linux.
 func Mount(string) (*Disk, error) { return nil, errors.New("a file system of ours needs Linux") }
 
 // Path returns nothing.

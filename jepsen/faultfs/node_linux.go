@@ -20,15 +20,15 @@ type node struct {
 	disk *Disk
 }
 
-// WrapChild makes one of ours of a node of the file system below.
+// WrapChild wraps a node of the loopback file system.
 func (n *node) WrapChild(_ context.Context, ops fs.InodeEmbedder) fs.InodeEmbedder {
 	return &node{LoopbackNode: ops.(*fs.LoopbackNode), disk: n.disk}
 }
 
 func (n *node) path() string { return filepath.Join(n.disk.back, n.Path(n.Root())) }
 
-// note adds a change to the directory, which the lock makes one with the change
-// itself.
+// noteLocked records a change to the directory. The caller holds the disk's lock, which makes the
+// record atomic with the change.
 func (n *node) noteLocked(e entry) {
 	if inode, err := inodeOf(n.path()); err == nil {
 		n.disk.state.enters(inode, e)
@@ -50,7 +50,7 @@ func (n *node) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, sys
 	return n.handle(f, n.Path(n.Root()))
 }
 
-// handle returns an open file, of which name is the path below the mount.
+// handle wraps the open file f. name is its path relative to the mount.
 func (n *node) handle(f *os.File, name string) (fs.FileHandle, uint32, syscall.Errno) {
 	var st syscall.Stat_t
 	if err := syscall.Fstat(int(f.Fd()), &st); err != nil {
@@ -72,7 +72,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 	if errno != 0 {
 		return nil, nil, 0, errno
 	}
-	_ = opened.(fs.FileReleaser).Release(ctx) // ours follows
+	_ = opened.(fs.FileReleaser).Release(ctx) // replaced by our own handle below
 	if !existed {
 		n.noteLocked(entry{kind: made, name: name})
 	}
@@ -189,14 +189,14 @@ func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, 
 	return &directory{stream: h.(stream), node: n}, flags, 0
 }
 
-// stream is what an open directory of the file system below can do.
+// stream is an open directory of the loopback file system.
 type stream interface {
 	fs.FileReaddirenter
 	fs.FileReleasedirer
 	fs.FileSeekdirer
 }
 
-// directory is an open one.
+// directory is an open directory.
 type directory struct {
 	stream
 
@@ -211,11 +211,11 @@ func (d *directory) Fsyncdir(context.Context, uint32) syscall.Errno {
 	return d.node.disk.sync(func(upTo uint64) { d.node.disk.state.syncedDir(inode, upTo) })
 }
 
-// file is an open one.
+// file is an open file.
 type file struct {
 	disk  *Disk
 	f     *os.File
-	name  string // below the mount, when it was opened
+	name  string // relative to the mount, at the time of opening
 	inode uint64
 }
 
@@ -255,7 +255,7 @@ func (h *file) Allocate(_ context.Context, offset, length uint64, mode uint32) s
 		}
 		h.disk.state.resizes(h.f, h.inode, size, end)
 		return fs.ToErrno(h.f.Truncate(end))
-	} else if errno == 0 && mode&^1 == 0 { // the length stays
+	} else if errno == 0 && mode&^1 == 0 { // the size does not change
 		return 0
 	}
 	return syscall.ENOTSUP

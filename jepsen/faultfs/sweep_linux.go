@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sourceOf is what the system calls the device of the disks of a process.
+// sourceOf returns the mount source name for the disks of the process pid.
 func sourceOf(pid int) string { return "faultfs-" + strconv.Itoa(pid) }
 
-// Sweep unmounts the disks of processes that have ended and could not, and returns where
-// they were. What is behind them stays.
+// Sweep unmounts the disks that dead processes left mounted, and returns their mount points. It
+// keeps the backing directories.
 func Sweep() (swept []string, err error) {
 	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
@@ -35,12 +35,12 @@ func Sweep() (swept []string, err error) {
 	return swept, errors.Join(errs...)
 }
 
-// left returns where the disks of dead processes are, of mounts as the system lists them.
+// left parses mounts, in mountinfo format, and returns the mount points of dead processes' disks.
 func left(mounts string, dead func(pid int) bool) (paths []string) {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	for line := range strings.Lines(mounts) {
 		place, kind, _ := strings.Cut(line, " - ")
-		at, is := strings.Fields(place), strings.Fields(kind) // (5) where, and then its type and its device
+		at, is := strings.Fields(place), strings.Fields(kind) // at[4] is the mount point; is holds the type and source
 		if len(at) < 5 || len(is) < 2 || is[0] != "fuse.faultfs" {
 			continue
 		}

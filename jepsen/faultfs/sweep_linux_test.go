@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Claim: only disks of ours whose process is dead are taken away.
+// Claim: Sweep selects only faultfs disks whose process is dead.
 func TestLeft(t *testing.T) {
 	mounts := `22 1 8:1 / / rw shared:1 - ext4 /dev/sda1 rw
 40 22 0:50 / /tmp/dead\040one/disk rw,nosuid shared:2 - fuse.faultfs faultfs-7 rw,user_id=0

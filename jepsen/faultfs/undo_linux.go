@@ -16,29 +16,29 @@ import (
 	"syscall"
 )
 
-// sector is what a disk writes whole or not at all.
+// sector is the size of an atomic disk write.
 const sector = 512
 
-// change is one that a file has gone through since it was synced: a write, or a
-// new length.
+// change is an unsynced write to a file, or an unsynced change of its size.
 type change struct {
 	at       int64
 	old, new []byte
 	// oldSize and newSize are the length of the file before and after.
 	oldSize, newSize int64
 	number           uint64
-	// promised: a sync has said that it is safe, which was a lie. A power failure keeps it.
+	// promised is true if a lying sync reported the change as durable. A power failure keeps such a
+	// change.
 	promised bool
 }
 
-// entry is a change of a directory since it was synced.
+// entry is an unsynced change to a directory.
 type entry struct {
 	kind entryKind
 	name string
-	// to is where it was renamed to, in the directory toDir.
+	// to is the new name after a rename, in the directory toDir.
 	to    string
 	toDir uint64
-	// kept is where what was removed or replaced lies, "" for nothing.
+	// kept is the path at which the removed or replaced file is preserved, or "".
 	kept   string
 	number uint64
 }
@@ -51,11 +51,11 @@ const (
 	renamed
 )
 
-// volatile is what a power failure may undo. Inodes are those of the files behind
-// the mount.
+// volatile is the undo log of changes that a power failure may lose. It is keyed by the inodes of
+// the backing files.
 type volatile struct {
-	root string // behind the mount
-	lost string // where what was removed lies until its directory is synced
+	root string // the backing directory
+	lost string // holds removed files until their directory is synced
 
 	files   map[uint64][]change
 	entries map[uint64][]entry
@@ -67,12 +67,12 @@ func newVolatile(root, lost string) *volatile {
 	return &volatile{root: root, lost: lost, files: map[uint64][]change{}, entries: map[uint64][]entry{}}
 }
 
-// writes notes that data is about to be written to f.
+// writes records that data is about to be written to f.
 func (v *volatile) writes(f io.ReaderAt, inode uint64, size int64, data []byte, at int64) {
 	c := change{at: at, new: slices.Clone(data), oldSize: size, newSize: max(size, at+int64(len(data)))}
 	if at < size {
 		c.old = make([]byte, min(int64(len(data)), size-at))
-		n, _ := f.ReadAt(c.old, at) // what cannot be read cannot be put back either
+		n, _ := f.ReadAt(c.old, at) // unreadable bytes cannot be restored either
 		c.old = c.old[:n]
 	}
 	v.changes(inode, c)
@@ -90,7 +90,7 @@ func (v *volatile) enters(inode uint64, e entry) {
 	v.entries[inode] = append(v.entries[inode], e)
 }
 
-// resizes notes that a file is about to get another length.
+// resizes records that the size of a file is about to change.
 func (v *volatile) resizes(f io.ReaderAt, inode uint64, from, to int64) {
 	c := change{at: min(from, to), oldSize: from, newSize: to}
 	if to < from {
@@ -101,21 +101,21 @@ func (v *volatile) resizes(f io.ReaderAt, inode uint64, from, to int64) {
 	v.changes(inode, c)
 }
 
-// keep moves a file that is about to be removed aside, and returns where to.
+// keep moves a file aside instead of removing it, and returns the new path.
 func (v *volatile) keep(path string) (string, error) {
 	v.last++
 	aside := filepath.Join(v.lost, strconv.FormatUint(v.last, 10))
 	return aside, os.Rename(path, aside)
 }
 
-// synced notes that the changes of a file up to a number are safe.
+// synced marks a file's changes up to number upTo as durable.
 func (v *volatile) synced(inode, upTo uint64) {
 	if v.files[inode] = slices.DeleteFunc(v.files[inode], func(c change) bool { return c.number <= upTo }); len(v.files[inode]) == 0 {
 		delete(v.files, inode)
 	}
 }
 
-// promised notes that a sync has said so of them, and lied.
+// promised records that a lying sync reported a file's changes up to upTo as durable.
 func (v *volatile) promised(inode, upTo uint64) {
 	for i := range v.files[inode] {
 		if c := &v.files[inode][i]; c.number <= upTo {
@@ -124,7 +124,7 @@ func (v *volatile) promised(inode, upTo uint64) {
 	}
 }
 
-// matches reports whether a file, as a path below the mount, matches a pattern.
+// matches reports whether name, a path relative to the mount, matches any of the patterns.
 func matches(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		ok, err := filepath.Match(pattern, name)
@@ -132,12 +132,12 @@ func matches(patterns []string, name string) bool {
 	})
 }
 
-// syncedDir notes that those of a directory are.
+// syncedDir marks a directory's changes up to number upTo as durable.
 func (v *volatile) syncedDir(inode, upTo uint64) {
 	v.entries[inode] = slices.DeleteFunc(v.entries[inode], func(e entry) bool {
 		if e.number <= upTo && e.kept != "" {
 			v.forget(e.kept)
-			_ = os.RemoveAll(e.kept) // it is aside, where nobody finds it
+			_ = os.RemoveAll(e.kept) // a leftover is invisible through the mount
 		}
 		return e.number <= upTo
 	})
@@ -146,8 +146,8 @@ func (v *volatile) syncedDir(inode, upTo uint64) {
 	}
 }
 
-// forget drops the changes of what is about to be removed for good: its inodes are given
-// to other files.
+// forget drops the changes of files that are about to be removed permanently, because their inodes
+// will be reused.
 func (v *volatile) forget(kept string) {
 	_ = filepath.WalkDir(kept, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
@@ -161,8 +161,8 @@ func (v *volatile) forget(kept string) {
 	})
 }
 
-// lose undoes what a power failure undoes. How much of it is rng's to say: all,
-// none, or by sectors and entries. It returns how many changes were undone.
+// lose simulates a power failure, and returns the number of undone changes. rng decides whether it
+// undoes all changes, none, or random sectors and entries.
 func (v *volatile) lose(rng *rand.Rand) (undone int, err error) {
 	paths, err := v.paths()
 	if err != nil {
@@ -182,7 +182,7 @@ func (v *volatile) lose(rng *rand.Rand) (undone int, err error) {
 	var errs []error
 	for _, inode := range sorted(v.entries) {
 		list := v.entries[inode]
-		kept := 0 // a directory's changes are lost from the newest on
+		kept := 0 // a directory loses its newest changes first
 		for kept < len(list) && rng.Float64() < keep {
 			kept++
 		}
@@ -191,7 +191,7 @@ func (v *volatile) lose(rng *rand.Rand) (undone int, err error) {
 			errs = append(errs, v.undoEntry(paths, inode, e))
 		}
 	}
-	for inode, list := range v.files { // of what was promised it may still be lost
+	for inode, list := range v.files { // loseSynced may still undo promised changes
 		if list = slices.DeleteFunc(list, func(c change) bool { return !c.promised }); len(list) == 0 {
 			delete(v.files, inode)
 		} else {
@@ -202,8 +202,8 @@ func (v *volatile) lose(rng *rand.Rand) (undone int, err error) {
 	return undone, errors.Join(errs...)
 }
 
-// loseSynced undoes all changes of files that match one of the patterns, also such
-// that were promised to be safe. It returns how many were undone.
+// loseSynced undoes all changes to the files that match patterns, including promised changes. It
+// returns the number of undone changes.
 func (v *volatile) loseSynced(patterns []string) (undone int, err error) {
 	paths, err := v.paths()
 	if err != nil {
@@ -230,7 +230,7 @@ func (v *volatile) loseSynced(patterns []string) (undone int, err error) {
 	return undone, nil
 }
 
-// paths returns where the inodes are that have a name.
+// paths returns the path of every inode that has one.
 func (v *volatile) paths() (map[uint64]string, error) {
 	paths := map[uint64]string{}
 	return paths, filepath.WalkDir(v.root, func(path string, _ fs.DirEntry, err error) error {
@@ -252,8 +252,8 @@ func sorted[T any](m map[uint64]T) []uint64 {
 	return keys
 }
 
-// undoFile takes all changes back, and makes those sectors of them again that
-// are kept; keeps is asked for each, and once for a new length.
+// undoFile reverts all changes, and then reapplies the sectors that survive. It calls keeps once
+// per sector and once per size change.
 func undoFile(path string, changes []change, keeps func(change) bool) (undone int, err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -304,7 +304,7 @@ func (v *volatile) undoEntry(paths map[uint64]string, inode uint64, e entry) err
 	case renamed:
 		toDir, ok := paths[e.toDir]
 		if !ok {
-			return nil // it went with its new directory
+			return nil // it was lost with its new directory
 		}
 		target := filepath.Join(toDir, e.to)
 		if err := os.Rename(target, path); err != nil && !errors.Is(err, fs.ErrNotExist) {

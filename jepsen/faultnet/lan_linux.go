@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// LAN is a network of hosts. Make one with [New]; Close ends it. It is safe for
+// LAN is a network of hosts. Create one with [New], and remove it with Close. It is safe for
 // concurrent use.
 type LAN struct {
 	name  string
@@ -29,17 +29,17 @@ type LAN struct {
 	undo  []string
 }
 
-// host is an address with the device that has it.
+// host is an address and its network device.
 type host struct {
 	address netip.Addr
-	space   string // its network namespace, "" for that of this process
+	space   string // the network namespace, or "" for this process's own
 	device  string
 	tun     *os.File
 }
 
-// New makes a network of n hosts with a network namespace each, and of this
-// process, which is host n. It needs root, /dev/net/tun and the programs ip and nsenter; what
-// the links do by chance depends on seed alone.
+// New creates a network of n hosts, each in its own network namespace, plus this process as host n.
+// It requires root, /dev/net/tun, and the ip and nsenter programs. The random behavior of the links
+// depends only on seed.
 func New(n int, seed uint64) (*LAN, error) {
 	if n < 1 || n > 100 {
 		return nil, fmt.Errorf("network of %d hosts: it has 1 to 100", n)
@@ -51,7 +51,8 @@ func New(n int, seed uint64) (*LAN, error) {
 	return l, nil
 }
 
-// make uses addresses of 198.18.0.0/15, which is set aside for benchmarks.
+// make creates the hosts and links. It uses addresses in 198.18.0.0/15, which is reserved for
+// benchmarks.
 func (l *LAN) make(n int, seed uint64) error {
 	subnet := fmt.Sprintf("198.19.%d.", os.Getpid()%256)
 	for i := range n + 1 {
@@ -93,7 +94,7 @@ func (l *LAN) make(n int, seed uint64) error {
 	return nil
 }
 
-// openTUN makes a network device in a namespace.
+// openTUN creates a TUN device in a namespace.
 func openTUN(space, name string) (*os.File, error) {
 	type opened struct {
 		file *os.File
@@ -136,7 +137,7 @@ func tunHere(space, name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// ip runs the program and notes what undoes it.
+// ip runs the ip command step, and saves the command undo for Close.
 func (l *LAN) ip(step, undo string) error {
 	if out, err := exec.Command("ip", strings.Fields(step)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("ip %s: %w: %s", step, err, strings.TrimSpace(string(out)))
@@ -147,7 +148,7 @@ func (l *LAN) ip(step, undo string) error {
 	return nil
 }
 
-// pump hands on what a host sends, until its device is closed.
+// pump forwards the packets that a host sends, until its device is closed.
 func (l *LAN) pump(from int) {
 	buffer := make([]byte, 1<<16)
 	for {
@@ -161,7 +162,7 @@ func (l *LAN) pump(from int) {
 	}
 }
 
-// receiver returns the host for which an IPv4 packet is.
+// receiver returns the destination host of an IPv4 packet.
 func (l *LAN) receiver(packet []byte) (to int, ok bool) {
 	if len(packet) < 20 || packet[0]>>4 != 4 {
 		return 0, false
@@ -174,27 +175,26 @@ func (l *LAN) receiver(packet []byte) (to int, ok bool) {
 // Address returns the address of a host.
 func (l *LAN) Address(host int) string { return l.hosts[host].address.String() }
 
-// Within returns the command that runs another one on a host. It becomes the
-// other one, under the same process id. It enters no other namespace: "ip netns
-// exec" makes one of mounts too, in which file systems live on that are unmounted.
+// Within returns a command prefix that runs a program on host, under the same process ID. It enters
+// only the network namespace. "ip netns exec" would also create a mount namespace, which keeps
+// unmounted file systems alive.
 func (l *LAN) Within(host int) []string {
 	return []string{"nsenter", "--net=/var/run/netns/" + l.hosts[host].space}
 }
 
-// Spoil makes links worse until mend is called, once. Links are pairs of the
-// host that sends and the one that receives. What several calls do to a link adds
-// up.
+// Spoil degrades links until the caller calls mend, which it must do only once. Each link is a pair
+// of sender and receiver. The effects of several calls on one link accumulate.
 func (l *LAN) Spoil(links [][2]int, q Quality) (mend func()) { return spoil(l.links, links, q) }
 
-// Lost returns how many packets the links, or all for none, have lost so far: cut, by chance, or
-// because too many were under way.
+// Lost returns the number of packets that the given links, or all links by default, have dropped
+// because of a cut, random loss or a full queue.
 func (l *LAN) Lost(links ...[2]int) uint64 { return lost(l.links, links) }
 
-// Delayed returns how many packets they have held back by a delay so far.
+// Delayed returns the number of packets that the given links, or all links by default, have
+// delayed.
 func (l *LAN) Delayed(links ...[2]int) uint64 { return delayed(l.links, links) }
 
-// Close removes the network. What runs on its hosts must have ended. Closing
-// again does nothing.
+// Close removes the network. All processes on its hosts must have exited. Close is idempotent.
 func (l *LAN) Close() error {
 	var errs []error
 	for _, h := range l.hosts {

@@ -59,7 +59,8 @@ func echo(t *testing.T, l *LAN, host int) (address string) {
 	return address
 }
 
-// ask returns how long the answer to a packet takes, and whether it comes within so long.
+// ask sends a packet, and returns the round-trip time and whether a reply arrived before the
+// timeout.
 func ask(t *testing.T, address, text string, within time.Duration) (time.Duration, bool) {
 	t.Helper()
 	c, err := net.Dial("udp", address)
@@ -77,8 +78,7 @@ func ask(t *testing.T, address, text string, within time.Duration) (time.Duratio
 	return time.Since(begin), err == nil && string(b[:n]) == text
 }
 
-// Claim: a link does to its packets what was asked for, one way, and the others
-// are as they were.
+// Claim: degrading a link affects only that link, in one direction.
 func TestLAN_SpoilsOneWay(t *testing.T) {
 	l, err := New(2, 1)
 	if err != nil {
@@ -136,5 +136,5 @@ func TestLAN_SpoilsOneWay(t *testing.T) {
 	fine(first)
 }
 
-// patient is how long an answer may take that is to come, on a busy machine too.
+// patient is the timeout for an expected reply, generous enough for a busy machine.
 const patient = 20 * time.Second

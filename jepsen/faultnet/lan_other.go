@@ -10,7 +10,7 @@ import "errors"
 // LAN is a network of hosts; see the version for Linux.
 type LAN struct{}
 
-// New fails: there are network namespaces on Linux only.
+// New returns an error, because network namespaces require Linux.
 func New(n int, seed uint64) (*LAN, error) {
 	return nil, errors.New("a network of namespaces needs Linux")
 }

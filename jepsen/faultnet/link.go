@@ -1,11 +1,10 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package faultnet is a network whose every link can be spoilt: one way or both, for
-// some hosts or all.
+// Package faultnet is a network in which any link can be degraded, in one direction or both.
 //
-// Hosts of a [LAN] are network namespaces, each with a TUN device, and this process
-// carries every packet from one to another.
+// The hosts of a [LAN] are network namespaces, each with a TUN device, and this process forwards
+// every packet between them.
 package faultnet
 
 import (
@@ -17,44 +16,43 @@ import (
 	"time"
 )
 
-// Quality is what happens to the packets of a link. The zero value delivers them
-// at once.
+// Quality describes how a link treats packets. The zero value delivers them immediately.
 type Quality struct {
-	// Cut loses all of them, and tells nobody.
+	// Cut drops all packets silently.
 	Cut bool
-	// Loss is the part that is lost by chance, from 0 to 1.
+	// Loss is the fraction of packets dropped at random, from 0 to 1.
 	Loss float64
-	// Delay holds each back, and Jitter by up to as much again, without changing
-	// their order.
+	// Each packet is delayed by Delay plus a random time of up to Jitter. Packets are not
+	// reordered.
 	Delay, Jitter time.Duration
-	// Rate is how many bytes a second the link carries, 0 for any number.
+	// Rate is the bandwidth in bytes per second. Zero means no limit.
 	Rate int
 }
 
-// maxQueue is how long the queue of a link with a Rate may be, as a router bounds its own.
+// maxQueue is the max queueing delay of a rate-limited link, like the buffer of a router.
 const maxQueue = 200 * time.Millisecond
 
-// maxUnderWay bounds the packets of a link; what comes beyond is lost, as in a
-// router.
+// maxUnderWay is the max number of packets in flight on a link. The link drops further packets, as
+// a router does.
 const maxUnderWay = 4096
 
 // link carries packets one way.
 type link struct {
 	to            io.Writer
-	quality       atomic.Pointer[Quality] // what all of spoilt comes to
+	quality       atomic.Pointer[Quality] // the combined effect of all degradations
 	lost, delayed atomic.Uint64
 	underWay      chan packet
 	done          chan struct{}
 
 	mu     sync.Mutex
-	free   time.Time  // when a link with a Rate has carried all that was sent; guarded by mu
+	free   time.Time  // when a rate-limited link has drained its queue; guarded by mu
 	rng    *rand.Rand // guarded by mu
 	spoilt []*Quality // guarded by mu
 }
 
 type packet struct {
 	data []byte
-	at   time.Time // when it arrives, zero for at once
+	at   time.Time // delivery time, or zero for immediately
 }
 
 func newLink(to io.Writer, rng *rand.Rand) *link {
@@ -90,7 +88,7 @@ func (k *link) sumLocked() {
 	k.quality.Store(sum)
 }
 
-// loses reports whether a packet is lost by chance.
+// loses reports whether to drop a packet at random.
 func (k *link) loses(q *Quality) bool {
 	if q.Loss == 0 {
 		return false
@@ -100,7 +98,7 @@ func (k *link) loses(q *Quality) bool {
 	return k.rng.Float64() < q.Loss
 }
 
-// holds returns for how long a packet is held back.
+// holds returns the delay for one packet.
 func (k *link) holds(q *Quality) time.Duration {
 	if q.Jitter == 0 {
 		return q.Delay
@@ -110,8 +108,8 @@ func (k *link) holds(q *Quality) time.Duration {
 	return q.Delay + time.Duration(k.rng.Int64N(int64(q.Jitter)))
 }
 
-// queue returns how long so many bytes take behind those that a link with a Rate
-// carries already.
+// queue adds size bytes to the backlog of a rate-limited link, and returns the time until they are
+// transmitted.
 func (k *link) queue(q *Quality, size int) time.Duration {
 	if q.Rate == 0 {
 		return 0
@@ -126,7 +124,7 @@ func (k *link) queue(q *Quality, size int) time.Duration {
 	return k.free.Sub(now)
 }
 
-// full reports whether the queue of a link with a Rate takes nothing more.
+// full reports whether the queue of a rate-limited link is full.
 func (k *link) full(q *Quality) bool {
 	if q.Rate == 0 {
 		return false
@@ -136,7 +134,7 @@ func (k *link) full(q *Quality) bool {
 	return time.Until(k.free) > maxQueue
 }
 
-// send is called by one goroutine. It does not keep data.
+// send delivers, queues or drops a packet. It does not retain data. Only one goroutine may call it.
 func (k *link) send(data []byte) {
 	q := k.quality.Load()
 	if q.Cut || k.loses(q) || k.full(q) {
@@ -144,7 +142,7 @@ func (k *link) send(data []byte) {
 		return
 	}
 	if q.Delay == 0 && q.Rate == 0 && len(k.underWay) == 0 {
-		_, _ = k.to.Write(data) // a device that is full or gone loses it, as networks do
+		_, _ = k.to.Write(data) // a full or closed device drops the packet, as a network would
 		return
 	}
 	p := packet{data: slices.Clone(data)}
@@ -159,7 +157,7 @@ func (k *link) send(data []byte) {
 	}
 }
 
-// run delivers what is held back, until close.
+// run delivers delayed packets until the link is closed.
 func (k *link) run() {
 	for {
 		select {
@@ -182,7 +180,7 @@ func (k *link) run() {
 
 func (k *link) close() { close(k.done) }
 
-// spoil spoils some of all links until mend is called.
+// spoil degrades the links in some until mend is called.
 func spoil(all map[[2]int]*link, some [][2]int, q Quality) (mend func()) {
 	for _, k := range some {
 		all[k].spoil(&q)
@@ -194,7 +192,7 @@ func spoil(all map[[2]int]*link, some [][2]int, q Quality) (mend func()) {
 	}
 }
 
-// lost counts what some links have lost, all of them for none.
+// lost returns the number of packets dropped by the links in some, or by all links if some is nil.
 func lost(all map[[2]int]*link, some [][2]int) (sum uint64) {
 	for at, k := range all {
 		if some == nil || slices.Contains(some, at) {

@@ -11,14 +11,13 @@ import (
 	"syscall"
 )
 
-// spaces are where the system has the names of network namespaces.
+// spaces is the directory of named network namespaces.
 const spaces = "/var/run/netns"
 
-// ours is a namespace of a LAN, with the id of its process.
+// ours matches the name of a LAN's namespace, and captures the ID of its process.
 var ours = regexp.MustCompile(`^hj([0-9]+)n[0-9]+$`)
 
-// Sweep removes the network namespaces of processes that have ended and could not, and
-// returns their names.
+// Sweep removes the network namespaces that dead processes left behind, and returns their names.
 func Sweep() (swept []string, err error) {
 	entries, err := os.ReadDir(spaces)
 	if errors.Is(err, os.ErrNotExist) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Claim: only namespaces of ours whose process is dead are taken away.
+// Claim: Sweep selects only faultnet namespaces whose process is dead.
 func TestLeft(t *testing.T) {
 	names := []string{"hj7n0", "hj7n12", "hj8n0", "hj7", "hj7n", "xhj7n0", "hj7n0x", "blue"}
 	if got := left(names, func(pid int) bool { return pid == 7 }); !slices.Equal(got, []string{"hj7n0", "hj7n12"}) {

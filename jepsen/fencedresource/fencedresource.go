@@ -1,12 +1,11 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fencedresource is a resource that locks guard: something outside of the cluster
-// that accepts what is written to it if the writer's fence is good, and remembers
-// what it accepted and refused, in order.
+// Package fencedresource is an external resource guarded by locks. It accepts a write only if the
+// writer's fence is current, and records its decisions in order.
 //
-// It runs in a process of its own with a file of its own, as a bucket or a database does, so that
-// the order of writes is an independent fact.
+// Like a bucket or a database, it runs in its own process with its own file, so the order of writes
+// is independent of the cluster.
 package fencedresource
 
 import (
@@ -27,18 +26,18 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Command is the argument that makes the harness's executable a resource.
+// Command is the argument that runs the harness's executable as a resource.
 const Command = "resource"
 
-// Task is what a resource needs.
+// Task configures a resource.
 type Task struct {
-	// Dir is its own: the socket and the file are there.
+	// Dir is a private directory for the socket and the state file.
 	Dir string `json:"dir"`
-	// Begin is that of the run.
+	// Begin is the start of the run.
 	Begin time.Duration `json:"begin"`
 }
 
-// Socket is where a resource with that directory listens.
+// Socket returns the socket path of the resource that uses dir.
 func Socket(dir string) string { return filepath.Join(dir, "socket") }
 
 // Writing is a write with a fence.
@@ -49,8 +48,8 @@ type Writing struct {
 	Fence  hawser.Fence `json:"fence"`
 }
 
-// Main is the resource's process; it ends when in does. What it accepts and refuses
-// it tells to out, in that order.
+// Main is the entry point of the resource's process. It runs until in is closed, and reports each
+// decision to out, in order.
 func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 	var task Task
 	if err := json.Unmarshal([]byte(text), &task); err != nil {
@@ -63,7 +62,7 @@ func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 	f := &file{path: filepath.Join(task.Dir, "newest"), newest: map[string]uint64{}}
 	server := Server(history.Told(out, task.Begin, 0), f.load, f.store)
 	go func() {
-		_, _ = io.Copy(io.Discard, in) // whatever ends it
+		_, _ = io.Copy(io.Discard, in) // an error also means stop
 		_ = server.Close()
 	}()
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
@@ -72,13 +71,13 @@ func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 	return nil
 }
 
-// Server returns a resource that records what it accepts and refuses. Load and store keep the newest
-// fences, as those of [hawser.Guard] do; the resource makes one call at a time.
+// Server returns a resource that records its decisions in r. load and store persist the newest
+// fences, as in [hawser.Guard]. The resource never calls them concurrently.
 func Server(r *history.Recorder, load func(string) (uint64, error), store func(string, uint64) error) *http.Server {
 	return &http.Server{Handler: &resource{guard: hawser.Guard{Load: load, Store: store}, recorder: r}, ReadHeaderTimeout: time.Minute}
 }
 
-// resource takes writes, one at a time.
+// resource handles one write at a time.
 type resource struct {
 	recorder *history.Recorder
 
@@ -101,7 +100,7 @@ func (r *resource) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// take accepts a write or refuses it, and tells so before the next one.
+// take accepts or refuses a write, and records the decision before it handles the next write.
 func (r *resource) take(wr Writing) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -115,7 +114,7 @@ func (r *resource) take(wr Writing) error {
 	return err
 }
 
-// file keeps the newest fences.
+// file persists the newest fences.
 type file struct {
 	path   string
 	newest map[string]uint64
@@ -148,7 +147,7 @@ func (f *file) store(resource string, token uint64) error {
 // Client writes to a resource. It is safe for concurrent use.
 type Client struct{ http *http.Client }
 
-// Dial returns a client of the resource to which connect leads.
+// Dial returns a client that reaches the resource through connect.
 func Dial(connect func(context.Context) (net.Conn, error)) *Client {
 	return &Client{&http.Client{Transport: &http.Transport{
 		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return connect(ctx) },
@@ -156,8 +155,8 @@ func Dial(connect func(context.Context) (net.Conn, error)) *Client {
 	}}}
 }
 
-// Write writes. The error matches hawser.ErrFenced if the resource has refused it;
-// after any other it may have been accepted.
+// Write sends a write. The error matches hawser.ErrFenced if the resource refused it. After any
+// other error, the write may have been accepted.
 func (c *Client) Write(ctx context.Context, wr Writing) error {
 	text, err := json.Marshal(wr)
 	if err != nil {

@@ -20,11 +20,11 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Claim: a resource refuses older fences than it has seen, also one that begins anew
-// with the same file, and tells all that it did, in order.
+// Claim: a resource refuses stale fences, even after a restart with the same file, and reports all
+// of its decisions in order.
 func TestMain_RefusesOldFencesAndTellsAll(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "resource") //nolint:usetesting // the name of a socket must be short
+	dir, err := os.MkdirTemp("", "resource") //nolint:usetesting // a socket path must be short
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,8 +59,8 @@ func TestMain_RefusesOldFencesAndTellsAll(t *testing.T) {
 	}
 }
 
-// serve runs a resource and writes to it with some fences, the higher one of which it
-// must know from then on.
+// serve runs a resource and writes to it with the given fences. The resource must remember the
+// highest one.
 func serve(t *testing.T, dir string, begin time.Duration, told io.Writer, writes []uint64) error {
 	t.Helper()
 	task, err := json.Marshal(Task{Dir: dir, Begin: begin})
@@ -82,7 +82,7 @@ func serve(t *testing.T, dir string, begin time.Duration, told io.Writer, writes
 	return errors.Join(end.Close(), <-done)
 }
 
-// write repeats a write until the resource listens.
+// write retries a write until the resource listens.
 func write(ctx context.Context, conn *Client, w Writing) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()

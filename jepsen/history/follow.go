@@ -11,25 +11,25 @@ import (
 	"time"
 )
 
-// note is what a recorder tells the one that follows it: an operation that has
-// begun, or has ended. Number is 0 for one whose beginning was not told.
+// note is a message from a child's recorder to its parent, about the start or end of an operation.
+// Number is 0 if the start was not reported.
 type note struct {
 	Number int64 `json:"number,omitempty"`
 	Begun  bool  `json:"begun,omitempty"`
 	Op     Op    `json:"op"`
 }
 
-// Told returns the recorder of a process of its own. It tells everything to out
-// before it goes on, so that nothing is lost when the process is killed. Begin is
-// the beginning of the run on the machine's clock; no two processes may have the
-// same numbers, so theirs come after first.
+// Told returns a recorder for a child process. The recorder writes each event to out before it
+// returns, so nothing is lost if the process is killed. begin is the start of the run on the
+// machine's monotonic clock. Next counts up from first, which must keep the values of different
+// processes apart.
 func Told(out io.Writer, begin time.Duration, first int64) *Recorder {
 	r := &Recorder{clock: machineTime, begin: begin, open: map[*Op]int64{}, notes: json.NewEncoder(out)}
 	r.values.Store(first)
 	return r
 }
 
-// Beginning is the beginning of the run on the machine's clock.
+// Beginning returns the start of the run on the machine's monotonic clock.
 func (r *Recorder) Beginning() time.Duration { return r.begin }
 
 func (r *Recorder) noteLocked(n note) {
@@ -38,8 +38,9 @@ func (r *Recorder) noteLocked(n note) {
 	}
 }
 
-// Follow records what another process tells, until that ends. What it had begun
-// is Unknown then. A process that was killed may have told half a line.
+// Follow records the operations that a child process reports, until in is closed. Unfinished
+// operations are then recorded as Unknown. Follow tolerates a partial last line from a killed
+// process.
 func (r *Recorder) Follow(in io.Reader) error {
 	lines := json.NewDecoder(in)
 	open := map[int64]Op{}

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Claim: of a process that was killed all is recorded that it had told: what had
-// ended as it ended, what had begun as Unknown; and its clock is the recorder's.
+// Claim: everything that a killed process reported is recorded on the parent's clock: finished
+// operations with their outcome, and unfinished ones as Unknown.
 func TestRecorder_FollowsAProcess(t *testing.T) {
 	t.Parallel()
 	r, err := Create(filepath.Join(t.TempDir(), "history"))

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package history records what clients of a cluster asked for and were told,
-// and when, as a file of JSON lines that checkers read.
+// Package history records the requests of a cluster's clients, with their responses and times, as a
+// file of JSON lines that checkers read.
 //
 // Times come from the machine's monotonic clock and count from the start of the run. That also
 // holds for separate processes that report to one recorder, so the recorded order is the real
@@ -26,117 +26,117 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Outcome is what a client knows of an operation.
+// Outcome is the result of an operation, as far as its client knows.
 type Outcome string
 
 const (
-	// OK was executed.
+	// OK means that the operation was executed.
 	OK Outcome = "ok"
-	// Failed was not executed, and never will be.
+	// Failed means that the operation was not executed, and never will be.
 	Failed Outcome = "fail"
-	// Unknown may have been executed, or be executed later, once or never.
+	// Unknown means that the operation may have been executed or may be executed later, at most
+	// once.
 	Unknown Outcome = "info"
 )
 
-// Corrupt is what the error of an operation begins with that met something corrupt,
-// whatever kind it is of.
+// Corrupt is the prefix of Op.Error for any operation that encountered corruption.
 const Corrupt = "CORRUPT: "
 
-// Kind is what an operation does.
+// Kind is the type of an operation.
 type Kind string
 
 const (
-	// Save saves Value as the next version; Version and Revision are what it made.
+	// Save saves Value as the next version. Version and Revision identify the result.
 	Save Kind = "save"
-	// Rollback makes Number, of which Value was known, the next version again.
+	// Rollback copies version Number, whose content is Value, to a new version.
 	Rollback Kind = "rollback"
-	// Delete removes the agent if its head is Expect, with all versions up to it; the
-	// next number is that of the delete, and no version's.
+	// Delete deletes the agent and all its versions if its head is Expect. The delete consumes the
+	// next version number.
 	Delete Kind = "delete"
 	// Remove removes version Number, which is not the head.
 	Remove Kind = "remove"
-	// Restore reads the head, or Number if that is not 0: Value, Version, Revision.
+	// Restore reads version Number, or the head if Number is 0. It sets Value, Version and
+	// Revision.
 	Restore Kind = "restore"
-	// Own holds the claim of the agent, or the lock, with the number Epoch from Call
-	// to Return. It is Unknown if the process of its client was killed.
+	// Own records that a client held the claim or lock Agent with Epoch from Call to Return. It is
+	// Unknown if the client's process was killed.
 	Own Kind = "own"
-	// Transfer moves money between the accounts Agents, of which it makes the versions
-	// Numbers; Value is the transaction. It failed if it was aborted, which Reason then
-	// says, or not begun. One that is called again is the same one.
+	// Transfer moves money between the accounts Agents, and creates their versions Numbers. Value
+	// is the transaction ID, which retries share. A failed transfer was either aborted, with a
+	// Reason, or never begun.
 	Transfer Kind = "transfer"
-	// Vote is a yes of the owner of Agent in the transaction Value, who has read version
-	// Number and staged a state with the SHA-256 Key.
+	// Vote is a yes vote by the owner of Agent in the transaction Value. The owner read version
+	// Number, and staged a state whose SHA-256 is Key.
 	Vote Kind = "vote"
-	// Total reads the sum of all accounts at one revision: Sum, of the versions Numbers.
+	// Total reads all accounts at one revision. Sum is the total of the versions Numbers.
 	Total Kind = "total"
-	// Renew renews the lease Value, or opens it; one that is OK was confirmed, by
-	// the leader of Term.
+	// Renew opens or renews the lease Value. If it is OK, the leader of Term confirmed it.
 	Renew Kind = "renew"
-	// Granted is that a watcher was told of a grant of the claim or lock Agent: its
-	// number Epoch, to the lease Value of the instance To.
+	// Granted is a watch event: the claim or lock Agent was granted with Epoch to the lease Value
+	// of the instance To.
 	Granted Kind = "granted"
-	// Ended is that of the end of one, and Reason why.
+	// Ended is a watch event: the claim or lock Agent ended, for Reason.
 	Ended Kind = "ended"
-	// Write writes Value to what the lock Agent guards, showing Epoch; it failed if
-	// it was refused.
+	// Write writes Value with the fence Epoch to the resource that the lock Agent guards. It fails
+	// if the resource refuses it.
 	Write Kind = "write"
-	// Judged is what the guarded resource itself made of a write.
+	// Judged is the resource's own record of its decision on a write.
 	Judged Kind = "judged"
 	// Send sends the message Value to the agent; Version is its number in the inbox.
 	Send Kind = "send"
-	// Receive reads the oldest messages that wait in the agent's inbox, Values with
-	// their Numbers: those of one moment if there is a Revision, else as they come.
+	// Receive reads the oldest pending messages in the agent's inbox into Values and Numbers. If
+	// Revision is set, they are a snapshot at that revision; otherwise they were received as they
+	// arrived.
 	Receive Kind = "receive"
-	// Left reads all messages that wait in the agent's inbox, after the last write.
+	// Left reads all pending messages in the agent's inbox, after the last write of the run.
 	Left Kind = "left"
-	// Run begins the effect Effect, runs it with Key if it is told to, and records
-	// its end. Value is the end that it was told, or recorded.
+	// Run begins Effect, runs it with Key if the cluster permits, and records its result. Value is
+	// the result that it received or recorded.
 	Run Kind = "run"
-	// Begin is the beginning of Run and the call; a save records the end.
+	// Begin begins and runs an effect like Run, but leaves the result for a save to record.
 	Begin Kind = "begin"
-	// Finish records Value as the end of an effect.
+	// Finish records Value as the result of an effect.
 	Finish Kind = "finish"
 	// Pay is a request to the payment server, with Key; Value is its receipt, ""
 	// if it was refused.
 	Pay Kind = "pay"
-	// Journal reads an effect after the last write: Value is its end, "" if it is
-	// open, Number how often it was begun.
+	// Journal reads an effect after the last write of the run. Value is its result, or "" if it is
+	// unfinished. Number counts how often it was begun.
 	Journal Kind = "journal"
-	// Fork makes the agent of the head of Agents[0].
+	// Fork creates the agent from the head of Agents[0].
 	Fork Kind = "fork"
 	// SaveAll saves Value for all of Agents.
 	SaveAll Kind = "save all"
-	// Heads reads the versions Numbers that Agents have at one revision.
+	// Heads reads the head versions of Agents at one revision into Numbers.
 	Heads Kind = "heads"
-	// Cut makes the cut Value of the versions Numbers of Agents.
+	// Cut creates the cut named Value, which contains the versions Numbers of Agents.
 	Cut Kind = "cut"
 	// ShowCut reads the cut Value; Revision is the cut's.
 	ShowCut Kind = "show cut"
-	// RollbackTo rolls Agents back to the cut Value, by new versions Numbers.
+	// RollbackTo rolls Agents back to the cut Value, and creates their versions Numbers.
 	RollbackTo Kind = "roll back to"
 	// Archive writes all agents below Agent to a file, as of Revision; Value names it.
 	Archive Kind = "archive"
-	// Unarchive saves version Number of Agents[0], as an archive has it, as the version of
-	// Agent after Expect.
+	// Unarchive restores version Number of Agents[0] from an archive, as the version of Agent after
+	// Expect.
 	Unarchive Kind = "restore from an archive"
-	// HandOver takes the claim of the agent from its owner for the instance To, which
-	// waited for it under Lease. Value ends the reason of which watchers are told.
+	// HandOver transfers the agent's claim to the instance To, which was waiting under Lease. Value
+	// is the suffix of the reason that watchers receive.
 	HandOver Kind = "hand over"
-	// Unclaim takes the claim of the agent from its owner, if it has one, and opens the
-	// agent to saves without a claim. Value is as of HandOver.
+	// Unclaim ends the agent's claim, if any, and allows saves without a claim. Value is the same
+	// as for HandOver.
 	Unclaim Kind = "unclaim"
-	// Grant gives the identity As the right to Agent.
+	// Grant gives the identity As permission to use Agent.
 	Grant Kind = "grant"
-	// Revoke takes it away.
+	// Revoke withdraws the permission of the identity As.
 	Revoke Kind = "revoke"
-	// Saw is that a watch of As has told it of a version that Revision made.
+	// Saw records that a watch by the identity As received the version created at Revision.
 	Saw Kind = "saw"
-	// Begun is that the process of Node began, or went on after it had stood still for long.
+	// Begun records that the process of Node started, or resumed after a long pause.
 	Begun Kind = "begun"
-	// Semaphore says that Number clients may hold the lock Agent at a time. One of
-	// which nobody says so is held by one.
+	// Semaphore declares that Number clients may hold the lock Agent at once. The default is one.
 	Semaphore Kind = "semaphore"
-	// WrongClock says that the wall clock of Node was wrong from Call to Return.
+	// WrongClock records that the wall clock of Node was wrong from Call to Return.
 	WrongClock Kind = "wrong clock"
 )
 
@@ -145,57 +145,58 @@ type Op struct {
 	Client int    `json:"client"`
 	Kind   Kind   `json:"kind"`
 	Agent  string `json:"agent,omitempty"`
-	// Number is the version that is asked for, 0 for the head.
+	// Number is the requested version, or 0 for the head.
 	Number uint64 `json:"number,omitempty"`
-	// Expect is the head on which a save depends, nil for any.
+	// Expect is the head that a conditional write requires, or nil.
 	Expect *uint64 `json:"expect,omitempty"`
-	// Value stands for the content; two saves never have the same.
+	// Value represents the content. It is unique to each save.
 	Value string `json:"value,omitempty"`
-	// Version was made or read; 0 of a read is that there is none.
+	// Version is the version that was created or read. For a read, 0 means not found.
 	Version uint64 `json:"version,omitempty"`
-	// Revision is that of the write, or the one that a read reflects; of a delete and of
-	// what takes a claim the one of the answer.
+	// Revision is the revision of a write, or the revision that a read reflects. For a delete,
+	// handover or unclaim, it is the revision of the response.
 	Revision uint64 `json:"revision,omitempty"`
-	// Machine is when a save was executed by the cluster's clock, in unix nanoseconds.
+	// Machine is the time of a save on the cluster's clock, in Unix nanoseconds.
 	Machine int64 `json:"machine,omitempty"`
-	// Stale: the read was allowed to be old, but not older than the revision Least.
+	// Stale is true if the read may return old data, though none older than the revision Least.
 	Stale bool   `json:"stale,omitempty"`
 	Least uint64 `json:"least,omitempty"`
-	// Conflict: it failed because the head was Version and not Expect.
+	// Conflict is true if the operation failed because the head was Version instead of Expect.
 	Conflict bool `json:"conflict,omitempty"`
-	// Epoch is that of the claim under which it was done, 0 for none.
+	// Epoch is the epoch of the claim that the operation used, or 0.
 	Epoch uint64 `json:"epoch,omitempty"`
-	// Deposed: the claim had been given back, and a save under it must be refused.
+	// Deposed is true if the claim had already been released, so the operation must be refused.
 	Deposed bool `json:"deposed,omitempty"`
-	// To is the instance that a claim or lock is granted to, or handed over to, and Lease
-	// the one under which it waited when that was seen.
+	// To is the instance that receives a claim or lock by grant or handover. Lease is the lease
+	// under which that instance was seen waiting.
 	To    string `json:"to,omitempty"`
 	Lease string `json:"lease,omitempty"`
-	// Sure is when it was last certain that it owned it, 0 for never.
+	// Sure is the last time at which the client was certain of its ownership, or 0 if it never was.
 	Sure time.Duration `json:"sure,omitempty"`
-	// Paused: the client stood still for a while, and could not notice an end.
+	// Paused is true if the client was suspended for a while, and could not notice a loss of
+	// ownership.
 	Paused bool `json:"paused,omitempty"`
-	// TTL is that of the lease, Term the one in which the answer was given.
+	// TTL is the lease's TTL, and Term the Raft term of the response.
 	TTL    time.Duration `json:"ttl,omitempty"`
 	Term   uint64        `json:"term,omitempty"`
 	Reason string        `json:"reason,omitempty"`
-	// Agents take part, Sum is what they have, and Txns are the transactions that
-	// say in what was read that they have made it.
+	// Agents lists the participating agents, and Sum is their total balance. Txns lists the
+	// transactions that created the states that were read.
 	Agents []string `json:"agents,omitempty"`
 	Sum    int      `json:"sum,omitempty"`
 	Txns   []string `json:"txns,omitempty"`
-	// Effect is the id of an effect, of which the end is Values[0] if a save
-	// records it. Key is the one with which it was run, "" if it was not.
+	// Effect is the ID of an effect. If a save records the effect's result, the result is
+	// Values[0]. Key is the key with which the effect ran, or "" if it did not run.
 	Effect string `json:"effect,omitempty"`
 	Key    string `json:"key,omitempty"`
-	// Values are messages that are read, or that a save consumes; it sends its own
-	// Value to Agents. Numbers are theirs in the inbox, or of Agents. Of a restore they are the
-	// effects that it told of, each followed by its end.
+	// Values holds the messages that were read, or that a save consumes; such a save sends its own
+	// Value to Agents. For a restore, Values holds pairs of effect ID and result. Numbers holds the
+	// inbox positions of the messages, or the versions of Agents.
 	Values  []string `json:"values,omitempty"`
 	Numbers []uint64 `json:"numbers,omitempty"`
 
-	// As is the identity that has done it, "" for an administrator, and Node the only node that was asked.
-	// Led: the node that answered knew a leader.
+	// As is the calling identity, or "" for an administrator. Node is the only node that the client
+	// contacted. Led is true if the responding node knew a leader.
 	As   string `json:"as,omitempty"`
 	Node string `json:"node,omitempty"`
 	Led  bool   `json:"led,omitempty"`
@@ -204,14 +205,14 @@ type Op struct {
 	Return  time.Duration `json:"return,omitempty"`
 	Outcome Outcome       `json:"outcome"`
 	Error   string        `json:"error,omitempty"`
-	// Code is that of the error of a save or restore.
+	// Code is the error code of a save or restore.
 	Code hawser.Code `json:"code,omitempty"`
 }
 
-// Writes reports whether the operation makes a revision of its own.
+// Writes reports whether the operation creates a revision.
 func (op Op) Writes() bool { return slices.Contains(writes, op.Kind) }
 
-// MakesVersion reports whether it makes Version of Agent, with Value.
+// MakesVersion reports whether the operation creates Version of Agent with the content Value.
 func (op Op) MakesVersion() bool { return op.Kind == Save || op.Kind == Rollback }
 
 var writes = []Kind{Save, Rollback, Send, Fork, SaveAll, Cut, RollbackTo, Unarchive}
@@ -219,25 +220,25 @@ var writes = []Kind{Save, Rollback, Send, Fork, SaveAll, Cut, RollbackTo, Unarch
 // Recorder records operations. It is safe for concurrent use.
 type Recorder struct {
 	clock func() time.Duration
-	begin time.Duration // on clock
+	begin time.Duration // start of the run, on clock
 
 	values atomic.Int64
 
 	mu     sync.Mutex
 	ops    []Op
-	open   map[*Op]int64 // their numbers
+	open   map[*Op]int64 // sequence numbers of unfinished operations
 	begun  int64
 	closed bool
 	file   *os.File
 	out    *bufio.Writer
-	notes  *json.Encoder // of a recorder whose records another one follows
+	notes  *json.Encoder // set if this recorder reports to a parent process
 	err    error
 }
 
 // Create returns a Recorder that also writes to a new file.
 func Create(path string) (*Recorder, error) { return CreateWith(path, machineTime) }
 
-// CreateWith is Create with another clock than the machine's. The clock never goes back.
+// CreateWith is like Create, but uses the given clock, which must be monotonic.
 func CreateWith(path string, clock func() time.Duration) (*Recorder, error) {
 	f, err := os.Create(path)
 	if err != nil {
@@ -246,7 +247,7 @@ func CreateWith(path string, clock func() time.Duration) (*Recorder, error) {
 	return &Recorder{clock: clock, begin: clock(), open: map[*Op]int64{}, file: f, out: bufio.NewWriter(f)}, nil
 }
 
-// machineTime is the same for all processes, and nobody sets it.
+// machineTime reads the monotonic clock that all processes on the machine share.
 func machineTime() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &t); err != nil {
@@ -255,17 +256,17 @@ func machineTime() time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// Now is the time on the recorder's clock.
+// Now returns the time since the start of the run.
 func (r *Recorder) Now() time.Duration { return r.clock() - r.begin }
 
-// Began is the wall clock at the beginning of the recorder's.
+// Began returns the wall-clock time of the start of the run.
 func (r *Recorder) Began() time.Time { return time.Now().Add(-r.Now()) }
 
-// Next returns a number that nobody has got before.
+// Next returns a unique number.
 func (r *Recorder) Next() int64 { return r.values.Add(1) }
 
-// Begin notes that an operation is about to be sent. The caller fills in what
-// becomes of it and gives it to End.
+// Begin records that op is about to be sent. The caller sets the result on the returned Op and
+// passes it to End.
 func (r *Recorder) Begin(op Op) *Op {
 	op.Call, op.Outcome = r.Now(), Unknown
 	r.mu.Lock()
@@ -276,14 +277,14 @@ func (r *Recorder) Begin(op Op) *Op {
 	return &op
 }
 
-// End notes that an operation was answered, or given up.
+// End records that op was answered or abandoned.
 func (r *Recorder) End(op *Op) {
 	op.Return = r.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	number, ok := r.open[op]
 	if !ok {
-		return // it came too late: the history is complete
+		return // the recorder is already closed
 	}
 	delete(r.open, op)
 	if r.noteLocked(note{Number: number, Op: *op}); r.notes == nil {
@@ -291,13 +292,13 @@ func (r *Recorder) End(op *Op) {
 	}
 }
 
-// Record notes something that was seen now, and is no call.
+// Record records an observation that has no duration, at the current time.
 func (r *Recorder) Record(op Op) {
 	op.Call, op.Return = r.Now(), 0
 	r.Add(op)
 }
 
-// Add notes an operation that has ended; without a Return it did so at its call.
+// Add records a finished operation. Return defaults to Call.
 func (r *Recorder) Add(op Op) {
 	op.Return = max(op.Return, op.Call)
 	r.mu.Lock()
@@ -333,8 +334,8 @@ func (r *Recorder) Ended() []Op {
 	return slices.Clone(r.ops)
 }
 
-// Close ends the file and returns all operations in the order of their calls.
-// Those that did not end are Unknown. What comes later is not recorded.
+// Close closes the file and returns all operations, ordered by call time. Unfinished operations are
+// Unknown. Later operations are not recorded.
 func (r *Recorder) Close() ([]Op, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

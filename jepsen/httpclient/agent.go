@@ -21,24 +21,25 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/delta"
 )
 
-// Agent is an agent as one caller knows it. It is for one goroutine.
+// Agent is one caller's handle to an agent. It is not safe for concurrent use.
 type Agent struct {
 	client *Client
 	name   string
 	seen   string // the newest Hawser-Seen
-	fence  string // of the claim under which it is written to, "" for none
+	fence  string // the fence sent with writes, or "" without a claim
 }
 
-// Agent returns an agent of which nothing is known yet.
+// Agent returns a handle to the named agent, without contacting the cluster.
 func (c *Client) Agent(name string) *Agent { return &Agent{client: c, name: name} }
 
 // Name returns the agent's name.
 func (a *Agent) Name() string { return a.name }
 
-// Seen reports whether an answer has told of the agent. Until then a write needs a condition.
+// Seen reports whether a response has carried Hawser-Seen for the agent. Until then, writes must be
+// conditional.
 func (a *Agent) Seen() bool { return a.seen != "" }
 
-// Look asks for the agent, so that it is seen if there is one.
+// Look fetches the agent, so that Seen returns true if it exists.
 func (a *Agent) Look(ctx context.Context) error {
 	got, err := a.client.do(ctx, request{method: http.MethodGet, path: "agents/" + a.name})
 	a.learn(got)
@@ -57,8 +58,7 @@ func newKey() string {
 	return hex.EncodeToString(key[:])
 }
 
-// headers returns those of a new write, which has the condition that the head is expect; nil
-// for none.
+// headers returns the headers for a new write. If expect is not nil, the write requires that head.
 func (a *Agent) headers(expect *uint64) map[string]string {
 	h := a.fenced(map[string]string{"Idempotency-Key": newKey()})
 	if a.seen != "" {
@@ -74,7 +74,7 @@ func (a *Agent) headers(expect *uint64) map[string]string {
 	return h
 }
 
-// fenced adds the proof that the caller owns the agent, if it does.
+// fenced adds the fence to h if the caller owns the agent.
 func (a *Agent) fenced(h map[string]string) map[string]string {
 	if a.fence != "" {
 		h["Hawser-Fence"] = a.fence
@@ -89,7 +89,7 @@ func digestOf(state []byte) string {
 	return "sha-256=:" + base64.StdEncoding.EncodeToString(sum[:]) + ":"
 }
 
-// write does a write that makes a version.
+// write sends a request that creates a version.
 func (a *Agent) write(ctx context.Context, r request) (hawser.Version, error) {
 	r.header["Hawser-Instance"] = a.client.instance
 	var made struct {
@@ -101,15 +101,15 @@ func (a *Agent) write(ctx context.Context, r request) (hawser.Version, error) {
 	return hawser.Version{Number: made.Version, Revision: hawser.Revision(made.Revision), CreatedAt: made.CreatedAt}, err
 }
 
-// Save saves a state if the head is expect, nil for any.
+// Save saves state. If expect is not nil, the head must equal it.
 func (a *Agent) Save(ctx context.Context, state []byte, expect *uint64) (hawser.Version, error) {
 	h := a.headers(expect)
 	h["Repr-Digest"] = digestOf(state)
 	return a.write(ctx, request{method: http.MethodPut, path: "state/" + a.name, header: h, body: state})
 }
 
-// SaveDelta saves a state by what differs from the version expect, whose state is base, and
-// whole if the node wants that.
+// SaveDelta saves state as a delta against base, the state of version expect. It sends the full
+// state if the node requires a keyframe.
 func (a *Agent) SaveDelta(ctx context.Context, base, state []byte, expect uint64) (hawser.Version, error) {
 	r := request{method: http.MethodPut, path: "state/" + a.name, header: a.headers(&expect), body: delta.Encode(base, state)}
 	r.header["Repr-Digest"] = digestOf(state)
@@ -119,7 +119,7 @@ func (a *Agent) SaveDelta(ctx context.Context, base, state []byte, expect uint64
 		return v, err
 	}
 	delete(r.header, "Content-Type")
-	r.body, r.sent = state, 1 // under the same key: an attempt before this answer may have been executed
+	r.body, r.sent = state, 1 // keep the key, because an earlier attempt may have been executed
 	return a.write(ctx, r)
 }
 
@@ -136,13 +136,14 @@ func (a *Agent) Delete(ctx context.Context, expect uint64) error {
 	return err
 }
 
-// Restored is a state that was read.
+// Restored is the result of Restore.
 type Restored struct {
 	Number, Revision uint64
 	State            []byte
 }
 
-// Restore reads a version, the head for 0. Consistency is "" or what Hawser-Consistency takes.
+// Restore reads a version, or the head if number is 0. consistency is "" or a value for the
+// Hawser-Consistency header.
 func (a *Agent) Restore(ctx context.Context, number uint64, consistency string) (Restored, error) {
 	r := request{method: http.MethodGet, path: "state/" + a.name, query: url.Values{"version": {strconv.FormatUint(number, 10)}}}
 	if consistency != "" {
@@ -164,14 +165,14 @@ func (a *Agent) Restore(ctx context.Context, number uint64, consistency string) 
 	return out, err
 }
 
-// Effect is what an effect's journal says.
+// Effect is the journal entry of an effect.
 type Effect struct {
-	Run                bool // now, by the caller
+	Run                bool // the caller must run the effect now
 	State, Key, Reason string
 	Result             string
 }
 
-// BeginEffect begins an effect, or says how it ended.
+// BeginEffect begins an effect, or returns its recorded result.
 func (a *Agent) BeginEffect(ctx context.Context, id, policy string) (e Effect, err error) {
 	r := request{
 		method: http.MethodPost, path: "effects/" + a.name, query: url.Values{"id": {id}, "policy": {policy}},
@@ -181,7 +182,7 @@ func (a *Agent) BeginEffect(ctx context.Context, id, policy string) (e Effect, e
 	return e, err
 }
 
-// FinishEffect records the result of an effect, or why it did not happen.
+// FinishEffect records the result of an effect, or the reason that it failed.
 func (a *Agent) FinishEffect(ctx context.Context, id, result, failed string) error {
 	r := request{method: http.MethodPut, path: "effects/" + a.name, query: url.Values{"id": {id}}, header: a.fenced(map[string]string{}), body: []byte(result)}
 	if failed != "" {
@@ -191,7 +192,7 @@ func (a *Agent) FinishEffect(ctx context.Context, id, result, failed string) err
 	return err
 }
 
-// SaveWithEffect saves a state, whatever the head is, and the result of an effect with it.
+// SaveWithEffect saves state unconditionally, together with the result of an effect.
 func (a *Agent) SaveWithEffect(ctx context.Context, state []byte, id, result string) (hawser.Version, error) {
 	part := map[string]any{"agent": a.name, "size": len(state), "seen": a.seen, "effects": []map[string]string{{"id": id, "result": result}}}
 	if a.fence != "" {

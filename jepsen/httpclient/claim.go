@@ -16,24 +16,24 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim is the ownership of an agent, under a lease of its own that it renews until Release.
+// Claim is the ownership of an agent. It has its own lease, which it renews until Release.
 type Claim struct {
 	*Agent
 
 	lease string
 	token uint64
 	ttl   time.Duration
-	// confirmed is told of each renewal: when it was sent.
+	// confirmed is called with the send time of each successful renewal.
 	confirmed func(lease string, sent time.Time)
 
 	stop context.CancelFunc
-	done chan struct{} // closed when it is not renewed any more
+	done chan struct{} // closed when renewals stop
 
 	mu    sync.Mutex
-	until time.Time // it is certain up to then; guarded by mu
+	until time.Time // ownership is certain until then; guarded by mu
 }
 
-// Claim waits for an agent and owns it.
+// Claim waits until it can claim the named agent, and returns the claim.
 func (c *Client) Claim(ctx context.Context, name string, ttl time.Duration, confirmed func(lease string, sent time.Time)) (*Claim, error) {
 	own := &Claim{Agent: c.Agent(name), lease: newKey(), ttl: ttl, confirmed: confirmed, done: make(chan struct{})}
 	query := url.Values{"ttl_ms": {strconv.FormatInt(ttl.Milliseconds(), 10)}, "instance": {c.instance}}
@@ -48,7 +48,7 @@ func (c *Client) Claim(ctx context.Context, name string, ttl time.Duration, conf
 	if err := own.await(ctx); err != nil {
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTime)
 		defer cancel()
-		_ = own.Release(ending) // else it ends with its TTL
+		_ = own.Release(ending) // on failure, the lease expires with its TTL
 		return nil, err
 	}
 	return own, nil
@@ -75,7 +75,7 @@ func (c *Claim) await(ctx context.Context) error {
 			c.learn(got)
 			c.fence = is.Fence
 			c.token, err = strconv.ParseUint(is.Fence, 10, 64)
-			if err == nil && !c.Sure() { // the answer took longer than the lease lasts
+			if err == nil && !c.Sure() { // the response took longer than the lease's TTL
 				err = &hawser.Error{Code: hawser.CodeOwnershipLost, Op: "claim", Key: c.name}
 			}
 			return err
@@ -100,7 +100,7 @@ func (c *Claim) keep(ctx context.Context) {
 	}
 }
 
-// renew reports whether the claim may still be held.
+// renew renews the lease once, and reports whether the claim may still be held.
 func (c *Claim) renew(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.ttl/3)
 	defer cancel()
@@ -110,7 +110,7 @@ func (c *Claim) renew(ctx context.Context) bool {
 	sent := time.Now()
 	_, err := c.client.call(ctx, request{method: http.MethodPost, path: "renew", body: fmt.Appendf(nil, `{"leases":[%q]}`, c.lease)}, &answer)
 	switch {
-	case err != nil: // the next one may come through
+	case err != nil: // the next renewal may succeed
 	case len(answer.Lost) > 0:
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -129,7 +129,7 @@ func (c *Claim) renewed(sent time.Time) {
 	c.until = sent.Add(c.ttl * 9 / 10)
 }
 
-// Sure reports whether the caller can count on the ownership.
+// Sure reports whether the caller can rely on owning the agent.
 func (c *Claim) Sure() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,10 +139,10 @@ func (c *Claim) Sure() bool {
 // Fence returns the proof of ownership.
 func (c *Claim) Fence() hawser.Fence { return hawser.Fence{Resource: c.name, Token: c.token} }
 
-// Done returns a channel that is closed when the claim is not renewed any more.
+// Done returns a channel that is closed when renewals stop.
 func (c *Claim) Done() <-chan struct{} { return c.done }
 
-// Do calls f if the ownership is sure.
+// Do calls f if the caller certainly owns the agent.
 func (c *Claim) Do(ctx context.Context, f func(context.Context) error) error {
 	if !c.Sure() {
 		return &hawser.Error{Code: hawser.CodeOwnershipLost, Op: "do", Key: c.name}
@@ -150,7 +150,7 @@ func (c *Claim) Do(ctx context.Context, f func(context.Context) error) error {
 	return f(ctx)
 }
 
-// Release gives the agent back.
+// Release stops renewing and revokes the lease, which releases the agent.
 func (c *Claim) Release(ctx context.Context) error {
 	c.stop()
 	<-c.done
@@ -158,10 +158,10 @@ func (c *Claim) Release(ctx context.Context) error {
 	return err
 }
 
-// Waiter is who waits for an agent.
+// Waiter is an instance that waits to claim an agent.
 type Waiter struct{ Lease, Instance string }
 
-// Waiters returns who waits for the agent, in the order in which they get it.
+// Waiters returns the instances that wait for the agent, in queue order.
 func (a *Agent) Waiters(ctx context.Context) ([]Waiter, error) {
 	var is struct{ Waiters []Waiter }
 	_, err := a.client.call(ctx, request{method: http.MethodGet, path: "claims/" + a.name}, &is)
@@ -173,7 +173,7 @@ func (a *Agent) HandOver(ctx context.Context, to, reason string) error {
 	return a.manage(ctx, "handover/", map[string]string{"to": to, "reason": reason})
 }
 
-// Unclaim ends the claim that there is, and lets everybody write until the next one.
+// Unclaim ends the current claim, and allows any client to write until the next claim.
 func (a *Agent) Unclaim(ctx context.Context, reason string) error {
 	return a.manage(ctx, "open/", map[string]string{"reason": reason})
 }

@@ -1,9 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package httpclient is a client of the HTTP API such as users write: it knows what docs/http.md
-// says. It repeats a request at the next node as the answer advises, under one key. Some answers
-// it loses on purpose.
+// Package httpclient is a client of the HTTP API that relies only on docs/http.md, as a user's
+// client would. It retries a request at the next node, with the same idempotency key, when the
+// response allows that. It drops some responses on purpose.
 package httpclient
 
 import (
@@ -24,11 +24,11 @@ import (
 )
 
 const (
-	// attemptTime bounds one attempt, beside the time that a node may wait.
+	// attemptTime is the timeout of one attempt, in addition to any long-poll wait.
 	attemptTime = time.Second
-	// pause is the time between two attempts.
+	// pause is the delay between attempts.
 	pause = 20 * time.Millisecond
-	// lossy: of so many answers to writes with a key one gets lost on its way.
+	// The client drops one in every lossy responses to writes with an idempotency key.
 	lossy = 10
 )
 
@@ -36,29 +36,29 @@ const (
 type Client struct {
 	instance, token string
 	nodes           []string
-	next            atomic.Uint32 // the node that is asked, modulo their number
+	next            atomic.Uint32 // index of the current node, modulo len(nodes)
 	http            http.Client
-	answers         atomic.Uint32 // to writes with a key
+	answers         atomic.Uint32 // counts responses to writes with a key
 }
 
-// New returns a client that saves as an instance, and knows the HTTP addresses of nodes. It
-// begins with the first. The token is empty for a cluster without access control.
+// New returns a client that saves as instance. nodes lists the HTTP addresses, and the client
+// starts with the first. token is empty for a cluster without access control.
 func New(instance, token string, nodes []string) *Client {
 	return &Client{instance: instance, token: token, nodes: nodes, http: http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4}}}
 }
 
-// Close closes the connections that nobody uses.
+// Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// request is what a caller wants, in however many attempts.
+// request is one logical request, which may take several attempts.
 type request struct {
 	method, path string
 	query        url.Values
 	header       map[string]string
 	body         []byte
-	wait         time.Duration // for which the node may wait
-	sent         int           // how often it was sent before, under another form
-	// once: it has no key, and a second execution is another one.
+	wait         time.Duration // how long the node may hold the request
+	sent         int           // earlier attempts with another body
+	// once is true if the request has no key, so a retry would execute it again.
 	once bool
 }
 
@@ -67,7 +67,7 @@ type answer struct {
 	body   []byte
 }
 
-// problem is the JSON of an error.
+// problem is the JSON body of an error response.
 type problem struct {
 	Code, Retry, Detail string
 	Head                *uint64
@@ -76,14 +76,14 @@ type problem struct {
 // Error implements error.
 func (p *problem) Error() string { return p.Code + ": " + p.Detail }
 
-// codes are those by which a caller decides. Every other one is a refusal.
+// codes maps the error codes that callers distinguish. All others become CodeRefused.
 var codes = map[string]hawser.Code{
 	"internal": hawser.CodeInternal, "invalid": hawser.CodeInvalid, "not_found": hawser.CodeNotFound, "version_gone": hawser.CodeVersionGone,
 	"corrupt": hawser.CodeCorrupt, "keyframe_needed": hawser.CodeKeyframeNeeded, "outcome_unknown": hawser.CodeOutcomeUnknown,
 	"lease_expired": hawser.CodeLeaseExpired, "fenced": hawser.CodeFenced,
 }
 
-// asError returns the error as package client would.
+// asError converts p to the error that package client would return.
 func (p *problem) asError(r request) error {
 	if p.Code == "conflict" && p.Head != nil {
 		return &hawser.ConflictError{Head: hawser.Version{Number: *p.Head}}
@@ -95,10 +95,10 @@ func (p *problem) asError(r request) error {
 	return &hawser.Error{Code: code, Op: r.method, Key: r.path, Err: p}
 }
 
-// do sends a request until it is answered for good or ctx ends. After hawser.ErrOutcomeUnknown
-// it may have been executed.
+// do retries a request until it gets a final response or ctx is done. After
+// hawser.ErrOutcomeUnknown, the request may have been executed.
 func (c *Client) do(ctx context.Context, r request) (answer, error) {
-	var lost error // an attempt that may have been executed
+	var lost error // the error of an attempt that may have been executed
 	for attempt := r.sent + 1; ; attempt++ {
 		node := c.next.Load()
 		got, err := c.try(ctx, r, c.nodes[int(node)%len(c.nodes)], attempt)
@@ -109,7 +109,7 @@ func (c *Client) do(ctx context.Context, r request) (answer, error) {
 			return got, nil
 		}
 		p, refused := errors.AsType[*problem](err)
-		tooLate := refused && p.Code == "request_expired" && lost != nil // to tell what became of it
+		tooLate := refused && p.Code == "request_expired" && lost != nil // the outcome can no longer be determined
 		switch {
 		case refused && p.Retry == "never" && !tooLate:
 			return answer{}, p.asError(r)
@@ -129,12 +129,12 @@ func (c *Client) do(ctx context.Context, r request) (answer, error) {
 
 var errLost = errors.New("the answer got lost")
 
-// errUnsent: there was no connection over which the request could have gone. The error of package
-// net/http does not tell: it repeats a request with a key by itself when its connection breaks, and
-// then says why it could not connect again.
+// errUnsent means that no connection was ever established, so the request was not sent. The error
+// from net/http cannot show this: when a connection breaks, net/http itself retries a request with
+// a key, and returns only the failure to reconnect.
 var errUnsent = errors.New("not sent")
 
-// try sends a request to one node. An error that is no *problem does not come from a node.
+// try sends a request to one node. Only errors of type *problem come from a node.
 func (c *Client) try(ctx context.Context, r request, node string, attempt int) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTime+r.wait)
 	defer cancel()
@@ -175,7 +175,7 @@ func (c *Client) try(ctx context.Context, r request, node string, attempt int) (
 	return answer{}, p
 }
 
-// call does a request and decodes the JSON of its answer, unless into is nil.
+// call sends a request, and decodes the JSON response unless into is nil.
 func (c *Client) call(ctx context.Context, r request, into any) (answer, error) {
 	got, err := c.do(ctx, r)
 	if err == nil && into != nil {

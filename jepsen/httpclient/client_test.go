@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a write that a node took before it died counts as unknown, also if nobody listens there
-// any more when the request is repeated. A node that never listened has taken nothing.
+// Claim: a write that a node received before it died has an unknown outcome, even if the retry
+// cannot connect. A node that never listened has received nothing.
 func TestClient_NodeDiesWithARequest(t *testing.T) {
 	var node *httptest.Server
 	node = httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -28,7 +28,7 @@ func TestClient_NodeDiesWithARequest(t *testing.T) {
 	defer node.Close()
 	c := New("i", "", []string{strings.TrimPrefix(node.URL, "http://")})
 	defer c.Close()
-	if _, err := c.do(t.Context(), request{method: http.MethodGet, path: "state/a"}); err != nil { // the connection is used again
+	if _, err := c.do(t.Context(), request{method: http.MethodGet, path: "state/a"}); err != nil { // leaves a connection to reuse
 		t.Fatal(err)
 	}
 	save := func(limit time.Duration) error {
@@ -47,13 +47,13 @@ func TestClient_NodeDiesWithARequest(t *testing.T) {
 	}
 }
 
-// Claim: who hears of a claim when the lease may be over does not own the agent.
+// Claim: a client that receives a grant after its lease may have expired does not own the agent.
 func TestClient_ClaimComesLate(t *testing.T) {
 	const ttl = 50 * time.Millisecond
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasPrefix(r.URL.Path, "/v1/claims/"):
-			time.Sleep(ttl) // the lease is not renewed, so it is over
+			time.Sleep(ttl) // the lease is not renewed, so it expires
 			_, _ = w.Write([]byte(`{"granted":true,"fence":"7"}`))
 		case r.URL.Path == "/v1/renew":
 			http.Error(w, `{"code":"unavailable","retry":"never"}`, http.StatusServiceUnavailable)

@@ -3,7 +3,7 @@
 
 package mutant
 
-// All returns the mutants that jepsen hunts.
+// All returns the mutants that jepsen must detect.
 func All() []Mutant {
 	return []Mutant{
 		{
@@ -21,7 +21,7 @@ func All() []Mutant {
 			By:     []string{"revisions follow real time", "linearizable"},
 			File:   "cluster/readindex/round.go",
 			Change: []string{"if err := x.poll(ctx, ready, patience, confirmed); err != nil {", "if err := error(nil); confirmed == nil && err != nil {"},
-			// A leader that is cut off gives up before there is another one.
+			// A partitioned leader steps down before another one is elected.
 			Faults: []string{"pause-leader"},
 		},
 		{
@@ -276,7 +276,7 @@ func All() []Mutant {
 				"const dedupWindow = 64\n", "const dedupWindow = 64\n\nvar termBegan = map[uint64]uint64{}\n",
 				"rec, err := c.findAttempt(a, q)\n", "rec, err := c.findAttempt(a, q)\n\tif termBegan[c.State.LeaderTerm] == 0 {\n\t\ttermBegan[c.State.LeaderTerm] = c.State.Revision\n\t}\n\tif rec != nil && uint64(rec.Revision) <= termBegan[c.State.LeaderTerm] {\n\t\trec = nil\n\t}\n",
 			},
-			// A process that begins anew would know another moment than the others.
+			// A restarted process would use a different reference time from the other nodes.
 			Faults: []string{"pause-leader", "unplug-leader", "transfers"}, Workloads: []string{"register"},
 		},
 		{

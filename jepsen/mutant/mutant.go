@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package mutant builds programs with one defect each, of a kind that has lost people's data
-// elsewhere. A harness that does not find them would miss real bugs too.
+// Package mutant builds programs with one defect each, of a kind that has caused data loss in other
+// systems. A harness that does not find them would miss real bugs too.
 package mutant
 
 import (
@@ -17,29 +17,29 @@ import (
 	"strings"
 )
 
-// Mutant is a defect: a text of a file that stands for another one.
+// Mutant is a defect, expressed as text replacements in one source file.
 type Mutant struct {
 	Name string
-	// Defect is what is wrong, in words.
+	// Defect describes the defect.
 	Defect string
 	File   string
-	// Change is what stands there and what stands there instead, by turns.
+	// Change lists pairs of original text and replacement.
 	Change []string
-	// By are those who are to find it: names of checkers, [Ended], or a part of what a
-	// run says that the cluster has shown. What others find proves nothing.
+	// By lists the expected detectors: names of checkers, [Ended], or a substring of a failure seen
+	// in the cluster's behavior. Findings by other detectors do not count.
 	By []string
-	// Test is a Go test in the folder of File that fails with the defect, instead of a
-	// run: for what no client can see, or only in a moment that never comes.
+	// Test names a Go test in the directory of File that must fail with the defect. It replaces a
+	// run for defects that clients cannot see, or that need a timing that runs never hit.
 	Test string
-	// Faults are those that are injected to find it, Workloads those that run; none of
-	// them is all.
+	// Faults and Workloads select the faults and workloads that expose the defect. An empty list
+	// selects all.
 	Faults, Workloads []string
 }
 
-// Ended is a node that ends by itself and that no fault explains.
+// Ended is the detector name for a node exit that no fault explains.
 const Ended = "the end of a node"
 
-// Root returns the directory of the module, in which the files of mutants are.
+// Root returns the module's root directory, to which the mutants' files are relative.
 func Root(ctx context.Context) (string, error) {
 	root, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/hawserdb/hawser").Output()
 	if err != nil {
@@ -48,8 +48,8 @@ func Root(ctx context.Context) (string, error) {
 	return strings.TrimSpace(string(root)), nil
 }
 
-// Build builds the program with the defect into dir, from the module's root. It
-// changes no file: the compiler is told to read another one.
+// Build builds the program with the defect into dir, from the module's root. It uses an overlay,
+// and modifies no source file.
 func (m Mutant) Build(ctx context.Context, root, dir string) (program string, err error) {
 	overlay, err := m.overlay(root, dir)
 	if err != nil {
@@ -64,8 +64,8 @@ func (m Mutant) Build(ctx context.Context, root, dir string) (program string, er
 	return program, nil
 }
 
-// Fails runs the mutant's test, and reports whether it fails with the defect. That it
-// does without, or cannot be built, is an error.
+// Fails runs the mutant's test, and reports whether it fails with the defect. It returns an error
+// if the test fails without the defect, or does not build.
 func (m Mutant) Fails(ctx context.Context, root, dir string) (bool, error) {
 	overlay, err := m.overlay(root, dir)
 	if err != nil {
@@ -92,7 +92,7 @@ func (m Mutant) Fails(ctx context.Context, root, dir string) (bool, error) {
 	return err != nil, nil
 }
 
-// overlay writes what tells the compiler to read the file with the defect, and returns where.
+// overlay writes a build overlay that contains the defect, and returns its path.
 func (m Mutant) overlay(root, dir string) (string, error) {
 	_, changed, err := m.texts(root)
 	if err != nil {
@@ -101,8 +101,8 @@ func (m Mutant) overlay(root, dir string) (string, error) {
 	return writeOverlay(root, filepath.Join(dir, m.Name), map[string]string{m.File: changed})
 }
 
-// texts returns the mutant's file without and with the defect. A text that is not there exactly once
-// is an error, so that no mutant is without its defect.
+// texts returns the mutant's file without and with the defect. It fails unless each original text
+// occurs exactly once, so that no mutant silently lacks its defect.
 func (m Mutant) texts(root string) (sound, changed string, err error) {
 	source, err := os.ReadFile(filepath.Join(root, m.File))
 	if err != nil {
@@ -118,8 +118,8 @@ func (m Mutant) texts(root string) (sound, changed string, err error) {
 	return string(source), changed, nil
 }
 
-// writeOverlay writes texts that take the place of files of the module, under names that begin with
-// prefix. It returns the argument of the go command's -overlay.
+// writeOverlay writes replacements for files of the module, under names that begin with prefix. It
+// returns the argument for the go command's -overlay.
 func writeOverlay(root, prefix string, texts map[string]string) (string, error) {
 	replace := map[string]string{}
 	for file, text := range texts {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// Claim: every mutant still finds what it changes, once, so that a change of the
-// product is not what makes one fail to build. Building them takes minutes.
+// Claim: each mutant's original text still occurs exactly once, so that a change to the product
+// does not break its build. Building the mutants would take minutes.
 func TestMutants_FindTheirText(t *testing.T) {
 	names := map[string]bool{}
 	for _, m := range append(All(), Simulated()...) {
@@ -36,8 +36,8 @@ func TestMutants_FindTheirText(t *testing.T) {
 	}
 }
 
-// Claim: whoever is to find a mutant exists: a checker of that name, a failure that a run
-// can report, a test beside the file. Else a mutant could not be found, or not be built.
+// Claim: every expected detector exists, as a checker, a failure that a run can report, or a test
+// beside the file. Otherwise the mutant could never be detected.
 func TestMutants_FindersExist(t *testing.T) {
 	reports := sources(t, "../*.go") + sources(t, "../check/*.go") + sources(t, "../nemesis/*.go") + sources(t, "../testcluster/*.go") + sources(t, "../runner/*.go")
 	for _, m := range append(All(), Simulated()...) {

@@ -3,7 +3,8 @@
 
 package mutant
 
-// Simulated returns more mutants, which only the simulator hunts. Their Faults are its kinds.
+// Simulated returns additional mutants that only the simulator must detect. Their Faults name the
+// simulator's fault kinds.
 func Simulated() []Mutant {
 	return []Mutant{
 		{

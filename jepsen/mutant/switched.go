@@ -13,13 +13,16 @@ import (
 	"strings"
 )
 
-// Switch is the environment variable that names the one defect that is on in a program of [Switched].
+// Switch is the environment variable that names the enabled mutant in a program built with
+// [Switched].
 const Switch = "HAWSER_MUTANT"
 
-// Switched writes an overlay for one program that has all of some mutants, and returns the argument
-// of the go command's -overlay. A build takes much longer than a simulation does to find a mutant.
+// Switched writes an overlay for one program that contains all the given mutants, and returns the
+// argument for the go command's -overlay. One program saves time, because a build takes much longer
+// than finding a mutant in a simulation.
 //
-// Each function that a mutant changes gets a twin with the defect, and calls the twin if [Switch] says so.
+// Each function that a mutant changes gets a twin with the defect, and calls the twin if [Switch]
+// names that mutant.
 func Switched(root, dir string, mutants []Mutant) (string, error) {
 	texts := map[string]string{}
 	for i, m := range mutants {
@@ -37,7 +40,8 @@ func Switched(root, dir string, mutants []Mutant) (string, error) {
 	return writeOverlay(root, filepath.Join(dir, "switched"), texts)
 }
 
-// graft adds to a text what changed has and sound has not. Twins of functions get a suffix.
+// graft adds to text the imports and declarations that are in changed but not in sound. It appends
+// suffix to the names of twin functions.
 func graft(text, sound, changed, name, suffix string) (string, error) {
 	files := token.NewFileSet()
 	file, err := parser.ParseFile(files, "", changed, parser.SkipObjectResolution)
@@ -69,7 +73,7 @@ func graft(text, sound, changed, name, suffix string) (string, error) {
 	return text, nil
 }
 
-// callTwin returns the statements with which a function leaves its work to its twin.
+// callTwin returns the statements with which f delegates to its twin.
 func callTwin(f *ast.FuncDecl, suffix string) string {
 	var args []string
 	for _, field := range f.Type.Params.List {

@@ -3,8 +3,8 @@
 
 package nemesis
 
-// All returns every fault. A fault is here if it needs a real kernel, process or file, or if a
-// mutant names it. The simulator has the other partitions, kills and slow disks.
+// All returns every fault. A fault belongs here if it needs a real kernel, process or file, or if a
+// mutant names it. The simulator covers the other partitions, kills and slow disks.
 func All() []Fault {
 	faults := []Fault{
 		kill(one), kill(leader), rolling(),

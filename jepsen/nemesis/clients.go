@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// anyCrew returns a process of clients that another fault has not killed.
+// anyCrew returns a random client process that is running.
 func anyCrew(r *testcluster.Rig, rng *rand.Rand) (*clientproc.Crew, error) {
 	for _, i := range rng.Perm(len(r.Crews)) {
 		if r.Crews[i].Running() {
@@ -25,7 +25,7 @@ func anyCrew(r *testcluster.Rig, rng *rand.Rand) (*clientproc.Crew, error) {
 	return nil, errors.New("no client runs in a process of its own")
 }
 
-// killClient ends a process of clients as kill -9 does, and starts another one.
+// killClient kills a client process with SIGKILL. Healing starts a new one.
 func killClient() Fault {
 	return Fault{Name: "kill-client", Clients: true, Inject: func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		c, err := anyCrew(r, rng)
@@ -41,7 +41,7 @@ func killClient() Fault {
 	}}
 }
 
-// pauseClient stops a process of clients with SIGSTOP.
+// pauseClient stops a client process with SIGSTOP.
 func pauseClient() Fault {
 	return Fault{Name: "pause-client", Clients: true, Inject: func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		c, err := anyCrew(r, rng)
@@ -63,7 +63,8 @@ func pauseResource() Fault {
 	}}
 }
 
-// freeze stops a process with SIGSTOP. The injury needs no proof, because Freeze sees the process stop.
+// freeze stops a process with SIGSTOP. The fault needs no proof, because Freeze waits until the
+// process has stopped.
 func freeze(p *localcluster.Process, name string) (Injury, error) {
 	return Injury{What: "SIGSTOP of " + name, Heal: func(context.Context) error { return p.Signal(syscall.SIGCONT) }}, testcluster.Freeze(p)
 }

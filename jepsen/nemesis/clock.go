@@ -16,12 +16,12 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// jumps are how far a wall clock jumps.
+// jumps lists the possible offsets of a wall clock.
 var jumps = []time.Duration{
 	5 * time.Second, -5 * time.Second, time.Hour, -time.Hour, -24 * time.Hour, 365 * 24 * time.Hour, 20 * 365 * 24 * time.Hour, -20 * 365 * 24 * time.Hour,
 }
 
-// clockJump sets the wall clock of a node wrong, all at once, and right again.
+// clockJump steps a node's wall clock to a wrong time. Healing steps it back.
 func clockJump(who chooser) Fault {
 	return Fault{Name: "clock-" + who.name, Clocks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		offset := jumps[rng.IntN(len(jumps))]
@@ -46,7 +46,7 @@ func clockJump(who chooser) Fault {
 		seen := make(chan error, 1)
 		go func() { seen <- tells(r, i, offset) }()
 		heal := func(context.Context) error {
-			// A process that has ended has no memory any more.
+			// Set fails if the process has exited, which is harmless.
 			if err := c.Set(0); err != nil && !errors.Is(err, fs.ErrNotExist) && r.Running(i) && r.Process(i) == p {
 				return err
 			}
@@ -56,8 +56,7 @@ func clockJump(who chooser) Fault {
 	}}
 }
 
-// tells waits until a node says, by the date of an answer, that its clock is
-// wrong by so much.
+// tells polls node i until the Date header of a response shows that its clock is off by offset.
 func tells(r *testcluster.Rig, i int, offset time.Duration) (err error) {
 	asking := http.Client{Timeout: 300 * time.Millisecond}
 	for range 5 {
@@ -70,7 +69,7 @@ func tells(r *testcluster.Rig, i int, offset time.Duration) (err error) {
 		if date, err = http.ParseTime(resp.Header.Get("Date")); err != nil {
 			continue
 		}
-		is := time.Until(date) // which is of whole seconds
+		is := time.Until(date) // Date has a resolution of one second
 		if (is - offset).Abs() < 2500*time.Millisecond {
 			return nil
 		}

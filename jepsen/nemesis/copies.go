@@ -16,11 +16,11 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// noticedWithin is how long the others may take to learn how far a node has come.
+// noticedWithin is the time allowed for the other nodes to learn a node's progress.
 const noticedWithin = 3 * time.Second
 
-// putBack gives a node an older copy of its files. It forgot what it had acknowledged, so
-// it must refuse to run; a new one takes its place.
+// putBack replaces a node's files with an older copy. The node has then lost acknowledged entries,
+// so it must refuse to run, and a new node replaces it.
 func putBack() Fault {
 	return Fault{Name: "put-back-one", Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i := exposed.choose(ctx, r, rng)[0]

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// power cuts the power of nodes, all at once: the processes are killed, and their
-// disks lose what was not synced, or some of it.
+// power simulates a simultaneous power failure of nodes: it kills the processes, and their disks
+// lose some or all unsynced data.
 func power(who chooser) Fault {
 	return Fault{Name: "power-" + who.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		nodes := who.choose(ctx, r, rng)
@@ -44,12 +44,12 @@ func power(who chooser) Fault {
 	}}
 }
 
-// stopsWithin is how soon a node must stop itself after a sync that failed.
+// stopsWithin is the max time for a node to exit after a failed sync.
 const stopsWithin = 5 * time.Second
 
-// syncError lets one sync of a node fail, or all. A node must stop itself: what a
-// later sync says of the same data is not true any more (Rebello and others, "Can
-// Applications Recover from fsync Failures?", ATC 2020).
+// syncError fails the given number of a node's syncs, or all if times is negative. The node must
+// exit, because a later successful sync does not prove that the data is durable (Rebello et al.,
+// "Can Applications Recover from fsync Failures?", ATC 2020).
 func syncError(name string, times int, who chooser) Fault {
 	return Fault{Name: name + "-" + who.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i, err := who.node(ctx, r, rng)
@@ -111,7 +111,7 @@ func spoilDisks(r *testcluster.Rig, nodes []int, set diskSwitch, seen func(fault
 	}
 }
 
-// disk is a fault of disks that the node may survive.
+// disk returns a disk fault that the node may survive.
 func disk(name, what string, set diskSwitch, seen func(faultfs.Counts) uint64, who chooser) Fault {
 	return Fault{Name: name + "-" + who.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		nodes := who.choose(ctx, r, rng)

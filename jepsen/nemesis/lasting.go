@@ -17,22 +17,22 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// Lasting is a fault that does not end by itself and leaves a majority of nodes,
-// the core, that are healthy and see each other: a cluster must serve while it is
-// there.
+// Lasting is a fault that persists until it is healed. It leaves a healthy, fully connected
+// majority of nodes, called the core, so the cluster must keep serving.
 type Lasting struct {
 	Name string
-	// Network and Disks are as those of a Fault.
+	// Network and Disks have the same meaning as in Fault.
 	Network, Disks bool
-	// Within is how soon clients must get on; 0 for what is usual.
+	// Within is the max time until clients make progress, or 0 for the default.
 	Within time.Duration
-	// leaderOutside: the leader is not in the core; else it is its first node.
+	// leaderOutside is true if the leader is outside the core. Otherwise the leader is the core's
+	// first node.
 	leaderOutside bool
-	// begin does something to the nodes outside.
+	// begin injects the fault into the nodes outside the core.
 	begin func(r *testcluster.Rig, core, outside []int) (Injury, error)
 }
 
-// Begin begins it. The injury's Heal ends it.
+// Begin injects the fault. Call Heal on the result to end it.
 func (l Lasting) Begin(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 	leader := r.Leader(ctx)
 	if leader < 0 || leader >= r.Size() {
@@ -42,7 +42,7 @@ func (l Lasting) Begin(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) 
 	return l.begin(r, core, outside)
 }
 
-// split chooses the core, a bare majority, of nodes in any order.
+// split divides the shuffled nodes into the core, a bare majority, and the rest.
 func (l Lasting) split(nodes []int, leader int) (core, outside []int) {
 	others := slices.DeleteFunc(nodes, func(i int) bool { return i == leader })
 	half := len(others) / 2
@@ -52,7 +52,7 @@ func (l Lasting) split(nodes []int, leader int) (core, outside []int) {
 	return append([]int{leader}, others[:half]...), others[half:]
 }
 
-// AllLasting returns every lasting fault that there is.
+// AllLasting returns every lasting fault.
 func AllLasting() (all []Lasting) {
 	for _, leader := range []bool{false, true} {
 		all = append(
@@ -92,7 +92,7 @@ func dead(leaderOutside bool) Lasting {
 	}}
 }
 
-// linksOf are the links of the nodes outside that are spoilt.
+// linksOf selects the links to degrade for the nodes outside the core.
 type linksOf func(r *testcluster.Rig, core, outside []int) [][2]int
 
 func spoilt(name string, leaderOutside bool, how faultnet.Quality, which linksOf) Lasting {
@@ -102,8 +102,8 @@ func spoilt(name string, leaderOutside bool, how faultnet.Quality, which linksOf
 	}}
 }
 
-// everyWay spoils what the nodes outside send to the core, what they get from it,
-// or both, and the links to clients, too.
+// everyWay selects the links from the outside nodes to the core (out), the reverse links (in), or
+// both. If clients is true, it includes the links to clients.
 func everyWay(out, in, clients bool) linksOf {
 	return func(r *testcluster.Rig, core, outside []int) [][2]int {
 		if clients {
@@ -113,8 +113,8 @@ func everyWay(out, in, clients bool) linksOf {
 	}
 }
 
-// toAllButFirst leaves the first node of the core, which sees all, and spoils the
-// links to the others of it.
+// toAllButFirst selects the links between the outside nodes and the core, except those of the
+// core's first node, which still reaches every node.
 func toAllButFirst(out, in bool) linksOf {
 	return func(_ *testcluster.Rig, core, outside []int) [][2]int { return across(outside, core[1:], out, in) }
 }
@@ -137,7 +137,7 @@ func across(here, there []int, out, in bool) (links [][2]int) {
 	return links
 }
 
-// flapping links go and come three times in two seconds.
+// flapping cuts and restores links three times every two seconds.
 func flapping(leaderOutside bool) Lasting {
 	name := title("flapping", leaderOutside)
 	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, core, outside []int) (Injury, error) {
@@ -156,7 +156,8 @@ func flapping(leaderOutside bool) Lasting {
 	}}
 }
 
-// hung disks are given up by their nodes after ten seconds, see docs/operations.md.
+// hung returns a fault in which disks hang. A node exits after its disk has hung for ten seconds;
+// see docs/operations.md.
 func hung(leaderOutside bool) Lasting {
 	l := spoiltDisk("hung-disk", leaderOutside, hungSyncs)
 	if leaderOutside {

@@ -15,20 +15,20 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// growsWithin bounds the wait for another entry of the log.
+// growsWithin is the timeout for a new log entry to appear.
 const growsWithin = 10 * time.Second
 
-// lostWrites lets the disk of one node lie: syncs of its log succeed, and what they
-// made safe is gone after the next start.
+// lostWrites makes one node's disk lie: syncs of its log succeed, but the data is gone after the
+// next start.
 //
-// What the node stored, others have counted on: with the shorter log it could vote for
-// one that lacks a save that was acknowledged. No node can know of a loss from files
-// that agree with each other. Hawser keeps the end of its log in a second file, the
-// mark, and promises that a node whose log ends before its mark refuses to run. In a third
-// of the cases the mark is lost too; then nothing is promised, as for any store that
-// takes a sync for what it says. So the node wakes up alone, without a link to the
-// others, tells whether it notices, and in both cases a new one takes its place before
-// it could vote.
+// The other nodes relied on what the node stored. With a shorter log, it could vote for a candidate
+// that lacks an acknowledged save. A node cannot detect a loss if its files are consistent with
+// each other, so Hawser records the end of its log in a second file, the mark, and guarantees that
+// a node whose log ends before its mark refuses to run.
+//
+// In a third of the cases the mark is lost too. Hawser then guarantees nothing, like any store that
+// trusts fsync. The fault therefore restarts the node in isolation, records whether it detects the
+// loss, and always replaces it before it can vote.
 func lostWrites() Fault {
 	return Fault{Name: "lost-writes-one", Network: true, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i := exposed.choose(ctx, r, rng)[0]
@@ -55,15 +55,15 @@ func lostWrites() Fault {
 type liar struct {
 	rig      *testcluster.Rig
 	node     int
-	files    []string // patterns, below the mount
-	whole    bool     // nothing tells of the loss
-	first    uint64   // where the log ended when the lies had begun, 0 if nobody knows
+	files    []string // patterns relative to the mount
+	whole    bool     // the loss is undetectable
+	first    uint64   // the last log index when the lies started, or 0 if unknown
 	renewals int
 	lost     int
 	outcome  string
 }
 
-// finish loses what was promised, sees what the node makes of it, and replaces it.
+// finish discards the falsely synced data, checks how the node reacts, and replaces the node.
 func (l *liar) finish(ctx context.Context) error {
 	r, disk := l.rig, l.rig.Disks[l.node]
 	defer r.Safe(l.node)
@@ -98,9 +98,8 @@ func (l *liar) finish(ctx context.Context) error {
 	return r.Whole(ctx)
 }
 
-// grows waits until the log has an entry that was written after the lies had begun, so
-// that its end is lost for certain, and reports whether it got one: clients may have
-// stopped.
+// grows waits until the log has an entry written after the lies started, so that the end of the log
+// is certain to be lost. It returns false on timeout, which happens if the clients have stopped.
 func (l *liar) grows(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, growsWithin)
 	defer cancel()

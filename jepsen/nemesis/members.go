@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// transfers gives the leadership from one node to another, again and again.
+// transfers repeatedly transfers the leadership to another node.
 func transfers() Fault {
 	return Fault{Name: "transfers", Inject: func(ctx context.Context, r *testcluster.Rig, _ *rand.Rand) (Injury, error) {
 		conn, err := r.Dial(client.Config{RequestTimeout: 2 * time.Second})
@@ -38,11 +38,11 @@ func transfers() Fault {
 	}}
 }
 
-// stepPause is the time between two attempts of a step.
+// stepPause is the delay between attempts of a step.
 const stepPause = 100 * time.Millisecond
 
-// addRemove lets a further node join, makes it a voter, and removes it, or the
-// leader: a new node takes its place then.
+// addRemove adds a node and promotes it to voter. It then removes either that node or the leader,
+// in which case a new node replaces the leader.
 func addRemove() Fault {
 	return Fault{Name: "add-remove", Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		theLeader, pause := rng.IntN(3) == 0, between(rng, time.Millisecond, time.Second)
@@ -75,7 +75,7 @@ func addRemove() Fault {
 			if leads >= 0 {
 				defer r.Safe(leads)
 			}
-			if !done { // the other faults were in the way
+			if !done { // other faults blocked the steps
 				later, cancel := context.WithTimeout(ctx, finishTime/3)
 				defer cancel()
 				if err := all.take(later, r); err != nil {
@@ -89,10 +89,10 @@ func addRemove() Fault {
 	}}
 }
 
-// steps change the members of a cluster, until ctx ends.
+// steps changes the membership of a cluster, and stops when ctx is done.
 type steps func(ctx context.Context, cluster *client.Cluster)
 
-// take takes them with a connection of their own.
+// take runs s on a new connection.
 func (s steps) take(ctx context.Context, r *testcluster.Rig) error {
 	conn, err := r.Dial(client.Config{RequestTimeout: 2 * time.Second})
 	if err != nil {
@@ -102,8 +102,8 @@ func (s steps) take(ctx context.Context, r *testcluster.Rig) error {
 	return conn.Close()
 }
 
-// repeat repeats a step until it succeeds, and reports whether it did before ctx
-// ended. Others may be in the way meanwhile.
+// repeat retries step, which other faults may block, until it succeeds. It returns false if ctx is
+// done first.
 func repeat(ctx context.Context, step func() error) bool {
 	for step() != nil {
 		if !async.Sleep(ctx, stepPause) {
@@ -113,8 +113,8 @@ func repeat(ctx context.Context, step func() error) bool {
 	return true
 }
 
-// joined waits until the new node of a place is a member, and returns its id; ""
-// if ctx ended before.
+// joined waits until the new node in slot i is a member, and returns its ID. It returns "" if ctx
+// is done first.
 func joined(ctx context.Context, r *testcluster.Rig, cluster *client.Cluster, i int) (id string) {
 	repeat(ctx, func() error {
 		s, err := r.Status(ctx, i)

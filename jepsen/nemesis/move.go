@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// move starts nodes again at other addresses, with the data that they had, as containers
-// are. Their start lines name the addresses of all nodes as they are now.
+// move restarts nodes with their data at new addresses, as happens to containers. Their command
+// lines list the current addresses of all nodes.
 func move(who chooser) Fault {
 	return Fault{Name: "move-" + who.name, Network: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		nodes := who.choose(ctx, r, rng)

@@ -17,19 +17,20 @@ import (
 )
 
 const (
-	// narrowLink and narrowDisk are bytes a second.
+	// narrowLink and narrowDisk are bandwidths in bytes per second.
 	narrowLink = 500 << 10
 	narrowDisk = 1 << 20
-	// narrowFor is how long disks are narrow at least: a node gives up a write after
-	// ten seconds in which nothing comes of it, and must not give up a slow one.
+	// narrowFor is the min duration of the disk throttle. It exceeds the ten seconds after which a
+	// node gives up on a stalled write, because a node must not give up on a write that is only
+	// slow.
 	narrowFor = 15 * time.Second
-	// followsWithin is how soon a node gets followed entries over a narrow link, a few
-	// times what raft sends at once.
+	// A node must receive followed entries over a throttled link within followsWithin. That is a
+	// few times the size of a Raft batch.
 	followsWithin = 40 * time.Second
 	followed      = 64
 )
 
-// narrowDisks writes slowly on all nodes. Each may be late, and none may end.
+// narrowDisks throttles the disks of all nodes. The nodes may lag, but none may exit.
 func narrowDisks() Fault {
 	return Fault{Name: "narrow-disk-all", Disks: true, Inject: func(_ context.Context, r *testcluster.Rig, _ *rand.Rand) (Injury, error) {
 		until, before := time.Now().Add(narrowFor), uint64(0)
@@ -58,7 +59,7 @@ func narrowDisks() Fault {
 	}}
 }
 
-// narrowLinks has a node that was down catch up over links that carry little.
+// narrowLinks kills a node, and makes it catch up over throttled links.
 func narrowLinks() Fault {
 	return Fault{Name: "narrow-links-one", Network: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i := one.choose(ctx, r, rng)[0]
@@ -84,8 +85,8 @@ func narrowLinks() Fault {
 	}}
 }
 
-// follows waits until the log of a node has grown by some entries, or has all that the
-// leader's has.
+// follows waits until the log of node i has grown by followed entries, or has caught up with the
+// leader's.
 func follows(ctx context.Context, r *testcluster.Rig, i int) error {
 	ctx, cancel := context.WithTimeout(ctx, followsWithin)
 	defer cancel()
@@ -105,7 +106,7 @@ func follows(ctx context.Context, r *testcluster.Rig, i int) error {
 	}
 }
 
-// lastIndex returns where the log of a node ends, 0 if it has not opened it.
+// lastIndex returns the last log index of node i, or 0 if the node has not opened its log.
 func lastIndex(ctx context.Context, r *testcluster.Rig, i int) uint64 {
 	last, _ := r.Metric(ctx, i, "hawser_last_index") // 0 after an error
 	return uint64(last)

@@ -3,8 +3,8 @@
 
 // Package nemesis injects realistic faults into a cluster.
 //
-// Every fault says how it ends, and how one can see that it was there: a fault
-// that had no effect proves nothing.
+// Every fault defines how to heal it and how to verify that it had an effect, because a fault
+// without an effect proves nothing.
 package nemesis
 
 import (
@@ -25,38 +25,37 @@ import (
 // Fault is one kind of fault.
 type Fault struct {
 	Name string
-	// Network: it needs links that can be spoilt. Disks: it needs disks that can.
-	// Clocks: it sets the clock of one process. Clients: it needs clients in
-	// processes of their own. Previous: it needs a program of an older version.
+	// These fields list the fault's requirements: links that can be degraded (Network), faultfs
+	// disks (Disks), per-process clocks (Clocks), separate client processes (Clients), and an
+	// executable of an older version (Previous).
 	Network, Disks, Clocks, Clients, Previous bool
-	// Inject begins it on nodes that rng chooses. The injury is healed once.
+	// Inject starts the fault on nodes that rng chooses. The caller heals the result exactly once.
 	Inject func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error)
 }
 
-// Injury is a fault that is there.
+// Injury is a fault that has been injected.
 type Injury struct {
-	// What was done to whom.
+	// What describes the fault and its targets.
 	What string
-	// Heal ends it, so that the cluster can recover.
+	// Heal ends the fault, so that the cluster can recover.
 	Heal func(ctx context.Context) error
-	// Finish does after it what takes a whole cluster: all other faults are healed,
-	// and every node that can runs. Nil is nothing.
+	// Finish, if not nil, runs the steps that need a healthy cluster. It is called after all faults
+	// are healed and every node that can run is running.
 	Finish func(ctx context.Context) error
-	// Outcome tells at last what became of it, where faults of a kind end in
-	// several ways. Nil is nothing.
+	// Outcome, if not nil, returns the final result of a fault that can end in several ways.
 	Outcome func() string
-	// Proof tells after the fault what shows that it had an effect, or the error
-	// that it had none. Nil means that Inject has seen it.
+	// Proof is called after the fault, and returns an error if the fault had no effect. It is nil
+	// if Inject has already verified the effect.
 	Proof func() error
 }
 
-// Event is a fault as it happened, on the clock of the history.
+// Event records one injected fault, with times on the history's clock.
 type Event struct {
 	Fault string        `json:"fault"`
 	What  string        `json:"what"`
 	Begin time.Duration `json:"begin"`
 	End   time.Duration `json:"end"`
-	// Outcome is what became of it, where that differs.
+	// Outcome is the result of a fault that can end in several ways.
 	Outcome string `json:"outcome,omitempty"`
 	Error   string `json:"error,omitempty"`
 }
@@ -69,25 +68,25 @@ type Nemesis struct {
 	Now    func() time.Duration
 	Log    *slog.Logger
 
-	// deck are the faults that were not drawn yet, by their places; then all are again.
+	// deck holds the indexes of the faults not yet drawn. It is refilled when empty.
 	deck []int
 
 	mu     sync.Mutex
 	events []Event
 }
 
-// How long a fault lasts, and the pause after it, in which a cluster recovers.
+// Bounds on the duration of a fault, and on the pause after it in which the cluster recovers.
 const (
 	minFault, maxFault = 500 * time.Millisecond, 5 * time.Second
 	minPause, maxPause = 500 * time.Millisecond, 3 * time.Second
-	// healTime bounds the end of all faults of a strike, finishTime what one of them
-	// does after that: an upgrade starts each node up to three times, one by one.
+	// healTime is the timeout for healing all faults of a round. finishTime is the timeout for one
+	// Finish: an upgrade restarts each node up to three times, in sequence.
 	healTime   = 60 * time.Second
 	finishTime = 2 * time.Minute
 )
 
-// Run injects faults until ctx ends, and heals all of them. An error is that of
-// the harness or of a node that does not come back, and ends it early.
+// Run injects faults until ctx is done, and heals all of them. It stops early with an error if the
+// harness fails or a node does not come back.
 func (n *Nemesis) Run(ctx context.Context) error {
 	for {
 		if !async.Sleep(ctx, between(n.Rng, minPause, maxPause)) {
@@ -100,16 +99,16 @@ func (n *Nemesis) Run(ctx context.Context) error {
 	}
 }
 
-// strike injects so many faults at once, and heals them in the same order.
+// strike injects count faults at once, and heals them in the same order.
 func (n *Nemesis) strike(ctx context.Context, count int) error {
 	var there []*injured
 	var errs []error
 	for _, i := range n.draw(count) {
 		f := n.Faults[i]
 		begin := n.Now()
-		// Of its own: how much a fault draws depends on what it meets, and the next ones are
-		// to be the same again.
-		rng := rand.New(rand.NewPCG(n.Rng.Uint64(), n.Rng.Uint64())) //nolint:gosec // it is to be repeated
+		// Give each fault its own generator. The number of values that a fault draws depends on the
+		// cluster's state, and must not affect later faults.
+		rng := rand.New(rand.NewPCG(n.Rng.Uint64(), n.Rng.Uint64())) //nolint:gosec // the sequence must be reproducible
 		injury, err := f.Inject(ctx, n.Rig, rng)
 		if err != nil {
 			if ctx.Err() == nil {
@@ -128,7 +127,7 @@ func (n *Nemesis) strike(ctx context.Context, count int) error {
 			n.over(i)
 		}
 	}
-	// A node that was paused, or slow, may end itself only now.
+	// A node that was paused or slow may exit only now.
 	errs = append(errs, n.Rig.Revive())
 	for _, i := range there {
 		if i.Finish != nil && i.err == nil {
@@ -140,12 +139,12 @@ func (n *Nemesis) strike(ctx context.Context, count int) error {
 	return errors.Join(errs...)
 }
 
-// draw chooses so many different faults, all of them in turn before one comes again.
+// draw chooses count distinct faults. It uses every fault once before it repeats any.
 func (n *Nemesis) draw(count int) (drawn []int) {
 	for len(drawn) < min(count, len(n.Faults)) {
 		if len(n.deck) == 0 {
 			n.deck = n.Rng.Perm(len(n.Faults))
-			// A cluster of the previous version is to become one of the version under test.
+			// Upgrade first, so that the other faults run against the version under test.
 			slices.SortStableFunc(n.deck, func(i, j int) int { return before(n.Faults[i].Previous, n.Faults[j].Previous) })
 		}
 		next := n.deck[0]
@@ -157,7 +156,7 @@ func (n *Nemesis) draw(count int) (drawn []int) {
 	return drawn
 }
 
-// before orders what holds before what does not.
+// before is a comparison function that sorts true before false.
 func before(a, b bool) int {
 	switch {
 	case a == b:
@@ -168,7 +167,7 @@ func before(a, b bool) int {
 	return 1
 }
 
-// injured is an injury with what came of it.
+// injured tracks an injected fault, its event and its error.
 type injured struct {
 	Injury
 
@@ -182,7 +181,7 @@ func (i *injured) finish(ctx context.Context) error {
 	return i.Finish(ctx)
 }
 
-// over notes the end of a fault, and whether it had an effect.
+// over records the end of a fault, and whether it had an effect.
 func (n *Nemesis) over(i *injured) {
 	text, outcome := errorText(i.err), ""
 	if i.err != nil {
@@ -198,7 +197,7 @@ func (n *Nemesis) over(i *injured) {
 	n.end(i.event, outcome, text)
 }
 
-// nothing is a fault that could not be injected, and why.
+// nothing returns a no-op fault whose Proof explains why it could not be injected.
 func nothing(format string, args ...any) (Injury, error) {
 	why := fmt.Errorf(format, args...)
 	return Injury{
@@ -248,14 +247,14 @@ func (n *Nemesis) end(i int, outcome, text string) {
 	n.events[i].End, n.events[i].Outcome, n.events[i].Error = n.Now(), outcome, text
 }
 
-// Events returns what was done.
+// Events returns the faults injected so far.
 func (n *Nemesis) Events() []Event {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.events)
 }
 
-// Choose returns the faults of some names, all of them for none.
+// Choose returns the named faults, or all of them if names is empty.
 func Choose(names []string) ([]Fault, error) {
 	all := All()
 	if len(names) == 0 {

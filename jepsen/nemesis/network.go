@@ -13,8 +13,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// spoil is a fault of links, which are pairs of a sender and a receiver; the
-// clients are host r.Hosts(). Without links the text says why there are none.
+// spoil returns a fault that degrades the links that the function which selects. Each link is a
+// pair of sender and receiver, and the clients are host r.Hosts(). If the function selects no
+// links, its text gives the reason.
 func spoil(name string, how faultnet.Quality, which func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (links [][2]int, what string)) Fault {
 	return Fault{Name: name, Network: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		links, what := which(ctx, r, rng)
@@ -25,7 +26,7 @@ func spoil(name string, how faultnet.Quality, which func(ctx context.Context, r 
 	}}
 }
 
-// spoilLinks gives links a quality until the injury is healed.
+// spoilLinks degrades links until the fault is healed.
 func spoilLinks(r *testcluster.Rig, what string, links [][2]int, how faultnet.Quality) Injury {
 	proof := packetsHurt(r, links)
 	mend := r.Network.Spoil(links, how)
@@ -41,10 +42,10 @@ func packetsHurt(r *testcluster.Rig, links [][2]int) func() error {
 
 var cut = faultnet.Quality{Cut: true}
 
-// around returns the links of a host to and from the first hosts.
+// around returns the links in both directions between host i and the other hosts below hosts.
 func around(i, hosts int) [][2]int { return across([]int{i}, hostsExcept(i, hosts), true, true) }
 
-// hostsExcept returns the first hosts, without the host i.
+// hostsExcept returns the hosts from 0 to hosts-1, except i.
 func hostsExcept(i, hosts int) (others []int) {
 	for other := range hosts {
 		if other != i {
@@ -54,7 +55,7 @@ func hostsExcept(i, hosts int) (others []int) {
 	return others
 }
 
-// isolate cuts a node off from the others, both ways; not from the clients.
+// isolate partitions a node from the other nodes in both directions, but not from the clients.
 func isolate(who chooser) Fault {
 	return spoil("cut-"+who.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
 		i, err := who.node(ctx, r, rng)
@@ -65,7 +66,7 @@ func isolate(who chooser) Fault {
 	})
 }
 
-// unplug cuts a node off from everybody, its clients too.
+// unplug partitions a node from the other nodes and from the clients.
 func unplug(who chooser) Fault {
 	return spoil("unplug-"+who.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
 		i, err := who.node(ctx, r, rng)
@@ -76,7 +77,8 @@ func unplug(who chooser) Fault {
 	})
 }
 
-// oneWay makes a node mute, or deaf, to the other nodes.
+// oneWay drops either all packets that a node sends to its peers, or all that it receives from
+// them.
 func oneWay(who chooser) Fault {
 	return spoil("one-way-"+who.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
 		i, err := who.node(ctx, r, rng)
@@ -92,7 +94,7 @@ func oneWay(who chooser) Fault {
 	})
 }
 
-// slow holds back what the nodes send, poor loses some of it.
+// slow delays the packets on every link.
 func slow() Fault {
 	return spoil("slow-links", faultnet.Quality{Delay: 40 * time.Millisecond, Jitter: 120 * time.Millisecond}, everyLink("every packet takes 40 to 160 ms"))
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// chooser chooses the nodes of a fault, or none if there is none of the kind.
+// chooser selects the target nodes of a fault. It selects none if no node qualifies.
 type chooser struct {
 	name   string
 	choose func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) []int
@@ -37,7 +37,8 @@ var (
 			}
 		}
 	}}
-	// exposed is one that others that lose data leave: the one that has, if any has.
+	// exposed selects a node that may lose data: the node already at risk if there is one, or else
+	// a random node.
 	exposed = chooser{"one", func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) []int {
 		if i := r.AtRisk(); i >= 0 {
 			return []int{i}
@@ -52,8 +53,8 @@ var (
 	}}
 )
 
-// leadsWithin is how long a fault of the leader waits for one: another fault may have
-// ended the last one.
+// leadsWithin is the time that a leader fault waits for a leader, because another fault may have
+// removed the last one.
 const leadsWithin = 5 * time.Second
 
 // electable reports whether enough nodes run to have a leader.
@@ -67,7 +68,7 @@ func electable(r *testcluster.Rig) bool {
 	return up > r.Size()/2
 }
 
-// errNobody is why a fault finds no node: nobody says that it leads.
+// errNobody is returned when a fault targets the leader and no node claims to be the leader.
 var errNobody = errors.New("no node leads")
 
 // node chooses one node.
@@ -79,7 +80,7 @@ func (c chooser) node(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (
 	return nodes[0], nil
 }
 
-// kill ends processes as kill -9 does, and starts them again.
+// kill kills nodes with SIGKILL. Healing restarts them.
 func kill(who chooser) Fault {
 	return Fault{Name: "kill-" + who.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		nodes := slices.DeleteFunc(who.choose(ctx, r, rng), func(i int) bool { return !r.Running(i) })
@@ -100,7 +101,7 @@ func rolling() Fault {
 		heal := func(ctx context.Context) error {
 			for _, i := range order {
 				if !r.Running(i) || r.Stuck(i) {
-					continue // another fault has it
+					continue // another fault is affecting it
 				}
 				if err := r.Process(i).Stop(ctx); err != nil {
 					return err
@@ -147,7 +148,7 @@ func pauseAll(r *testcluster.Rig, nodes []int) (Injury, error) {
 	return Injury{What: "SIGSTOP of " + names(nodes), Heal: func(context.Context) error { return resume(nodes) }}, nil
 }
 
-// starve lets a process run for a fifth of the time.
+// starve lets a node run for only a fifth of the time.
 func starve(who chooser) Fault {
 	const cycle, share = 50 * time.Millisecond, 10 * time.Millisecond
 	return Fault{Name: "starve-" + who.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
@@ -158,15 +159,15 @@ func starve(who chooser) Fault {
 		cycles := 0
 		heal := inBackground(ctx, func(ctx context.Context) error {
 			for async.Sleep(ctx, share) {
-				if !r.Running(i) { // another fault has it
+				if !r.Running(i) { // another fault has stopped it
 					continue
 				}
-				err := r.Pause(i) // which ends no pause of another fault
+				err := r.Pause(i) // pauses nest, so Resume does not end another fault's pause
 				if err == nil {
 					time.Sleep(cycle - share)
 					err = r.Resume(i)
 				}
-				if err != nil && !errors.Is(err, fs.ErrNotExist) && r.Running(i) { // it may just have ended
+				if err != nil && !errors.Is(err, fs.ErrNotExist) && r.Running(i) { // the process may just have exited
 					return err
 				}
 				cycles++
@@ -187,8 +188,8 @@ func killAll(r *testcluster.Rig, nodes []int) error {
 	return nil
 }
 
-// startAgain starts nodes that do not run, unless nothing explains why. They are ready
-// when they can be.
+// startAgain starts those of the nodes that are not running, without waiting until they are ready.
+// It fails if a node exited for an unexplained reason.
 func startAgain(r *testcluster.Rig, nodes []int) error {
 	for _, i := range nodes {
 		if r.Running(i) {

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// Claim: a fault of the leader hits nobody, and says so, when no node leads: a follower is
-// not taken for the leader.
+// Claim: without a leader, a leader fault does nothing and reports that. It never targets a
+// follower instead.
 func TestLeaderFaults_NeedALeader(t *testing.T) {
 	nodes, err := localcluster.PlanFree(t.TempDir(), 3)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// kind is a kind of files in a data directory, see cluster/STORAGE.md.
+// kind is a category of files in a data directory; see cluster/STORAGE.md.
 type kind struct {
 	name     string
 	patterns []string
@@ -36,7 +36,7 @@ func kinds() []kind {
 	return []kind{logFiles, markFiles, stableFiles, nodeFiles, stateFiles, metaFiles}
 }
 
-// choose chooses a file of the kind in a data directory, "" if there is none.
+// choose returns a random file of this kind in the data directory dir, or "".
 func (k kind) choose(dir string, rng *rand.Rand) (string, error) {
 	var files []string
 	for _, pattern := range k.patterns {
@@ -52,17 +52,17 @@ func (k kind) choose(dir string, rng *rand.Rand) (string, error) {
 	return files[rng.IntN(len(files))], nil
 }
 
-// damage is what was done to a file.
+// damage describes the corruption of a file.
 type damage struct {
 	what string
-	// there reports whether it still is.
+	// there reports whether the corruption is still present.
 	there func() bool
 }
 
-// errEmpty is why a file was not damaged.
+// errEmpty is returned for a file that has no data to corrupt.
 var errEmpty = errors.New("there is nothing in the file")
 
-// flip flips a bit of a file, of the part before the zeros at its end.
+// flip flips a random bit of a file, ignoring trailing zeros.
 func flip(path string, rng *rand.Rand) (damage, error) {
 	text, info, err := content(path)
 	if err != nil {
@@ -83,7 +83,7 @@ func flip(path string, rng *rand.Rand) (damage, error) {
 	return damage{fmt.Sprintf("bit %08b of byte %d of %d is flipped", bit, at, len(text)), there}, nil
 }
 
-// truncate cuts a file off, before the zeros at its end.
+// truncate truncates a file at a random offset before its trailing zeros.
 func truncate(path string, rng *rand.Rand) (damage, error) {
 	text, info, err := content(path)
 	if err != nil {
@@ -112,8 +112,7 @@ func lose(path string, _ *rand.Rand) (damage, error) {
 	return damage{"removed", there}, os.Remove(path)
 }
 
-// content reads a file without the zeros at its end, which are space that was
-// set aside.
+// content reads a file without its trailing zeros, which are preallocated space.
 func content(path string) (text []byte, info os.FileInfo, err error) {
 	if text, err = os.ReadFile(path); err != nil {
 		return nil, nil, err
@@ -135,8 +134,8 @@ func overwrite(path string, change func(*os.File) error) error {
 	return errors.Join(change(f), f.Close())
 }
 
-// rot damages a file of one node, which is down or runs on. The node may not
-// notice, repair itself, or refuse to run; then a new one takes its place.
+// rot corrupts a file of one stopped or running node. The node may not notice, may repair itself,
+// or may refuse to run, in which case a new node replaces it.
 func rot(name string, spoil func(path string, rng *rand.Rand) (damage, error), of ...kind) Fault {
 	return Fault{Name: name, Inject: func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i, path, err := find(r, of[rng.IntN(len(of))], rng)
@@ -171,8 +170,8 @@ func rot(name string, spoil func(path string, rng *rand.Rand) (damage, error), o
 	}}
 }
 
-// find chooses a node that may lose data and has a file of a kind, and the file; ""
-// if there is none.
+// find chooses a node that may lose data, and one of its files of kind k. The path is "" if there
+// is no such file.
 func find(r *testcluster.Rig, k kind, rng *rand.Rand) (i int, path string, err error) {
 	nodes := rng.Perm(r.Size())
 	if weak := r.AtRisk(); weak >= 0 {
@@ -186,22 +185,23 @@ func find(r *testcluster.Rig, k kind, rng *rand.Rand) (i int, path string, err e
 	return 0, "", nil
 }
 
-// servesWithin is how soon a damaged node must be ready, or refuse.
+// servesWithin is the max time for a damaged node to become ready or refuse to run.
 const servesWithin = 30 * time.Second
 
-// patient is a node of which a file was damaged.
+// patient is a node with a corrupted file.
 type patient struct {
 	damage
 
 	rig      *testcluster.Rig
 	node     int
-	running  bool // when it was done
+	running  bool // at the time of the corruption
 	sound    func()
 	renewals int
 	outcome  string
 }
 
-// heal starts the node if it was stopped. One that ran may have refused to go on.
+// heal starts the node if it was stopped. A node that was running may have exited because of the
+// corruption.
 func (p *patient) heal(context.Context) error {
 	if !p.rig.Refuses(p.node) {
 		return startAgain(p.rig, []int{p.node})
@@ -216,8 +216,8 @@ func (p *patient) refusal() string {
 	return fmt.Sprintf("refused (%d)", p.rig.Process(p.node).ExitCode())
 }
 
-// finish starts the node again, to see what it makes of its files, and replaces it
-// if it refuses, or if the damage is still there: an operator who knows of it would.
+// finish restarts the node to see how it handles its files. Like an operator who knows of the
+// damage, it replaces the node if the node refuses to run or the damage remains.
 func (p *patient) finish(ctx context.Context) error {
 	defer p.rig.Safe(p.node)
 	defer p.sound()
@@ -275,7 +275,7 @@ func (p *patient) examine(ctx context.Context) error {
 	return nil
 }
 
-// read reads the head of every agent from the node, and from no other, and verifies it.
+// read restores and verifies the head of every agent from this node only.
 func (p *patient) read(ctx context.Context) error {
 	conn, err := workload.DialNode(workload.Site{Files: p.rig.Files}, p.rig.Nodes()[p.node].Client)
 	if err != nil {
@@ -287,14 +287,14 @@ func (p *patient) read(ctx context.Context) error {
 			return err
 		}
 		_, err := conn.Agent(a.ID.Name).Restore(ctx)
-		if err != nil && !errors.Is(err, hawser.ErrNotFound) { // deleted meanwhile, which the checkers judge
+		if err != nil && !errors.Is(err, hawser.ErrNotFound) { // deleted in the meantime, which the checkers verify
 			return fmt.Errorf("restore %s: %w", a.ID.Name, err)
 		}
 	}
 	return nil
 }
 
-// rots are the faults of files of one node at a time.
+// rots returns the faults that corrupt the files of one node.
 func rots() (faults []Fault) {
 	for _, k := range kinds() {
 		faults = append(faults, rot("flip-"+k.name+"-one", flip, k), rot("truncate-"+k.name+"-one", truncate, k))

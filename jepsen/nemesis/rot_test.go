@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// A damage changes what it says, in the part of a file that holds something, and
-// tells whether it is still there, also when another file has the name.
+// Each kind of damage makes the change that it describes, within the used part of a file. It
+// reports correctly whether the damage remains, even if another file has taken the name.
 func TestDamage(t *testing.T) {
 	text := append(bytes.Repeat([]byte("content "), 100), make([]byte, 4096)...)
 	for name, spoil := range map[string]func(string, *rand.Rand) (damage, error){"flip": flip, "truncate": truncate, "lose": lose} {

@@ -14,10 +14,10 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// upgrade takes a cluster of the previous version to the one under test: some nodes,
-// not all, go on with the new program and serve beside the old ones; they go back, and
-// only then do all change over, one by one. From there is no way back: the cluster may
-// raise its feature level as soon as no node is old, and an old program then refuses.
+// upgrade moves a cluster from the previous version to the version under test. First some, but not
+// all, nodes run the new version beside the old one. They roll back, and then all nodes upgrade one
+// by one. That last step is irreversible: once no node is old, the cluster may raise its feature
+// level, and the old version then refuses to run.
 func upgrade() Fault {
 	return Fault{Name: "upgrade", Previous: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		program := r.Other()
@@ -33,7 +33,7 @@ func upgrade() Fault {
 		defer cancel()
 		for _, i := range first {
 			if r.Stuck(i) {
-				continue // another fault has it; its turn comes later
+				continue // another fault is affecting it; it upgrades later
 			}
 			if err := r.Switch(ctx, i, program); err != nil {
 				return Injury{}, err
@@ -73,9 +73,9 @@ func upgrade() Fault {
 	}}
 }
 
-// levelled waits until the cluster has switched on what all nodes know: until then
-// nothing uses it, and the upgrade shows less than it should. It stays where it is while a
-// node is down for good, which another fault then replaces.
+// levelled waits until the cluster has raised its feature level to the level that all nodes
+// support, because the new features are untested until then. It returns early if a node is
+// permanently down, which holds the level back until another fault replaces the node.
 func levelled(ctx context.Context, r *testcluster.Rig) error {
 	for {
 		for i := range r.Size() {
@@ -99,7 +99,8 @@ func levelled(ctx context.Context, r *testcluster.Rig) error {
 	}
 }
 
-// goOver starts a node with a program, unless it runs it, and waits until it serves.
+// goOver restarts node i with program, unless it already runs that program, and waits until the
+// node serves.
 func goOver(ctx context.Context, r *testcluster.Rig, i int, program string) error {
 	if r.Runs(i, program) {
 		return nil

@@ -18,10 +18,11 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// watcherID is the client that a node's watcher is in the history.
+// watcherID returns the client ID of a node's watcher in the history.
 func watcherID(node int) int { return -1 - node }
 
-// Watch starts a watcher at every node, and waits until they watch. Call stop in any case.
+// Watch starts a watcher at every node, and waits until all watches are established. The caller
+// must call stop, even after an error.
 func (t *Trial) Watch(ctx context.Context) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
@@ -50,8 +51,8 @@ func (t *Trial) Watch(ctx context.Context) (stop func(), err error) {
 	return stop, nil
 }
 
-// Work lets clients work for a duration while it runs faults, which returns when its context has
-// ended and all is healed. Then the workloads record what there is in the end.
+// Work runs the clients for duration while it calls faults, which must return when its context is
+// done and all faults are healed. The workloads then record their final state.
 func (t *Trial) Work(ctx context.Context, duration time.Duration, faults func(context.Context) error) error {
 	if err := t.prepare(ctx); err != nil {
 		return err
@@ -87,8 +88,8 @@ func (t *Trial) prepare(ctx context.Context) error {
 	return nil
 }
 
-// Member returns the id and the endpoints of a client of workload i. Every third client knows one
-// node only. The other clients know all nodes, and the stranger at a place that differs.
+// Member returns the ID and the endpoints of a client of workload i. Every third client has a
+// single endpoint. The others have all nodes, plus the foreign node at a varying position.
 func (t *Trial) Member(i, turn int) (id int, know []string) {
 	know = t.endpoints()
 	switch {
@@ -135,10 +136,10 @@ func (t *Trial) startClients(ctx context.Context, group *sync.WaitGroup) {
 	}
 }
 
-// overHTTP is how many clients of a workload use the HTTP API.
+// overHTTP is the number of HTTP clients per workload.
 const overHTTP = 2
 
-// startHTTP starts clients of the HTTP API, which begin with different nodes.
+// startHTTP starts the HTTP clients, each with a different first node.
 func (t *Trial) startHTTP(ctx context.Context, group *sync.WaitGroup, w workload.OverHTTP, first int) {
 	nodes := t.Cluster.Nodes()
 	for k := range overHTTP {

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// contents has every node give what it lists, by itself.
+// contents checks that every node can serve the versions that it lists from its own storage.
 func (t *Trial) contents(ctx context.Context) (check.Verdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, RecoverTime)
 	defer cancel()

@@ -15,10 +15,10 @@ import (
 	"github.com/hawserdb/hawser/jepsen/check"
 )
 
-// digests waits until every node has compared the digest of all that it has done,
-// up to where the cluster is now, with that of the leader: of the versions of agents
-// and of all else that it keeps, such as locks, inboxes, journals and transactions.
-// A node whose digest is another one refuses writes, says so, and ends.
+// digests waits until every node has compared its state digest with the leader's, up to the current
+// log index. The digest covers the versions of agents and all other state, such as locks, inboxes,
+// journals and transactions. A node whose digest differs refuses writes, reports the mismatch, and
+// exits.
 func (t *Trial) digests(ctx context.Context) (check.Verdict, error) {
 	v := check.Verdict{Name: "digests are equal"}
 	ctx, cancel := context.WithTimeout(ctx, RecoverTime)
@@ -32,7 +32,8 @@ func (t *Trial) digests(ctx context.Context) (check.Verdict, error) {
 	if err != nil {
 		return v, err
 	}
-	// A check notes the digest of now, and compares the one that the check before has noted.
+	// Each check records the current digest, and compares the digest that the previous check
+	// recorded.
 	for range 2 {
 		if err := t.awaitCheck(ctx, conn, newest); err != nil {
 			return v, &ShownError{What: "the digests of the nodes", Err: err}
@@ -54,8 +55,8 @@ func (t *Trial) digests(ctx context.Context) (check.Verdict, error) {
 	return v, nil
 }
 
-// awaitCheck saves, so that there is something to compare, until all nodes have applied
-// a check after a log index.
+// awaitCheck waits until all nodes have applied a digest check at or after index. It keeps saving,
+// so that there are changes to compare.
 func (t *Trial) awaitCheck(ctx context.Context, conn *client.Client, index uint64) error {
 	for {
 		if _, err := conn.Agent("end").Save(ctx, []byte("and of the digests"), client.Overwrite()); err != nil {
@@ -81,7 +82,7 @@ func (t *Trial) awaitCheck(ctx context.Context, conn *client.Client, index uint6
 	}
 }
 
-// highest returns the highest log index that a node says of itself under a name.
+// highest returns the max value of a log index metric across all nodes.
 func (t *Trial) highest(ctx context.Context, metric string) (newest uint64, err error) {
 	for i := range t.Cluster.Nodes() {
 		at, err := t.Cluster.Metric(ctx, i, metric)

@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// Inspect reads what each node has and what each watcher was told, and has the nodes compare their
-// digests. Call it after Work, when nothing records any more.
+// Inspect reads the final state of each node and the events of each watcher, and waits for the
+// nodes to compare digests. Call it after Work, when all recording has stopped.
 func (t *Trial) Inspect(ctx context.Context) (err error) {
 	t.complete = true
 	if t.final, t.told, err = t.end(ctx, t.Recorder.Ended()); err != nil {
@@ -34,8 +34,7 @@ func (t *Trial) Inspect(ctx context.Context) (err error) {
 	return nil
 }
 
-// finish waits until the cluster serves, and has the workloads record what there
-// is in the end.
+// finish waits until the cluster serves, and lets the workloads record their final state.
 func (t *Trial) finish(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, RecoverTime)
 	defer cancel()
@@ -57,8 +56,8 @@ func (t *Trial) finish(ctx context.Context) error {
 	return nil
 }
 
-// end waits until the cluster serves, and returns what each node lists, and what
-// each watcher was told up to then.
+// end waits until the cluster serves. It returns the versions that each node lists, and the events
+// that each watcher has received.
 func (t *Trial) end(ctx context.Context, ops []history.Op) (check.Final, map[string][]check.Told, error) {
 	ctx, cancel := context.WithTimeout(ctx, RecoverTime)
 	defer cancel()
@@ -89,8 +88,8 @@ func (t *Trial) end(ctx context.Context, ops []history.Op) (check.Final, map[str
 	return final, told, nil
 }
 
-// recovered waits until the cluster takes a save, and until nothing is undecided,
-// and returns the revision of another save after that.
+// recovered waits until all nodes are ready and all transactions are decided. It then saves once,
+// and returns the revision of that save.
 func (t *Trial) recovered(ctx context.Context) (hawser.Revision, error) {
 	if err := t.Cluster.Ready(ctx); err != nil {
 		return 0, err
@@ -118,7 +117,8 @@ func (t *Trial) recovered(ctx context.Context) (hawser.Revision, error) {
 		}
 	}
 	for {
-		// Nodes take a moment to notice that their disks have room again, and the client does not retry for that.
+		// Nodes take a moment to notice that their disks have free space again, and the client does
+		// not retry this error.
 		last, err := conn.Agent("end").Save(ctx, []byte("of the run"), client.Overwrite())
 		if !errors.Is(err, hawser.ErrStorageFull) || !async.Sleep(ctx, 200*time.Millisecond) {
 			return last.Revision, err

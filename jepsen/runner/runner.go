@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package runner is the course of one run, for a cluster of processes and for a simulated one:
-// watchers begin, clients work while faults happen, the cluster recovers, and checkers judge.
+// Package runner drives one run against a real or simulated cluster: it starts watchers, runs
+// clients under faults, waits for the cluster to recover, and runs the checkers.
 package runner
 
 import (
@@ -20,14 +20,14 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// RecoverTime is how long a cluster may take to serve once all faults are over.
+// RecoverTime is the max time for a cluster to serve again after all faults are healed.
 const RecoverTime = 30 * time.Second
 
-// Cluster is the cluster on trial.
+// Cluster is the cluster under test.
 type Cluster interface {
-	// Nodes returns the nodes that the cluster is to have.
+	// Nodes returns the intended members of the cluster.
 	Nodes() []Node
-	// Ready waits until all nodes are ready, and starts those that have ended.
+	// Ready restarts nodes that have exited, and waits until all nodes are ready.
 	Ready(ctx context.Context) error
 	// Metric asks node i for one of its metrics.
 	Metric(ctx context.Context, i int, name string) (float64, error)
@@ -42,32 +42,34 @@ type Trial struct {
 	Cluster  Cluster
 	Recorder *history.Recorder
 	Log      *slog.Logger
-	// Site is given to clients. Work fills in the id of the cluster.
+	// Site describes the cluster to clients. Work sets the cluster ID.
 	Site      workload.Site
 	Workloads []workload.Workload
 	// Clients is the number of clients of each workload.
 	Clients int
 	// Crewed leaves every second client to the caller, except in workloads that are [workload.Together].
 	Crewed bool
-	// Samples bounds the old versions whose content each node gives in the end; 0 leaves that to a time.
+	// Samples is the max number of old versions to read from each node at the end. If it is 0, only
+	// time and size limit the reads.
 	Samples int
-	// Token is for clients of the HTTP API; "" if the cluster is open to all.
+	// Token authenticates HTTP clients. It is "" without access control.
 	Token string
-	// Stranger is a node of another cluster that most clients also know; "" for none.
+	// Stranger is the address of a node of a foreign cluster, which most clients have among their
+	// endpoints, or "".
 	Stranger string
 
 	watchers map[string]*workload.Watcher
-	// last is the revision up to which all watchers were told.
+	// last is the revision that all watchers have reached.
 	last hawser.Revision
-	// complete: the workloads have recorded what there is in the end. What was seen of the
-	// nodes after that is in the others, as far as it was.
+	// complete is true once the workloads have recorded their final state. The fields below hold as
+	// much of the subsequent inspection as succeeded.
 	complete bool
 	final    check.Final
 	told     map[string][]check.Told
 	others   []check.Verdict
 }
 
-// Dial returns a client of the whole cluster that may do everything.
+// Dial returns an administrator's client of the whole cluster.
 func (t *Trial) Dial() (*client.Client, error) { return t.dial(workload.Harness, t.endpoints()) }
 
 func (t *Trial) dial(id int, endpoints []string) (*client.Client, error) {
@@ -81,8 +83,8 @@ func (t *Trial) endpoints() (all []string) {
 	return all
 }
 
-// Check judges the history; damaged is when files of nodes were damaged. If the run did not come to
-// its end, Check returns only the verdicts that need no end.
+// Check runs the checkers on the history. damaged lists the intervals in which files were damaged.
+// If the run did not complete, Check returns only the verdicts that need no final state.
 func (t *Trial) Check(ops []history.Op, damaged []check.Span) []check.Verdict {
 	verdicts := []check.Verdict{check.Revisions(ops), check.Times(ops, t.Recorder.Began()), check.Corrupt(ops, damaged)}
 	if !t.complete {
@@ -96,7 +98,7 @@ func (t *Trial) Check(ops []history.Op, damaged []check.Span) []check.Verdict {
 		}
 		verdicts = append(verdicts, check.Holds(ops, watchers, uint64(t.last)))
 	}
-	if leases := check.Leases(ops); t.has("leases") || leases.Checked > 0 { // those of others expire by chance
+	if leases := check.Leases(ops); t.has("leases") || leases.Checked > 0 { // in other workloads, leases expire only by chance
 		verdicts = append(verdicts, leases)
 	}
 	for _, w := range t.Workloads {
@@ -115,11 +117,12 @@ func of(name string, ops []history.Op) []history.Op {
 	return slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return !strings.HasPrefix(op.Agent, name+"/") })
 }
 
-// ShownError is what the cluster has shown by what it does, and no client: it does not
-// recover, a node neither serves nor refuses, or goes on though it must not.
+// ShownError is a violation seen in the cluster's own behavior instead of in a client's history:
+// the cluster does not recover, a node neither serves nor refuses to run, or a node keeps running
+// when it must stop.
 type ShownError struct {
 	What string
-	Err  error // nil for none
+	Err  error // may be nil
 }
 
 // Error implements error.

@@ -17,7 +17,7 @@ import (
 type tally struct {
 	runs, faults, ops int
 	virtual, cpu      time.Duration
-	// checked counts what each checker has looked at.
+	// checked counts the items that each checker has checked.
 	checked map[string]int
 }
 
@@ -32,13 +32,14 @@ func (t *tally) add(o outcome) {
 	}
 }
 
-// String says how much was run, and how fast.
+// String summarizes the amount of work and the simulation speed.
 func (t *tally) String() string {
 	return fmt.Sprintf("%d faults, %d operations, %s of virtual time in %s of processor time (%.1f to 1)",
 		t.faults, t.ops, t.virtual.Round(time.Second), t.cpu.Round(100*time.Millisecond), t.virtual.Seconds()/t.cpu.Seconds())
 }
 
-// search runs the seeds, some at a time, until stops is true of one. It calls stops for one run at a time.
+// search runs the seeds in parallel until stops returns true for one. It never calls stops
+// concurrently.
 func search(ctx context.Context, o *orders, run runFunc, stops func(outcome) bool) (t tally, found *outcome, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -35,7 +35,7 @@ func (o *orders) setMutants(text string) error {
 	return nil
 }
 
-// beyond returns what a mutant needs and the simulator lacks, "" if nothing.
+// beyond returns a requirement of m that the simulator lacks, or "".
 func beyond(m mutant.Mutant) string {
 	switch {
 	case m.Test != "":
@@ -50,22 +50,23 @@ func beyond(m mutant.Mutant) string {
 	return ""
 }
 
-// provoking has more kinds of faults for mutants that jepsen provokes by its load, or by faults of its own.
+// provoking lists additional fault kinds for mutants that jepsen triggers with its load, or with
+// faults that the simulator lacks.
 var provoking = map[string][]string{
 	"repeat-forgotten": {"lost-answers"}, "repeat-forgotten-by-successor": {"lost-answers", "kill-leader"},
 	"message-repeat-forgotten": {"lost-answers"}, "rollback-repeat-forgotten": {"lost-answers"}, "transfer-done-again": {"lost-answers"},
 	"term-not-begun": {"kill-all", "transfers", "slow-disk-one"},
 }
 
-// kindsFor returns the kinds of faults that a mutant asks for, as far as there are such.
+// kindsFor returns the fault kinds that m needs and the simulator supports.
 func kindsFor(m mutant.Mutant) []string {
 	return slices.DeleteFunc(slices.Concat(m.Faults, provoking[m.Name]), func(name string) bool { return !world.IsKind(name) })
 }
 
-// finder returns the finding of one who is to find the mutant, "" if there is none.
+// finder returns the name of an expected detector that found m, or "".
 func finder(m mutant.Mutant, o outcome) string {
 	for _, v := range o.findings() {
-		// The name of what a node has shown begins with the node.
+		// The name of a failure of a node starts with the node's name.
 		is := func(by string) bool { return v.Name == by || v.Checked == 0 && strings.HasSuffix(v.Name, by) }
 		if len(v.Violations) > 0 && slices.ContainsFunc(m.By, is) {
 			return v.Name
@@ -74,7 +75,7 @@ func finder(m mutant.Mutant, o outcome) string {
 	return ""
 }
 
-// workloadsFor returns the workloads that a mutant asks for, or those of its checkers.
+// workloadsFor returns the workloads that m names, or else those of its checkers.
 func workloadsFor(m mutant.Mutant) []string {
 	named := slices.DeleteFunc(world.Workloads(), func(name string) bool { return !slices.Contains(m.By, name) })
 	switch {
@@ -88,16 +89,17 @@ func workloadsFor(m mutant.Mutant) []string {
 	return []string{"register"}
 }
 
-// controls is how many seeds run in the program with the mutants while none is on.
+// controls is the number of seeds to run first with all mutants disabled.
 const controls = 3
 
-// hunt builds the simulator with the mutants, switches one on after the other, and prints how long each takes to be found.
+// hunt builds the simulator with the mutants, enables them one at a time, and prints how long each
+// takes to detect.
 func hunt(ctx context.Context, o *orders, r *runner, out io.Writer) error {
 	root, err := mutant.Root(ctx)
 	if err != nil {
 		return err
 	}
-	// With the same mutants in every hunt, the build is cached.
+	// Always build the same set of mutants, so that the build is cached.
 	overlay, err := mutant.Switched(root, r.dir, slices.DeleteFunc(mutants(), func(m mutant.Mutant) bool { return beyond(m) != "" }))
 	if err != nil {
 		return err

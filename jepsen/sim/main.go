@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Sim runs a Hawser cluster and its clients in virtual time, under faults that follow from a seed,
-// and checks the guarantees. README.md says how to use it.
+// Sim runs a Hawser cluster and its clients in virtual time, under faults derived from a seed, and
+// checks the guarantees. See README.md.
 package main
 
 import (
@@ -39,19 +39,19 @@ func main() {
 	}
 }
 
-// errFound is a broken guarantee, or a mutant that was not found.
+// errFound reports a violated guarantee, or a mutant that was not detected.
 var errFound = errors.New("FAILED")
 
-// orders are what the flags ask for.
+// orders holds the parsed command-line flags.
 type orders struct {
 	seed            uint64
 	seeds, parallel int
 	pace, order     int
-	// drift is negative if the seed draws it.
+	// drift is negative if the seed chooses it.
 	drift     int
 	duration  time.Duration
 	workloads []string
-	// Faults are drawn from kinds, unless isScripted.
+	// If isScripted is true, the faults are script. Otherwise they are drawn from kinds.
 	kinds      []string
 	script     []world.Fault
 	isScripted bool

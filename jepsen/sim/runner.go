@@ -22,7 +22,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/sim/world"
 )
 
-// worldCommand is the argument that makes the program one world. A task follows it.
+// worldCommand is the argument that makes the program run one world. The next argument is the task.
 const worldCommand = "world"
 
 type task struct {
@@ -30,7 +30,7 @@ type task struct {
 	Profile bool
 }
 
-// beWorld runs a world and ends the process, if a runner has started it.
+// beWorld runs a world and exits if a runner started this process. Otherwise it does nothing.
 func beWorld() {
 	var t task
 	if len(os.Args) == 3 && os.Args[1] == worldCommand && json.Unmarshal([]byte(os.Args[2]), &t) == nil {
@@ -38,31 +38,31 @@ func beWorld() {
 	}
 }
 
-// outcome is a run that has ended.
+// outcome is the result of a finished run.
 type outcome struct {
 	world.Result
 
 	plan world.Plan
 	cpu  time.Duration
-	// dir has the log and the history; it is kept if the run has failed.
+	// dir contains the log and the history. It is kept if the run failed.
 	dir string
 }
 
-// findings returns the verdicts that fail the run. A checker that had nothing to check fails no
-// single run: faults may leave clients no time.
+// findings returns the verdicts that fail the run. A checker with nothing to check does not fail a
+// single run, because faults may leave the clients no time.
 func (o outcome) findings() []check.Verdict {
 	return slices.DeleteFunc(slices.Clone(o.Verdicts), func(v check.Verdict) bool { return len(v.Violations) == 0 && v.Inconclusive == "" })
 }
 
-// runFunc runs a plan. An error is one of the harness.
+// runFunc runs a plan. An error means that the harness failed.
 type runFunc func(context.Context, world.Plan) (outcome, error)
 
 // runner runs each plan in a process of its own.
 type runner struct {
 	dir, program string
-	// mutant is switched on, if the program has it.
+	// mutant is the name of the mutant to enable, if the program contains it.
 	mutant string
-	// keeps: the files of good runs stay too.
+	// keeps is true if the files of passing runs are kept too.
 	keeps, profile bool
 }
 
@@ -84,7 +84,7 @@ func (r *runner) close(hasFailed bool) error {
 	return os.RemoveAll(r.dir)
 }
 
-// build builds the program for worlds, with more flags of the go command if there are any.
+// build builds the program that runs worlds, passing more to the go command.
 func (r *runner) build(ctx context.Context, more ...string) (err error) {
 	if err = os.MkdirAll(r.built(), 0o700); err == nil {
 		r.program, err = goruntime.Link(ctx, r.built(), "github.com/hawserdb/hawser/jepsen/sim", more...)
@@ -94,7 +94,7 @@ func (r *runner) build(ctx context.Context, more ...string) (err error) {
 
 func (r *runner) built() string { return filepath.Join(r.dir, "built") }
 
-// lastWords finds why a Go program has ended.
+// lastWords matches the message with which a Go program crashes.
 var lastWords = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
 
 func (r *runner) run(ctx context.Context, plan world.Plan) (o outcome, err error) {

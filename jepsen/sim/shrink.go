@@ -16,11 +16,12 @@ import (
 	"github.com/hawserdb/hawser/jepsen/sim/world"
 )
 
-// repeats is how often a failing plan is run in other orders to see how often it fails.
+// repeats is the number of other schedules under which a failing plan is rerun to estimate its
+// failure rate.
 const repeats = 4
 
-// explain prints a failure, how often it comes again, and the smallest plan that it finds within some
-// runs. It returns errFound, also if the failure never comes again.
+// explain prints a failure, how often it recurs, and the smallest failing plan found within the
+// given number of runs. It returns errFound even if the failure never recurs.
 func explain(ctx context.Context, failed outcome, runs int, run runFunc, out io.Writer) error {
 	describe(out, failed)
 	s := &shrinker{run: run, left: runs, smallest: failed}
@@ -61,15 +62,16 @@ func describe(out io.Writer, o outcome) {
 	say(out, "log and history: %s\nrepeat it with:\n  %s", o.dir, again(o.plan))
 }
 
-// shrinker looks for a smaller plan that fails in the same way.
+// shrinker searches for a smaller plan that fails in the same way.
 type shrinker struct {
 	run      runFunc
-	left     int // runs
+	left     int // remaining runs
 	smallest outcome
 	err      error
 }
 
-// fails reports whether one of some orders of a plan has a finding of the smallest, which that run then becomes.
+// fails runs plan under up to tries schedules, and reports whether one reproduces the finding of
+// s.smallest. That run then becomes s.smallest.
 func (s *shrinker) fails(ctx context.Context, plan world.Plan, tries int) bool {
 	for ; tries > 0 && s.left > 0 && s.err == nil; tries-- {
 		var got outcome
@@ -86,8 +88,8 @@ func (s *shrinker) fails(ctx context.Context, plan world.Plan, tries int) bool {
 	return false
 }
 
-// shrink leaves out all faults, then halves, quarters and so on down to single faults; then workloads; then drift;
-// then the time after the last fault.
+// shrink tries to drop all faults, then halves, quarters and so on down to single faults. It then
+// tries to drop workloads, the drift, and the time after the last fault.
 func (s *shrinker) shrink(ctx context.Context, tries int) {
 	for n := len(s.smallest.plan.Faults); n > 0; n /= 2 {
 		for end := len(s.smallest.plan.Faults); end > 0; end -= n {

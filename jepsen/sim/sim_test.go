@@ -37,15 +37,16 @@ func ordered(t *testing.T, flags string) *orders {
 const tour = "cut-leader@1s+3s,lost-answers@5s+2s,kill-leader@8s+1s,one-way-one@11s+2s,power-all@14s+1s,clock-leader@19s+2s," +
 	"pause-leader@22s+3s,pause-client@26s+2s,kill-client@29s+1s"
 
-// Claim: the cluster keeps its guarantees on the tour, a seed has one history wherever the program is, another order has
-// another, pauses stop their victims, and the simulator sees a loss when there is one.
+// Claim: the cluster keeps its guarantees under the faults in tour. A seed produces the same
+// history from any program path, and another order produces a different one. Pauses stop their
+// victims, and the simulator detects a real loss.
 func TestWorlds(t *testing.T) {
 	testutil.Long(t)
 	r := &runner{dir: t.TempDir(), keeps: true}
 	if err := r.build(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// written runs a plan that must hold, and returns one of its files.
+	// written runs a plan that must pass, and returns one of its files.
 	written := func(t *testing.T, flags, file string) string {
 		t.Helper()
 		got, err := r.run(t.Context(), ordered(t, flags).plan(0))
@@ -100,7 +101,7 @@ func TestWorlds(t *testing.T) {
 	})
 }
 
-// Claim: a seed has one plan, and the printed command has the same.
+// Claim: a seed always yields the same plan, and the printed command reproduces it.
 func TestAgain_RepeatsThePlan(t *testing.T) {
 	o := ordered(t, "-seed 0")
 	drawn := map[string]bool{}
@@ -131,8 +132,8 @@ func TestParse_RefusesMistakes(t *testing.T) {
 	}
 }
 
-// Claim: a failure that takes two faults shrinks to these two, also if only every second run shows it, and
-// is not mistaken for another failure. Method: a world that fails by that rule.
+// Claim: a failure that needs two faults shrinks to those two, even if only every second run shows
+// it, and is not confused with another failure. Method: a fake world that fails by that rule.
 func TestExplain_ShrinksToTheFewestFaults(t *testing.T) {
 	plan := ordered(t, "-seed 3 -drift 9 -duration 2m -workloads bank,locks").plan(0)
 	needed := []world.Fault{plan.Faults[2], plan.Faults[9]}
@@ -159,7 +160,7 @@ func TestExplain_ShrinksToTheFewestFaults(t *testing.T) {
 	}
 }
 
-// Claim: a failure that never comes again stays a failure.
+// Claim: a failure that never recurs is still reported.
 func TestExplore_StaysRed(t *testing.T) {
 	calls := 0
 	run := func(_ context.Context, p world.Plan) (outcome, error) {
@@ -174,7 +175,7 @@ func TestExplore_StaysRed(t *testing.T) {
 	}
 }
 
-// Claim: a run does not fail because its clients have happened to make or restore no archive.
+// Claim: a run does not fail just because its clients wrote or restored no archive.
 func TestFindings_NoArchiveIsNoFailure(t *testing.T) {
 	o := outcome{Result: world.Result{Verdicts: []check.Verdict{check.Archives(nil, nil, nil), check.Unarchived(nil, nil)}}}
 	if found := o.findings(); len(found) > 0 {
@@ -182,7 +183,7 @@ func TestFindings_NoArchiveIsNoFailure(t *testing.T) {
 	}
 }
 
-// Claim: only a checker that is to find a mutant certifies it.
+// Claim: only a mutant's expected checkers count as finding it.
 func TestFinder(t *testing.T) {
 	m := mutant.Mutant{By: []string{"archives", "does not come to the end"}}
 	for _, tt := range []struct {

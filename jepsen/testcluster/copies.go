@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 )
 
-// Copy copies the files of a node that does not run and returns the directory of the copy,
-// which the caller removes. Errors match fs.ErrNotExist if the node has no files.
+// Copy copies the files of a stopped node, and returns the directory of the copy, which the caller
+// must remove. The error matches fs.ErrNotExist if the node has no files.
 func (r *Rig) Copy(i int) (string, error) {
 	node := r.Nodes()[i]
 	from := r.Below(i, node.Dir)
@@ -25,8 +25,7 @@ func (r *Rig) Copy(i int) (string, error) {
 	return into, copyFiles(from, filepath.Join(into, "files"))
 }
 
-// PutBack kills a node and gives it the files of an older copy, as the restore of a virtual
-// machine does.
+// PutBack kills a node and replaces its files with an older copy, like restoring a virtual machine.
 func (r *Rig) PutBack(i int, from string) error {
 	if err := r.clear(i); err != nil {
 		return err

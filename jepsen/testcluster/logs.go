@@ -12,18 +12,18 @@ import (
 	"os"
 )
 
-// panicked is what a node logs of a defect in a call, with which it does not end: its
-// client is told of an internal error, as of one of the transport.
+// panicked is the message that a node logs when it recovers from a panic in a call. The client sees
+// only an internal error, which looks like a transport error.
 var panicked = []byte("call panicked")
 
-// Panics returns what the logs of all nodes, from their beginning, say of calls that have
-// panicked, and how many logs there are.
+// Panics searches the full logs of all nodes for calls that panicked. It returns the matches and
+// the number of logs.
 func (r *Rig) Panics() (found []string, logs int, err error) {
 	var errs []error
 	for _, node := range r.Nodes() {
 		lines, err := linesWith(node.Log, panicked)
 		if errors.Is(err, os.ErrNotExist) {
-			continue // no node has run there
+			continue // no node has run in this slot
 		}
 		errs = append(errs, err)
 		logs++
@@ -34,7 +34,7 @@ func (r *Rig) Panics() (found []string, logs int, err error) {
 	return found, logs, errors.Join(errs...)
 }
 
-// linesWith returns the beginnings of the lines of a file that have a text.
+// linesWith returns the first 500 bytes of each line of a file that contains text.
 func linesWith(path string, text []byte) (lines []string, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -43,7 +43,7 @@ func linesWith(path string, text []byte) (lines []string, err error) {
 	defer func() { _ = f.Close() }()
 	in := bufio.NewReaderSize(f, 64<<10)
 	for {
-		line, err := in.ReadSlice('\n') // the rest of a longer one comes as a line of its own
+		line, err := in.ReadSlice('\n') // an overlong line is split into several
 		if bytes.Contains(line, text) {
 			lines = append(lines, string(line[:min(len(line), 500)]))
 		}

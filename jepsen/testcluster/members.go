@@ -18,24 +18,24 @@ import (
 )
 
 const (
-	// changePause is the time between two attempts to change the members.
+	// changePause is the delay between attempts at a membership change.
 	changePause = 100 * time.Millisecond
-	// leavesWithin is how soon a node stops that was removed and hears of it.
+	// leavesWithin is the max time for a node to exit after it learns of its removal.
 	leavesWithin = 10 * time.Second
 )
 
-// Risk claims nodes for a fault that takes data from them, or may, until Safe: no
-// more than a minority may be so at one time. It returns false when they must wait.
+// Risk reserves nodes for a fault that may destroy their data, until Safe is called. It returns
+// false if that would put more than a minority at risk.
 func (r *Rig) Risk(nodes ...int) bool { return r.roles.risk(nodes) }
 
-// Safe ends a claim of Risk.
+// Safe releases a reservation made by Risk.
 func (r *Rig) Safe(nodes ...int) { r.roles.safe(nodes) }
 
-// AtRisk returns a node that is claimed, -1 for none.
+// AtRisk returns a node reserved by Risk, or -1.
 func (r *Rig) AtRisk() int { return r.roles.atRisk() }
 
-// Damaged notes that a file of a node is damaged: it may refuse to run, until sound
-// is called or a new node takes its place.
+// Damaged records that a file of node i is damaged. The node may refuse to run until sound is
+// called or the node is replaced.
 func (r *Rig) Damaged(i int) (sound func()) {
 	var renewed, at int
 	r.roles.change(i, func(p *place) {
@@ -53,7 +53,8 @@ func (r *Rig) Damaged(i int) (sound func()) {
 	}
 }
 
-// Damages returns when files of nodes were damaged; the End of one that still is, is now.
+// Damages returns the intervals in which files were damaged. Open intervals end at the current
+// time.
 func (r *Rig) Damages() []Damage {
 	r.roles.mu.Lock()
 	defer r.roles.mu.Unlock()
@@ -66,24 +67,24 @@ func (r *Rig) Damages() []Damage {
 	return list
 }
 
-// Renewals counts the nodes that have begun at a place with an empty disk.
+// Renewals returns the number of nodes that have started in slot i with an empty disk.
 func (r *Rig) Renewals(i int) int { return r.roles.get(i).renewed }
 
-// Removing notes that a node is about to be removed: it may stop.
+// Removing records that node i is about to be removed, so it may exit.
 func (r *Rig) Removing(i int) { r.roles.change(i, func(p *place) { p.removed = true }) }
 
-// Refuses reports whether a node has ended and will not run with the files that it
-// has, which is explained by what was done to it.
+// Refuses reports whether node i has exited and refuses to run with its files, for a reason that a
+// fault explains.
 func (r *Rig) Refuses(i int) bool {
 	p := r.Process(i)
 	return p != nil && !r.Running(i) && r.roles.get(i).refusesWith(p.ExitCode())
 }
 
-// ID returns the id of the node that was last known to be a voter at a place.
+// ID returns the ID of the last known voter in slot i.
 func (r *Rig) ID(i int) string { return r.roles.get(i).id }
 
-// Renew puts a new node with an empty disk at the place of another one, which is
-// killed. It joins the cluster by itself, as a standby.
+// Renew kills node i and starts a new node with an empty disk in its slot. The new node joins the
+// cluster as a standby by itself.
 func (r *Rig) Renew(i int) error {
 	if err := r.clear(i); err != nil {
 		return err
@@ -92,8 +93,7 @@ func (r *Rig) Renew(i int) error {
 	return r.Start(i)
 }
 
-// clear kills the node of a place and moves its files away. Those of the node that
-// was there before it are removed.
+// clear kills node i and moves its files aside. It deletes the files of the slot's previous node.
 func (r *Rig) clear(i int) error {
 	if err := r.Kill(i); err != nil {
 		return err
@@ -117,9 +117,8 @@ func (r *Rig) clear(i int) error {
 	return nil
 }
 
-// Whole makes the nodes of the first Size places the voters of the cluster again,
-// and removes all others from it. There must be no fault. Nodes that refuse to run
-// are replaced by new ones.
+// Whole restores the original membership: the nodes in the first Size slots become voters, and all
+// other members are removed. It replaces nodes that refuse to run. No fault may be active.
 func (r *Rig) Whole(ctx context.Context) error {
 	conn, err := r.Dial(client.Config{RequestTimeout: 2 * time.Second})
 	if err != nil {
@@ -141,7 +140,7 @@ func (r *Rig) Whole(ctx context.Context) error {
 	return r.dismiss(ctx)
 }
 
-// occupy lets a node run at every place where one is to.
+// occupy ensures that a node runs in every slot that should have one.
 func (r *Rig) occupy() error {
 	if err := r.Revive(); err != nil {
 		return err
@@ -156,8 +155,8 @@ func (r *Rig) occupy() error {
 	return nil
 }
 
-// approach makes the next change on the way to a whole cluster. It returns what is
-// missing, nil when nothing is.
+// approach makes the next membership change for Whole. It returns an error that describes the
+// remaining work, or nil if there is none.
 func (r *Rig) approach(ctx context.Context, cluster *client.Cluster) error {
 	ids, err := r.identify(ctx)
 	if err != nil {
@@ -192,7 +191,7 @@ func (r *Rig) approach(ctx context.Context, cluster *client.Cluster) error {
 	return nil
 }
 
-// learn asks the nodes who they are.
+// learn fetches and records the IDs of the nodes.
 func (r *Rig) learn(ctx context.Context) error {
 	ids, err := r.identify(ctx)
 	for i, id := range ids {
@@ -201,7 +200,7 @@ func (r *Rig) learn(ctx context.Context) error {
 	return err
 }
 
-// identify asks the nodes of the first Size places who they are.
+// identify fetches the IDs of the nodes in the first Size slots.
 func (r *Rig) identify(ctx context.Context) ([]string, error) {
 	ids := make([]string, r.Size())
 	for i := range ids {
@@ -214,7 +213,7 @@ func (r *Rig) identify(ctx context.Context) ([]string, error) {
 	return ids, nil
 }
 
-// Status asks a node, and no other, for its status.
+// Status fetches the status directly from node i.
 func (r *Rig) Status(ctx context.Context, i int) (client.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -231,7 +230,8 @@ func (r *Rig) Status(ctx context.Context, i int) (client.Status, error) {
 	return s, nil
 }
 
-// dismiss waits until the further node has stopped, as one that was removed does.
+// dismiss empties the spare slot. If its node was removed from the cluster, dismiss waits for the
+// node to exit by itself.
 func (r *Rig) dismiss(ctx context.Context) error {
 	i := r.Spare()
 	if r.roles.isAway(i) {
@@ -254,7 +254,7 @@ func (r *Rig) dismiss(ctx context.Context) error {
 	}
 }
 
-// Below returns where a file of a node lies behind its disk.
+// Below returns the backing path of a file of node i.
 func (r *Rig) Below(i int, path string) string {
 	if r.WithoutDisks != "" {
 		return path
@@ -262,7 +262,7 @@ func (r *Rig) Below(i int, path string) string {
 	return r.Disks[i].Below(path)
 }
 
-// Changed makes a node see that one of its files was changed behind its disk.
+// Changed makes a change to a backing file visible to node i.
 func (r *Rig) Changed(i int, path string) {
 	if r.WithoutDisks == "" {
 		r.Disks[i].Changed(path)

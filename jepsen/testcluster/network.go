@@ -12,7 +12,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/faultnet"
 )
 
-// join plans nodes in network namespaces, or on loopback where the machine allows none.
+// join plans the nodes' addresses in network namespaces, or on loopback if namespaces are
+// unavailable.
 func (r *Rig) join(cfg Config, plan *localcluster.Config) (err error) {
 	r.Joined = "namespaces"
 	if err = r.joinByNamespaces(cfg, plan); err == nil {
@@ -43,11 +44,11 @@ func port(address string) uint16 {
 	return uint16(n)
 }
 
-// addresses is how many addresses a node that moves has, one after the other.
+// addresses is the number of addresses that a moving node cycles through.
 const addresses = 4
 
-// Move gives a node other ports for its peers, from its next start on. It returns false
-// where nodes are joined so that each has one address.
+// Move assigns new peer ports to node i, starting with its next run. It returns false on loopback,
+// where each node has a fixed address.
 func (r *Rig) Move(i int) bool {
 	if r.Network == nil {
 		return false
@@ -63,5 +64,5 @@ func (r *Rig) Move(i int) bool {
 	return true
 }
 
-// movesBy is how far the ports of two addresses of a node are apart.
+// movesBy is the distance between the ports of consecutive addresses.
 const movesBy = 100

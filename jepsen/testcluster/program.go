@@ -9,8 +9,8 @@ import (
 	"os"
 )
 
-// Other returns the program to which all nodes go next: the previous version or
-// the one under test, by turns.
+// Other returns the executable that the cluster is not running: the version under test or the
+// previous version.
 func (r *Rig) Other() string {
 	r.roles.mu.Lock()
 	defer r.roles.mu.Unlock()
@@ -20,7 +20,7 @@ func (r *Rig) Other() string {
 	return r.Previous
 }
 
-// Settle notes which program all nodes have gone over to.
+// Settle records that all nodes have switched to program.
 func (r *Rig) Settle(program string) {
 	r.roles.mu.Lock()
 	defer r.roles.mu.Unlock()
@@ -44,7 +44,7 @@ func (r *Rig) Switch(ctx context.Context, i int, program string) error {
 	return r.Start(i)
 }
 
-// Runs reports whether a node runs with a program, as the system says.
+// Runs reports whether the process of node i is running program, according to /proc.
 func (r *Rig) Runs(i int, program string) bool {
 	if !r.Running(i) {
 		return false

@@ -12,45 +12,45 @@ import (
 	"github.com/hawserdb/hawser/jepsen/faultfs"
 )
 
-// roles are what the rig knows of its places that their processes do not tell.
+// roles holds the state of the cluster's slots that cannot be read from their processes.
 type roles struct {
-	size int // nodes that the cluster is to have
+	size int // the intended number of nodes
 
 	mu     sync.Mutex // guards all below
 	places []place
-	// previously: all nodes run the previous version.
+	// previously is true while all nodes run the previous version.
 	previously bool
-	// damages are when files were damaged.
+	// damages lists the intervals in which files were damaged.
 	damages []Damage
 }
 
-// Damage is when a file of a node was damaged, until it was repaired or replaced.
+// Damage is the interval from the corruption of a file to its repair or replacement.
 type Damage struct{ Begin, End time.Time }
 
-// place is where a node runs, or several, one after the other.
+// place is a slot in which one node at a time runs.
 type place struct {
-	// id of the node that was last known to be a voter here.
+	// id is the ID of the last known voter in this slot.
 	id string
-	// away: nothing is to run here.
+	// away is true if the slot should be empty.
 	away bool
-	// removed: the node here was, or is being, removed from the cluster.
+	// removed is true if the node has been, or is being, removed from the cluster.
 	removed bool
-	// damaged counts the damages of its files that may still be there.
+	// damaged counts the corruptions that may still be present in the node's files.
 	damaged int
-	// renewed counts the nodes that have begun here with an empty disk.
+	// renewed counts the nodes that have started here with an empty disk.
 	renewed int
-	// risks counts the faults that take data from it, or may.
+	// risks counts the active faults that may destroy the node's data.
 	risks int
-	// replaced is the directory of the node that was here before, "" for none.
+	// replaced is the directory with the previous node's files, or "".
 	replaced string
-	// began is what its disk had done when its process was started.
+	// began holds the disk's counters at the start of the process.
 	began faultfs.Counts
-	// stops counts who has stopped its process and has not let it go on, since is when the
-	// first of them did, and stood the longest time that it has stood still.
+	// stops counts the active pauses of the process, and since is the start of the first one. stood
+	// is the longest time that the process has been paused.
 	stops int
 	since time.Time
 	stood time.Duration
-	// begun are when its processes began, or went on after they had stood still for long.
+	// begun lists the times at which a process started, or resumed after a long pause.
 	begun []time.Time
 }
 
@@ -62,7 +62,7 @@ func newRoles(size, places int) *roles {
 	return r
 }
 
-// change changes what is known of a place.
+// change calls change on slot i while holding the lock.
 func (r *roles) change(i int, change func(*place)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,15 +84,16 @@ var refusals = []int{
 	halt.Damaged.ExitCode(), halt.Level.ExitCode(), halt.Diverged.ExitCode(), halt.RolledBack.ExitCode(),
 }
 
-// refusesWith reports whether a node that has ended with a code must not be
-// started again with the files that it has.
+// refusesWith reports whether a node that exited with code must not be restarted with its current
+// files.
 func (p place) refusesWith(code int) bool {
 	return p.removed && code == halt.Removed.ExitCode() || p.damaged > 0 && slices.Contains(refusals, code)
 }
 
-// risk claims nodes for a fault that takes data from them. Beyond a minority data
-// may be lost, so it returns false when that many others are claimed. A fault of
-// all nodes is one that takes nothing for good, and goes alone.
+// risk reserves nodes for a fault that destroys their data. The cluster may lose data if more than
+// a minority is affected, so risk returns false if existing reservations plus nodes exceed a
+// minority. A fault of all nodes destroys no durable data, and is allowed only without other
+// reservations.
 func (r *roles) risk(nodes []int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -120,7 +121,7 @@ func (r *roles) safe(nodes []int) {
 	}
 }
 
-// atRisk returns a node that is claimed, -1 for none.
+// atRisk returns a reserved node, or -1.
 func (r *roles) atRisk() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -5,8 +5,8 @@ package testcluster
 
 import "testing"
 
-// No more than a minority may be robbed of data at one time, whatever faults come
-// together; all nodes may lose their power, alone.
+// Whatever faults overlap, at most a minority may lose data at once. A power failure of all nodes
+// is allowed only on its own.
 func TestRoles_Risk(t *testing.T) {
 	for _, test := range []struct {
 		name        string

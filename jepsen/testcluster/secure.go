@@ -20,8 +20,8 @@ import (
 // administrator is the identity of the harness.
 const administrator = "jepsen"
 
-// certify makes an authority, and one certificate for all nodes. It returns the arguments by which they
-// use it and let clients prove who they are.
+// certify creates a CA and one certificate for all nodes. It returns the server arguments that
+// enable TLS and client certificates.
 func (r *Rig) certify(ctx context.Context, nodes []localcluster.Node) (args []string, err error) {
 	in := func(name string) string { return filepath.Join(r.dir, name) }
 	hosts := make([]string, len(nodes))
@@ -48,7 +48,7 @@ func (r *Rig) enforce(ctx context.Context) error {
 		if err == nil {
 			break
 		}
-		if !async.Sleep(ctx, changePause) { // a cluster that has just begun does not know tokens yet
+		if !async.Sleep(ctx, changePause) { // a new cluster does not support tokens yet
 			return fmt.Errorf("make an administrator: %w", err)
 		}
 	}
@@ -64,7 +64,7 @@ func (r *Rig) enforce(ctx context.Context) error {
 	return errors.Join(admin.Access().Enforce(ctx, true), admin.Close())
 }
 
-// Dial returns a client that may do everything. Without endpoints it is one of the whole cluster.
+// Dial returns an administrator's client. Endpoints default to the whole cluster.
 func (r *Rig) Dial(cfg client.Config) (*client.Client, error) {
 	if cfg.Endpoints == nil {
 		cfg.Endpoints = r.Endpoints()

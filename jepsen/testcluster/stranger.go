@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
-// startStranger starts a node that is a cluster of its own, as a machine that was given the
-// address of a former node is. Clients have it in their lists.
+// startStranger starts a foreign single-node cluster, whose address clients have among their
+// endpoints. It simulates a machine that has taken over the address of a former node.
 func (r *Rig) startStranger(ctx context.Context, cfg Config, args []string) error {
 	dir := filepath.Join(cfg.Dir, "stranger")
 	nodes, err := localcluster.PlanFree(dir, 1)
@@ -27,10 +27,10 @@ func (r *Rig) startStranger(ctx context.Context, cfg Config, args []string) erro
 	return r.stranger.StartAll()
 }
 
-// Stranger returns the client address of the other cluster's node.
+// Stranger returns the client address of the foreign cluster's node.
 func (r *Rig) Stranger() string { return r.stranger.Endpoints()[0] }
 
-// closeStranger ends the other cluster. Nothing is done to it, so it must run until then.
+// closeStranger stops the foreign cluster. No fault targets it, so it must still be running.
 func (r *Rig) closeStranger(ctx context.Context) error {
 	if r.stranger == nil || r.stranger.Process(0) == nil {
 		return nil

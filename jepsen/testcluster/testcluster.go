@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package testcluster runs a cluster of real processes of the built program, on a
-// network that can be spoilt if this machine allows it.
+// Package testcluster runs a cluster of real hawser processes, on a network and disks that inject
+// faults if the machine supports them.
 package testcluster
 
 import (
@@ -30,50 +30,48 @@ import (
 	"github.com/hawserdb/hawser/jepsen/runner"
 )
 
-// Config describes a rig.
+// Config configures a test cluster.
 type Config struct {
 	// Program is the hawser executable.
 	Program string
-	// Previous is one of an older version, with which the cluster begins; "" for none.
+	// Previous is the executable of an older version with which the cluster starts, or "".
 	Previous string
 	// Dir holds the nodes' files; it must be empty.
 	Dir string
-	// Nodes is how many there are.
+	// Nodes is the number of nodes.
 	Nodes int
-	// Seed decides what links do by chance.
+	// Seed seeds the random behavior of the links.
 	Seed uint64
-	// Secure has clients use TLS and prove who they are.
+	// Secure makes clients use TLS and authenticate.
 	Secure bool
 	Log    *slog.Logger
 }
 
-// Rig is a running cluster of Size nodes, and a place for one more that may join
-// it. Its methods may be called from any goroutine.
+// Rig is a running cluster of Size nodes, with a spare slot for one more. It is safe for concurrent
+// use.
 type Rig struct {
 	*localcluster.Cluster
 
-	// Network joins the nodes, and this process with all others, which is host
-	// Hosts(); nil when they are joined by loopback. Joined says by what, and why by
-	// nothing better.
+	// Network connects the nodes and this process, which is host Hosts(). It is nil if the nodes
+	// use loopback. Joined describes the network, with the reason for any fallback.
 	Network *faultnet.LAN
 	Joined  string
-	// Disks are those of the nodes; nil when they use the machine's, and
-	// WithoutDisks says why.
+	// Disks holds the nodes' disks. It is nil if they use the machine's disk, and WithoutDisks then
+	// gives the reason.
 	Disks        []*faultfs.Disk
 	WithoutDisks string
-	// Crews are the processes of clients; who starts them sets and ends them.
+	// Crews holds the client processes. The caller starts, assigns and stops them.
 	Crews []*clientproc.Crew
-	// Resource is the process of the resource that locks guard; who starts it sets and
-	// ends it.
+	// Resource is the process of the fenced resource. The caller starts, assigns and stops it.
 	Resource *clientproc.Resource
-	// WithoutClocks is why the clock of a node cannot be set; "" when it can.
+	// WithoutClocks is the reason that the nodes' clocks cannot be set, or "".
 	WithoutClocks string
 
-	// Previous is the program of an older version, "" for none.
+	// Previous is the executable of an older version, or "".
 	Previous string
 
-	// Files are by which clients prove to be administrators, whose Token it is, and AuthorityKey is that
-	// of the authority Files.CA. They are empty if all clients may do everything.
+	// Files holds an administrator's credentials, and Token is that administrator's token.
+	// AuthorityKey is the key file of the CA in Files.CA. All are empty without access control.
 	Files               client.Files
 	Token, AuthorityKey string
 
@@ -83,7 +81,7 @@ type Rig struct {
 	stranger *localcluster.Cluster
 }
 
-// startTime bounds the start of a cluster, stopTime its end.
+// Timeouts for starting and stopping a cluster.
 const (
 	startTime = 60 * time.Second
 	stopTime  = 20 * time.Second
@@ -152,8 +150,8 @@ func (r *Rig) command(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// sweep takes away what harnesses have left that were killed, or have panicked. What
-// cannot be taken away is in nobody's way.
+// sweep removes the mounts and namespaces left by harnesses that were killed or panicked. Leftovers
+// that it cannot remove do no harm.
 func sweep(log *slog.Logger) {
 	for what, sweep := range map[string]func() ([]string, error){"disks": faultfs.Sweep, "network namespaces": faultnet.Sweep} {
 		if swept, err := sweep(); len(swept) > 0 || err != nil {
@@ -162,8 +160,8 @@ func sweep(log *slog.Logger) {
 	}
 }
 
-// mount gives every node a disk of its own, or none if that cannot be done here. The
-// error is of a disk that was made and cannot be taken away again.
+// mount gives a faultfs disk to every node, or to none if the machine does not support that. It
+// fails only if it cannot unmount a disk that it mounted.
 func (r *Rig) mount(cfg Config, nodes []localcluster.Node) error {
 	for i := range nodes {
 		d, err := faultfs.Mount(nodes[i].Dir)
@@ -190,16 +188,16 @@ func (r *Rig) unmount() error {
 	return errors.Join(errs...)
 }
 
-// Size returns the number of nodes that the cluster is to have.
+// Size returns the intended number of nodes.
 func (r *Rig) Size() int { return len(r.Endpoints()) }
 
-// Spare is the place of a further node.
+// Spare returns the index of the spare slot.
 func (r *Rig) Spare() int { return r.Size() }
 
-// Hosts returns the number of hosts of the network that nodes may have.
+// Hosts returns the number of network hosts available to nodes.
 func (r *Rig) Hosts() int { return len(r.Nodes()) }
 
-// Leader returns the node that says it leads, -1 when none that answers does.
+// Leader returns the index of a node that claims to be the leader, or -1.
 func (r *Rig) Leader(ctx context.Context) int {
 	for i := range r.Nodes() {
 		if value, err := r.Metric(ctx, i, "hawser_leader"); err == nil && value == 1 {
@@ -214,10 +212,10 @@ func (r *Rig) Metric(ctx context.Context, i int, name string) (float64, error) {
 	return runner.Metric(ctx, http.DefaultClient, r.Nodes()[i].HTTP, name)
 }
 
-// Running reports whether the newest process of a node has not ended.
+// Running reports whether the current process of node i is running.
 func (r *Rig) Running(i int) bool { return r.Process(i).Running() }
 
-// Start starts a node, unless its place is empty.
+// Start starts node i, unless its slot should be empty.
 func (r *Rig) Start(i int) error {
 	if r.roles.isAway(i) {
 		return nil
@@ -230,8 +228,8 @@ func (r *Rig) Start(i int) error {
 	return r.Cluster.Start(i)
 }
 
-// Revive starts every node that has ended, as a supervisor does, and none that
-// refuses to run. An end that no fault explains is an error.
+// Revive restarts every node that has exited, like a supervisor, except those that refuse to run.
+// It returns an error for an exit that no fault explains.
 func (r *Rig) Revive() error {
 	for i := range r.Nodes() {
 		if r.Process(i) == nil || r.Running(i) {
@@ -250,8 +248,8 @@ func (r *Rig) Revive() error {
 	return nil
 }
 
-// Explain returns an error if a node has ended by itself for another reason than
-// that its disk had failed it, that its files were damaged, or that it was removed.
+// Explain returns an error if node i exited by itself for a reason other than a disk fault, damaged
+// files or its removal.
 func (r *Rig) Explain(i int) error {
 	p := r.Process(i)
 	code := p.ExitCode()
@@ -260,7 +258,7 @@ func (r *Rig) Explain(i int) error {
 	case panicked:
 	case code == 0 && p.AskedToStop(), code == -1 && p.AskedToEnd(), r.Refuses(i):
 		return nil
-	case code == halt.Hung.ExitCode() && r.roles.get(i).stood > hungAfter: // with a write under way
+	case code == halt.Hung.ExitCode() && r.roles.get(i).stood > hungAfter: // paused with a write in flight
 		return nil
 	case r.Disks != nil && explains(r.roles.get(i).began, r.Disks[i].Counts(), code):
 		return nil
@@ -270,19 +268,19 @@ func (r *Rig) Explain(i int) error {
 }
 
 const (
-	// maxTail is how much of the end of a log is looked at.
+	// maxTail is the number of bytes at the end of a log that Explain searches.
 	maxTail = 64 << 10
-	// hungAfter is a little less than the time after which a node gives up a write.
+	// hungAfter is slightly less than a node's timeout for a hung write.
 	hungAfter = 9 * time.Second
 )
 
-// explains reports whether a node ended with a code because of what its disk did wrong
-// between two counts: one that is slow, or hangs, explains nothing but that it was given up.
+// explains reports whether the disk faults between the two counts explain the exit code. A slow or
+// hung disk explains only the exit code for a hung disk.
 func explains(began, ended faultfs.Counts, code int) bool {
 	switch code {
 	case halt.Log.ExitCode(), halt.Stable.ExitCode(), halt.Engine.ExitCode():
 		return ended.SyncErrors > began.SyncErrors || ended.Refused > began.Refused
-	case halt.Directory.ExitCode(): // it could not even note who uses it
+	case halt.Directory.ExitCode(): // the node could not even record that it uses the directory
 		return ended.Refused > began.Refused
 	case halt.Hung.ExitCode():
 		return ended.SlowSyncs > began.SlowSyncs || ended.HungSyncs > began.HungSyncs
@@ -290,10 +288,10 @@ func explains(began, ended faultfs.Counts, code int) bool {
 	return false
 }
 
-// ShownError is a broken promise that the cluster has shown, and no client.
+// ShownError is a violation seen in the cluster's own behavior.
 type ShownError = runner.ShownError
 
-// EndedError is a node that has ended by itself, and no fault explains it.
+// EndedError reports a node exit that no fault explains.
 type EndedError struct {
 	Node     string
 	Code     int
@@ -311,9 +309,9 @@ func (e *EndedError) Error() string {
 	return s + "; see its log, " + e.Log
 }
 
-// Kill ends the process of a node with SIGKILL and waits for its end, for which a
-// sync that hangs must not be waited for. One that has ended by itself is explained: no
-// other would ask.
+// Kill sends SIGKILL to node i and waits for it to exit. It first releases hung syncs, which would
+// block the exit. If the node has already exited, Kill calls Explain, because no later caller
+// would.
 func (r *Rig) Kill(i int) (err error) {
 	if r.Disks != nil {
 		r.Disks[i].Release()
@@ -328,15 +326,13 @@ func (r *Rig) Kill(i int) (err error) {
 	return errors.Join(err, p.Kill())
 }
 
-// Stuck reports whether a node cannot end by itself: its process stands still, or
-// waits for its disk.
+// Stuck reports whether node i cannot exit by itself because it is paused or its disk hangs.
 func (r *Rig) Stuck(i int) bool {
 	return r.Paused(i) || r.Disks != nil && r.Disks[i].Hangs()
 }
 
-// Pause stops the process of a node, and returns once the system says that it
-// stands still. It goes on when Resume was called as often. After an error it was not
-// stopped by this call.
+// Pause stops node i, and waits until the kernel reports it as stopped. Pauses nest: each needs a
+// matching Resume. A failed Pause has no effect.
 func (r *Rig) Pause(i int) error {
 	p := r.Process(i)
 	r.roles.change(i, func(at *place) {
@@ -351,13 +347,13 @@ func (r *Rig) Pause(i int) error {
 	return err
 }
 
-// stoodLong is for how long a process stands still at least that then knows little of the others.
+// stoodLong is the min pause after which a node's view of its peers is out of date.
 const stoodLong = 2 * time.Second
 
-// Begun returns when processes of a node have begun, or gone on after they had stood still for long.
+// Begun returns the times at which node i started, or resumed after a long pause.
 func (r *Rig) Begun(i int) []time.Time { return slices.Clone(r.roles.get(i).begun) }
 
-// Freeze stops a process, and returns once the system says that it stands still.
+// Freeze sends SIGSTOP to p, and waits until the kernel reports it as stopped.
 func Freeze(p *localcluster.Process) error {
 	if err := p.Signal(syscall.SIGSTOP); err != nil {
 		return err
@@ -371,12 +367,12 @@ func Freeze(p *localcluster.Process) error {
 	return fmt.Errorf("process %d does not stop", p.PID())
 }
 
-// Paused reports whether a node's process stands still.
+// Paused reports whether the process of node i is stopped.
 func (r *Rig) Paused(i int) bool { return isStopped(r.Process(i).PID()) }
 
-// Resume ends a Pause. The process goes on if that was the last one.
+// Resume undoes one Pause. The process continues after the last one.
 func (r *Rig) Resume(i int) (err error) {
-	r.roles.change(i, func(at *place) { // so that nobody stops it meanwhile
+	r.roles.change(i, func(at *place) { // under the lock, to exclude a concurrent Pause
 		if at.stops == 1 {
 			if stood := time.Since(at.since); stood > stoodLong {
 				at.begun = append(at.begun, time.Now())
@@ -395,8 +391,8 @@ func isStopped(pid int) bool {
 	return p.State == "T"
 }
 
-// Close ends all nodes and removes the network, also when ctx has ended. A node that has
-// ended for no reason that is known, before or now, is an error.
+// Close stops all nodes and removes the network, even if ctx is done. It returns an error for any
+// unexplained node exit, before or during Close.
 func (r *Rig) Close(ctx context.Context) error {
 	var errs []error
 	for _, d := range r.Disks {
@@ -412,7 +408,7 @@ func (r *Rig) Close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// stopAll ends all nodes, whatever keeps them, and explains the end of each.
+// stopAll stops all nodes, including paused ones, and calls Explain for each.
 func (r *Rig) stopAll(ctx context.Context) error {
 	var errs []error
 	var running []int

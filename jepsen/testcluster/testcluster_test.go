@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/faultfs"
 )
 
-// startScript starts a rig of one node, which is a shell script.
+// startScript starts a cluster whose only node is a shell script.
 func startScript(t *testing.T, script string) *Rig {
 	t.Helper()
 	nodes, err := localcluster.PlanFree(t.TempDir(), 1)
@@ -32,8 +32,8 @@ func startScript(t *testing.T, script string) *Rig {
 	return r
 }
 
-// Claim: two faults may stop one process, and it goes on when both are over: a starved
-// node does not end the pause of another fault. A new process is nobody's.
+// Claim: pauses nest, so starving a node does not end another fault's pause. A new process starts
+// unpaused.
 func TestRig_PausesAddUp(t *testing.T) {
 	r := startScript(t, "exec sleep 60")
 	must := func(errs ...error) {
@@ -65,8 +65,7 @@ func TestRig_PausesAddUp(t *testing.T) {
 	must(r.Kill(0))
 }
 
-// Claim: a node that ends with another code than 0 when it is asked to stop at last is an
-// error, and so is one that has ended before.
+// Claim: Close returns an error if a node exits with a nonzero code, or had already exited.
 func TestRig_CloseExplainsEveryEnd(t *testing.T) {
 	for _, test := range []struct {
 		name, script string
@@ -88,7 +87,7 @@ func TestRig_CloseExplainsEveryEnd(t *testing.T) {
 	}
 }
 
-// Claim: a node that has ended by itself is not made one that was killed by killing it.
+// Claim: killing a node that has already exited does not hide that exit.
 func TestRig_KillExplainsAnEndBefore(t *testing.T) {
 	r := startScript(t, "exit 2")
 	<-r.Process(0).Done()
@@ -97,8 +96,8 @@ func TestRig_KillExplainsAnEndBefore(t *testing.T) {
 	}
 }
 
-// Claim: a disk explains the end of a node by what it did wrong since the node was
-// started, and one that was slow nothing but that it was given up.
+// Claim: only disk faults since the node's start explain its exit, and a slow disk explains only
+// the exit code for a hung disk.
 func TestExplains(t *testing.T) {
 	before := faultfs.Counts{SyncErrors: 1, SlowSyncs: 1, HungSyncs: 1, Refused: 1}
 	failed, full, slow, hung := before, before, before, before
@@ -131,7 +130,7 @@ func TestExplains(t *testing.T) {
 	}
 }
 
-// Claim: when a later disk cannot be made there is none, and not one for some nodes.
+// Claim: if any disk cannot be mounted, no node gets one.
 func TestRig_DisksForAllOrNone(t *testing.T) {
 	nodes, err := localcluster.PlanFree(t.TempDir(), 2)
 	if err != nil {
@@ -149,8 +148,7 @@ func TestRig_DisksForAllOrNone(t *testing.T) {
 	}
 }
 
-// Claim: a call that has panicked is found wherever it stands in a log, and however much
-// came after it.
+// Claim: a panicked call is found anywhere in a log, however much output follows it.
 func TestRig_FindsPanicsOfCalls(t *testing.T) {
 	dir := t.TempDir()
 	log := filepath.Join(dir, "log")

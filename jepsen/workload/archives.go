@@ -21,8 +21,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Archives writes archives while agents are saved, rolled back and forked, reads what
-// is in them, and restores some of it.
+// Archives is a workload that writes archives while agents are saved, rolled back and forked. It
+// reads the archives, and restores parts of them.
 type Archives struct {
 	recorder *history.Recorder
 	forks    atomic.Int64
@@ -30,8 +30,8 @@ type Archives struct {
 	copies   atomic.Int64
 
 	mu sync.Mutex
-	// agents are those that there are, values what they may have saved, and made
-	// what is in the archives, by their names; all are guarded by mu.
+	// agents lists the existing agents, values maps the hashes of attempted saves to their values,
+	// and made holds the contents of each archive by name. All are guarded by mu.
 	agents []string
 	values map[hawser.Hash]string
 	made   map[string]map[string]check.Chain
@@ -39,9 +39,9 @@ type Archives struct {
 
 const (
 	archived = 4
-	// maxArchives bounds what is kept until the end of a run.
+	// maxArchives limits the archives, whose contents stay in memory until the run ends.
 	maxArchives = 100
-	// archiveTime bounds the making of an archive.
+	// archiveTime is the timeout for writing an archive.
 	archiveTime = 10 * time.Second
 )
 
@@ -111,7 +111,7 @@ func (a *Archives) rollback(ctx context.Context, id int, agent *client.Agent, rn
 	op.Version, op.Revision = made.Number, uint64(made.Revision)
 }
 
-// fork makes an agent that shares what it is stored in with another one.
+// fork creates an agent that shares its stored data with source.
 func (a *Archives) fork(ctx context.Context, id int, source *client.Agent) {
 	if a.forks.Add(1) > maxForks {
 		return
@@ -123,13 +123,13 @@ func (a *Archives) fork(ctx context.Context, id int, source *client.Agent) {
 	}
 }
 
-// archive writes an archive, of everything or of our agents only, keeps what it says
-// of them, and restores some.
+// archive writes an archive of all agents or of this workload's agents, records its contents, and
+// restores some versions from it.
 func (a *Archives) archive(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	a.unarchive(ctx, id, conn, a.export(ctx, id, conn, rng), rng)
 }
 
-// export writes an archive and reads it. It returns some versions that are in it.
+// export writes an archive, reads it back, and returns a sample of its versions.
 func (a *Archives) export(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) (some []archivedVersion) {
 	op := a.recorder.Begin(history.Op{
 		Client: id, Kind: history.Archive, Agent: a.Name() + "/", Value: fmt.Sprintf("archive-%d", a.recorder.Next()),
@@ -155,7 +155,7 @@ func (a *Archives) export(ctx context.Context, id int, conn *client.Client, rng 
 	op.Outcome, op.Revision = history.OK, uint64(header.Revision)
 	some, err = a.read(context.WithoutCancel(ctx), f, op.Value, conn.Namespace(), rng)
 	if err != nil {
-		op.Error = err.Error() // what has come is no archive: the checker says so
+		op.Error = err.Error() // the archive is unreadable, which the checker reports
 	}
 	return some
 }
@@ -182,8 +182,8 @@ func writeArchive(ctx context.Context, conn *client.Client, f *os.File, namespac
 	return h, err
 }
 
-// read verifies an archive, and keeps what it says of our agents. It returns some of
-// their versions.
+// read verifies an archive, and records its contents for this workload's agents. It returns a
+// sample of their versions.
 func (a *Archives) read(ctx context.Context, f *os.File, name, namespace string, rng *rand.Rand) ([]archivedVersion, error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -219,7 +219,7 @@ func (a *Archives) read(ctx context.Context, f *os.File, name, namespace string,
 	return some, nil
 }
 
-// chain is what an archive has of an agent.
+// chain returns the versions of an agent in an archive.
 func (a *Archives) chain(archive *snapshot.Archive, entry snapshot.Entry) (chain check.Chain, err error) {
 	agent, err := archive.History(entry)
 	if err != nil {

@@ -20,10 +20,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Bank moves money between agents by two-phase commit, and counts it: of three
-// clients one owns accounts, one begins transfers, and one counts. A transfer of which
-// nobody knows what became of it, and others now and then, is asked for again by another
-// client: it is the same one.
+// Bank is a workload that moves money between agents with two-phase commit. Of every three clients,
+// one owns accounts, one starts transfers, and one sums the balances. A second client retries every
+// transfer with an unknown outcome, and some others, under the same ID.
 type Bank struct {
 	recorder *history.Recorder
 	site     Site
@@ -31,15 +30,15 @@ type Bank struct {
 
 const (
 	accounts     = 6
-	money        = 100 // of each account, at first
+	money        = 100 // the initial balance of each account
 	transferTime = 3 * time.Second
 )
 
-// aborted is the reason of a transfer that failed because it was.
+// aborted is the Reason of an aborted transfer.
 const aborted = "aborted"
 
-// balance is what an account has, since the transfer Txn, whose owner has read the
-// version Read.
+// balance is the state of an account. Txn is the transfer that wrote it, and Read is the version
+// that the owner read for that transfer.
 type balance struct {
 	Balance int
 	Txn     string `json:",omitempty"`
@@ -81,7 +80,7 @@ func (b *Bank) Run(ctx context.Context, id int, conn *client.Client, rng *rand.R
 	}
 }
 
-// own takes part for whatever account it gets.
+// own tries to claim every account, and votes for those that it gets.
 func (b *Bank) own(ctx context.Context, id int, conn *client.Client) {
 	var owners sync.WaitGroup
 	for i := range accounts {
@@ -124,10 +123,11 @@ func (b *Bank) serve(ctx context.Context, id int, a *client.Agent) {
 		})
 		return next, err
 	}})
-	_ = release(ctx, own) // if it fails, it ends with its TTL
+	_ = release(ctx, own) // on failure, the claim expires with its TTL
 }
 
-// transfer begins one. Its deadline is fixed first, so that anybody can go on with it.
+// transfer starts a transfer. It fixes the deadline first, so that any client can retry the same
+// transaction.
 func (b *Bank) transfer(ctx context.Context, id int, conn, other *client.Client, rng *rand.Rand) {
 	from, amount := rng.IntN(accounts), 1+rng.IntN(50)
 	to := (from + 1 + rng.IntN(accounts-1)) % accounts
@@ -150,8 +150,8 @@ func (b *Bank) transfer(ctx context.Context, id int, conn, other *client.Client,
 	}
 }
 
-// transact begins a transfer or joins it, and records what it is told. Of one that is
-// asked for again the revision may be an old one, and is not recorded.
+// transact starts or joins a transfer, and records the result. It omits the revision of a retry,
+// which may be old.
 func (b *Bank) transact(ctx context.Context, id int, conn *client.Client, txn client.Txn, patience time.Duration, again bool) history.Op {
 	op := b.recorder.Begin(history.Op{
 		Client: id, Kind: history.Transfer, Agent: b.Name() + "/", Value: txn.ID, Agents: []string{txn.Participants[0].Agent, txn.Participants[1].Agent},
@@ -167,7 +167,7 @@ func (b *Bank) transact(ctx context.Context, id int, conn *client.Client, txn cl
 	case told:
 		op.Reason = aborted
 	case errors.Is(err, hawser.ErrRequestExpired):
-		op.Outcome = history.Unknown // it was over before, or never begun
+		op.Outcome = history.Unknown // it finished earlier, or never started
 	case err == nil:
 		op.Numbers = make([]uint64, len(op.Agents))
 		for _, p := range info.Participants {
@@ -182,8 +182,8 @@ func (b *Bank) transact(ctx context.Context, id int, conn *client.Client, txn cl
 	return *op
 }
 
-// another returns another client of the same cluster, which finds the nodes by itself;
-// one without any if they cannot be asked for.
+// another returns a second client of the same cluster, connected to all members. It returns conn if
+// that fails.
 func (b *Bank) another(ctx context.Context, id int, conn *client.Client) *client.Client {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
@@ -204,8 +204,8 @@ func (b *Bank) another(ctx context.Context, id int, conn *client.Client) *client
 	return other
 }
 
-// count reads all accounts at one revision: a list of agents is of one, and
-// versions do not change.
+// count reads all accounts at one revision. That works because a list of agents is a snapshot and
+// versions are immutable.
 func (b *Bank) count(ctx context.Context, id int, conn *client.Client) {
 	op := b.recorder.Begin(history.Op{Client: id, Kind: history.Total, Agent: b.Name() + "/"})
 	defer b.recorder.End(op)

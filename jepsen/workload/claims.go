@@ -17,12 +17,11 @@ import (
 	"github.com/hawserdb/hawser/jepsen/httpclient"
 )
 
-// Claims has clients own agents by turns, and save as their owners. Owners and others
-// hand claims over to some client that waits, and open agents to everybody, and then
-// save without a claim.
+// Claims is a workload in which clients take turns owning agents and saving them. Owners and other
+// clients also hand claims over to waiters, and unclaim agents and then save without a claim.
 type Claims struct{ recorder *history.Recorder }
 
-// claimed is how many agents there are.
+// claimed is the number of agents.
 const claimed = 2
 
 // Name implements Workload.
@@ -44,7 +43,7 @@ func (c *Claims) Run(ctx context.Context, id int, conn *client.Client, rng *rand
 	}
 }
 
-// tenure owns an agent for a while, or until it is lost.
+// tenure owns an agent for a while, or until the claim is lost.
 func (c *Claims) tenure(ctx context.Context, id int, a *client.Agent, rng *rand.Rand) {
 	claim, err := a.Claim(ctx, client.TTL(time.Second))
 	if err != nil {
@@ -66,14 +65,14 @@ func (c *Claims) tenure(ctx context.Context, id int, a *client.Agent, rng *rand.
 		}
 		pause(ctx, rng, 50*time.Millisecond)
 	}
-	end()                     // before anybody else can own it
-	err = release(ctx, claim) // if it fails, the claim ends with its TTL
+	end()                     // before another client can own the agent
+	err = release(ctx, claim) // on failure, the claim expires with its TTL
 	if err == nil && rng.IntN(3) == 0 {
 		overwrite(ctx, r, history.Op{Client: id, Agent: name, Epoch: epoch, Deposed: true}, a, client.WithFence(claim.Fence().Token))
 	}
 }
 
-// take takes the claim of an agent from whoever owns it.
+// take ends the current claim of an agent by a handover or an unclaim.
 func (c *Claims) take(ctx context.Context, id int, a *client.Agent, rng *rand.Rand) {
 	if rng.IntN(3) > 0 {
 		c.handOver(ctx, id, a, rng)
@@ -82,7 +81,7 @@ func (c *Claims) take(ctx context.Context, id int, a *client.Agent, rng *rand.Ra
 	}
 }
 
-// handOver hands a claim over to one of those who wait.
+// handOver hands a claim over to a random waiter.
 func (c *Claims) handOver(ctx context.Context, id int, a *client.Agent, rng *rand.Rand) {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
@@ -99,13 +98,13 @@ func (c *Claims) handOver(ctx context.Context, id int, a *client.Agent, rng *ran
 	})
 }
 
-// handOverBy has hand give an agent to one of those who wait, and records it.
+// handOverBy calls hand to give an agent to a random waiter, and records the result.
 func (c *Claims) handOverBy(id int, agent string, waiters []httpclient.Waiter, rng *rand.Rand, hand func(to, reason string) (hawser.Revision, error)) {
 	if len(waiters) == 0 {
 		return
 	}
 	to := waiters[rng.IntN(len(waiters))].Instance
-	first := slices.IndexFunc(waiters, func(w httpclient.Waiter) bool { return w.Instance == to }) // it may wait twice
+	first := slices.IndexFunc(waiters, func(w httpclient.Waiter) bool { return w.Instance == to }) // an instance may be queued twice
 	op := c.recorder.Begin(history.Op{
 		Client: id, Kind: history.HandOver, Agent: agent, To: to, Lease: waiters[first].Lease, Value: fmt.Sprintf("c%d-%d", id, c.recorder.Next()),
 	})
@@ -115,8 +114,8 @@ func (c *Claims) handOverBy(id int, agent string, waiters []httpclient.Waiter, r
 	op.Outcome, op.Error = outcome(err)
 }
 
-// unclaim opens an agent to everybody, and saves without a claim, until somebody
-// owns it again and a little longer.
+// unclaim unclaims an agent, and then makes a few saves without a claim, which may race with the
+// next claim.
 func (c *Claims) unclaim(ctx context.Context, id int, a *client.Agent, rng *rand.Rand) {
 	name := a.ID().Name
 	op := c.recorder.Begin(history.Op{Client: id, Kind: history.Unclaim, Agent: name, Value: fmt.Sprintf("c%d-%d", id, c.recorder.Next())})

@@ -12,16 +12,16 @@ import (
 	"sync"
 )
 
-// A value may ask for content of a size, in bytes, that cannot be packed: one in
-// which everything differs from all other states, or one of which nearly all is
-// the same in all states of the agent with that size.
+// These value prefixes request incompressible content of a given size in bytes. With newOf, the
+// content differs completely from every other state. With sameOf, it is nearly identical to the
+// agent's other states of that size.
 const (
 	newOf  = "new"
 	sameOf = "same"
 )
 
-// large returns what a value begins with whose content is large: now and then more
-// than what is sent in one part, and seldom some MiB.
+// large returns a value prefix that requests large content: sometimes more than fits in one part,
+// and rarely several MiB.
 func large(rng *rand.Rand) string {
 	how, size := newOf, 130<<10+rng.IntN(300<<10)
 	if rng.IntN(2) == 0 {
@@ -33,7 +33,7 @@ func large(rng *rand.Rand) string {
 	return how + strconv.Itoa(size) + "-"
 }
 
-// sizeOf returns the size that a value asks for, 0 for none.
+// sizeOf returns the size that value requests with the prefix how, or 0.
 func sizeOf(value, how string) int {
 	rest, _ := strings.CutPrefix(value, how)
 	digits, _, _ := strings.Cut(rest, "-")
@@ -43,8 +43,8 @@ func sizeOf(value, how string) int {
 	return 0
 }
 
-// content is the state that stands for a value: a few kilobytes, of which most
-// are the same in all states of the agent, or what the value asks for.
+// content returns the state that represents value. Unless value requests a size, the state has a
+// few kilobytes, mostly shared with the agent's other states.
 func content(agent, value string) []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n%s\n", value, agent)
@@ -57,7 +57,7 @@ func content(agent, value string) []byte {
 	return []byte(b.String() + facts(agent))
 }
 
-// knownFacts has the facts of each agent, which take longer to make than a save does.
+// knownFacts caches the result of facts, which takes longer to compute than a save.
 var knownFacts sync.Map
 
 // facts returns the part that all small states of an agent share.
@@ -81,8 +81,8 @@ func noise(head, seed string, size int) []byte {
 	return b
 }
 
-// valueOf returns the value for which a state stands; one that is no state of the
-// agent stands for itself, which nobody has saved.
+// valueOf returns the value that state represents. For an invalid state, it returns a description
+// that matches no saved value.
 func valueOf(agent string, state []byte) string {
 	value, _, _ := strings.Cut(string(state[:min(len(state), 200)]), "\n")
 	if string(content(agent, value)) != string(state) {

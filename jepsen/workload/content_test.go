@@ -10,8 +10,7 @@ import (
 	"testing"
 )
 
-// Claim: a state stands for its value and no other, whatever its size, and large
-// ones are as large as they say.
+// Claim: a state of any size maps back to its own value, and a large state has the requested size.
 func TestContent_StandsForItsValue(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))

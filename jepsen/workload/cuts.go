@@ -17,20 +17,20 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Cuts saves groups of agents together, makes cuts of them meanwhile, and rolls
-// groups back to their cuts.
+// Cuts is a workload that saves groups of agents atomically, creates cuts of them concurrently, and
+// rolls groups back to their cuts.
 type Cuts struct {
 	recorder *history.Recorder
 
 	mu sync.Mutex
-	// cuts are the newest names of cuts of each group, guarded by mu.
+	// cuts holds the names of each group's newest cuts. It is guarded by mu.
 	cuts [groups][]string
 }
 
 const (
 	groups  = 2
 	members = 4
-	// keptCuts is how many cuts of a group there are at a time.
+	// keptCuts is the max number of cuts per group.
 	keptCuts = 10
 )
 
@@ -95,7 +95,7 @@ func (c *Cuts) save(ctx context.Context, id int, conn *client.Client, group int)
 	})
 }
 
-// heads reads which versions the agents of a group have; a list is of one revision.
+// heads reads the head versions of a group. A list is a snapshot at one revision.
 func (c *Cuts) heads(ctx context.Context, id int, conn *client.Client, group int) {
 	record(ctx, c.recorder, history.Op{Client: id, Kind: history.Heads, Agent: c.group(group)}, func(ctx context.Context, op *history.Op) error {
 		for a, err := range conn.Agents(ctx, c.group(group)) {
@@ -108,7 +108,7 @@ func (c *Cuts) heads(ctx context.Context, id int, conn *client.Client, group int
 	})
 }
 
-// cut makes a cut of a group, by its names or by its prefix, and removes an old one.
+// cut creates a cut of a group, by agent names or by prefix, and deletes an old cut.
 func (c *Cuts) cut(ctx context.Context, id int, conn *client.Client, group int, rng *rand.Rand) {
 	op := c.recorder.Begin(history.Op{
 		Client: id, Kind: history.Cut, Agent: c.group(group), Value: fmt.Sprintf("%s/c%d", c.group(group), c.recorder.Next()),
@@ -127,11 +127,11 @@ func (c *Cuts) cut(ctx context.Context, id int, conn *client.Client, group int, 
 		return
 	}
 	if old := c.keep(group, op.Value); old != "" {
-		_ = conn.DeleteCut(ctx, old) // if it stays, it does no harm
+		_ = conn.DeleteCut(ctx, old) // a leftover cut is harmless
 	}
 }
 
-// took notes what is in a cut.
+// took copies the contents of cut into op.
 func took(op *history.Op, cut hawser.Cut) {
 	op.Revision = uint64(cut.Revision)
 	for _, a := range cut.Agents {
@@ -139,7 +139,7 @@ func took(op *history.Op, cut hawser.Cut) {
 	}
 }
 
-// keep notes the name of a cut, and returns one that is to go.
+// keep records the name of a cut, and returns the name of an old cut to delete, or "".
 func (c *Cuts) keep(group int, name string) (old string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,7 +149,7 @@ func (c *Cuts) keep(group int, name string) (old string) {
 	return old
 }
 
-// choose returns the name of a cut of a group, "" if there is none.
+// choose returns the name of a random cut of a group, or "".
 func (c *Cuts) choose(group int, rng *rand.Rand) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -165,7 +165,7 @@ func (c *Cuts) show(ctx context.Context, id int, conn *client.Client, group int,
 	if name == "" {
 		return
 	}
-	// The revision that is told is that of the cut, and old.
+	// The reported revision is the cut's, so it is stale.
 	op := c.recorder.Begin(history.Op{Client: id, Kind: history.ShowCut, Agent: c.group(group), Value: name, Stale: true})
 	defer c.recorder.End(op)
 	ctx, cancel := context.WithTimeout(ctx, callTime)
@@ -182,8 +182,7 @@ func (c *Cuts) show(ctx context.Context, id int, conn *client.Client, group int,
 	}
 }
 
-// rollback rolls a group back to a cut, and repeats that if it is unknown whether
-// it was done.
+// rollback rolls a group back to a cut. It sometimes retries if the outcome is unknown.
 func (c *Cuts) rollback(ctx context.Context, id int, conn *client.Client, group int, rng *rand.Rand) {
 	name := c.choose(group, rng)
 	if name == "" {
@@ -194,7 +193,7 @@ func (c *Cuts) rollback(ctx context.Context, id int, conn *client.Client, group 
 	err := c.rollBackTo(ctx, conn, op)
 	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok && rng.IntN(2) == 0 && ctx.Err() == nil {
 		if err := c.rollBackTo(ctx, conn, op, client.RepeatOf(unknown.RequestID)); err != nil {
-			op.Outcome = history.Unknown // the first attempt may have done it
+			op.Outcome = history.Unknown // the first attempt may have succeeded
 		}
 	}
 }

@@ -20,9 +20,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Dial returns the connection of a client of a workload, whose renewals of leases
-// are recorded. It waits until the client has met its cluster: one that meets nobody but the
-// node of another cluster belongs there, and finds nothing.
+// Dial connects a workload client, and records its lease renewals. It retries until the client has
+// reached the right cluster, because a client that first reaches the foreign node binds to the
+// foreign cluster and finds nothing there.
 func Dial(
 	ctx context.Context, r *history.Recorder, site Site, w Workload, id int, endpoints []string, more ...grpc.DialOption,
 ) (*client.Client, error) {
@@ -45,21 +45,22 @@ func Dial(
 	}
 }
 
-// DialNode returns a connection to one node, which goes to no other and keeps no copies
-// of states: what it reads that may be stale is what the node itself has.
+// DialNode returns a client that contacts only one node and caches no states, so its stale reads
+// return that node's own data.
 func DialNode(site Site, endpoint string) (*client.Client, error) {
 	return client.Dial(client.Config{
 		Endpoints: []string{endpoint}, Instance: Instance(), Files: site.Files, MaxCachedBytes: -1, DialOptions: []grpc.DialOption{site.Only(Harness, endpoint)},
 	})
 }
 
-// Harness is the id of connections that belong to no client of a workload.
+// Harness is the client ID of connections that belong to no workload client.
 const Harness = -100
 
-// Instance returns a new name for a client. The default name has the process id, which no seed repeats.
+// Instance returns a new instance name. The default name contains the process ID, which a seed
+// cannot reproduce.
 func Instance() string { return "harness-" + rand.Text() }
 
-// connect opens a connection of the client id.
+// connect opens a connection for the client id.
 func (s Site) connect(ctx context.Context, id int, network, address string) (net.Conn, error) {
 	if s.Connect != nil {
 		return s.Connect(ctx, id, address)
@@ -77,8 +78,8 @@ func (s Site) Through(id int) []grpc.DialOption {
 	})}
 }
 
-// Only keeps the client id at one node. Without it a client that is given one endpoint learns
-// from the first answer who leads, and asks the leader too, also for what may be stale.
+// Only returns an option that restricts the client id to one node. Otherwise a client with one
+// endpoint learns the leader from the first response, and sends even stale reads there.
 func (s Site) Only(id int, endpoint string) grpc.DialOption {
 	return grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 		if address != endpoint {

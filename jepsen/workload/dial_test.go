@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// lister is a node without agents that says who leads.
+// lister is a fake node without agents whose responses name the leader.
 type lister struct {
 	hawserv1.UnimplementedStateServer
 
@@ -49,8 +49,8 @@ func serve(t *testing.T, l *lister) (address string) {
 	return listener.Addr().String()
 }
 
-// Claim: what a node has is asked of that node. A client that knows one endpoint asks the
-// leader as well, of which every answer tells: it would say for a follower what the leader has.
+// Claim: DialNode contacts only the given node. A normal client would also contact the leader that
+// each response names, and would report the leader's data as the follower's.
 func TestDialNode_AsksNoOther(t *testing.T) {
 	leader := &lister{name: "a", leader: "a"}
 	follower := &lister{name: "b", leader: "a", leaderAddress: serve(t, leader)}

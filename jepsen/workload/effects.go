@@ -21,34 +21,32 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Effects has agents pay at a server outside of the cluster, which counts. They go
-// back to earlier versions and are forked now and then, and pay under the same ids
-// again.
+// Effects is a workload in which agents pay at an external server that records every request. The
+// agents are sometimes rolled back or forked, and then pay again under the same effect IDs.
 type Effects struct {
 	recorder *history.Recorder
 	forks    atomic.Int64
 
 	mu sync.Mutex
-	// agents are those that there are; used are the effects of each that
-	// somebody has begun, or tried to. Both are guarded by mu.
+	// agents lists the existing agents, and used holds the effects that clients have tried to begin
+	// for each. Both are guarded by mu.
 	agents []string
 	used   map[string]map[string]bool
-	// receipts are of the payments by key, guarded by mu.
+	// receipts maps the key of a payment to its receipt. It is guarded by mu.
 	receipts map[string]string
 }
 
 const (
-	// payers are the agents at first. The second half has owners.
+	// payers is the initial number of agents. The second half of them are claimed.
 	payers = 4
-	// maxForks is how often agents are made of others.
+	// maxForks is the max number of forks.
 	maxForks = 8
-	// paymentsLast is how long agents use effects before they take others, of which
-	// each has so many at a time.
+	// Each agent uses a set of payments effects, and moves to a new set every paymentsLast.
 	paymentsLast = 4 * time.Second
 	payments     = 8
 )
 
-// policyOf returns the policy of an effect, which is the same for all that begin it.
+// policyOf returns the policy encoded in an effect's ID, so that all callers use the same one.
 func policyOf(effect string) hawser.EffectPolicy {
 	switch name, _, _ := strings.Cut(effect, "-"); name {
 	case hawser.OnUnknownRetry.String():
@@ -59,13 +57,14 @@ func policyOf(effect string) hawser.EffectPolicy {
 	return hawser.OnUnknownAsk
 }
 
-// Errors of the payment server: it has done nothing, or nobody knows.
+// Errors of the payment server. After errRefused it did nothing, and after errNoAnswer the outcome
+// is unknown.
 var (
 	errRefused  = errors.New("the payment was refused")
 	errNoAnswer = errors.New("the payment server did not answer")
 )
 
-// payer is what has effects: an agent, or the claim of one.
+// payer is an agent or a claim that can run effects.
 type payer interface {
 	worker
 	Effect(
@@ -112,7 +111,7 @@ func (e *Effects) choose(rng *rand.Rand) (name string, owned bool) {
 	return e.agents[i], i >= payers/2 && i < payers
 }
 
-// effect chooses an effect of these days, or now and then one of before.
+// effect chooses an effect from the current set, or sometimes from an earlier set.
 func (e *Effects) effect(agent string, rng *rand.Rand) string {
 	days := int(e.recorder.Now() / paymentsLast)
 	if rng.IntN(5) == 0 {
@@ -133,8 +132,8 @@ func (e *Effects) use(agent, effect string) {
 	e.used[agent][effect] = true
 }
 
-// tenure owns an agent for a while, or until it is lost. After that it must not
-// begin anything.
+// tenure owns an agent for a while, or until the claim is lost. It sometimes tries to begin an
+// effect after the release, which must fail.
 func (e *Effects) tenure(ctx context.Context, id int, a *client.Agent, rng *rand.Rand) {
 	claiming, cancel := context.WithTimeout(ctx, callTime)
 	own, err := a.Claim(claiming, client.TTL(time.Second))
@@ -152,7 +151,7 @@ func (e *Effects) tenure(ctx context.Context, id int, a *client.Agent, rng *rand
 	releasing, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
 	defer cancel()
 	if err := own.Release(releasing); err != nil || rng.IntN(3) > 0 {
-		return // if it fails, the claim ends with its TTL
+		return // on failure, the claim expires with its TTL
 	}
 	op := e.begin(history.Op{Client: id, Kind: history.Begin, Agent: a.ID().Name, Effect: fmt.Sprintf("ask-late-%d", e.recorder.Next()), Deposed: true})
 	defer e.recorder.End(op)
@@ -165,7 +164,7 @@ func (e *Effects) begin(op history.Op) *history.Op {
 	return e.recorder.Begin(op)
 }
 
-// act does one thing that agents do.
+// act performs one random operation.
 func (e *Effects) act(ctx context.Context, id int, a *client.Agent, by payer, rng *rand.Rand) {
 	name := a.ID().Name
 	switch dice := rng.IntN(100); {
@@ -180,8 +179,8 @@ func (e *Effects) act(ctx context.Context, id int, a *client.Agent, by payer, rn
 	}
 }
 
-// run runs an effect and records its end. One that has ended must not end
-// otherwise, which is tried now and then.
+// run runs an effect and records its result. It sometimes tries to overwrite the result, which must
+// fail.
 func (e *Effects) run(ctx context.Context, id int, a *client.Agent, by payer, rng *rand.Rand) {
 	effect := e.effect(a.ID().Name, rng)
 	op := e.begin(history.Op{Client: id, Kind: history.Run, Agent: a.ID().Name, Effect: effect})
@@ -192,7 +191,7 @@ func (e *Effects) run(ctx context.Context, id int, a *client.Agent, by payer, rn
 	})
 	cancel()
 	switch {
-	case errors.Is(err, errRefused) && hawser.CodeOf(err) == hawser.CodeInternal: // and that is recorded
+	case errors.Is(err, errRefused) && hawser.CodeOf(err) == hawser.CodeInternal: // the failure is recorded in the journal
 		op.Outcome, op.Value = history.OK, check.FailedEnd
 	default:
 		told(op, result, err)
@@ -203,22 +202,22 @@ func (e *Effects) run(ctx context.Context, id int, a *client.Agent, by payer, rn
 	}
 }
 
-// told notes what somebody was told of an effect.
+// told sets the outcome of op from the result of an effect.
 func told(op *history.Op, result []byte, err error) {
 	switch {
 	case err == nil:
 		op.Outcome, op.Value = history.OK, string(result)
 	case errors.Is(err, hawser.ErrEffectFailed):
 		op.Outcome, op.Value = history.OK, check.FailedEnd
-	case op.Key != "": // it has run, and its end may be recorded
+	case op.Key != "": // the effect ran, and its result may be recorded
 		op.Outcome, op.Error = history.Unknown, err.Error()
 	default:
 		op.Outcome, op.Error = outcome(err)
 	}
 }
 
-// forge records another end of an effect that has ended. Of an agent with an owner
-// it is refused anyway.
+// forge tries to record a different result for a finished effect. For a claimed agent, the call is
+// refused in any case.
 func (e *Effects) forge(ctx context.Context, id int, a *client.Agent, effect string) {
 	op := e.begin(history.Op{
 		Client: id, Kind: history.Finish, Agent: a.ID().Name, Effect: effect, Value: fmt.Sprintf("forged-%d", e.recorder.Next()),
@@ -230,7 +229,7 @@ func (e *Effects) forge(ctx context.Context, id int, a *client.Agent, effect str
 	op.Outcome, op.Error = outcome(err)
 }
 
-// runAndSave runs an effect and records its end with a save.
+// runAndSave runs an effect and records its result with a save.
 func (e *Effects) runAndSave(ctx context.Context, id int, name string, by payer, rng *rand.Rand) {
 	receipt := e.beginAndPay(ctx, id, name, by, rng)
 	if receipt.Value == "" {
@@ -240,7 +239,8 @@ func (e *Effects) runAndSave(ctx context.Context, id int, name string, by payer,
 	overwrite(ctx, e.recorder, op, by, client.EffectDone(receipt.Effect, []byte(receipt.Value)))
 }
 
-// beginAndPay returns the receipt if it was told to pay, and did.
+// beginAndPay begins an effect, and pays if the cluster permits. It returns the receipt of a
+// successful payment.
 func (e *Effects) beginAndPay(ctx context.Context, id int, name string, by payer, rng *rand.Rand) (receipt history.Op) {
 	effect := e.effect(name, rng)
 	op := e.begin(history.Op{Client: id, Kind: history.Begin, Agent: name, Effect: effect})
@@ -263,7 +263,7 @@ func (e *Effects) beginAndPay(ctx context.Context, id int, name string, by payer
 	return receipt
 }
 
-// endOf is how an effect ended, "" if it is open.
+// endOf returns the result of an effect, or "" if it is unfinished.
 func endOf(e hawser.Effect) string {
 	switch e.State {
 	case hawser.EffectDone:
@@ -275,8 +275,8 @@ func endOf(e hawser.Effect) string {
 	return ""
 }
 
-// pay is the payment server. It may be slow, refuse, or do it and not say so. It
-// keeps the keys of effects that may be run again, and not those of others.
+// pay simulates the payment server. It may be slow, refuse, or pay without responding. It
+// deduplicates by key only for effects with the retry policy.
 func (e *Effects) pay(ctx context.Context, by history.Op, rng *rand.Rand) ([]byte, error) {
 	op := e.recorder.Begin(history.Op{Client: by.Client, Kind: history.Pay, Agent: by.Agent, Effect: by.Effect, Key: by.Key})
 	defer e.recorder.End(op)
@@ -309,8 +309,8 @@ func (e *Effects) receipt(by history.Op) string {
 	return receipt
 }
 
-// goBack rolls an agent back, and looks at what it is told of the effects before
-// and after it.
+// goBack restores or rolls back to an earlier version, and records the effects that the restores
+// report.
 func (e *Effects) goBack(ctx context.Context, id int, name string, by payer, rng *rand.Rand) {
 	head := e.restore(ctx, id, name, by, 0).Version
 	if head < 2 {
@@ -333,7 +333,7 @@ func (e *Effects) rollback(ctx context.Context, id int, name string, by payer, t
 	})
 }
 
-// restore reads a version, the head for 0, and what it tells of effects.
+// restore reads a version, or the head if number is 0, and records the reported effects.
 func (e *Effects) restore(ctx context.Context, id int, name string, by payer, number uint64) history.Op {
 	return record(ctx, e.recorder, history.Op{Client: id, Kind: history.Restore, Agent: name, Number: number}, func(ctx context.Context, op *history.Op) error {
 		cp, err := by.Restore(ctx, client.AtVersion(number))
@@ -345,8 +345,8 @@ func (e *Effects) restore(ctx context.Context, id int, name string, by payer, nu
 	})
 }
 
-// fork makes an agent of another one. Nobody uses one of which it is unknown
-// whether it is there: a save would make it another agent.
+// fork forks a random agent. Clients use the fork only if it certainly exists, because a save would
+// otherwise create an unrelated agent.
 func (e *Effects) fork(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	if e.forks.Add(1) > maxForks {
 		return
@@ -371,7 +371,7 @@ func (e *Effects) Finish(ctx context.Context, conn *client.Client) error {
 	return nil
 }
 
-// journal records what there is of an effect.
+// journal records the journal entry of an effect.
 func (e *Effects) journal(ctx context.Context, a *client.Agent, effect string) error {
 	op := e.recorder.Begin(history.Op{Kind: history.Journal, Agent: a.ID().Name, Effect: effect})
 	defer e.recorder.End(op)

@@ -21,20 +21,19 @@ type held interface {
 }
 
 const (
-	// lookTime is how often a holder looks whether it still is one.
+	// lookTime is the interval at which a holder checks that it still holds its claim or lock.
 	lookTime = 20 * time.Millisecond
-	// stoodStill is how late it then is if its process has not run for a while.
+	// stoodStill is the delay of a check beyond which the process counts as paused.
 	stoodStill = 100 * time.Millisecond
 )
 
-// own records that a client holds something, until it is lost or end is called,
-// which is before it is given back.
+// own records that a client holds h, until h is lost or end is called. Call end before releasing h.
 func own(ctx context.Context, r *history.Recorder, id int, agent string, h held) (end func()) {
 	op := r.Begin(history.Op{Client: id, Kind: history.Own, Agent: agent, Epoch: number(h)})
 	if h.Do(ctx, nothing) == nil {
 		op.Sure = op.Call
 	} else {
-		op.Paused = true // the process stood still between the grant and now
+		op.Paused = true // the process was paused since the grant
 	}
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -49,15 +48,15 @@ func own(ctx context.Context, r *history.Recorder, id int, agent string, h held)
 	})
 }
 
-// release gives back what a client holds, also when its time is over.
+// release releases h, even if ctx is done.
 func release(ctx context.Context, h held) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
 	defer cancel()
 	return h.Release(ctx)
 }
 
-// look notes when it was certain last that op is held, until it is lost or stop is
-// closed. What is held at a later look was held when the look began.
+// look keeps op.Sure at the last time when h was certainly held, until h is lost or stop is closed.
+// A successful check proves ownership at the time that the check started.
 func look(ctx context.Context, r *history.Recorder, h held, op *history.Op, stop <-chan struct{}) {
 	ticker := time.NewTicker(lookTime)
 	defer ticker.Stop()
@@ -82,7 +81,7 @@ func look(ctx context.Context, r *history.Recorder, h held, op *history.Op, stop
 
 func nothing(context.Context) error { return nil }
 
-// number is that of the grant: it rises from one to the next.
+// number returns the epoch of the grant, which increases from grant to grant.
 func number(h held) uint64 {
 	_, n := hawser.SplitToken(h.Fence().Token)
 	return n

@@ -62,8 +62,8 @@ func (r *Register) stepHTTP(ctx context.Context, id int, a *httpclient.Agent, s 
 	return r.restoreHTTP(ctx, of, a)
 }
 
-// saveHTTP saves, with a condition if there is one, or if nothing is known of the agent. Some
-// states are sent as what differs from the one before.
+// saveHTTP saves a state, sometimes as a delta. The save is conditional if op.Expect is set or the
+// agent has not been seen.
 func (r *Register) saveHTTP(ctx context.Context, op history.Op, a *httpclient.Agent, s *seen, rng *rand.Rand) history.Op {
 	if op.Expect == nil && !a.Seen() {
 		op.Expect = new(uint64)
@@ -108,7 +108,7 @@ func (r *Register) restoreHTTP(ctx context.Context, of history.Op, a *httpclient
 	})
 }
 
-// claimHTTP owns an agent and records its renewals.
+// claimHTTP claims an agent and records the renewals of its lease.
 func claimHTTP(ctx context.Context, r *history.Recorder, w Workload, id int, api *httpclient.Client, agent string) (*httpclient.Claim, error) {
 	const ttl = time.Second
 	return api.Claim(ctx, agent, ttl, func(lease string, sent time.Time) {
@@ -132,7 +132,7 @@ func (c *Claims) RunHTTP(ctx context.Context, id int, api *httpclient.Client, rn
 	}
 }
 
-// takeHTTP takes the claim of an agent from whoever owns it.
+// takeHTTP ends the current claim of an agent by a handover or an unclaim.
 func (c *Claims) takeHTTP(ctx context.Context, id int, a *httpclient.Agent, rng *rand.Rand) {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
@@ -158,7 +158,7 @@ func (c *Claims) tenureHTTP(ctx context.Context, id int, claim *httpclient.Claim
 		save(ctx, c.recorder, saving, send)
 		pause(ctx, rng, 50*time.Millisecond)
 	}
-	end() // before anybody else can own it
+	end() // before another client can own the agent
 	if err := release(ctx, claim); err == nil && rng.IntN(3) == 0 {
 		saving.Deposed = true
 		save(ctx, c.recorder, saving, send)
@@ -201,7 +201,8 @@ func (e *Effects) tenureHTTP(ctx context.Context, id int, api *httpclient.Client
 	op.Outcome, op.Error = outcome(err)
 }
 
-// runHTTP begins an effect, runs it if it is told to, and records its end alone or with a save.
+// runHTTP begins an effect, runs it if the cluster permits, and records its result, alone or with a
+// save.
 func (e *Effects) runHTTP(ctx context.Context, id int, a *httpclient.Agent, rng *rand.Rand) {
 	begun := e.beginHTTP(ctx, id, a, rng)
 	if begun.Key == "" {
@@ -216,7 +217,7 @@ func (e *Effects) runHTTP(ctx context.Context, id int, a *httpclient.Agent, rng 
 	case errors.Is(err, errRefused):
 		failed = err.Error()
 	default:
-		return // nobody knows
+		return // the outcome is unknown
 	}
 	if failed == "" && rng.IntN(2) == 0 {
 		op := history.Op{Client: id, Agent: a.Name(), Effect: begun.Effect, Values: []string{string(receipt)}}
@@ -235,7 +236,7 @@ func (e *Effects) runHTTP(ctx context.Context, id int, a *httpclient.Agent, rng 
 	op.Outcome, op.Error = outcome(a.FinishEffect(finishing, begun.Effect, string(receipt), failed))
 }
 
-// beginHTTP returns an operation with a key if the effect is to be run.
+// beginHTTP begins an effect. The returned operation has a key if the caller must run the effect.
 func (e *Effects) beginHTTP(ctx context.Context, id int, a *httpclient.Agent, rng *rand.Rand) history.Op {
 	effect := e.effect(a.Name(), rng)
 	op := e.begin(history.Op{Client: id, Kind: history.Begin, Agent: a.Name(), Effect: effect})

@@ -22,23 +22,24 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Identities gives identities the right to an agent of their own, and takes it away: it revokes
-// their tokens, or removes their rule, also of those that have a certificate. They call every node all the time,
-// whether they may or not.
+// Identities is a workload that grants each identity access to its own agent, and then revokes its
+// tokens or removes its rule. Some identities use certificates. The identities call every node
+// continuously, with or without permission.
 type Identities struct {
 	recorder *history.Recorder
 	site     Site
 }
 
-// IdentitiesName is that of the workload for which access control must be on.
+// IdentitiesName is the name of the workload that requires access control.
 const IdentitiesName = "identities"
 
 const (
-	// mostRight is how long an identity has its right at most.
+	// mostRight is the max time for which an identity keeps its permission.
 	mostRight = 2 * time.Second
-	// outFor is how long it goes on without, which is longer than a revocation may take.
+	// outFor is the time for which an identity keeps calling after a revocation. It exceeds the
+	// time that a revocation may take.
 	outFor = 3500 * time.Millisecond
-	// asIdentity bounds a call of an identity.
+	// asIdentity is the timeout of an identity's calls.
 	asIdentity = time.Second
 )
 
@@ -61,10 +62,10 @@ func (i *Identities) Run(ctx context.Context, id int, conn *client.Client, rng *
 				return
 			}
 		}
-		for range 1 + rng.IntN(2) { // some get their right back
+		for range 1 + rng.IntN(2) { // some identities regain their permission
 			p.tenure(ctx, rng)
 		}
-		_, _ = p.revokeRule(ctx), p.revokeTokens(ctx) // there is room for so many
+		_, _ = p.revokeRule(ctx), p.revokeTokens(ctx) // the numbers of rules and tokens are limited
 	}
 }
 
@@ -75,12 +76,12 @@ type person struct {
 	id          int
 	name, agent string
 	admin       *client.Client
-	// certificate proves who it is, or else token does.
+	// The identity authenticates with certificate if it is set, and otherwise with token.
 	certificate *tls.Certificate
 	token       string
 }
 
-// certify gives it a certificate.
+// certify issues a certificate for the identity.
 func (p *person) certify() error {
 	a, err := tlsutil.OpenAuthority(p.site.Files.CA, p.site.AuthorityKey)
 	if err != nil {
@@ -95,7 +96,8 @@ func (p *person) certify() error {
 	return err
 }
 
-// tenure gives it the right, lets it work, takes the right away, and lets it try for a while.
+// tenure grants the permission, runs calls, revokes the permission, and keeps the calls running for
+// a while.
 func (p *person) tenure(ctx context.Context, rng *rand.Rand) {
 	if !p.change(ctx, history.Grant, p.grant) {
 		return
@@ -119,12 +121,12 @@ func (p *person) tenure(ctx context.Context, rng *rand.Rand) {
 		return
 	}
 	for out := time.Now().Add(outFor); time.Now().Before(out) && ctx.Err() == nil; pause(ctx, rng, 500*time.Millisecond) {
-		Save(ctx, p.recorder, p.id, p.admin.Agent(p.agent)) // which it must not see
+		Save(ctx, p.recorder, p.id, p.admin.Agent(p.agent)) // the identity must not see this save
 	}
 }
 
-// change gives or takes its right, and repeats that until the cluster has said that it is done. It returns
-// false if the run has ended before.
+// change grants or revokes the permission, and retries until the cluster confirms. It returns false
+// if the run ends first.
 func (p *person) change(ctx context.Context, kind history.Kind, try func(context.Context) error) bool {
 	op := p.recorder.Begin(history.Op{Client: p.id, Kind: kind, Agent: p.agent, As: p.name})
 	defer p.recorder.End(op)
@@ -136,7 +138,7 @@ func (p *person) change(ctx context.Context, kind history.Kind, try func(context
 			op.Outcome, op.Revision = history.OK, uint64(revision)
 			return true
 		}
-		op.Error = err.Error() // whether it was done is unknown
+		op.Error = err.Error() // the outcome is unknown
 	}
 	return false
 }
@@ -162,7 +164,7 @@ func (p *person) revokeTokens(ctx context.Context) error {
 	return unlessGone(p.admin.Access().RevokeTokens(ctx, p.name))
 }
 
-// unlessGone returns nil if there was nothing to take away: an earlier attempt has done it.
+// unlessGone ignores a not-found error, which means that an earlier attempt succeeded.
 func unlessGone(err error) error {
 	if errors.Is(err, hawser.ErrNotFound) {
 		return nil
@@ -170,7 +172,7 @@ func unlessGone(err error) error {
 	return err
 }
 
-// dial returns its connection to one node.
+// dial connects to one node as the identity.
 func (p *person) dial(node string) (*client.Client, error) {
 	cfg := client.Config{
 		Endpoints: []string{node}, OnlyEndpoints: true, Instance: p.name, MaxCachedBytes: -1, Token: p.token,
@@ -186,7 +188,7 @@ func (p *person) dial(node string) (*client.Client, error) {
 func (p *person) call(ctx context.Context, node string, rng *rand.Rand) {
 	conn, err := p.dial(node)
 	if err != nil {
-		return // its files are there, and the address is one
+		return // cannot happen with valid files and a valid address
 	}
 	defer func() { _ = conn.Close() }()
 	a := conn.Agent(p.agent)
@@ -198,7 +200,7 @@ func (p *person) call(ctx context.Context, node string, rng *rand.Rand) {
 			overwrite(calling, p.recorder, op, a)
 		case 1:
 			p.read(calling, op, a)
-		default: // what the node can do alone
+		default: // a stale read, which the node can serve alone
 			op.Stale = true
 			p.read(calling, op, a, client.Stale())
 		}
@@ -220,7 +222,7 @@ func (p *person) read(ctx context.Context, op history.Op, a *client.Agent, opts 
 	})
 }
 
-// watch records the versions of which a node tells it, until ctx ends.
+// watch records the version events from one node until ctx is done.
 func (p *person) watch(ctx context.Context, node string) {
 	conn, err := p.dial(node)
 	if err != nil {

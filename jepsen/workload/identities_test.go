@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// Claim: in a cluster with access control identities do what they may, are refused when they have lost that,
-// and the checker sees both.
+// Claim: with access control, identities succeed while they have permission and are denied
+// afterward, and the checker observes both.
 func TestIdentities(t *testing.T) {
 	testutil.Medium(t)
 	cluster := hawsertest.StartCluster(t, 3)

@@ -14,14 +14,13 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Leases has clients own agents for many times their TTL, which only renewals make
-// possible, while others wait for them: some until they die, or stand still for
-// nearly as long as they may.
+// Leases is a workload in which clients own agents for many TTLs, which requires renewals, while
+// other clients wait. Under faults, some owners die and others pause for almost a TTL.
 type Leases struct{ recorder *history.Recorder }
 
 const (
 	leased = 3
-	// longest is how long one owns an agent at most, if it can.
+	// longest is the max time for which a client owns an agent.
 	longest = 10 * time.Second
 )
 
@@ -39,7 +38,7 @@ func (l *Leases) Run(ctx context.Context, id int, conn *client.Client, rng *rand
 	}
 }
 
-// tenure owns an agent for as long as it likes, or until it is lost.
+// tenure owns an agent for a random time, or until the claim is lost.
 func (l *Leases) tenure(ctx context.Context, id int, a *client.Agent, rng *rand.Rand) {
 	ttl := hawser.MinTTL + time.Duration(rng.Int64N(int64(2*time.Second)))
 	claim, err := a.Claim(ctx, client.TTL(ttl))
@@ -52,12 +51,11 @@ func (l *Leases) tenure(ctx context.Context, id int, a *client.Agent, rng *rand.
 		overwrite(ctx, r, history.Op{Client: id, Agent: name, Epoch: epoch}, claim)
 		pause(ctx, rng, 400*time.Millisecond)
 	}
-	end()                   // before anybody else can own it
-	_ = release(ctx, claim) // if it fails, it ends with its TTL
+	end()                   // before another client can own the agent
+	_ = release(ctx, claim) // on failure, the claim expires with its TTL
 }
 
-// Check implements Workload. That leases end neither early nor late is checked of
-// all workloads together.
+// Check implements Workload. The runner checks lease expiry for all workloads together.
 func (*Leases) Check(ops []history.Op, final check.Final) []check.Verdict {
 	return []check.Verdict{check.Fencing(ops, final), check.Versions(ops, final)}
 }

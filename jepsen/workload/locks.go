@@ -17,9 +17,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Locks has clients write to a resource outside of the cluster, each while it
-// holds the lock that guards it; and now and then afterwards, as one does that has
-// not noticed that it holds it no longer.
+// Locks is a workload in which clients write to an external resource while they hold its lock. They
+// sometimes also write afterward, like a client that has not noticed losing the lock.
 type Locks struct {
 	recorder *history.Recorder
 	resource *fencedresource.Client
@@ -44,8 +43,8 @@ func (l *Locks) Run(ctx context.Context, id int, conn *client.Client, rng *rand.
 	}
 }
 
-// tenure holds a lock for a while, or until it is lost. Between a look at the lock
-// and the write is time in which it may be lost.
+// tenure holds a lock for a while, or until it is lost. The lock may be lost between checking it
+// and writing.
 func (l *Locks) tenure(ctx context.Context, id int, conn *client.Client, name string, rng *rand.Rand) {
 	lock, err := conn.Lock(ctx, name, client.TTL(lockTTL))
 	if err != nil {
@@ -92,6 +91,6 @@ func keep(ctx context.Context, r *history.Recorder, id int, name string, lock *c
 		pause(ctx, rng, 50*time.Millisecond)
 		use()
 	}
-	end()                  // before anybody else can hold it
-	_ = release(ctx, lock) // if it fails, it ends with its TTL
+	end()                  // before another client can hold the lock
+	_ = release(ctx, lock) // on failure, the lock expires with its TTL
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Messages sends messages through a pipeline of two stages: of three clients one
-// sends to the first, one works in the first, which sends on to the second what
-// it has made of them, and one works in the second.
+// Messages is a workload that sends messages through a two-stage pipeline. Of every three clients,
+// one sends to the first stage, one consumes there and emits to the second stage, and one consumes
+// in the second stage.
 type Messages struct {
 	recorder *history.Recorder
 	clients  atomic.Int64
@@ -29,17 +29,17 @@ type Messages struct {
 }
 
 const (
-	// stageAgents work in each stage. The last one of them has owners, the others
-	// are written to by whoever comes.
+	// stageAgents is the number of agents per stage. Clients claim the last one, and write to the
+	// others without a claim.
 	stageAgents = 3
-	// longInbox is how many messages may wait, about.
+	// longInbox is the approximate max number of pending messages.
 	longInbox = 50
-	// consumedAtOnce is how many messages a save consumes at most.
+	// consumedAtOnce is the max number of messages that one save consumes.
 	consumedAtOnce = 5
 	listenTime     = 300 * time.Millisecond
 )
 
-// worker is what a worker writes to: an agent, or the claim of one.
+// worker is an agent or a claim that can be saved and restored.
 type worker interface {
 	Restore(ctx context.Context, opts ...client.RestoreOption) (client.Checkpoint, error)
 	Save(ctx context.Context, state []byte, opts ...client.SaveOption) (hawser.Version, error)
@@ -55,7 +55,8 @@ func (*Messages) Name() string { return "messages" }
 // Together implements Together.
 func (*Messages) Together() {}
 
-// Prepare implements Workload. Only an agent that is there gets messages.
+// Prepare implements Workload. It creates the agents, because only existing agents receive
+// messages.
 func (m *Messages) Prepare(ctx context.Context, conn *client.Client) error {
 	_, err := create(ctx, m.recorder, conn, m, 2*stageAgents, func(i int) string { return m.agent(i%2, i/2) })
 	return err
@@ -79,9 +80,8 @@ func (m *Messages) Run(ctx context.Context, id int, conn *client.Client, rng *ra
 	}
 }
 
-// send sends a message to the first stage. One of which it is unknown whether it
-// was sent is repeated now and then, by the same sender or from elsewhere, which
-// must send it once in all.
+// send sends a message to the first stage. If the outcome is unknown, it sometimes retries with the
+// same or another sender. The message must still be delivered only once.
 func (m *Messages) send(ctx context.Context, id int, conn *client.Client, sender *client.Sender, rng *rand.Rand) {
 	to := m.agent(0, rng.IntN(stageAgents))
 	op := m.recorder.Begin(history.Op{Client: id, Kind: history.Send, Agent: to, Value: fmt.Sprintf("m%d-%d", id, m.recorder.Next())})
@@ -98,7 +98,7 @@ func (m *Messages) send(ctx context.Context, id int, conn *client.Client, sender
 		} else {
 			err = m.try(ctx, op, conn.Sender(), client.WithMessageID(unknown.ID))
 		}
-		if err != nil { // a repeat that is refused says nothing of the first attempt
+		if err != nil { // a refused retry does not decide the first attempt
 			op.Outcome, op.Error = history.Unknown, again+"; again: "+op.Error
 		}
 	}
@@ -131,11 +131,11 @@ func (m *Messages) work(ctx context.Context, id int, conn *client.Client, stage 
 		m.step(ctx, id, stage, a, own, rng)
 		pause(ctx, rng, 50*time.Millisecond)
 	}
-	_ = release(ctx, own) // if it fails, it ends with its TTL
+	_ = release(ctx, own) // on failure, the claim expires with its TTL
 }
 
-// step consumes some of the messages that are there, and sends on what it makes of
-// them: the value of the version that consumes them.
+// step consumes some pending messages with a save. In the first stage, the save also emits its own
+// value to the second stage.
 func (m *Messages) step(ctx context.Context, id, stage int, a *client.Agent, by worker, rng *rand.Rand) {
 	found, conditional := m.receive(ctx, id, a, by, rng)
 	if len(found.Values) == 0 {
@@ -161,8 +161,8 @@ func (m *Messages) step(ctx context.Context, id, stage int, a *client.Agent, by 
 	})
 }
 
-// receive reads messages, with the state of the agent or as they come. Conditional
-// is whether a save is to depend on that state.
+// receive reads messages, either with the agent's state or from its inbox stream. conditional
+// reports whether the next save should depend on that state.
 func (m *Messages) receive(ctx context.Context, id int, a *client.Agent, by worker, rng *rand.Rand) (op *history.Op, conditional bool) {
 	op = m.recorder.Begin(history.Op{Client: id, Kind: history.Receive, Agent: a.ID().Name})
 	defer m.recorder.End(op)
@@ -206,7 +206,8 @@ func (m *Messages) Finish(ctx context.Context, conn *client.Client) error {
 	return nil
 }
 
-// left records what is left in an inbox, at a revision or later.
+// left records the messages that remain in an inbox. They are at least as new as the recorded
+// revision.
 func (m *Messages) left(ctx context.Context, a *client.Agent) error {
 	op := m.recorder.Begin(history.Op{Kind: history.Left, Agent: a.ID().Name})
 	defer m.recorder.End(op)

@@ -15,13 +15,13 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Pools has clients own many agents under one lease each: whichever are free, and
-// some that they wait for by name. They give some back, one by one or all with the
-// lease, while others ask for what is free, and ask again when an answer was lost.
+// Pools is a workload in which each client owns many agents under one lease: any that are free, and
+// some that it waits for by name. Clients release agents singly or with the lease, while others
+// claim free agents and retry after lost responses.
 type Pools struct{ recorder *history.Recorder }
 
 const (
-	// pooled is how many agents there are; more than one asks for at a time.
+	// pooled is the number of agents, which exceeds the poolWant that a client requests at once.
 	pooled   = 9
 	poolWant = 4
 )
@@ -43,7 +43,7 @@ func (p *Pools) Run(ctx context.Context, id int, conn *client.Client, rng *rand.
 	}
 }
 
-// member lives for a while under a lease.
+// member opens a lease, owns agents under it for a while, and releases it.
 func (p *Pools) member(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	calling, cancel := context.WithTimeout(ctx, callTime)
 	lease, err := conn.OpenLease(calling, hawser.MinTTL+time.Duration(rng.Int64N(int64(1500*time.Millisecond))))
@@ -67,15 +67,15 @@ func (p *Pools) member(ctx context.Context, id int, conn *client.Client, rng *ra
 	tenures.Wait()
 	releasing, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
 	defer cancel()
-	_ = lease.Release(releasing) // if it fails, it ends with its TTL
+	_ = lease.Release(releasing) // on failure, the lease expires with its TTL
 }
 
-// claim claims whatever is free, or waits for one agent by name.
+// claim claims any free agents, or waits for one agent by name.
 func (p *Pools) claim(ctx context.Context, conn *client.Client, lease *client.Lease, rng *rand.Rand) []*client.Claim {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
 	if rng.IntN(4) > 0 {
-		claims, _, _ := lease.ClaimAny(ctx, p.Name(), 1+rng.IntN(poolWant)) // what it has claimed all the same comes with the next call
+		claims, _, _ := lease.ClaimAny(ctx, p.Name(), 1+rng.IntN(poolWant)) // after an error, the next call returns any claims that were granted
 		return claims
 	}
 	claim, err := conn.Agent(nameIn(p, rng.IntN(pooled))).Claim(ctx, client.Under(lease))
@@ -85,8 +85,8 @@ func (p *Pools) claim(ctx context.Context, conn *client.Client, lease *client.Le
 	return []*client.Claim{claim}
 }
 
-// tenure owns an agent for a while, or until it is lost. Some are given back, the
-// others with the lease.
+// tenure owns an agent for a while, or until the claim is lost. It releases some claims, and leaves
+// the others to end with the lease.
 func (p *Pools) tenure(ctx context.Context, id int, claim *client.Claim, rng *rand.Rand) {
 	name, epoch := claim.Agent().ID().Name, number(claim)
 	end := own(ctx, p.recorder, id, name, claim)
@@ -99,10 +99,10 @@ func (p *Pools) tenure(ctx context.Context, id int, claim *client.Claim, rng *ra
 		pause(ctx, rng, 100*time.Millisecond)
 	}
 	if rng.IntN(3) == 0 {
-		<-ctx.Done() // it is kept until the lease ends
+		<-ctx.Done() // keep the claim until the lease ends
 		return
 	}
-	end() // before anybody else can own it
+	end() // before another client can own the agent
 	_ = release(ctx, claim)
 }
 

@@ -17,20 +17,20 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Register saves states of agents, small and large, with and without a condition,
-// rolls them back, removes versions, deletes them, and restores them, also stale. Agents change every
-// few seconds, so that what nobody knows of one does not burden the search for an
-// order for the whole run.
+// Register is a workload that treats agents as registers. It makes small and large saves with and
+// without conditions, rolls back, removes versions, deletes agents, and makes linearizable and
+// stale reads. It switches to new agents every few seconds, so that an unknown outcome does not
+// burden the linearizability search for the whole run.
 type Register struct{ recorder *history.Recorder }
 
 const (
-	// registers are used at a time, for as long as registersLast.
+	// registers is the number of agents in use at once. They are replaced every registersLast.
 	registers     = 4
 	registersLast = 8 * time.Second
-	// SearchTime bounds the search for an order of the operations.
+	// SearchTime is the timeout of the linearizability search.
 	SearchTime = 2 * time.Minute
-	// impatience is how long a client waits that only reads, and readersAtOnce how
-	// many of its reads are under way.
+	// impatience is the timeout of a read-only client, and readersAtOnce is its number of
+	// concurrent reads.
 	impatience    = 250 * time.Millisecond
 	readersAtOnce = 3
 )
@@ -41,7 +41,7 @@ func (*Register) Name() string { return "register" }
 // Prepare implements Workload.
 func (*Register) Prepare(context.Context, *client.Client) error { return nil }
 
-// seen is what a client knows of an agent.
+// seen holds a client's knowledge of an agent.
 type seen struct {
 	head, revision uint64
 	values         map[uint64]string
@@ -70,7 +70,7 @@ func (r *Register) Run(ctx context.Context, id int, conn *client.Client, rng *ra
 	}
 }
 
-// agent is one of those that are used now.
+// agent returns the name of a random agent that is currently in use.
 func (r *Register) agent(rng *rand.Rand) string {
 	return fmt.Sprintf("%s/%d/%d", r.Name(), r.recorder.Now()/registersLast, rng.IntN(registers))
 }
@@ -99,8 +99,8 @@ func (r *Register) step(ctx context.Context, id int, a *client.Agent, s *seen, r
 	return restore(ctx, r.recorder, id, a, 1+rng.Uint64N(s.head))
 }
 
-// Read implements Reader: it reads heads and does not wait for long, so that a node
-// that stood still finds requests which came when it led no longer.
+// Read implements Reader. It reads heads with a short timeout, so that a paused leader resumes to
+// find requests that arrived after it was deposed.
 func (r *Register) Read(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	var readers sync.WaitGroup
 	for range readersAtOnce {
@@ -117,7 +117,7 @@ func (r *Register) Read(ctx context.Context, id int, conn *client.Client, rng *r
 	readers.Wait()
 }
 
-// save saves, and repeats a save now and then of which nobody knows what became.
+// save saves a state, and sometimes retries if the outcome is unknown.
 func (r *Register) save(ctx context.Context, id int, a *client.Agent, expect *uint64, begins string, rng *rand.Rand) history.Op {
 	condition := client.Overwrite()
 	op := history.Op{Client: id, Agent: a.ID().Name, Value: begins}
@@ -138,7 +138,7 @@ func (r *Register) save(ctx context.Context, id int, a *client.Agent, expect *ui
 		if why == nil || errors.Is(why, hawser.ErrConflict) {
 			return again, why
 		}
-		return v, errors.Join(err, why) // it is as unknown as before
+		return v, errors.Join(err, why) // the outcome is still unknown
 	})
 }
 

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// renewals records every renewal of a lease that was confirmed, with the time at
-// which it was sent: what a client counts on, which it does not tell itself.
+// renewals records every confirmed lease renewal with its send time. The client bases its deadlines
+// on these times, but does not expose them.
 type renewals struct {
 	recorder *history.Recorder
 	workload string
@@ -26,19 +26,19 @@ type renewals struct {
 	leases map[hawser.LeaseID]opened
 }
 
-// opened is when the first attempt to open a lease was sent, and its TTL. Whichever
-// attempt was executed, the lease is not older.
+// opened holds the TTL of a lease and the send time of the first attempt to open it. Whichever
+// attempt succeeded, the lease is no older than that.
 type opened struct {
 	sent time.Duration
 	ttl  time.Duration
 }
 
-// options are those of a connection whose renewals are to be recorded.
+// options returns the dial options that record a connection's renewals.
 func (r *renewals) options() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(r.unary), grpc.WithChainStreamInterceptor(r.stream)}
 }
 
-// unary sees leases opened.
+// unary intercepts calls that open leases.
 func (r *renewals) unary(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
@@ -72,7 +72,7 @@ func (r *renewals) confirmed(id hawser.LeaseID, ttl, sent time.Duration, h *haws
 	})
 }
 
-// stream sees leases renewed.
+// stream intercepts keep-alive streams.
 func (r *renewals) stream(
 	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, stream grpc.Streamer, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
@@ -83,7 +83,7 @@ func (r *renewals) stream(
 	return &renewed{ClientStream: s, renewals: r}, nil
 }
 
-// renewed is a stream of renewals, of which one is under way at a time.
+// renewed is a keep-alive stream, which has one request in flight at a time.
 type renewed struct {
 	grpc.ClientStream
 
@@ -91,7 +91,7 @@ type renewed struct {
 
 	mu    sync.Mutex
 	sent  time.Duration
-	asked []byte // the ids
+	asked []byte // the packed lease IDs
 }
 
 // SendMsg implements grpc.ClientStream.
@@ -113,7 +113,7 @@ func (s *renewed) RecvMsg(m any) error {
 	return err
 }
 
-// answered records the renewals of the leases that the answer does not name.
+// answered records a renewal for each requested lease that resp does not report as lost.
 func (s *renewed) answered(resp *hawserv1.KeepAliveResponse) {
 	lost := map[hawser.LeaseID]bool{}
 	for _, id := range split(resp.GetExpired()) {

@@ -17,16 +17,16 @@ import (
 	"github.com/hawserdb/hawser/jepsen/check"
 )
 
-// Of the versions that are no heads a node is asked for as many as it gives in
-// sampleTime, and no more when sampleBytes have come.
+// Restored stops reading old versions from a node after sampleTime or sampleBytes.
 const (
 	sampleTime  = 2 * time.Second
 	sampleBytes = 64 << 20
 )
 
-// Restored asks a node for the contents of what it lists, at a revision or later: of every
-// head, and of other versions by chance, at most so many unless that is 0. Node is one of [DialNode].
-// The error is that of ctx, before all heads were asked for; what the node fails at is in the result.
+// Restored reads the contents of the versions that a node lists, at the revision at or later. It
+// reads every head and a random sample of other versions, limited to most unless that is 0. node
+// must come from [DialNode]. Failed reads are part of the result; Restored returns an error only if
+// ctx is done before all heads are read.
 func Restored(
 	ctx context.Context, node *client.Client, at hawser.Revision, lists map[string]check.Chain, most int, rng *rand.Rand,
 ) ([]check.Restored, error) {
@@ -56,20 +56,20 @@ func Restored(
 	return r.restored, nil
 }
 
-// restoring is what one node is asked for, and what it gave.
+// restoring collects the results of Restored for one node.
 type restoring struct {
 	node  *client.Client
 	at    hawser.Revision
 	lists map[string]check.Chain
 
 	restored []check.Restored
-	bytes    int // of other versions than heads
+	bytes    int // read so far, excluding heads
 }
 
-// ask restores a version, the head for 0.
+// ask restores a version, or the head if number is 0.
 func (r *restoring) ask(ctx context.Context, agent string, number uint64) {
 	got, err := r.node.Agent(agent).Restore(ctx, client.MinRevision(r.at), client.AtVersion(number))
-	if ctx.Err() != nil || number != 0 && errors.Is(err, hawser.ErrVersionGone) { // by its age, meanwhile
+	if ctx.Err() != nil || number != 0 && errors.Is(err, hawser.ErrVersionGone) { // removed by retention in the meantime
 		return
 	}
 	is := check.Restored{Agent: agent, Number: number, Version: got.Version.Number}
@@ -84,8 +84,9 @@ func (r *restoring) ask(ctx context.Context, agent string, number uint64) {
 	}
 }
 
-// stateOf returns what a state stands for, as a list of versions says it: a value, which
-// the state of a fork has of its source, or a hash, to which the client has compared it.
+// stateOf returns the value of a state in the form that list uses. For a fork, that may be a value
+// saved to its source. For unrecognized content it is the hash, which the client has already
+// verified.
 func stateOf(got client.Checkpoint, list check.Chain) string {
 	unknown := unknownContent(got.Version.SHA256)
 	if n := got.Version.Number; n <= uint64(len(list)) && list[n-1].Value == unknown {

@@ -13,14 +13,15 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// shown has the header of the newest answer to a call.
+// shown holds the header of the latest response to a call.
 type shown = atomic.Pointer[hawserv1.Header]
 
-// shownKey is where the context of a call has its *shown.
+// shownKey is the context key of a call's *shown.
 type shownKey struct{}
 
-// headerOf makes a call and returns the header of its answer, of which the client does not tell all; an
-// empty one if there was no answer, or if the connection is not one with the options of showing.
+// headerOf makes a call and returns its response header, which the client does not fully expose.
+// The header is empty if there was no response, or if the connection lacks the options from
+// [showing].
 func headerOf(ctx context.Context, call func(context.Context) error) (*hawserv1.Header, error) {
 	h := new(shown)
 	err := call(context.WithValue(ctx, shownKey{}, h))
@@ -30,8 +31,8 @@ func headerOf(ctx context.Context, call func(context.Context) error) (*hawserv1.
 	return &hawserv1.Header{}, err
 }
 
-// revisionOf makes a call whose answer has a revision that the client does not tell, and
-// returns it; 0 after an error.
+// revisionOf makes a call and returns the revision of its response, which the client does not
+// expose. It returns 0 after an error.
 func revisionOf(ctx context.Context, call func(context.Context) error) (hawser.Revision, error) {
 	h, err := headerOf(ctx, call)
 	if err != nil {
@@ -40,12 +41,12 @@ func revisionOf(ctx context.Context, call func(context.Context) error) (hawser.R
 	return hawser.Revision(h.GetRevision()), nil
 }
 
-// showing are the options of a connection for headerOf.
+// showing returns the dial options that headerOf requires.
 func showing() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(showUnary), grpc.WithChainStreamInterceptor(showStream)}
 }
 
-// show notes the header of an answer for headerOf.
+// show stores the header of a response for headerOf.
 func show(ctx context.Context, reply any) {
 	h, asked := ctx.Value(shownKey{}).(*shown)
 	if answer, ok := reply.(interface{ GetHeader() *hawserv1.Header }); ok && asked && answer.GetHeader() != nil {
@@ -73,7 +74,7 @@ func showStream(
 	return headed{s}, nil
 }
 
-// headed is a stream that notes the headers of its answers.
+// headed is a stream that stores the headers of its responses.
 type headed struct{ grpc.ClientStream }
 
 // RecvMsg implements grpc.ClientStream.

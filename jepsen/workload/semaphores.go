@@ -13,20 +13,20 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Semaphores has clients hold places of semaphores, which are fewer than those who
-// want one.
+// Semaphores is a workload in which clients compete for semaphores that have fewer slots than there
+// are clients.
 type Semaphores struct{ recorder *history.Recorder }
 
 const (
 	semaphores = 2
-	// places is how many may hold each of them.
+	// places is the capacity of each semaphore.
 	places = 2
 )
 
 // Name implements Workload.
 func (*Semaphores) Name() string { return "semaphores" }
 
-// Prepare implements Workload: it records how many places there are.
+// Prepare implements Workload. It records the capacity of each semaphore.
 func (s *Semaphores) Prepare(context.Context, *client.Client) error {
 	for i := range semaphores {
 		s.recorder.Record(history.Op{Kind: history.Semaphore, Agent: nameIn(s, i), Number: places, Outcome: history.OK})

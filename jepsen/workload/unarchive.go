@@ -15,21 +15,21 @@ import (
 )
 
 const (
-	// maxCopies bounds the agents that are made out of archives.
+	// maxCopies is the max number of agents created from archives.
 	maxCopies = 24
-	// copiesAtOnce is how many agents of an archive are restored at once.
+	// copiesAtOnce is the number of agents restored from one archive.
 	copiesAtOnce = 3
 )
 
-// archivedVersion is a version as an archive has it.
+// archivedVersion is a version read from an archive.
 type archivedVersion struct {
 	agent  string
 	number uint64
 	state  []byte
 }
 
-// rebuild rebuilds a version of some agents of an archive, the newest of each or
-// another one.
+// rebuild materializes one version, the newest or a random one, for each of a few agents in an
+// archive.
 func rebuild(archive *snapshot.Archive, namespace, prefix string, rng *rand.Rand) (some []archivedVersion, err error) {
 	var entries []snapshot.Entry
 	for entry, err := range archive.Agents(namespace, prefix) {
@@ -61,9 +61,8 @@ func rebuild(archive *snapshot.Archive, namespace, prefix string, rng *rand.Rand
 	return some, nil
 }
 
-// unarchive restores agents out of an archive into the cluster that has made it,
-// while others work with it: under a prefix of their own, or the first one on top of
-// what it has by now.
+// unarchive restores archived versions into the live cluster that they came from. It either
+// restores all of them under a new prefix, or the first on top of its agent's current head.
 func (a *Archives) unarchive(ctx context.Context, id int, conn *client.Client, some []archivedVersion, rng *rand.Rand) {
 	if len(some) == 0 {
 		return
@@ -89,8 +88,7 @@ func (a *Archives) unarchive(ctx context.Context, id int, conn *client.Client, s
 	}
 }
 
-// restoreOne saves what an archive has as the version after head, as `hawser snapshot
-// restore` does.
+// restoreOne saves an archived version as the version after head, like `hawser snapshot restore`.
 func (a *Archives) restoreOne(ctx context.Context, id int, agent *client.Agent, one archivedVersion, head uint64) history.Op {
 	op := history.Op{Client: id, Kind: history.Unarchive, Agent: agent.ID().Name, Agents: []string{one.agent}, Number: one.number, Expect: &head}
 	return write(ctx, a.recorder, op, func(ctx context.Context) (hawser.Version, error) {
@@ -98,7 +96,7 @@ func (a *Archives) restoreOne(ctx context.Context, id int, agent *client.Agent, 
 	})
 }
 
-// Finish implements Finisher: one archive at least is made and restored from.
+// Finish implements Finisher. It ensures that the run writes and restores at least one archive.
 func (a *Archives) Finish(ctx context.Context, conn *client.Client) error {
 	rng := rand.New(rand.NewPCG(1, uint64(a.recorder.Count())))
 	a.archive(ctx, 0, conn, rng)

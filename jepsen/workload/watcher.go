@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Watcher notes every version of which a watch tells, and records grants of claims
-// and locks, and their ends.
+// Watcher collects every version event of a watch, and records the grants and ends of claims and
+// locks.
 type Watcher struct {
 	conn     *client.Client
 	id       int
@@ -28,14 +28,13 @@ type Watcher struct {
 	cursor hawser.Cursor // zero until the watch has begun
 }
 
-// NewWatcher returns a watcher with a connection of its own, which records as the
-// client id.
+// NewWatcher returns a watcher that uses conn exclusively, and records as the client id.
 func NewWatcher(conn *client.Client, id int, recorder *history.Recorder) *Watcher {
 	return &Watcher{conn: conn, id: id, recorder: recorder}
 }
 
-// Run watches until ctx ends, and goes on from where it was after an error. One
-// that cannot be gone on from is returned.
+// Run watches until ctx is done, and resumes from its cursor after an error. It returns an error
+// only if the watch cannot be resumed.
 func (w *Watcher) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		var from []client.WatchOption
@@ -78,7 +77,7 @@ func (w *Watcher) take(b client.Batch) {
 	}
 }
 
-// record notes a grant or an end as it was seen; it may have been for long.
+// record records a grant or an end at the current time. The event may have happened much earlier.
 func (w *Watcher) record(kind history.Kind, e hawser.Event) {
 	_, number := hawser.SplitToken(e.Token)
 	w.recorder.Record(history.Op{
@@ -87,7 +86,8 @@ func (w *Watcher) record(kind history.Kind, e hawser.Event) {
 	})
 }
 
-// Told waits until the watcher watches and has seen a revision, and returns what it was told.
+// Told waits until the watch has started and reached the revision upTo, and returns the version
+// events received.
 func (w *Watcher) Told(ctx context.Context, upTo hawser.Revision) ([]check.Told, error) {
 	for {
 		w.mu.Lock()

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package workload makes clients use a cluster, and records what they see.
+// Package workload runs clients against a cluster, and records their operations.
 package workload
 
 import (
@@ -21,51 +21,51 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Workload is a way to use a cluster. Its methods are safe for concurrent use.
+// Workload is a pattern of client operations with its checkers. Its methods are safe for concurrent
+// use.
 type Workload interface {
-	// Name is also what the names of its agents begin with.
+	// Name returns the workload's name, which is also the prefix of its agents' names.
 	Name() string
-	// Prepare makes what the clients need. There are no faults yet.
+	// Prepare creates the initial state, before any fault is injected.
 	Prepare(ctx context.Context, conn *client.Client) error
-	// Run makes a client work until ctx ends. The connection is its own.
+	// Run runs one client on its own connection until ctx is done.
 	Run(ctx context.Context, id int, conn *client.Client, rng *rand.Rand)
-	// Check says what the history shows; ops and final are the workload's own.
+	// Check runs the workload's checkers. ops and final contain only this workload's data.
 	Check(ops []history.Op, final check.Final) []check.Verdict
 }
 
-// Reader is a workload with clients that only read, one for each node, of which it
-// knows no other.
+// Reader is a workload with one additional read-only client per node, which contacts only that
+// node.
 type Reader interface {
 	Workload
 
 	Read(ctx context.Context, id int, conn *client.Client, rng *rand.Rand)
 }
 
-// Together is a workload whose clients share what they know: none of them is a
-// process of its own.
+// Together is a workload whose clients share memory, so they cannot run in separate processes.
 type Together interface {
 	Workload
 
 	Together()
 }
 
-// Finisher is a workload that also records what there is in the end, when all
-// faults are healed and nothing writes any more.
+// Finisher is a workload that records its final state after all faults are healed and all writes
+// have stopped.
 type Finisher interface {
 	Finish(ctx context.Context, conn *client.Client) error
 }
 
-// Site is what clients know of a cluster, whichever nodes they use.
+// Site describes a cluster to its clients, regardless of their endpoints.
 type Site struct {
 	// Resource is the socket of the resource that locks guard.
 	Resource string `json:"resource,omitempty"`
-	// Files are by which clients prove to be administrators; none are for a cluster that is open to all.
+	// Files holds an administrator's credentials. It is empty without access control.
 	Files client.Files `json:"files"`
-	// AuthorityKey is the file with the key of the authority Files.CA, "" for none.
+	// AuthorityKey is the key file of the CA in Files.CA, or "".
 	AuthorityKey string `json:"authority_key,omitempty"`
 	// Nodes are the addresses of all nodes.
 	Nodes []string `json:"nodes,omitempty"`
-	// Cluster is the id of theirs.
+	// Cluster is the cluster ID.
 	Cluster string `json:"cluster,omitempty"`
 	// Connect opens the connections of the client id; nil uses the machine's network.
 	Connect func(ctx context.Context, id int, address string) (net.Conn, error) `json:"-"`
@@ -81,11 +81,11 @@ func All(r *history.Recorder, site Site) []Workload {
 	}
 }
 
-// callTime bounds one operation: what takes longer has an unknown outcome.
+// callTime is the timeout of one operation. An operation that times out has an unknown outcome.
 const callTime = 3 * time.Second
 
-// save sends a state that stands for a value of its own, and records what came of
-// it. Op.Value is what the value begins with.
+// save sends a state with a unique value, and records the result. op.Value is the prefix of that
+// value.
 func save(
 	ctx context.Context, r *history.Recorder, op history.Op, send func(context.Context, []byte) (hawser.Version, error),
 ) history.Op {
@@ -93,20 +93,20 @@ func save(
 	return write(ctx, r, op, func(ctx context.Context) (hawser.Version, error) { return send(ctx, content(op.Agent, op.Value)) })
 }
 
-// Save saves a new state of an agent, whatever it has, and records what came of it.
+// Save saves a new state of an agent unconditionally, and records the result.
 func Save(ctx context.Context, r *history.Recorder, id int, a *client.Agent) history.Op {
 	return overwrite(ctx, r, history.Op{Client: id, Agent: a.ID().Name}, a)
 }
 
-// overwrite saves a new state without a condition, and records what came of it.
+// overwrite saves a new state unconditionally, and records the result.
 func overwrite(ctx context.Context, r *history.Recorder, op history.Op, by worker, opts ...client.SaveOption) history.Op {
 	return save(ctx, r, op, func(ctx context.Context, state []byte) (hawser.Version, error) {
 		return by.Save(ctx, state, append(opts, client.Overwrite())...)
 	})
 }
 
-// create saves the first states of n agents of a workload, and has the cluster keep all their versions.
-// It returns their names.
+// create saves the first states of n agents of a workload, and disables retention for them. It
+// returns their names.
 func create(ctx context.Context, r *history.Recorder, conn *client.Client, w Workload, n int, name func(i int) string) (names []string, err error) {
 	for i := range n {
 		made := save(ctx, r, history.Op{Agent: name(i)}, func(ctx context.Context, state []byte) (hawser.Version, error) {
@@ -123,8 +123,8 @@ func create(ctx context.Context, r *history.Recorder, conn *client.Client, w Wor
 // nameIn returns the name of the agent or lock i of a workload.
 func nameIn(w Workload, i int) string { return fmt.Sprintf("%s/%d", w.Name(), i) }
 
-// record records an operation that do carries out within callTime. do fills in what it has seen,
-// and its error gives the outcome.
+// record runs do with the timeout callTime, and records the operation. do fills in the results, and
+// its error determines the outcome.
 func record(ctx context.Context, r *history.Recorder, of history.Op, do func(context.Context, *history.Op) error) history.Op {
 	op := r.Begin(of)
 	defer r.End(op)
@@ -134,7 +134,7 @@ func record(ctx context.Context, r *history.Recorder, of history.Op, do func(con
 	return *op
 }
 
-// fork makes a new agent of a workload from source, and records what came of it.
+// fork creates a new agent of a workload from source, and records the result.
 func fork(ctx context.Context, r *history.Recorder, w Workload, id int, source *client.Agent) history.Op {
 	of := history.Op{Client: id, Kind: history.Fork, Agent: fmt.Sprintf("%s/fork-%d", w.Name(), r.Next()), Agents: []string{source.ID().Name}}
 	return record(ctx, r, of, func(ctx context.Context, op *history.Op) error {
@@ -144,7 +144,7 @@ func fork(ctx context.Context, r *history.Recorder, w Workload, id int, source *
 	})
 }
 
-// write sends what changes an agent, and records what came of it.
+// write calls send to modify an agent, and records the result.
 func write(ctx context.Context, r *history.Recorder, op history.Op, send func(context.Context) (hawser.Version, error)) history.Op {
 	begun := r.Begin(op)
 	defer r.End(begun)
@@ -160,19 +160,19 @@ func write(ctx context.Context, r *history.Recorder, op history.Op, send func(co
 	return *begun
 }
 
-// keepAll has the cluster remove no version of the agents below a prefix, whatever
-// becomes of its clock.
+// keepAll disables retention for the agents under prefix, so that no clock fault removes their
+// versions.
 func keepAll(ctx context.Context, conn *client.Client, prefix string) error {
 	_, err := conn.SetRetention(ctx, prefix, hawser.Retention{})
 	return err
 }
 
-// restore reads a version, the head for 0, and records what was read.
+// restore reads a version, or the head if number is 0, and records the result.
 func restore(ctx context.Context, r *history.Recorder, id int, a *client.Agent, number uint64) history.Op {
 	return read(ctx, r, history.Op{Client: id, Number: number}, a, client.AtVersion(number))
 }
 
-// read reads what options say of an agent, and records what was read.
+// read restores an agent with opts, and records the result.
 func read(ctx context.Context, r *history.Recorder, of history.Op, a *client.Agent, opts ...client.RestoreOption) history.Op {
 	of.Agent = a.ID().Name
 	return readBy(ctx, r, of, func(ctx context.Context) (history.Op, []byte, error) {
@@ -181,7 +181,7 @@ func read(ctx context.Context, r *history.Recorder, of history.Op, a *client.Age
 	})
 }
 
-// readBy records what get has read: the state, its version and the revision.
+// readBy records the state, version and revision that get returns.
 func readBy(ctx context.Context, r *history.Recorder, of history.Op, get func(context.Context) (history.Op, []byte, error)) history.Op {
 	of.Kind = history.Restore
 	op := r.Begin(of)
@@ -191,7 +191,7 @@ func readBy(ctx context.Context, r *history.Recorder, of history.Op, get func(co
 	got, state, err := get(ctx)
 	op.Led = got.Led
 	if errors.Is(err, hawser.ErrNotFound) || of.Number != 0 && errors.Is(err, hawser.ErrVersionGone) {
-		op.Outcome = history.OK // there is none
+		op.Outcome = history.OK // not found is a valid result
 		return *op
 	}
 	op.Code = hawser.CodeOf(err)
@@ -201,7 +201,7 @@ func readBy(ctx context.Context, r *history.Recorder, of history.Op, get func(co
 	return *op
 }
 
-// outcome is what an error says of what became of a write.
+// outcome converts the error of a write to its outcome and error text.
 func outcome(err error) (history.Outcome, string) {
 	switch {
 	case err == nil:
@@ -214,7 +214,7 @@ func outcome(err error) (history.Outcome, string) {
 	return history.Failed, err.Error()
 }
 
-// Final returns what a node has of all agents, at a revision or later.
+// Final returns a node's versions of all agents, at the revision at or later.
 func Final(ctx context.Context, node *client.Client, at hawser.Revision, ops []history.Op) (map[string]check.Chain, error) {
 	values := map[hawser.Hash]string{}
 	for _, op := range ops {
@@ -230,7 +230,7 @@ func Final(ctx context.Context, node *client.Client, at hawser.Revision, ops []h
 	chains := map[string]check.Chain{}
 	for _, op := range ops {
 		if op.Kind == history.Delete {
-			chains[op.Agent] = nil // unless it is there again
+			chains[op.Agent] = nil // overwritten below if the agent was recreated
 		}
 	}
 	last := ""
@@ -262,10 +262,10 @@ func Final(ctx context.Context, node *client.Client, at hawser.Revision, ops []h
 	return chains, nil
 }
 
-// unknownContent stands for a state with a hash that nobody has saved, as far as is known.
+// unknownContent returns the placeholder value for a hash that matches no known save.
 func unknownContent(hash hawser.Hash) string { return "content with the hash " + hash.String() }
 
-// paceKey is where a context has the factor of [Slowed].
+// paceKey is the context key for the factor of [Slowed].
 type paceKey struct{}
 
 // Slowed returns a context in which clients pause factor times as long between their operations.
@@ -273,7 +273,7 @@ func Slowed(ctx context.Context, factor int) context.Context {
 	return context.WithValue(ctx, paceKey{}, factor)
 }
 
-// pause waits for up to so long.
+// pause sleeps for a random time below most, scaled by the factor of [Slowed].
 func pause(ctx context.Context, rng *rand.Rand, most time.Duration) {
 	if factor, ok := ctx.Value(paceKey{}).(int); ok {
 		most *= time.Duration(factor)

@@ -31,8 +31,8 @@ const (
 	duration = 4 * time.Second
 )
 
-// Claim: what every workload does and sees in a cluster whose leader dies is what
-// its own checkers allow, and they have looked at something.
+// Claim: in a cluster whose leader dies, every workload passes its own checkers, and each checker
+// has something to check.
 func TestWorkloads(t *testing.T) {
 	testutil.Medium(t)
 	cluster := hawsertest.StartCluster(t, 3)
@@ -41,7 +41,7 @@ func TestWorkloads(t *testing.T) {
 		t.Fatal(err)
 	}
 	conn := cluster.Client()
-	// Locks takes a resource that they guard, and identities access control.
+	// The locks workload needs a fenced resource, and identities needs access control.
 	all := slices.DeleteFunc(workload.All(recorder, workload.Site{}), func(w workload.Workload) bool {
 		return w.Name() == "locks" || w.Name() == workload.IdentitiesName
 	})
@@ -71,7 +71,7 @@ func TestWorkloads(t *testing.T) {
 	}
 }
 
-// serveHTTP has every node answer the HTTP API, and returns where.
+// serveHTTP serves the HTTP API for every node, and returns the addresses.
 func serveHTTP(t *testing.T, cluster *hawsertest.Cluster) (addresses []string) {
 	t.Helper()
 	for i := range 3 {
@@ -91,7 +91,7 @@ func serveHTTP(t *testing.T, cluster *hawsertest.Cluster) (addresses []string) {
 	return addresses
 }
 
-// watch has a watcher watch until the test ends, and waits until it does.
+// watch runs w until the test ends, and waits until its watch has started.
 func watch(t *testing.T, w *workload.Watcher) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
@@ -108,8 +108,8 @@ func watch(t *testing.T, w *workload.Watcher) {
 	}
 }
 
-// run lets clients work, and something happen half way. A busy machine gets longer,
-// until there is enough to look at.
+// run runs the clients, and calls happen halfway through. On a busy machine it runs longer, until
+// enough returns true.
 func run(t *testing.T, all []workload.Workload, conn *client.Client, web []string, happen func(), enough func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -137,7 +137,7 @@ func run(t *testing.T, all []workload.Workload, conn *client.Client, web []strin
 	cancel()
 }
 
-// end returns what was recorded, and what there is at last.
+// end returns the history and the final state.
 func end(
 	ctx context.Context, all []workload.Workload, conn *client.Client, watcher *workload.Watcher, recorder *history.Recorder,
 ) ([]history.Op, check.Final, error) {

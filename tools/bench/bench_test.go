@@ -21,7 +21,8 @@ import (
 	"time"
 )
 
-// TestMain is also a node of another system, which the benchmark starts from its own program.
+// TestMain also runs the nodes of other systems, because the benchmark starts them from its own
+// executable.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && peers[os.Args[1]] != nil {
 		main()
@@ -30,11 +31,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// systems are Hawser alone in CI, which other systems must not fail. "make long" names them all.
+// systems defaults to Hawser alone, so that other systems cannot fail CI. "make long" selects them
+// all.
 var systems = flag.String("systems", "hawser", "the `SYSTEMS` of TestBench")
 
-// Claim: a system does every kind of work that it can, and all figures are there. Method: the
-// whole program with real nodes, for a moment.
+// Claim: a system runs every workload that it supports, and all measurements are present. Method: a
+// brief run of the whole program with real nodes.
 func TestBench(t *testing.T) {
 	dir := t.TempDir()
 	hawser := filepath.Join(dir, "hawser")
@@ -94,8 +96,8 @@ func TestBench(t *testing.T) {
 	}
 }
 
-// Claim: calls that were due while another one hung have waited, in an open load; a closed one
-// sees a single slow call.
+// Claim: in an open loop, calls that were due while another call hung include their wait. A closed
+// loop sees only one slow call.
 func TestLoad_CountsWaits(t *testing.T) {
 	for rate, slow := range map[int]bool{0: false, 100: true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -117,7 +119,7 @@ func TestLoad_CountsWaits(t *testing.T) {
 	}
 }
 
-// Claim: what cannot be measured is refused, and the error says what can.
+// Claim: unknown names are rejected, and the error lists the valid ones.
 func TestRun_RefusesUnknownNames(t *testing.T) {
 	err := run(t.Context(), []string{"-systems", "etcd,consul", "-works", "save-2", "-rounds", "0"})
 	for _, want := range []string{"-hawser is missing", `no "consul", only hawser, etcd`, `no "save-2", only save-1,`, "-rounds"} {
@@ -127,15 +129,15 @@ func TestRun_RefusesUnknownNames(t *testing.T) {
 	}
 }
 
-// Claim: help is no error.
+// Claim: asking for help is not an error.
 func TestRun_Help(t *testing.T) {
 	if err := run(t.Context(), []string{"-h"}); err != nil {
 		t.Error(err)
 	}
 }
 
-// Claim: the logs of a system that does not start are kept, and the error says where; nothing is
-// left of one that is not installed.
+// Claim: the logs of a system that fails to start are kept, and the error names their location. A
+// system that is not installed leaves no files.
 func TestMeasureAll_KeepsLogs(t *testing.T) {
 	for why, keeps := range map[error]bool{errors.New("no port is free"): true, errMissing: false} {
 		var logs string
@@ -154,7 +156,7 @@ func TestMeasureAll_KeepsLogs(t *testing.T) {
 	}
 }
 
-// Claim: the table says how many calls failed, and what was left out.
+// Claim: the table reports failed calls and skipped measurements.
 func TestTable_SaysWhatIsMissing(t *testing.T) {
 	r := report{
 		Results: []result{{System: "etcd", Work: "save-1", Calls: 3, Failed: 1, PerSecond: 3}},
@@ -168,7 +170,7 @@ func TestTable_SaysWhatIsMissing(t *testing.T) {
 	}
 }
 
-// Claim: the folder results has the page and the picture of its results, as "-again" writes them.
+// Claim: the page and the chart in the results directory match the output of "-again".
 func TestAgain_WritesTheManual(t *testing.T) {
 	const manual = "results"
 	dir := t.TempDir()

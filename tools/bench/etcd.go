@@ -19,7 +19,8 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
-// etcdStore is three nodes of etcd. A state is a key; etcd keeps its older values.
+// etcdStore is a three-node etcd cluster. Each state is the value of a key, and etcd keeps its
+// older values.
 type etcdStore struct {
 	nodeProcesses
 
@@ -61,7 +62,8 @@ func startEtcd(ctx context.Context, o options, dir string) (store, error) {
 	return s, nil
 }
 
-// serveEtcd is a node: its name, directory, client and peer URL, and all members.
+// serveEtcd runs an etcd node. args holds its name, directory, client URL, peer URL and member
+// list.
 func serveEtcd(args []string) error {
 	if len(args) != 5 {
 		return errors.New("etcd-node: only for the benchmark itself")
@@ -79,7 +81,7 @@ func serveEtcd(args []string) error {
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{*clients}, []url.URL{*clients}
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{*peers}, []url.URL{*peers}
 	cfg.MaxRequestBytes = maxState
-	cfg.QuotaBackendBytes = 8 << 30 // the most that etcd recommends; histories would fill the default
+	cfg.QuotaBackendBytes = 8 << 30 // the max that etcd recommends; histories would fill the default
 	node, err := embed.StartEtcd(cfg)
 	if err != nil {
 		return err

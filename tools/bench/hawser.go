@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
-// hawserStore is three nodes of the program that is measured.
+// hawserStore is a three-node cluster of the executable under test.
 type hawserStore struct {
 	nodeProcesses
 

@@ -17,11 +17,11 @@ import (
 
 const (
 	warmUp = time.Second
-	// graceTime is how much longer than asked for a work may take.
+	// graceTime is the time by which a workload may exceed its requested duration.
 	graceTime = 2 * time.Minute
 )
 
-// result holds the figures of one work on one system. Keys are stable: add, never rename.
+// result holds the measurements of one workload on one system. Keys are stable: add, never rename.
 type result struct {
 	System    string  `json:"system"`
 	Work      string  `json:"work"`
@@ -30,16 +30,16 @@ type result struct {
 	Seconds   float64 `json:"seconds"`
 	PerSecond float64 `json:"per_second"`
 	loadgen.Times
-	// For each call: processor time of all nodes and of the load, and what the nodes wrote.
+	// Per call: the CPU time of all nodes and of the client, and the bytes that the nodes wrote.
 	NodesCPU  float64 `json:"nodes_cpu_us"`
 	ClientCPU float64 `json:"client_cpu_us"`
 	Written   float64 `json:"written_bytes"`
-	Fsyncs    float64 `json:"fsyncs,omitempty"` // of all nodes; only where they were traced
-	// Error is why there are no figures.
+	Fsyncs    float64 `json:"fsyncs,omitempty"` // summed over all nodes; set only in traced runs
+	// Error is the reason that there are no measurements.
 	Error string `json:"error,omitempty"`
 }
 
-// measure has a system do a work.
+// measure runs one workload against a system.
 func measure(ctx context.Context, st store, w work, o options) (result, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.duration+graceTime)
 	defer cancel()
@@ -58,12 +58,12 @@ func measure(ctx context.Context, st store, w work, o options) (result, error) {
 			if err == nil {
 				break
 			}
-			if ctx.Err() != nil || errors.Is(err, errNone) { // else it may be electing a leader
+			if ctx.Err() != nil || errors.Is(err, errNone) { // other errors may come from a leader election
 				return result{}, err
 			}
 		}
 	}
-	runtime.GC() // what other systems left is not this one's
+	runtime.GC() // do not charge this system for earlier garbage
 	before, err := usageOf(st.processes(), o.tracer)
 	if err != nil {
 		return result{}, err
@@ -111,16 +111,16 @@ func (w work) load(ctx context.Context, j job, duration time.Duration) (*loadgen
 	return l, ctx.Err()
 }
 
-// schedule returns a function that tells a client when its next call begins, and whether that is
-// within the time. With a rate, the next free client takes the next call when it is due, or late;
-// since its time counts from when it was due, no wait goes unseen (no coordinated omission).
+// schedule returns a function that yields the start time of a client's next call, and whether that
+// is within duration. With a rate, the next idle client takes the next call when it is due, or
+// late. Latency counts from the due time, which avoids coordinated omission.
 func (w work) schedule(begin time.Time, duration time.Duration) func() (time.Time, bool) {
 	if w.rate == 0 {
 		var once sync.Once
 		var end time.Time
 		return func() (time.Time, bool) {
 			now := time.Now()
-			once.Do(func() { end = now.Add(duration) }) // so that there is a call, however late its goroutine runs
+			once.Do(func() { end = now.Add(duration) }) // guarantees one call, however late its goroutine runs
 			return now, now.Before(end)
 		}
 	}

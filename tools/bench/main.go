@@ -1,9 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Bench compares Hawser with etcd, NATS JetStream and PostgreSQL on one machine: the same work,
-// in turns, each with its default durability. "make bench-peers" runs it and
-// writes results/peers.md, which says how.
+// Bench compares Hawser with etcd, NATS JetStream and PostgreSQL on one machine. It runs the same
+// workloads against each in turn, with each system's default durability. "make bench-peers" runs it
+// and writes results/peers.md, which describes the method.
 package main
 
 import (
@@ -28,7 +28,7 @@ func main() {
 	}
 }
 
-// options are what the command line asks for.
+// options holds the parsed command-line flags.
 type options struct {
 	hawser         string
 	dir, out       string
@@ -36,7 +36,7 @@ type options struct {
 	rounds         int
 	duration       time.Duration
 	again, fsyncs  bool
-	tracer         tracer // of the turns that count fsyncs
+	tracer         tracer // set for the turns that count fsyncs
 }
 
 func run(ctx context.Context, args []string) error {
@@ -96,7 +96,7 @@ func known(flag string, given, all []string) error {
 	return nil
 }
 
-// named is a system or a work, which the command line names by its id.
+// named is a system or a workload, which the command line selects by ID.
 type named interface{ id() string }
 
 func names[T named](all []T) []string {
@@ -107,9 +107,9 @@ func names[T named](all []T) []string {
 	return ids
 }
 
-// run has the systems take turns, and writes what was measured after each turn.
+// run measures the systems in turn, and writes the results after each turn.
 func (o options) run(ctx context.Context) error {
-	if err := os.MkdirAll(o.out, 0o755); err != nil { // now, not after the first turn
+	if err := os.MkdirAll(o.out, 0o755); err != nil { // fail now instead of after the first turn
 		return err
 	}
 	r, err := newReport(o)
@@ -117,7 +117,7 @@ func (o options) run(ctx context.Context) error {
 		return err
 	}
 	for round := range o.rounds {
-		for i := range o.systems { // another one begins each round
+		for i := range o.systems { // each round starts with a different system
 			id := o.systems[(i+round)%len(o.systems)]
 			s := allSystems[slices.Index(names(allSystems), id)]
 			if r.Skipped[id] != "" {
@@ -136,7 +136,7 @@ func (o options) run(ctx context.Context) error {
 	return nil
 }
 
-// countFsyncs gives each system one more turn, in which only fsyncs count.
+// countFsyncs gives each system one more turn, which measures only fsyncs.
 func (o options) countFsyncs(ctx context.Context, r *report) error {
 	if !o.fsyncs {
 		r.Skipped["fsyncs"] = "they were not asked for"
@@ -160,10 +160,10 @@ func (o options) countFsyncs(ctx context.Context, r *report) error {
 	return nil
 }
 
-// tracedTime is how long each work is done while fsyncs are counted.
+// tracedTime is the duration of each workload while fsyncs are counted.
 const tracedTime = 2 * time.Second
 
-// turn has a system do all works, and adds what was measured to the results.
+// turn runs all workloads against a system, and appends the measurements to results.
 func (o options) turn(ctx context.Context, s system, r *report, results *[]result) error {
 	err := o.measureAll(ctx, s, r, results)
 	if errors.Is(err, errMissing) {
@@ -175,8 +175,8 @@ func (o options) turn(ctx context.Context, s system, r *report, results *[]resul
 	return r.write(o.out)
 }
 
-// measureAll starts a system with nothing in it, has it do all works, and removes it. The logs of
-// one that does not start are kept.
+// measureAll starts an empty system, runs all workloads against it, and removes it. It keeps the
+// logs of a system that fails to start.
 func (o options) measureAll(ctx context.Context, s system, r *report, results *[]result) (err error) {
 	dir, err := os.MkdirTemp(o.dir, "hawser-bench-")
 	if err != nil {

@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
-// natsStore is three nodes of NATS with a replicated bucket. A state is a key; the bucket keeps
-// its newest value.
+// natsStore is a three-node NATS cluster with a replicated bucket. Each state is the value of a
+// key, and the bucket keeps only the newest value.
 type natsStore struct {
 	nodeProcesses
 
@@ -84,8 +84,8 @@ func (s *natsStore) connect(ctx context.Context, urls string) error {
 
 const bucketName = "states"
 
-// makeBucket makes the bucket and has its leader answer reads: any replica would, with what it
-// has, which may be old.
+// makeBucket creates the bucket, and directs reads to its leader. By default any replica answers,
+// possibly with stale data.
 func makeBucket(ctx context.Context, js jetstream.JetStream) error {
 	if _, err := js.CreateOrUpdateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: bucketName, Replicas: nodes}); err != nil {
 		return err
@@ -100,7 +100,7 @@ func makeBucket(ctx context.Context, js jetstream.JetStream) error {
 	return err
 }
 
-// serveNATS is a node: its name, directory, client and cluster port, and all routes.
+// serveNATS runs a NATS node. args holds its name, directory, client port, cluster port and routes.
 func serveNATS(args []string) error {
 	if len(args) != 5 {
 		return errors.New("nats-node: only for the benchmark itself")

@@ -5,7 +5,8 @@ package main
 
 import "strings"
 
-// page is the template of results/peers.md. %s stands for the table of results, and %t for the table of targets.
+// page is the template of results/peers.md. The table of results replaces %s, and the table of
+// targets replaces %t.
 const page = `# Beside etcd, NATS and PostgreSQL
 
 %s

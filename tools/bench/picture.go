@@ -17,7 +17,7 @@ const (
 	headHeight                     = 64
 )
 
-// picture draws the calls a second of each system as bars, a panel for each work.
+// picture draws each system's calls per second as an SVG bar chart, with one panel per workload.
 func (r *report) picture() string {
 	var works []work
 	for _, w := range allWorks {

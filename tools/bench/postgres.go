@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
-// tables are those of LangGraph's checkpointer for PostgreSQL, without the one for writes of
+// tables is the schema of LangGraph's PostgreSQL checkpointer, without the table for writes of
 // unfinished steps.
 const tables = `
 CREATE TABLE IF NOT EXISTS checkpoints (
@@ -34,41 +34,41 @@ CREATE INDEX ON checkpoint_blobs (thread_id);`
 
 const (
 	insertBlob = `INSERT INTO checkpoint_blobs VALUES ($1, '', 'messages', $2, 'json', $3) ON CONFLICT DO NOTHING`
-	// insertCheckpoint writes what a checkpoint has beside its channels: 300 bytes.
+	// insertCheckpoint writes the 300 bytes of a checkpoint that are not channel data.
 	insertCheckpoint = `INSERT INTO checkpoints VALUES ($1, '', $2, NULL, NULL, jsonb_build_object(
 		'v', 4, 'id', $2::text, 'ts', now(), 'channel_versions', jsonb_build_object('messages', $2::text),
 		'versions_seen', jsonb_build_object('model', jsonb_build_object('messages', $2::text))),
 		'{"source": "loop", "step": 1, "parents": {}}')`
-	// selectNewest goes by both primary keys, whatever statistics the planner has.
+	// selectNewest uses both primary keys, regardless of the planner's statistics.
 	selectNewest = `SELECT c.checkpoint, b.blob FROM (
 			SELECT checkpoint FROM checkpoints WHERE thread_id = $1 AND checkpoint_ns = '' ORDER BY checkpoint_id DESC LIMIT 1
 		) c JOIN checkpoint_blobs b ON b.thread_id = $1 AND b.checkpoint_ns = '' AND b.channel = 'messages'
 		AND b.version = c.checkpoint->'channel_versions'->>'messages'`
-	// pooled connections: the server's default allows 100.
+	// pooled is the size of the connection pool. The server allows 100 connections by default.
 	pooled = 90
 )
 
-// postgresStore is a primary and a synchronous standby. A state is a row of a table as LangGraph
-// has it; older ones stay.
+// postgresStore is a primary and a synchronous standby. Each state is a row in LangGraph's schema,
+// and older rows are kept.
 type postgresStore struct {
 	nodeProcesses
 
 	bin     string
 	tracer  tracer
 	pool    *pgxpool.Pool
-	counter atomic.Uint64 // of checkpoints
+	counter atomic.Uint64 // generates checkpoint IDs
 }
 
 func startPostgres(ctx context.Context, o options, dir string) (store, error) {
 	initdb, err := exec.LookPath("initdb")
 	if err != nil { // Debian keeps it out of PATH
-		found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // the pattern is good
+		found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // the pattern is valid
 		if len(found) == 0 {
 			return nil, fmt.Errorf("%w: install the package postgresql", errMissing)
 		}
 		initdb = found[len(found)-1]
 	}
-	if initdb, err = filepath.EvalSymlinks(initdb); err != nil { // only some of them may be on PATH
+	if initdb, err = filepath.EvalSymlinks(initdb); err != nil { // only some of PostgreSQL's programs may be on PATH
 		return nil, err
 	}
 	s := &postgresStore{bin: filepath.Dir(initdb), tracer: o.tracer}
@@ -78,10 +78,12 @@ func startPostgres(ctx context.Context, o options, dir string) (store, error) {
 	return s, nil
 }
 
-// keeper runs a server until its stdin ends, as it does when this process is gone.
+// keeper is a script that runs a server until its stdin closes, which also happens if this process
+// dies.
 const keeper = `"$@" & server=$!; cat >/dev/null; kill -INT $server; wait $server`
 
-// unprivileged begins a command line that must not run as root.
+// unprivileged returns the command prefix that drops root privileges, or nil if this process is not
+// root.
 func unprivileged() []string {
 	if os.Getuid() != 0 {
 		return nil
@@ -128,7 +130,7 @@ func (s *postgresStore) start(ctx context.Context, dir string) error {
 	})
 }
 
-// tool runs one of PostgreSQL's programs to its end.
+// tool runs one of PostgreSQL's programs and waits for it.
 func (s *postgresStore) tool(ctx context.Context, name string, args ...string) error {
 	line := append(append(unprivileged(), filepath.Join(s.bin, name)), args...)
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)

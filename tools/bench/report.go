@@ -25,21 +25,21 @@ type report struct {
 	Machine machine `json:"machine"`
 	Command string  `json:"command"`
 	Begun   string  `json:"begun"`
-	// Versions and Skipped are by system; Skipped says why it did not run.
+	// Versions and Skipped are keyed by system. Skipped holds the reason that a system did not run.
 	Versions map[string]string `json:"versions"`
 	Skipped  map[string]string `json:"skipped"`
-	// Results has one for each system, work and round.
+	// Results has one entry per system, workload and round.
 	Results []result `json:"results"`
-	// Traced are those of the turns that count fsyncs. Their times are no good.
+	// Traced holds the results of the turns that count fsyncs. Tracing distorts their timings.
 	Traced []result `json:"traced"`
 }
 
-// machine is where it was measured.
+// machine describes the machine that ran the benchmark.
 type machine struct {
 	Processor  string  `json:"processor"`
 	Processors int     `json:"processors"`
 	System     string  `json:"system"`
-	FsyncMs    float64 `json:"fsync_ms"` // the median time of 4 KiB and an fsync, where the nodes' data is
+	FsyncMs    float64 `json:"fsync_ms"` // median time to write and fsync 4 KiB in the nodes' data directory
 }
 
 func (m machine) String() string {
@@ -80,7 +80,7 @@ func (o options) command() string {
 }
 
 func fileText(path string) string {
-	text, _ := os.ReadFile(path) // what cannot be read is not told
+	text, _ := os.ReadFile(path) // an unreadable file is left out of the report
 	return string(text)
 }
 
@@ -109,7 +109,7 @@ func fsyncTime(dir string) (float64, error) {
 	return loadgen.Round(times[len(times)/2]), file.Close()
 }
 
-// median returns that round of a system and work whose rate is in the middle.
+// median returns the round with the median rate for a system and workload.
 func (r *report) median(system, work string) (result, bool) {
 	var rounds []result
 	for _, x := range r.Results {
@@ -124,7 +124,7 @@ func (r *report) median(system, work string) (result, bool) {
 	return rounds[len(rounds)/2], true
 }
 
-// table is the result for people, in Markdown.
+// table formats the results as Markdown.
 func (r *report) table() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "`%s` on %s.\n\n", r.Command, r.Machine)
@@ -164,7 +164,8 @@ func (r *report) table() string {
 	return strings.TrimSpace(b.String()) + "\n"
 }
 
-// fsyncs returns how many of all nodes a call takes, "" if that is not known.
+// fsyncs formats the number of fsyncs per call, summed over all nodes. It returns "" if that is
+// unknown.
 func (r *report) fsyncs(system, work string) string {
 	for _, x := range r.Traced {
 		if x.System == system && x.Work == work && x.Error == "" {
@@ -178,7 +179,7 @@ func titleOf(system string) string {
 	return allSystems[slices.Index(names(allSystems), system)].title
 }
 
-// short writes a number with two digits, or all that stand before the point: 1.2, 12, 1,234.
+// short formats x with one decimal below 10, and as an integer otherwise: 1.2, 12, 1,234.
 func short(x float64) string {
 	switch {
 	case x >= 999.5:
@@ -202,7 +203,7 @@ func (r *report) write(dir string) error {
 	)
 }
 
-// again writes the page and the picture of an earlier run.
+// again regenerates the page and the chart from the peers.json of an earlier run.
 func again(dir string) error {
 	text, err := os.ReadFile(filepath.Join(dir, "peers.json"))
 	if err != nil {

@@ -16,21 +16,21 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
-// store is a running system, as the load sees it. Client is the number of one of the load's
-// clients, which makes one call at a time; agent is a name.
+// store is the load generator's interface to a running system. client is the index of a client,
+// which makes one call at a time, and agent is a name.
 type store interface {
 	// save returns when the state is as durable as the system makes it by default.
 	save(ctx context.Context, client int, agent string, state []byte) error
 	// load returns the size of the newest state. It must see every save that has returned.
 	load(ctx context.Context, client int, agent string) (int, error)
-	// saveBoth saves the states of two agents, or neither.
+	// saveBoth saves the states of two agents atomically.
 	saveBoth(ctx context.Context, client int, agents [2]string, state []byte) error
 	processes() []*localcluster.Process
 	version() string
 	stop(ctx context.Context) error
 }
 
-// system is one of those that are compared.
+// system is one of the compared systems.
 type system struct {
 	name, title string
 	start       func(ctx context.Context, o options, dir string) (store, error)
@@ -45,26 +45,27 @@ var allSystems = []system{
 	{"postgres", "PostgreSQL", startPostgres},
 }
 
-// peers are the programs that run as nodes of other systems, by their first argument.
+// peers maps a first argument to the function that runs this program as a node of another system.
 var peers = map[string]func(args []string) error{"etcd-node": serveEtcd, "nats-node": serveNATS}
 
 var (
-	// errMissing is why a system cannot run on this machine.
+	// errMissing means that a system cannot run on this machine.
 	errMissing = errors.New("not installed")
-	// errNone is that a system cannot do a work.
+	// errNone means that a system does not support a workload.
 	errNone = errors.New("the system has nothing like it")
 )
 
 const (
 	startTime = 2 * time.Minute
 	stopTime  = 20 * time.Second
-	// nodes of each system but PostgreSQL, which has a primary and a standby.
+	// nodes is the cluster size of every system except PostgreSQL, which has a primary and a
+	// standby.
 	nodes = 3
-	// clientsPerConnection share a connection, as in "hawser bench".
+	// clientsPerConnection is the number of clients that share a connection, as in "hawser bench".
 	clientsPerConnection = 64
-	// maxClients are those of the largest work.
+	// maxClients is the number of clients in the largest workload.
 	maxClients = 1024
-	// maxState is more than any state of a history. Where the default limit is lower it is raised.
+	// maxState exceeds the size of any state in a history. Lower default limits are raised to it.
 	maxState = 8 << 20
 )
 
@@ -73,8 +74,8 @@ type nodeProcesses []*localcluster.Process
 
 func (n nodeProcesses) processes() []*localcluster.Process { return n }
 
-// end ends them, also when ctx has ended. Nodes that hang are killed with what they started: they
-// have been measured, and their data is removed.
+// end stops the nodes, even if ctx is done. It kills hung nodes with their children, which is safe
+// because they have been measured and their data is discarded.
 func (n nodeProcesses) end(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
 	defer cancel()
@@ -95,7 +96,7 @@ func startPeer(o options, dir, name string, args ...string) (*localcluster.Proce
 	return localcluster.Start(localcluster.Command{Path: line[0], Args: line[1:], Log: filepath.Join(dir, name+".log")})
 }
 
-// awaitStdin returns when the process that started this one wants it to end, or is gone.
+// awaitStdin blocks until the parent process closes stdin or dies.
 func awaitStdin() {
 	var b [1]byte
 	for {
@@ -105,7 +106,8 @@ func awaitStdin() {
 	}
 }
 
-// until repeats try, as a system needs a moment after its start.
+// until retries try until it succeeds or ctx is done, because a system needs a moment after it
+// starts.
 func until(ctx context.Context, what string, try func(ctx context.Context) error) error {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()

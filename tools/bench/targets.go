@@ -9,11 +9,12 @@ import (
 	"strings"
 )
 
-// target is a figure that Hawser wants to reach in a work. If beside names a peer, the figure is
-// divided by that of the peer in the same run; if it names a work, by that of Hawser in that work.
+// target is a performance goal for Hawser in one workload. If beside names another system, the goal
+// is a ratio to that system's result in the same run. If beside names a workload, it is a ratio to
+// Hawser's result in that workload.
 type target struct {
 	work, beside string
-	// of is what counts, and limit at least how much of it, or at most.
+	// of is the measured quantity, and limit is its min or max.
 	of    figure
 	limit float64
 }
@@ -51,7 +52,7 @@ var targets = []target{
 	{"histories-64", "postgres", rate, 10},
 }
 
-// targets lists what was reached of them, in Markdown; what was missed is bold.
+// targets formats the results against the targets as Markdown, with missed targets in bold.
 func (r *report) targets() string {
 	var b strings.Builder
 	b.WriteString("| work | what counts | target | reached |\n|---|---|---|---|\n")
@@ -85,7 +86,7 @@ func (r *report) targets() string {
 	return b.String()
 }
 
-// figureOf is short, with two decimals below 1.
+// figureOf is like short, but uses two decimals below 1.
 func figureOf(x float64) string {
 	if x < 1 {
 		return fmt.Sprintf("%.2f", x)

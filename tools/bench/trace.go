@@ -10,20 +10,21 @@ import (
 	"path/filepath"
 )
 
-// tracer has strace write down the fsyncs of nodes, in a turn of its own because that slows them.
-// It needs no root, as the nodes are children of this process. The zero value traces nothing.
+// tracer uses strace to log the fsyncs of nodes. Tracing slows the nodes, so it runs in a separate
+// turn. It does not need root, because the nodes are children of this process. The zero value
+// traces nothing.
 type tracer struct {
 	strace string // the program
-	dir    string // where the files are, one a node
+	dir    string // holds one output file per node
 }
 
 // newTracer returns a tracer, the zero value if strace is not installed.
 func newTracer() tracer {
-	strace, _ := exec.LookPath("strace") // "" says that it is missing
+	strace, _ := exec.LookPath("strace") // "" means that it is missing
 	return tracer{strace: strace}
 }
 
-// begin returns what begins the command line of a node.
+// begin returns the command prefix that traces the named node.
 func (t tracer) begin(name string) []string {
 	if t.strace == "" {
 		return nil
@@ -34,7 +35,7 @@ func (t tracer) begin(name string) []string {
 	}
 }
 
-// fsyncs counts those of all nodes up to now.
+// fsyncs returns the total number of fsyncs by all nodes so far.
 func (t tracer) fsyncs() (int64, error) {
 	if t.strace == "" {
 		return 0, nil
@@ -49,7 +50,7 @@ func (t tracer) fsyncs() (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		count += bytes.Count(text, []byte("sync(")) // not those that are "resumed"
+		count += bytes.Count(text, []byte("sync(")) // excludes "resumed" lines
 	}
 	return int64(count), nil
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
-// usage counts the processor time, bytes and fsyncs of processes since their start.
+// usage holds the CPU time, written bytes and fsyncs of processes since their start.
 type usage struct {
-	nodes, client time.Duration // of processors
+	nodes, client time.Duration // CPU time
 	written       int64         // bytes to disk, by the nodes
 	fsyncs        int64         // by the nodes, if they are traced
 }
@@ -26,8 +26,8 @@ func (u usage) since(before usage) usage {
 	return usage{nodes: u.nodes - before.nodes, client: u.client - before.client, written: u.written - before.written, fsyncs: u.fsyncs - before.fsyncs}
 }
 
-// usageOf sums what nodes have used, with the processes that they started, and says what this
-// process has, which is the load.
+// usageOf returns the total usage of the nodes and their descendants, and the CPU time of this
+// process, which generates the load.
 func usageOf(roots []*localcluster.Process, t tracer) (u usage, err error) {
 	if u.fsyncs, err = t.fsyncs(); err != nil {
 		return u, err
@@ -46,7 +46,7 @@ func usageOf(roots []*localcluster.Process, t tracer) (u usage, err error) {
 		for _, p := range procfs.Family(root.PID()) {
 			written, err := writtenBytes(p.ID)
 			if os.IsNotExist(err) && p.ID != root.PID() {
-				continue // the child has ended, and its parent has its figures
+				continue // the child has exited, and its parent's counters include it
 			}
 			if err != nil {
 				return u, err
@@ -58,9 +58,9 @@ func usageOf(roots []*localcluster.Process, t tracer) (u usage, err error) {
 	return u, nil
 }
 
-// writtenBytes returns what a process had written to disk, with its children that have ended.
-// It is an upper limit: Linux counts a whole folio of its cache, which may have 1 MiB, where some
-// bytes of it are rewritten.
+// writtenBytes returns the bytes that a process and its exited children have written to disk. The
+// result is an upper bound: Linux counts a whole page cache folio, up to 1 MiB, when only part of
+// it is rewritten.
 func writtenBytes(pid int) (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
 	if err != nil {

@@ -13,30 +13,31 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// work is a kind of load, the same for all systems.
+// work is a workload, which is the same for all systems.
 type work struct {
 	name, title string
 	clients     int
-	// rate is how many calls begin in a second, whatever becomes of those before; 0 has each
-	// client begin its next call when the last one has returned.
+	// rate is the number of calls started per second, regardless of earlier calls. If it is 0, each
+	// client starts its next call when the previous one returns.
 	rate int
 	job  func(st store, clients int) job
 }
 
 func (w work) id() string { return w.name }
 
-// job is a work on one system. Its functions are called by all clients at once, with the
-// client's number.
+// job is a workload bound to one system. All clients call its functions concurrently, each with its
+// own index.
 type job struct {
-	// prepare runs before the clock does; it may be nil.
+	// prepare runs before the measurement starts. It may be nil.
 	prepare func(ctx context.Context, client int) error
 	// call does the nth call of a client.
 	call func(ctx context.Context, client, n int) error
-	// calls is how many each client makes; 0: until the time is over.
+	// calls is the number of calls per client, or 0 to run for the full duration.
 	calls int
 }
 
-// Histories come last: what they leave to the nodes to do would count for the next work.
+// The histories come last, because the background work that they cause would be charged to the next
+// workload.
 var allWorks = []work{
 	{"save-1", "save 1 KiB, 1 client", 1, 0, saves},
 	{"save-9", "save 1 KiB, 9 clients", 9, 0, saves},
@@ -97,12 +98,12 @@ func pairs(st store, clients int) job {
 const (
 	historyCount = 9
 	historySteps = 60
-	// historySaves are those of all agents together, about, and stepsAtMost those of one.
+	// historySaves is the approximate total number of saves, and stepsAtMost is the max per agent.
 	historySaves = 768
 	stepsAtMost  = 40
 )
 
-// madeHistories are the histories, made once: they take a while.
+// madeHistories generates the histories once, because that is slow.
 var madeHistories = sync.OnceValue(func() [][][]byte {
 	made := make([][][]byte, historyCount)
 	for i := range made {
@@ -111,8 +112,8 @@ var madeHistories = sync.OnceValue(func() [][][]byte {
 	return made
 })
 
-// histories has each agent save the states of a history like those of real agents, in their
-// order. Agents begin at different steps. The first save of each is not measured.
+// histories makes each agent replay a history that resembles those of real agents. Agents start at
+// different steps. The first save of each agent is not measured.
 func histories(st store, agents int) job {
 	made := madeHistories()
 	steps := min(stepsAtMost, historySaves/agents)

@@ -5,25 +5,26 @@ package capacity
 
 import "time"
 
-// Measured costs of a save. Processor times are of "hawser bench save --clients 64 --size 1024",
-// and beyond that size of "hawser state save" with 100 MiB, until the nodes have verified the state.
+// Measured costs of a save. The CPU times come from "hawser bench save --clients 64 --size 1024".
+// For larger sizes they come from "hawser state save" with 100 MiB, measured until the nodes have
+// verified the state.
 const (
 	leaderTime = 97 * time.Microsecond
 	otherTime  = 49 * time.Microsecond
-	// leaderMiB and otherMiB are for each MiB that is sent.
+	// leaderMiB and otherMiB are the additional CPU times per MiB sent.
 	leaderMiB = 45 * time.Millisecond
 	otherMiB  = 26 * time.Millisecond
-	// overhead is how many bytes log and store add to what is sent (make costs), written how
-	// often each byte is written to a node's disk.
+	// overhead is the number of bytes that the log and the store add to a save (make costs).
+	// written is the write amplification on a node's disk.
 	overhead = 300
 	written  = 2.5
-	// step is how many bytes a save of a real agent sends: 89 times less than its state has.
+	// step is the number of bytes that a save of a real agent sends, 1/89 of its state.
 	step = 2200
 )
 
-// What a save costs more in a cluster with a million agents than with fewAgents. The times are those of
-// differences (make growth DELTAS=1), and the bytes those of whole states (make growth), because both are
-// the higher ones. Nothing was measured in between, so all of it counts from there on.
+// Additional costs of a save with a million agents, compared with fewAgents. The times come from
+// deltas (make growth DELTAS=1) and the bytes from whole states (make growth), which is the worse
+// case for each. There are no measurements in between, so the full cost applies above fewAgents.
 const (
 	fewAgents      = 1_000
 	manyLeaderTime = 125 * time.Microsecond
@@ -32,22 +33,23 @@ const (
 )
 
 const (
-	// load is the part of a processor or disk that may be busy: beyond it saves get slow.
+	// load is the max utilization of a CPU or disk. Saves slow down beyond it.
 	load = 0.6
-	// maxCores is how many cores count. A group has one log, and nobody has measured more.
+	// maxCores is the max number of cores that the model counts. A Raft group has one log, and
+	// larger machines have not been measured.
 	maxCores = 4
 )
 
-// machine is a node of a kind that clouds offer.
+// machine is a typical cloud machine type.
 type machine struct {
 	cores int
-	disk  float64 // bytes a second that can be written
+	disk  float64 // write bandwidth in bytes per second
 }
 
-// save is one that sends so many bytes to a cluster of so many agents.
+// save describes a save by the bytes that it sends and the number of agents in the cluster.
 type save struct{ bytes, agents float64 }
 
-// processor returns the processor time of s on the leader and on each other node.
+// processor returns the CPU time of s on the leader and on each other node.
 func (s save) processor() (leader, other time.Duration) {
 	more := max(0, s.bytes-1024) / (1 << 20)
 	leader, other = leaderTime+time.Duration(more*float64(leaderMiB)), otherTime+time.Duration(more*float64(otherMiB))
@@ -65,8 +67,8 @@ func (s save) disk() float64 {
 	return written * (s.bytes + overhead)
 }
 
-// sustains returns how many such saves three such machines take a second, and
-// whether the disk is what limits them.
+// sustains returns the rate of saves like s, per second, that three such machines sustain, and
+// whether the disk is the bottleneck.
 func (m machine) sustains(s save) (saves float64, byDisk bool) {
 	leader, _ := s.processor()
 	processors := load * float64(min(m.cores, maxCores)) / leader.Seconds()

@@ -40,13 +40,13 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// Claim: the overhead is what is counted for the log and the store.
+// Claim: overhead matches the recorded costs of the log and the store.
 func TestOverhead(t *testing.T) {
 	for _, part := range []struct {
 		path, name string
-		times      int // that each byte is written
+		times      int // how often each byte is written
 	}{
-		{"../../cluster/consensus/testdata/costs.txt", "entry of 1 KiB, bytes: ", 2}, // over zeros
+		{"../../cluster/consensus/testdata/costs.txt", "entry of 1 KiB, bytes: ", 2}, // the log is first filled with zeros
 		{"../../fsm/testdata/costs.txt", "save of 1 KiB, bytes of the engine: ", 1},
 	} {
 		text, err := os.ReadFile(part.path)
@@ -64,8 +64,8 @@ func TestOverhead(t *testing.T) {
 	}
 }
 
-// Claim: the model gives what was measured where nodes and clients share two cores: 4,700 to
-// 6,600 saves a second with 64 clients, which take 130 µs of a save themselves.
+// Claim: the model matches a measurement in which nodes and clients share two cores: 4,700 to 6,600
+// saves per second with 64 clients, which use 130 µs per save themselves.
 func TestProcessor_AsMeasured(t *testing.T) {
 	leader, other := save{bytes: 1024}.processor()
 	if saves := 2 / (leader + 2*other + 130e3).Seconds(); saves < 4700 || saves > 6600 {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// machines are those of the page.
+// machines lists the machine types in the tables.
 var machines = []machine{{2, 125e6}, {4, 250e6}, {4, 1000e6}}
 
 // Tables returns the tables of docs/performance.md by their names.
@@ -79,7 +79,7 @@ func agents() string {
 	return table(head, rows...)
 }
 
-// number returns x with two digits that count, and commas.
+// number formats x with two significant digits and thousands separators.
 func number(x float64) string {
 	unit := math.Pow(10, max(0, math.Floor(math.Log10(x))-1))
 	text := fmt.Sprintf("%.0f", math.Round(x/unit)*unit)

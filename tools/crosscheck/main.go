@@ -1,9 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Command crosscheck checks the types of packages and of all that they import as another
-// system would compile them, without cgo. Unlike a build it makes no machine code, which
-// takes minutes for a system whose packages are in no cache.
+// Command crosscheck type-checks packages and their dependencies for another platform, without cgo.
+// Unlike a build, it generates no machine code, which takes minutes with a cold cache.
 //
 //	crosscheck OS/ARCH PACKAGE...
 package main

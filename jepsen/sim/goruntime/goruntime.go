@@ -1,15 +1,16 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package goruntime links a program with a changed copy of Go's runtime, and controls that runtime.
+// Package goruntime links a program with a patched copy of Go's runtime, and controls that runtime.
 //
-// The copy runs all goroutines on one thread, never preempts them, and takes every random choice from
-// a seed: the order of goroutines, of select cases, of timers and of maps. It lets the time of a
-// testing/synctest bubble pass while a goroutine waits for a mutex, and it can pause a group of goroutines
-// and slow down its clock. A system call that blocks stops the whole program.
+// The patched runtime runs all goroutines on one thread, never preempts them, and derives every
+// random choice from a seed: the order of goroutines, select cases, timers and maps. It advances
+// the time of a testing/synctest bubble while a goroutine waits for a mutex, and it can pause a
+// group of goroutines and slow down the group's clock. A blocking system call stops the whole
+// program.
 //
-// Only the runtime is compiled again. The linker takes it in place of the usual one, and refuses it
-// if the changes reach anything that other packages were compiled with.
+// Only the runtime is recompiled. The linker uses it in place of the standard runtime, and rejects
+// it if the patches affect anything that other packages were compiled against.
 package goruntime
 
 import (
@@ -18,7 +19,7 @@ import (
 	"unsafe"
 )
 
-// hooks are functions of the changed runtime.
+// hooks holds functions of the patched runtime.
 var hooks struct {
 	seed   func(uint64)
 	join   func(group unsafe.Pointer)
@@ -26,22 +27,23 @@ var hooks struct {
 	now    func() int64
 }
 
-//nolint:unused // the changed runtime calls it at its start
+//nolint:unused // the patched runtime calls it at startup
 func offer(seed func(uint64), join func(unsafe.Pointer), resume func(), now func() int64) {
 	hooks.seed, hooks.join, hooks.resume, hooks.now = seed, join, resume, now
 }
 
-// IsLinked reports whether this program has the changed runtime. Everything but [Link] needs it.
+// IsLinked reports whether this program uses the patched runtime. Everything except [Link] requires
+// it.
 func IsLinked() bool { return hooks.seed != nil }
 
-// Seed begins the runtime's random choices anew.
+// Seed reseeds the runtime's random choices.
 func Seed(seed uint64) { hooks.seed(seed) }
 
 // Now returns the bubble's time, whichever group calls it.
 func Now() time.Time { return time.Unix(0, hooks.now()) }
 
-// Collect collects garbage, whose course depends on real time, and then calls [Seed]. Call it while no
-// other goroutine can run, and switch other collections off.
+// Collect runs the garbage collector and then calls [Seed], because a collection depends on real
+// time. Call it while no other goroutine can run, with automatic collection disabled.
 func Collect(seed uint64) {
 	runtime.GC()
 	Seed(seed)
@@ -60,8 +62,9 @@ type Group struct {
 // groups keeps every group alive: the garbage collector does not see the runtime's pointers to them.
 var groups []*Group
 
-// NewGroup returns a group without goroutines. Its clock begins at [Now] and runs at speed, in percent of the
-// bubble's, from 1 to 100. The clock drives time.Now and all timers that goroutines of the group set.
+// NewGroup returns an empty group. Its clock starts at [Now] and runs at speed percent of the
+// bubble's clock, from 1 to 100. The clock drives time.Now and all timers that the group's
+// goroutines set.
 func NewGroup(speed int) *Group {
 	groups = append(groups, &Group{speed: int64(speed), born: hooks.now()})
 	return groups[len(groups)-1]
@@ -76,13 +79,14 @@ func (g *Group) Go(f func()) {
 	}()
 }
 
-// Pause stops each goroutine of the group at its next wait, while time goes on. Pauses may overlap.
+// Pause stops each goroutine of the group at its next wait, while time keeps advancing. Pauses may
+// overlap.
 func (g *Group) Pause() (resume func()) {
 	g.set(g.pauses+1, g.hasEnded)
 	return func() { g.set(g.pauses-1, g.hasEnded) }
 }
 
-// End lets the goroutines run from now on, whatever pauses there are, so that they can return.
+// End overrides all current and future pauses, so that the goroutines can return.
 func (g *Group) End() { g.set(g.pauses, true) }
 
 func (g *Group) set(pauses int, hasEnded bool) {

@@ -16,12 +16,13 @@ import (
 	"strings"
 )
 
-// added goes to the end of proc.go.
+// added is appended to proc.go.
 //
 //go:embed added.txt
 var added string
 
-// changes replace texts in files of the runtime. They keep the numbers of all lines, and add or remove no closure or static value.
+// changes lists text replacements in the runtime's files. They preserve all line numbers, and
+// neither add nor remove closures or static values.
 var changes = []struct{ file, from, to string }{
 	// One thread, no preemption, and nothing that depends on real time. Outside of bubbles it is always 2000-01-01.
 	{"proc.go", "\tif haveSysmon {\n", "\tif simStart(); !mainStarted {\n"},
@@ -29,7 +30,7 @@ var changes = []struct{ file, from, to string }{
 	{"mgcscavenge.go", "func (s *scavengerState) wake() {", "func (s *scavengerState) wake() { if mainStarted { return }"},
 	{"sema.go", "func internal_sync_nanotime() int64 {\n\treturn nanotime()", "func internal_sync_nanotime() int64 {\n\treturn time_runtimeNano()"},
 	{"time.go", "return time_now()", "return 946684800, 0, 1"},
-	// One source of chance, which also shuffles goroutines.
+	// One source of randomness, which also shuffles goroutines.
 	{"rand.go", "globalRand.state.Init(*seed)", "clear(seed[:]); globalRand.state.Init(*seed)"},
 	{"rand.go", "c := &mp.chacha8", "c := &m0.chacha8"},
 	{"symtab.go", "ci := cheaprandn(uint32(len(cache.entries[ck])))", "ci := targetpc % uintptr(len(cache.entries[ck]))"},
@@ -52,12 +53,12 @@ var changes = []struct{ file, from, to string }{
 	{"mem.go", "sysMapOS(v, n, vmaName)", "sysMapOS(v, n, vmaName); sysHugePage(v, n)"},
 }
 
-// pathBytes is the length of a program's path. The path's length moves the addresses in the program's memory,
-// and so the order of maps.
+// pathBytes is the fixed length of the program's path. The length affects memory addresses, and
+// therefore map order.
 const pathBytes = 200
 
-// Link builds a main package with the changed runtime and with more flags of the go command. It writes
-// the program and other files into dir. In the program testing.Testing is true.
+// Link builds a main package with the patched runtime, passing flags to the go command. It writes
+// the program and other files into dir. testing.Testing returns true in the program.
 func Link(ctx context.Context, dir, main string, flags ...string) (program string, err error) {
 	overlay, err := writeOverlay(ctx, dir)
 	if err != nil {

@@ -10,10 +10,11 @@ import (
 	"github.com/hawserdb/hawser/jepsen/sim/goruntime"
 )
 
-// clock is the wall clock of one machine. It does not depend on the monotonic clock, which the group of a process has.
+// clock is the wall clock of one machine. It is independent of the monotonic clock, which belongs
+// to the goroutine group of a process.
 type clock struct {
 	mu sync.Mutex
-	// At the virtual time since, the clock was ahead by offset. It gains drift seconds each second.
+	// At the virtual time since, the clock was ahead by offset. It gains drift seconds per second.
 	since  time.Time
 	offset time.Duration
 	drift  float64
@@ -23,14 +24,15 @@ func (c *clock) aheadLocked() time.Duration {
 	return c.offset + time.Duration(c.drift*float64(goruntime.Now().Sub(c.since)))
 }
 
-// Now returns what the clock shows.
+// Now returns the clock's time.
 func (c *clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return goruntime.Now().Add(c.aheadLocked())
 }
 
-// set makes the clock jump to an offset and drift from there. It returns what sets the clock back to how it ran.
+// set steps the clock to offset, and makes it drift from there. undo restores the previous offset
+// and drift.
 func (c *clock) set(offset time.Duration, drift float64) (undo func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/runner"
 )
 
-// midWrite returns when the first victim's disk has frozen in the middle of its next few changes, or
-// when it has been idle for a while. A crash at a moment of the clock would seldom part a write from its sync.
+// midWrite waits until the first victim's disk freezes during one of its next few changes, or until
+// a second has passed. A crash at a random time would rarely separate a write from its sync.
 func (h *hit) midWrite(ctx context.Context) {
 	d := h.victims[0].drive()
 	d.CrashAfter(h.rng.IntN(1 << h.rng.IntN(7)))
@@ -40,7 +40,8 @@ func (h *hit) kill(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// power cuts the power: unsynced writes are lost or torn, and the other ends of connections hear nothing.
+// power simulates a power failure: unsynced writes are lost or torn, and peers see no connection
+// reset until the fault ends.
 func (h *hit) power(ctx context.Context) {
 	h.midWrite(ctx)
 	for _, n := range h.victims {
@@ -52,9 +53,10 @@ func (h *hit) power(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// pause stops a node's goroutines. Its sockets still take connections and bytes, and its clocks go on.
+// pause stops a node's goroutines. Its sockets still accept connections and data, and its clocks
+// keep running.
 func (h *hit) pause(ctx context.Context) {
-	defer h.victims[0].excuse(halt.Hung)() // a sync that it waits for seems to hang
+	defer h.victims[0].excuse(halt.Hung)() // a pending sync appears to hang
 	defer h.victims[0].pause()()
 	<-ctx.Done()
 }
@@ -77,7 +79,7 @@ func (h *hit) transfers(ctx context.Context) {
 	})
 }
 
-// operate does what an operator does.
+// operate calls do with an administrator's connection, and reports an error as a finding.
 func (h *hit) operate(do func(*client.Cluster) error) {
 	conn, err := h.trial.Dial()
 	if err == nil {
@@ -105,8 +107,8 @@ func (h *hit) hungDisk(ctx context.Context) {
 	h.delayDisk(ctx, time.Hour)
 }
 
-// stall cuts off a leader whose disk hangs. Raft's goroutine waits for the disk, so the leader does
-// not step down, and clients still reach it when it has a successor.
+// stall partitions a leader whose disk hangs. Raft's goroutine waits for the disk, so the leader
+// does not step down, and clients still reach it after a successor is elected.
 func (h *hit) stall(ctx context.Context) {
 	go h.hungDisk(ctx)
 	if async.Sleep(ctx, 200*time.Millisecond) {
@@ -114,8 +116,8 @@ func (h *hit) stall(ctx context.Context) {
 	}
 }
 
-// syncError makes the next sync of the log fail. The node must end: what the disk has dropped, a later
-// sync does not bring back.
+// syncError makes the next sync of the log fail. The node must exit, because a later sync does not
+// recover data that the disk dropped.
 func (h *hit) syncError(ctx context.Context) {
 	n := h.victims[0]
 	if !n.failing.TryLock() {
@@ -152,7 +154,7 @@ func (h *hit) fullDisk(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// replace takes a node's disk away, and gives it an empty one.
+// replace replaces a node's disk with an empty one.
 func (h *hit) replace(ctx context.Context) {
 	h.lose(ctx, func(n *node) {
 		defer n.hold()()
@@ -161,12 +163,13 @@ func (h *hit) replace(ctx context.Context) {
 	})
 }
 
-// flip flips a stored bit and restarts the node, which may refuse its files. It must serve nothing wrong.
+// flip flips a stored bit and restarts the node. The node may refuse to run, but must not serve
+// wrong data.
 func (h *hit) flip(ctx context.Context) {
 	h.lose(ctx, func(n *node) {
 		defer n.excuse(halt.Directory, halt.Log, halt.Stable, halt.Engine, halt.Damaged, halt.Level, halt.Diverged, halt.RolledBack)()
 		began := h.recorder.Now()
-		path, _ := n.drive().Rot(func(path string) bool { return !strings.HasSuffix(path, "/lock") }) // it has the process id
+		path, _ := n.drive().Rot(func(path string) bool { return !strings.HasSuffix(path, "/lock") }) // it contains the process ID
 		h.log.Warn("a bit has flipped", "file", path)
 		if async.Sleep(ctx, between(h.rng, 0, 2*time.Second)) {
 			n.kill(simdisk.Kill)
@@ -178,8 +181,9 @@ func (h *hit) flip(ctx context.Context) {
 	})
 }
 
-// lose harms the victim, and then replaces it by a new node as the manual says. It does nothing while
-// another node is being replaced: two of three would lose data.
+// lose calls harm on the victim, and then replaces the victim with a new node as the manual
+// describes. It does nothing while another node is being replaced, because two of three nodes would
+// lose data.
 func (h *hit) lose(ctx context.Context, harm func(*node)) {
 	if !h.losing.TryLock() {
 		h.log.Warn("fault is left out: another node has lost its data")
@@ -188,14 +192,15 @@ func (h *hit) lose(ctx context.Context, harm func(*node)) {
 	defer h.losing.Unlock()
 	harm(h.victims[0])
 	h.victims[0].swap(simdisk.New(h.rng.Uint64()))
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.Duration+runner.RecoverTime) // other faults may be in the way
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.Duration+runner.RecoverTime) // other faults may delay the replacement
 	defer cancel()
 	h.operate(func(c *client.Cluster) error {
 		return retry(ctx, func(ctx context.Context) error { return h.approach(ctx, c) })
 	})
 }
 
-// approach takes one step to a cluster whose members are the running nodes, as voters. It returns nil once it is there.
+// approach makes one membership change toward a cluster whose members are exactly the running
+// nodes, all voters. It returns nil if no change is needed.
 func (w *world) approach(ctx context.Context, c *client.Cluster) error {
 	if err := w.Ready(ctx); err != nil {
 		return err
@@ -221,7 +226,7 @@ func (w *world) approach(ctx context.Context, c *client.Cluster) error {
 	return nil
 }
 
-// putBack gives all nodes the disks that they had when the fault began.
+// putBack reverts all nodes to the disks that they had when the fault began.
 func (h *hit) putBack(ctx context.Context) {
 	for _, n := range h.victims {
 		defer n.swap(n.drive().Clone())

@@ -15,18 +15,19 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// crew is a process with every second client, which faults pause and kill. As in jepsen, it has no clients
-// of workloads that are workload.Together.
+// crew is a simulated process that runs every second client, and that faults pause and kill. As in
+// jepsen, it runs no clients of workloads that implement workload.Together.
 type crew struct {
 	group  *goruntime.Group
 	host   *simnet.Host
 	cancel context.CancelFunc
 }
 
-// lives is how much higher the ids of clients are than in the crew before.
+// lives is the offset added to client IDs at each restart.
 const lives = 10_000
 
-// superviseCrews runs one crew after the other, until ctx ends. It returns when all clients have ended.
+// superviseCrews restarts the client process whenever it is killed, until ctx is done. It returns
+// when all clients have stopped.
 func (w *world) superviseCrews(ctx context.Context) {
 	var members sync.WaitGroup
 	for life := 0; ctx.Err() == nil; life++ {
@@ -45,7 +46,7 @@ func (w *world) superviseCrews(ctx context.Context) {
 				c.group.Go(func() {
 					defer members.Done()
 					id += life * lives
-					if conn, err := workload.Dial(living, w.recorder, site, load, id, know); err == nil { // else its time is over
+					if conn, err := workload.Dial(living, w.recorder, site, load, id, know); err == nil { // an error means that the process has ended
 						load.Run(living, id, conn, rand.New(rand.NewPCG(w.Seed, uint64(id)+2)))
 						_ = conn.Close() // faults may make it fail
 					}
@@ -69,7 +70,8 @@ func (h *hit) pauseClients(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// killClients takes the crew's network first, so that the cluster sees nothing of how its clients end.
+// killClients kills the client process. It cuts the network first, so that the cluster does not see
+// the clients shut down.
 func (h *hit) killClients(context.Context) {
 	if c := h.crew.Load(); c != nil {
 		c.host.Kill()

@@ -23,11 +23,12 @@ type kind struct {
 	// do begins the fault, and heals it when the context ends.
 	do      func(*hit, context.Context)
 	isClock bool
-	// breaks: the guarantees do not cover the fault, so no seed draws it. It shows that checkers see a loss.
+	// breaks is true if the guarantees do not cover the fault, so seeds never draw it. Such a fault
+	// proves that the checkers detect a loss.
 	breaks bool
 }
 
-// kinds have the names of jepsen's faults where they do the same.
+// kinds maps names to fault kinds. A kind that matches a fault of jepsen has the same name.
 var kinds = map[string]kind{
 	"cut-one": {whom: one, do: (*hit).cut}, "cut-leader": {whom: leader, do: (*hit).cut},
 	"unplug-one": {whom: one, do: (*hit).unplug}, "unplug-leader": {whom: leader, do: (*hit).unplug},
@@ -66,10 +67,10 @@ func Kinds() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(name string) bool { return kinds[name].breaks })
 }
 
-// IsKind reports whether there are faults of a name.
+// IsKind reports whether name is a kind of fault.
 func IsKind(name string) bool { return kinds[name].do != nil }
 
-// hit is a fault while it happens.
+// hit is an active fault.
 type hit struct {
 	*world
 
@@ -81,7 +82,7 @@ func nobody(*hit) []*node     { return nil }
 func one(h *hit) []*node      { return all(h)[:1] }
 func majority(h *hit) []*node { return all(h)[:size/2+1] }
 
-// all returns the nodes in an order of the fault's own.
+// all returns the nodes in a random order.
 func all(h *hit) (nodes []*node) {
 	for _, i := range h.rng.Perm(size) {
 		nodes = append(nodes, h.nodes[i])
@@ -120,7 +121,8 @@ func (h *hit) bridge(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// oneWay makes a node mute or deaf: to the other nodes, or to clients too.
+// oneWay drops all packets from a node, or all packets to it. It affects the other nodes, and
+// sometimes the clients too.
 func (h *hit) oneWay(ctx context.Context) {
 	isDeaf, withClients := h.rng.IntN(2) == 0, h.rng.IntN(2) == 0
 	defer h.net.Spoil(simnet.Fault{Cut: true, Hits: func(from, to netip.Addr) bool {
@@ -149,7 +151,7 @@ func (h *hit) unplugClients(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// slowLinks delays what goes to one node, or everything between the nodes.
+// slowLinks delays the packets to one node, or all packets between nodes.
 func (h *hit) slowLinks(ctx context.Context) {
 	toAll := h.rng.IntN(2) == 0
 	defer h.net.Spoil(simnet.Fault{Delay: between(h.rng, 10*time.Millisecond, 200*time.Millisecond), Hits: func(from, to netip.Addr) bool {
@@ -169,8 +171,8 @@ func (h *hit) resets(ctx context.Context) {
 	}
 }
 
-// lostAnswers holds back what nodes tell clients, and then breaks these connections, again and again.
-// So clients repeat requests that were executed.
+// lostAnswers repeatedly holds back responses to clients and then resets their connections, so that
+// clients retry requests that were executed.
 func (h *hit) lostAnswers(ctx context.Context) {
 	answers := func(from, to netip.Addr) bool { return h.isNode(from) && !h.isNode(to) }
 	for async.Sleep(ctx, between(h.rng, 0, 500*time.Millisecond)) {
@@ -186,12 +188,13 @@ func (h *hit) jump(ctx context.Context) {
 	h.wrongClock(ctx, pick(h.rng, by, -by), 0)
 }
 
-// drift lets a clock run at any speed between standing still and twice as fast.
+// drift runs a wall clock at a random speed between zero and twice the normal rate.
 func (h *hit) drift(ctx context.Context) {
 	h.wrongClock(ctx, 0, 2*h.rng.Float64()-1)
 }
 
-// wrongClock sets the victim's wall clock until ctx ends, and tells the checkers.
+// wrongClock skews the victim's wall clock until ctx is done, and records the interval for the
+// checkers.
 func (h *hit) wrongClock(ctx context.Context, offset time.Duration, drift float64) {
 	defer h.recorder.End(h.recorder.Begin(history.Op{Client: workload.Harness, Kind: history.WrongClock, Node: h.victims[0].String()}))
 	defer h.victims[0].clock.set(offset, drift)()

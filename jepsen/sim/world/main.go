@@ -1,11 +1,12 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package world runs one [Plan]: three real nodes and real clients, on a simulated network, disks and
-// clocks, in one testing/synctest bubble.
+// Package world runs one [Plan]: three real nodes and real clients, on a simulated network, disks
+// and clocks, in one testing/synctest bubble.
 //
-// A world takes a process of its own, which ends with it. So a panic of a node is a finding like any
-// other, no pool carries a channel from one bubble to the next, and nothing has to be cleaned up.
+// Each world runs in its own process, which exits with it. As a result, a node's panic is an
+// ordinary finding, no pool carries a channel from one bubble to the next, and nothing needs
+// cleaning up.
 package world
 
 import (
@@ -27,9 +28,10 @@ import (
 	"github.com/hawserdb/hawser/jepsen/sim/goruntime"
 )
 
-// Result is what a run has shown.
+// Result is the result of a run.
 type Result struct {
-	// Verdicts are those of the checkers, and one for each failure that the cluster itself has shown.
+	// Verdicts holds the checkers' verdicts, plus one for each failure seen in the cluster's own
+	// behavior.
 	Verdicts []check.Verdict
 	// Ops counts the operations of clients.
 	Ops int
@@ -37,18 +39,20 @@ type Result struct {
 	Virtual time.Duration
 }
 
-// Environment returns all that a process for [Main] may have in its environment, because every byte of
-// that moves the addresses in its memory, and so the order of maps.
+// Environment returns the complete environment for a process that calls [Main]. Every additional
+// byte would shift memory addresses, and so change map order.
 func Environment() []string {
 	// Peers would spend a twentieth of the time on ML-KEM.
 	return []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=3GiB", "GODEBUG=asyncpreemptoff=1,tlsmlkem=0", "TMPDIR=.", "TZ=UTC"}
 }
 
-// MostTime is the processor time after which a run is killed as a loop without end. Real time would not do: the machine may be busy.
+// MostTime returns the CPU time after which a run is killed as an infinite loop. A wall-clock limit
+// would be unreliable on a busy machine.
 func MostTime(plan Plan) time.Duration { return time.Minute + 3*plan.Duration }
 
-// Main runs a plan and ends the process, which [goruntime.Link] must have made. It prints the [Result] as JSON, logs
-// to standard error, and writes history.jsonl and pictures of violations into the working directory; with profile also cpu.prof.
+// Main runs a plan and exits. The program must have been built with [goruntime.Link]. Main prints
+// the [Result] as JSON, logs to standard error, and writes history.jsonl and visualizations of
+// violations to the working directory. If profile is true, it also writes cpu.prof.
 func Main(plan Plan, profile bool) {
 	if !goruntime.IsLinked() {
 		exitOn(errors.New("a world needs the runtime of jepsen/sim/goruntime"))
@@ -93,10 +97,10 @@ func exitOn(err error) {
 	}
 }
 
-// garbage is how many bytes are allocated between two collections.
+// garbage is the number of bytes allocated between garbage collections.
 const garbage = 192 << 20
 
-// collect collects garbage at moments when nothing else happens.
+// collect runs the garbage collector when all other goroutines are idle.
 func collect(chance *rand.Rand) {
 	allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
 	for next := uint64(garbage); ; time.Sleep(time.Second) {

@@ -26,48 +26,50 @@ import (
 	"github.com/hawserdb/hawser/jepsen/sim/goruntime"
 )
 
-// node is a machine with a supervisor, which starts a process whenever none runs and no fault forbids it.
+// node is a simulated machine. Its supervisor starts a process whenever none is running and no
+// fault keeps it down.
 type node struct {
 	world *world
 	ip    netip.Addr
 	cfg   cluster.Config
 	clock clock
-	// speed is that of the monotonic clock, in percent.
+	// speed is the rate of the monotonic clock, in percent.
 	speed int
 	// failing is held by the fault that makes a sync fail.
 	failing sync.Mutex
 
 	mu      sync.Mutex // guards all below
-	changed sync.Cond  // held has fallen
+	changed sync.Cond  // signaled when held decreases
 	disk    *simdisk.Disk
 	process *process // nil if none runs
 	// held counts the faults that keep the node down.
 	held int
-	// excuses are the reasons for which the present faults may make a process end.
+	// excuses lists the exit reasons that the active faults allow.
 	excuses []halt.Reason
 }
 
-// process is one start of a node. It is the node's cluster.Network, and takes its log.
+// process is one run of a node. It serves as the node's cluster.Network and log writer.
 type process struct {
 	*simnet.Host
 
 	world  *world
 	group  *goruntime.Group
 	opened atomic.Pointer[cluster.Node] // nil until cluster.Open has returned
-	// killed is closed when the process has lost its network and its disk. Whatever its goroutines
-	// still do, nobody sees it.
+	// killed is closed when the process has lost its network and its disk. Its remaining goroutines
+	// have no visible effect.
 	killed chan struct{}
-	// excuses are all that the node has had while the process ran; guarded by the node's mu.
+	// excuses lists every exit reason allowed at any time during this process. It is guarded by the
+	// node's mu.
 	excuses []halt.Reason
 }
 
 func nodeIP(i int) netip.Addr { return netip.AddrFrom4([4]byte{127, 77, 0, byte(i + 1)}) }
 
-// drawTuning makes memory small, so that a run of a minute flushes and compacts. In every second
-// run the log is short too, so that a node that was away fetches a snapshot.
+// drawTuning chooses small memory limits, so that a one-minute run flushes and compacts. Half of
+// the runs also keep a short log, so that a node that was down fetches a snapshot.
 func drawTuning(rng *rand.Rand) cluster.Tuning {
 	t := cluster.Tuning{BallastBytes: -1, CacheBytes: 4 << 20, MemTableBytes: 4 << 20}
-	// Raft's default of 10 ms takes most of an idle cluster's processor time.
+	// Raft's default of 10 ms uses most of an idle cluster's CPU time.
 	t.Raft.Commit = pick(rng, 0, 50*time.Millisecond, 100*time.Millisecond, 200*time.Millisecond)
 	if rng.IntN(2) == 0 {
 		t.Retention = consensus.Retention{SnapshotEvery: 2 * time.Second, KeepBytes: 16 << 10, KeepBehindBytes: 32 << 10, CacheBytes: 64 << 10, SegmentBytes: 128 << 10}
@@ -101,7 +103,7 @@ func (n *node) String() string { return n.cfg.Name }
 // sends reports whether a link begins at the node.
 func (n *node) sends(from, _ netip.Addr) bool { return from == n.ip }
 
-// supervise runs one process after the other, until the world ends.
+// supervise restarts the node's process until the world ends.
 func (n *node) supervise(ctx context.Context) {
 	for {
 		p, cfg := n.boot()
@@ -142,10 +144,10 @@ func (n *node) boot() (*process, cluster.Config) {
 	return p, cfg
 }
 
-// haltTime is how long the program gives a node that has stopped itself.
+// haltTime is the shutdown time that the server allows a node that has halted.
 const haltTime = 2 * time.Second
 
-// run returns when the process is killed or ends, with the error for which it ends.
+// run runs the node until it is killed or halts, and returns the reason that it halted.
 func (p *process) run(ctx context.Context, cfg cluster.Config) error {
 	opened, err := cluster.Open(ctx, cfg)
 	if err != nil {
@@ -160,7 +162,7 @@ func (p *process) run(ctx context.Context, cfg cluster.Config) error {
 	closed := make(chan struct{})
 	go func() {
 		defer close(closed)
-		_ = opened.Close(ctx) // why the node ends is what counts
+		_ = opened.Close(ctx) // only the reason for halting matters
 	}()
 	select {
 	case <-closed:
@@ -176,7 +178,7 @@ func (*process) Delivers(string) bool { return true }
 // Listener implements cluster.Network.
 func (*process) Listener(l net.Listener) net.Listener { return l }
 
-// Write takes one line of the process's log.
+// Write receives one line of the process's log.
 func (p *process) Write(line []byte) (int, error) {
 	select {
 	case <-p.killed:
@@ -189,7 +191,7 @@ func (p *process) Write(line []byte) (int, error) {
 	return os.Stderr.Write(line)
 }
 
-// killLocked ends the process, if one runs, and takes from the disk what loss says.
+// killLocked kills the running process, if any, and applies loss to the disk.
 func (n *node) killLocked(loss simdisk.Loss) {
 	n.disk.Crash()
 	if p := n.process; p != nil {
@@ -221,7 +223,8 @@ func (n *node) hold() (release func()) {
 	}
 }
 
-// excuse allows the present process, and those that start before end is called, to stop for some reasons.
+// excuse allows the current process, and those that start before end is called, to exit for the
+// given reasons.
 func (n *node) excuse(reasons ...halt.Reason) (end func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -279,7 +282,7 @@ func (n *node) endsWithin(ended <-chan struct{}, left time.Duration) bool {
 	return false
 }
 
-// drive returns the disk that the machine has.
+// drive returns the machine's current disk.
 func (n *node) drive() *simdisk.Disk {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -295,7 +298,8 @@ func (n *node) swap(d *simdisk.Disk) {
 	d.SetDelay(n.world.syncTime)
 }
 
-// running returns the node of the present process, nil if there is none or it still opens.
+// running returns the node of the current process, or nil if there is no process or it is still
+// starting.
 func (n *node) running() *cluster.Node {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -13,31 +13,33 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// Plan is one run. The seed also decides what clients do, how nodes are tuned, and whom a fault hits.
+// Plan describes one run. The seed also determines the clients' operations, the nodes' tuning, and
+// the targets of faults.
 type Plan struct {
 	Seed uint64
-	// Order is one of the histories that the plan can have. With the seed it decides the order of goroutines,
-	// ids, and random timeouts.
+	// Order selects one of the plan's possible histories. Together with the seed, it determines
+	// goroutine scheduling, IDs and random timeouts.
 	Order int
 	// Duration is how long clients work, in virtual time.
 	Duration time.Duration
-	// Pace is how many times as long as in jepsen clients pause between operations.
+	// Pace multiplies the clients' pauses between operations, relative to jepsen.
 	Pace int
-	// Drift is by how many percent the monotonic clock of the crew is slow, and that of a node at most. No clock
-	// is faster than the history's, so checkers need no allowance for a lease that expires early.
+	// Drift is the percentage by which the monotonic clock of the client process is slow, and the
+	// max for a node. No clock is faster than the history's, so checkers need no allowance for a
+	// lease that expires early.
 	Drift     int
 	Workloads []string
 	Faults    []Fault
 }
 
-// DefaultPace makes clients take about as much processor time as idle nodes do.
+// DefaultPace makes clients use about as much CPU time as idle nodes.
 const DefaultPace = 8
 
 // MostDrift is the Drift of every second seed. Leases are safe while clocks differ by less than 10 %.
 const MostDrift = 9
 
-// Fault begins At a time after the clients have, and lasts For a time. Its choices follow from the
-// seed and At, so they stay the same when other faults are left out.
+// Fault is a fault that starts At after the clients, and lasts For. Its random choices depend only
+// on the seed and At, so removing other faults does not change them.
 type Fault struct {
 	Kind    string
 	At, For time.Duration
@@ -46,7 +48,7 @@ type Fault struct {
 // String returns the fault as in "cut-leader@12.5s+3s".
 func (f Fault) String() string { return fmt.Sprintf("%s@%s+%s", f.Kind, f.At, f.For) }
 
-// ParseFault reads what [Fault.String] returns.
+// ParseFault parses the format of [Fault.String].
 func ParseFault(text string) (f Fault, err error) {
 	kind, times, _ := strings.Cut(text, "@")
 	at, lasts, _ := strings.Cut(times, "+")
@@ -70,8 +72,8 @@ func Workloads() (names []string) {
 	return names
 }
 
-// Draw makes the plan of a seed. Without workloads the seed picks two, and without kinds of faults it
-// picks some: a run with few kinds goes deeper into each than a run with all.
+// Draw returns the plan for a seed. If workloads is empty, the seed picks two. If kindNames is
+// empty, it picks a few kinds, because a run with few kinds explores each more deeply.
 func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Plan {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	if picked := some(rng, Workloads(), 2); len(workloads) == 0 {
@@ -102,13 +104,13 @@ func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Pl
 	return p
 }
 
-// mayOverlap keeps two faults apart if the guarantees do not cover them together. Two wrong clocks
-// are a majority.
+// mayOverlap reports whether the guarantees cover two faults at once. They do not cover two wrong
+// clocks, which form a majority.
 func mayOverlap(a, b Fault) bool {
 	return !kinds[a.Kind].isClock || !kinds[b.Kind].isClock
 }
 
-// some returns n of the names, sorted.
+// some returns n random names, sorted.
 func some(rng *rand.Rand, names []string, n int) []string {
 	rng.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	return slices.Sorted(slices.Values(names[:n]))
@@ -116,7 +118,7 @@ func some(rng *rand.Rand, names []string, n int) []string {
 
 func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
 
-// between returns whole milliseconds above least, up to most.
+// between returns a random whole number of milliseconds in (least, most].
 func between(rng *rand.Rand, least, most time.Duration) time.Duration {
 	return least + time.Duration(1+rng.Int64N(max(1, (most-least).Milliseconds())))*time.Millisecond
 }

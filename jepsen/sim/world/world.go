@@ -33,11 +33,12 @@ import (
 
 const (
 	size = 3
-	// fewestClients of a workload give the bank all its roles. Queues need more, which then pause longer.
+	// fewestClients is the min number of clients per workload, which fills all roles of the bank.
+	// Some runs use more, with longer pauses, so that queues form.
 	fewestClients = 3
 
-	// lastPieces is the time in which requests arrive that faults have delayed. A save that arrived
-	// later would change the nodes while the trial compares them.
+	// lastPieces is the time allowed for requests that faults have delayed to arrive. A later save
+	// would change the nodes while the runner compares them.
 	lastPieces = 2 * time.Second
 
 	secretFile   = "secret"
@@ -53,9 +54,9 @@ type world struct {
 	trial    *runner.Trial
 	recorder *history.Recorder
 	log      *slog.Logger
-	// syncTime is how long a sync of a healthy disk takes at most.
+	// syncTime is the max duration of a sync on a healthy disk.
 	syncTime time.Duration
-	// losing is held by a fault that takes data from a node, until the cluster is whole again.
+	// losing is held by a fault that destroys a node's data, until the membership is restored.
 	losing sync.Mutex
 	crew   atomic.Pointer[crew]
 
@@ -64,7 +65,7 @@ type world struct {
 	damaged []check.Span
 }
 
-// run runs a plan in the bubble of its caller. An error is one of the harness.
+// run runs a plan in the caller's bubble. An error means that the harness failed.
 func run(ctx context.Context, plan Plan) (Result, error) {
 	recorder, err := history.CreateWith("history.jsonl", strictClock())
 	if err := errors.Join(err, os.WriteFile(secretFile, []byte(peer.NewSecret()), 0o600)); err != nil {
@@ -91,8 +92,8 @@ func run(ctx context.Context, plan Plan) (Result, error) {
 	return Result{Verdicts: verdicts, Ops: len(ops), Virtual: recorder.Now()}, err
 }
 
-// strictClock returns virtual time, but never the same twice: checkers need the order of what happens
-// at one instant.
+// strictClock returns a strictly increasing virtual clock, because checkers need the order of
+// simultaneous events.
 func strictClock() func() time.Duration {
 	var mu sync.Mutex
 	var last time.Duration
@@ -105,7 +106,7 @@ func strictClock() func() time.Duration {
 	}
 }
 
-// start starts the nodes and the resource, and makes the trial.
+// start starts the nodes and the resource, and creates the runner.
 func (w *world) start(ctx context.Context) error {
 	rng := rand.New(rand.NewPCG(w.Seed, 0))
 	tuning := drawTuning(rng)
@@ -158,7 +159,8 @@ func (w *world) try(ctx context.Context) error {
 	return w.trial.Inspect(ctx)
 }
 
-// inject lets each fault happen at its time, and returns when ctx has ended and all are healed.
+// inject injects each fault at its scheduled time. It returns when ctx is done and all faults are
+// healed.
 func (w *world) inject(ctx context.Context) error {
 	var faults sync.WaitGroup
 	faults.Go(func() { w.superviseCrews(ctx) })
@@ -183,7 +185,7 @@ func (w *world) inject(ctx context.Context) error {
 	return nil
 }
 
-// show notes a failure that no checker finds. A *runner.ShownError has a name of its own.
+// show records a failure that the checkers cannot see. A *runner.ShownError overrides name.
 func (w *world) show(name string, err error) {
 	if shown, ok := errors.AsType[*runner.ShownError](err); ok {
 		name = shown.What
@@ -194,7 +196,7 @@ func (w *world) show(name string, err error) {
 	w.shown = append(w.shown, check.Verdict{Name: name, Violations: []string{fmt.Sprintf("at %.3fs: %v", w.recorder.Now().Seconds(), err)}})
 }
 
-// clientIP is the address of a client; each has its own.
+// clientIP returns the unique address of a client.
 func clientIP(id int) netip.Addr { return netip.AddrFrom4([4]byte{127, 78, byte(id >> 8), byte(id)}) }
 
 func (w *world) connect(ctx context.Context, id int, address string) (net.Conn, error) {
@@ -235,7 +237,8 @@ func (w *world) logger(out io.Writer) *slog.Logger {
 	}}))
 }
 
-// retry calls try, for two seconds at most each time, until it succeeds or ctx ends. It returns the last error.
+// retry calls try, with a timeout of two seconds per attempt, until it succeeds or ctx is done. It
+// returns the last error.
 func retry(ctx context.Context, try func(context.Context) error) error {
 	for {
 		trying, cancel := context.WithTimeout(ctx, 2*time.Second)

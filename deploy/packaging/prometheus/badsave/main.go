@@ -32,7 +32,7 @@ func main() {
 	}
 }
 
-// run saves a good version and, as the difference to it, a bad one.
+// run saves a valid version, and then a delta against it with the wrong hash.
 func run(endpoint string) error {
 	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 	defer stop()
