@@ -26,18 +26,18 @@ import (
 )
 
 const (
-	// progressWithin is the max time from the start of a lasting fault to each client's first
+	// progressTimeout is the max time from the start of a lasting fault to each client's first
 	// acknowledged save, and the max gap between later saves. It is three Raft election timeouts,
 	// plus half a second to repeat an election after a lost vote.
-	progressWithin = 5 * time.Second
-	// probePause is the delay between two saves of a probe client.
-	probePause = 20 * time.Millisecond
-	// probes is the number of probe clients.
-	probes = 4
+	progressTimeout = 5 * time.Second
+	// probeInterval is the delay between two saves of a probe client.
+	probeInterval = 20 * time.Millisecond
+	// probeClients is the number of probe clients.
+	probeClients = 4
 )
 
-// lived is the result of one lasting fault.
-type lived struct {
+// livenessResult is the result of one lasting fault.
+type livenessResult struct {
 	name, what string
 	saves      int
 	// first is the longest time that any client waited for its first acknowledged save. gap is the
@@ -47,10 +47,10 @@ type lived struct {
 	err        error
 }
 
-func (l lived) good() bool { return l.err == nil && l.gap <= l.within }
+func (l livenessResult) good() bool { return l.err == nil && l.gap <= l.within }
 
 // verdict formats the result for the report.
-func (l lived) verdict() string {
+func (l livenessResult) verdict() string {
 	switch {
 	case l.err != nil:
 		return fmt.Sprintf("FAILED: %s: %v", l.name, l.err)
@@ -64,7 +64,7 @@ func (l lived) verdict() string {
 // keep saving and whether their history is consistent. It runs the faults that the plan names, or
 // all of them if the plan names none.
 func liveness(ctx context.Context, plan Plan, hold time.Duration) (code int, err error) {
-	faults, err := lasting(plan.Faults) //nolint:contextcheck // a fault lasts until its Heal, which also runs after ctx has ended
+	faults, err := lastingFaults(plan.Faults) //nolint:contextcheck // a fault lasts until its Heal, which also runs after ctx has ended
 	if err != nil {
 		return codeFailed, err
 	}
@@ -73,8 +73,8 @@ func liveness(ctx context.Context, plan Plan, hold time.Duration) (code int, err
 	if err != nil {
 		return codeFailed, err
 	}
-	h := &holding{Plan: plan, hold: hold, recorder: recorder, report: Report{Plan: again, Seed: plan.Seed}}
-	err = h.all(ctx, faults)
+	h := &livenessRun{Plan: plan, hold: hold, recorder: recorder, report: Report{Plan: again, Seed: plan.Seed}}
+	err = h.runAll(ctx, faults)
 	ops, closeErr := recorder.Close()
 	h.report.Ops = ops
 	if err = errors.Join(err, closeErr); err != nil {
@@ -87,7 +87,7 @@ func liveness(ctx context.Context, plan Plan, hold time.Duration) (code int, err
 	fmt.Print(text)
 	switch {
 	case h.report.Broken(), err == nil && !h.report.Good():
-		code = codeBroken
+		code = codeViolation
 	case err != nil:
 		code = codeFailed
 	}
@@ -97,30 +97,30 @@ func liveness(ctx context.Context, plan Plan, hold time.Duration) (code int, err
 	return code, errors.Join(err, h.report.Write(plan.Dir), os.WriteFile(filepath.Join(plan.Dir, "liveness.md"), []byte(text), 0o600))
 }
 
-// holding is the state of one liveness run.
-type holding struct {
+// livenessRun is the state of one liveness run.
+type livenessRun struct {
 	Plan
 
 	hold     time.Duration
 	recorder *history.Recorder
 	report   Report
-	list     []lived
+	list     []livenessResult
 }
 
-// all starts a new cluster and injects each of the faults in turn.
-func (h *holding) all(ctx context.Context, faults []nemesis.Lasting) (err error) {
-	cfg := h.rig()
+// runAll starts a new cluster and injects each of the faults in turn.
+func (h *livenessRun) runAll(ctx context.Context, faults []nemesis.Lasting) (err error) {
+	cfg := h.clusterConfig()
 	cfg.Secure = false
 	r, err := testcluster.Start(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	h.report.Level = level(r)
+	h.report.Level = describeCluster(r)
 	rng := rand.New(rand.NewPCG(h.Seed, 1))
 	progress := check.Verdict{Name: "clients go on saving"}
 	defer func() {
 		err = errors.Join(err, r.Close(ctx))
-		panics, panicsErr := panicsOf(r)
+		panics, panicsErr := checkPanics(r)
 		err = errors.Join(err, panicsErr)
 		h.report.Verdicts = append(h.report.Verdicts, progress, panics)
 	}()
@@ -130,7 +130,7 @@ func (h *holding) all(ctx context.Context, faults []nemesis.Lasting) (err error)
 			continue
 		}
 		event := nemesis.Event{Fault: f.Name, Begin: h.recorder.Now()}
-		l := h.live(ctx, r, f, rng)
+		l := h.runFault(ctx, r, f, rng)
 		h.Log.Info("lasting fault", "fault", f.Name, "what", l.what, "first", l.first, "gap", l.gap, "good", l.good())
 		if event.What, event.End = l.what, h.recorder.Now(); l.err != nil {
 			event.Error = l.err.Error()
@@ -139,15 +139,15 @@ func (h *holding) all(ctx context.Context, faults []nemesis.Lasting) (err error)
 		if progress.Checked++; !l.good() {
 			progress.Violations = append(progress.Violations, l.verdict())
 		}
-		if err := steady(ctx, r); err != nil {
+		if err := awaitHealthy(ctx, r); err != nil {
 			return fmt.Errorf("after %s: %w", f.Name, err)
 		}
 	}
 	return nil
 }
 
-// lasting returns the named lasting faults, or all of them if names is empty.
-func lasting(names []string) (chosen []nemesis.Lasting, err error) {
+// lastingFaults returns the named lasting faults, or all of them if names is empty.
+func lastingFaults(names []string) (chosen []nemesis.Lasting, err error) {
 	for _, f := range nemesis.AllLasting() {
 		if len(names) == 0 || slices.Contains(names, f.Name) {
 			chosen = append(chosen, f)
@@ -159,12 +159,12 @@ func lasting(names []string) (chosen []nemesis.Lasting, err error) {
 	return chosen, nil
 }
 
-// live runs the probe clients during one fault, and then heals the fault.
-func (h *holding) live(ctx context.Context, r *testcluster.Rig, f nemesis.Lasting, rng *rand.Rand) lived {
-	l := lived{name: f.Name, within: max(f.Within, progressWithin)}
+// runFault runs the probe clients during one fault, and then heals the fault.
+func (h *livenessRun) runFault(ctx context.Context, r *testcluster.Rig, f nemesis.Lasting, rng *rand.Rand) livenessResult {
+	l := livenessResult{name: f.Name, within: max(f.Within, progressTimeout)}
 	saving, cancel := context.WithCancel(ctx)
 	defer cancel()
-	p := &probing{recorder: h.recorder, fault: f.Name}
+	p := &prober{recorder: h.recorder, fault: f.Name}
 	defer p.clients.Wait()
 	if l.err = p.start(saving, r); l.err != nil {
 		cancel()
@@ -191,21 +191,21 @@ func (h *holding) live(ctx context.Context, r *testcluster.Rig, f nemesis.Lastin
 	return l
 }
 
-// probing runs the probe clients, each of which saves its own agent.
-type probing struct {
+// prober runs the probe clients, each of which saves its own agent.
+type prober struct {
 	recorder *history.Recorder
 	fault    string // part of the agents' names
 	clients  sync.WaitGroup
 
 	mu    sync.Mutex
-	saves [][]answered // indexed by client
+	saves [][]ackedSave // indexed by client
 }
 
-// answered is the start and end of an acknowledged save, on the recorder's clock.
-type answered struct{ call, end time.Duration }
+// ackedSave is the start and end of an acknowledged save, on the recorder's clock.
+type ackedSave struct{ call, end time.Duration }
 
-func (p *probing) start(ctx context.Context, r *testcluster.Rig) error {
-	p.saves = make([][]answered, probes)
+func (p *prober) start(ctx context.Context, r *testcluster.Rig) error {
+	p.saves = make([][]ackedSave, probeClients)
 	for id := range p.saves {
 		conn, err := r.Dial(client.Config{})
 		if err != nil {
@@ -220,11 +220,11 @@ func (p *probing) start(ctx context.Context, r *testcluster.Rig) error {
 }
 
 // run saves until ctx ends.
-func (p *probing) run(ctx context.Context, id int, agent *client.Agent) {
-	for async.Sleep(ctx, probePause) {
+func (p *prober) run(ctx context.Context, id int, agent *client.Agent) {
+	for async.Sleep(ctx, probeInterval) {
 		if op := workload.Save(ctx, p.recorder, id, agent); op.Outcome == history.OK {
 			p.mu.Lock()
-			p.saves[id] = append(p.saves[id], answered{op.Call, p.recorder.Now()})
+			p.saves[id] = append(p.saves[id], ackedSave{op.Call, p.recorder.Now()})
 			p.mu.Unlock()
 		}
 	}
@@ -233,7 +233,7 @@ func (p *probing) run(ctx context.Context, id int, agent *client.Agent) {
 // gaps returns the number of saves that started and finished between from and to. It also returns
 // the longest wait of any client for its first save, and the longest time that any client spent
 // without a save.
-func (p *probing) gaps(from, to time.Duration) (saves int, first, gap time.Duration) {
+func (p *prober) gaps(from, to time.Duration) (saves int, first, gap time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, list := range p.saves {
@@ -255,12 +255,12 @@ func (p *probing) gaps(from, to time.Duration) (saves int, first, gap time.Durat
 	return saves, first, gap
 }
 
-// steady waits until all nodes are ready and there is a leader.
-func steady(ctx context.Context, r *testcluster.Rig) error {
+// awaitHealthy waits until all nodes are ready and there is a leader.
+func awaitHealthy(ctx context.Context, r *testcluster.Rig) error {
 	ctx, cancel := context.WithTimeout(ctx, runner.RecoverTime)
 	defer cancel()
 	for {
-		if err := (rigged{r}).Ready(ctx); err != nil {
+		if err := (clusterAdapter{r}).Ready(ctx); err != nil {
 			return fmt.Errorf("the cluster does not recover: %w", err)
 		}
 		if r.Leader(ctx) >= 0 {
@@ -270,7 +270,7 @@ func steady(ctx context.Context, r *testcluster.Rig) error {
 }
 
 // text returns the human-readable report.
-func (h *holding) text() string {
+func (h *livenessRun) text() string {
 	var b strings.Builder
 	p := func(format string, args ...any) { _, _ = fmt.Fprintf(&b, format+"\n", args...) }
 	p("seed %d, nodes %s", h.Seed, h.report.Level)

@@ -39,11 +39,11 @@ func main() {
 	os.Exit(code)
 }
 
-// Exit codes. codeBroken means that a guarantee was violated or could not be checked, codeFailed
+// Exit codes. codeViolation means that a guarantee was violated or could not be checked, codeFailed
 // that the run itself failed, and codeUnproved that a requested fault had no visible effect.
 const (
 	codeOK          = 0
-	codeBroken      = 1
+	codeViolation   = 1
 	codeFailed      = 2
 	codeUnproved    = 3
 	codeInterrupted = 130
@@ -65,7 +65,7 @@ func command(ctx context.Context, args []string) (code int, err error) {
 	if err != nil || o == nil {
 		return codeFailed, err
 	}
-	if err := o.place(ctx); err != nil {
+	if err := o.prepare(ctx); err != nil {
 		if o.out == "" && o.plan.Dir != "" {
 			err = errors.Join(err, os.RemoveAll(o.plan.Dir))
 		}
@@ -76,28 +76,28 @@ func command(ctx context.Context, args []string) (code int, err error) {
 	}
 	o.plan.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	code, err = o.run(ctx)
-	interrupted := ctx.Err() != nil && code != codeBroken
+	interrupted := ctx.Err() != nil && code != codeViolation
 	if interrupted {
 		code, err = codeInterrupted, errors.New("interrupted, which proves nothing")
 	}
-	if o.out == "" && o.soaking == 0 && (interrupted || code == codeOK) {
+	if o.out == "" && o.soakDuration == 0 && (interrupted || code == codeOK) {
 		err = errors.Join(err, os.RemoveAll(o.plan.Dir))
 	}
 	return code, err
 }
 
-// orders holds the parsed command-line flags.
-type orders struct {
-	plan          Plan
-	mutants, out  string
-	soaking, hold time.Duration
-	lives         bool
+// options holds the parsed command-line flags.
+type options struct {
+	plan               Plan
+	mutants, out       string
+	soakDuration, hold time.Duration
+	liveness           bool
 }
 
 // parse parses the flags. It returns nil, nil if they are invalid and the error has already been
 // printed.
-func parse(args []string) (*orders, error) {
-	var o orders
+func parse(args []string) (*options, error) {
+	var o options
 	var workloads, faults string
 	flags := flag.NewFlagSet("jepsen", flag.ContinueOnError)
 	flags.Uint64Var(&o.plan.Seed, "seed", rand.Uint64(), "decides the faults and what clients do")
@@ -109,8 +109,8 @@ func parse(args []string) (*orders, error) {
 	flags.StringVar(&o.plan.Program, "program", "", "the hawser executable (default: built from this checkout)")
 	flags.StringVar(&o.plan.Previous, "previous", "", "an executable of an older version, with which the cluster begins and from which it is upgraded (default: the released one, built from git, for -soak and -faults upgrade; else none)")
 	flags.StringVar(&o.mutants, "mutants", "", "build programs with known defects instead, by name, separated by commas, or all, and find them")
-	flags.DurationVar(&o.soaking, "soak", 0, "repeat with one seed after the other for so long, and write soak.md")
-	flags.BoolVar(&o.lives, "liveness", false, "hold lasting faults instead, one after the other, and judge whether clients go on saving")
+	flags.DurationVar(&o.soakDuration, "soak", 0, "repeat with one seed after the other for so long, and write soak.md")
+	flags.BoolVar(&o.liveness, "liveness", false, "hold lasting faults instead, one after the other, and judge whether clients go on saving")
 	flags.DurationVar(&o.hold, "hold", 8*time.Second, "how long each lasting fault is held")
 	flags.StringVar(&o.out, "out", "", "directory of the report, new or empty (default: a temporary one, removed when all is well)")
 	if err := flags.Parse(args); err != nil {
@@ -125,31 +125,31 @@ func parse(args []string) (*orders, error) {
 	if workloads != "" {
 		o.plan.Workloads = strings.Split(workloads, ",")
 	}
-	return &o, o.check()
+	return &o, o.validate()
 }
 
-// check validates all names and numbers before anything starts.
-func (o *orders) check() error {
+// validate validates all names and numbers before anything starts.
+func (o *options) validate() error {
 	p := &o.plan
 	switch {
-	case p.Nodes < 1 || p.Clients < 2 || p.Duration <= 0 || o.soaking < 0 || o.hold <= 0:
+	case p.Nodes < 1 || p.Clients < 2 || p.Duration <= 0 || o.soakDuration < 0 || o.hold <= 0:
 		return fmt.Errorf("%d nodes, %d clients, a duration of %v, a soak of %v, a hold of %v: it needs a node, two clients, and times above 0",
-			p.Nodes, p.Clients, p.Duration, o.soaking, o.hold)
+			p.Nodes, p.Clients, p.Duration, o.soakDuration, o.hold)
 	}
 	for _, name := range p.Workloads {
 		if !slices.ContainsFunc(workload.All(nil, workload.Site{}), func(w workload.Workload) bool { return w.Name() == name }) {
 			return fmt.Errorf("%q is no workload", name)
 		}
 	}
-	if o.lives || len(p.Faults) == 1 && p.Faults[0] == "none" {
+	if o.liveness || len(p.Faults) == 1 && p.Faults[0] == "none" {
 		return nil
 	}
 	_, err := nemesis.Choose(p.Faults)
 	return err
 }
 
-// place creates the output directory and builds the executables.
-func (o *orders) place(ctx context.Context) (err error) {
+// prepare creates the output directory and builds the executables.
+func (o *options) prepare(ctx context.Context) (err error) {
 	p := &o.plan
 	p.Dir = o.out
 	if o.out == "" {
@@ -184,7 +184,7 @@ func (o *orders) place(ctx context.Context) (err error) {
 	}
 	if p.Program != "" {
 		p.Given = true
-		return identify(ctx, &p.Program)
+		return checkExecutable(ctx, &p.Program)
 	}
 	if o.mutants == "" {
 		p.Program, err = build(ctx, p.Dir)
@@ -192,8 +192,8 @@ func (o *orders) place(ctx context.Context) (err error) {
 	return err
 }
 
-// identify makes *program an absolute path, and checks that it is a hawser executable.
-func identify(ctx context.Context, program *string) (err error) {
+// checkExecutable makes *program an absolute path, and checks that it is a hawser executable.
+func checkExecutable(ctx context.Context, program *string) (err error) {
 	if *program, err = filepath.Abs(*program); err != nil {
 		return err
 	}
@@ -205,13 +205,13 @@ func identify(ctx context.Context, program *string) (err error) {
 }
 
 // run runs the mode that the flags select, and returns the exit code.
-func (o *orders) run(ctx context.Context) (code int, err error) {
+func (o *options) run(ctx context.Context) (code int, err error) {
 	switch {
 	case o.mutants != "":
-		return hunt(ctx, o.plan, o.mutants)
-	case o.soaking > 0:
-		return soak(ctx, o.plan, o.soaking)
-	case o.lives:
+		return runMutants(ctx, o.plan, o.mutants)
+	case o.soakDuration > 0:
+		return soak(ctx, o.plan, o.soakDuration)
+	case o.liveness:
 		return liveness(ctx, o.plan, o.hold)
 	}
 	report, err := o.plan.Run(ctx)
@@ -219,7 +219,7 @@ func (o *orders) run(ctx context.Context) (code int, err error) {
 	missing := report.Unproved(o.plan.Faults)
 	switch {
 	case report.Broken() || err == nil && !report.Good():
-		code = codeBroken
+		code = codeViolation
 	case err != nil:
 		code = codeFailed
 	case len(missing) > 0:

@@ -17,8 +17,8 @@ import (
 const releasedCommit = "8fa9f673"
 
 // upgrades reports whether the run needs a released executable and -previous did not name one.
-func (o *orders) upgrades() bool {
-	return o.plan.Previous == "" && o.mutants == "" && !o.lives && (o.soaking > 0 || slices.Contains(o.plan.Faults, "upgrade"))
+func (o *options) upgrades() bool {
+	return o.plan.Previous == "" && o.mutants == "" && !o.liveness && (o.soakDuration > 0 || slices.Contains(o.plan.Faults, "upgrade"))
 }
 
 // buildReleased builds the released executable from this checkout's git history.

@@ -37,8 +37,8 @@ func TestReport_Unproved(t *testing.T) {
 
 // Claim: a soak that is interrupted before it finds a problem reports no violation, and its report
 // names the skipped faults.
-func TestSoaked(t *testing.T) {
-	s := &soaked{faults: map[string]*faultSummary{"a": {times: 2, without: 1}}, skipped: map[string]int{"upgrade": 3}}
+func TestSoakSummary(t *testing.T) {
+	s := &soakSummary{faults: map[string]*faultSummary{"a": {times: 2, without: 1}}, skipped: map[string]int{"upgrade": 3}}
 	if code, err := s.code(nil); code != codeOK || err != nil {
 		t.Errorf("nothing was found: code %d, %v", code, err)
 	}
@@ -49,7 +49,7 @@ func TestSoaked(t *testing.T) {
 		t.Errorf("the fault that was skipped is not in the report:\n%s", text)
 	}
 	s.broken = []string{"versions"}
-	if code, _ := s.code(nil); code != codeBroken {
+	if code, _ := s.code(nil); code != codeViolation {
 		t.Errorf("something was found: code %d", code)
 	}
 }

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/clientproc"
@@ -70,19 +73,19 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	if err != nil {
 		return report, err
 	}
-	r, err := testcluster.Start(ctx, p.rig())
+	r, err := testcluster.Start(ctx, p.clusterConfig())
 	if err != nil {
 		_, closeErr := recorder.Close()
 		return report, errors.Join(err, closeErr)
 	}
 	end := sync.OnceValue(func() error { return r.Close(ctx) })
 	defer func() { _ = end() }() // in case of a panic
-	report.Level = level(r)
-	run := &run{Plan: p, rig: r, recorder: recorder, report: report, trial: &runner.Trial{
-		Seed: p.Seed, Cluster: rigged{r}, Recorder: recorder, Log: p.Log, Clients: p.Clients, Crewed: true, Token: r.Token, Stranger: r.Stranger(),
+	report.Level = describeCluster(r)
+	run := &run{Plan: p, cluster: r, recorder: recorder, report: report, runner: &runner.Trial{
+		Seed: p.Seed, Cluster: clusterAdapter{r}, Recorder: recorder, Log: p.Log, Clients: p.Clients, Crewed: true, Token: r.Token, Stranger: r.Stranger(),
 	}}
 	if r.Resource, err = clientproc.StartResource(ctx, p.Dir, recorder); err == nil {
-		err = run.all(ctx)
+		err = run.execute(ctx)
 	}
 	err = errors.Join(err, end()) // stop the cluster first, because the checks use all CPUs
 	ops, closeErr := recorder.Close()
@@ -97,21 +100,21 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	return report, errors.Join(err, report.Write(p.Dir))
 }
 
-func (p *Plan) rig() testcluster.Config {
+func (p *Plan) clusterConfig() testcluster.Config {
 	return testcluster.Config{
-		Program: p.Program, Previous: p.Previous, Dir: p.Dir, Nodes: p.Nodes, Seed: p.Seed, Log: p.Log, Secure: p.guarded(),
+		Program: p.Program, Previous: p.Previous, Dir: p.Dir, Nodes: p.Nodes, Seed: p.Seed, Log: p.Log, Secure: p.needsAuth(),
 	}
 }
 
-// guarded reports whether clients must authenticate. They must in every run that includes the
+// needsAuth reports whether clients must authenticate. They must in every run that includes the
 // identities workload, unless the run starts with an older version, which may not support it.
-func (p *Plan) guarded() bool {
+func (p *Plan) needsAuth() bool {
 	return p.Previous == "" && (len(p.Workloads) == 0 || slices.Contains(p.Workloads, workload.IdentitiesName))
 }
 
-// level describes the network, disks, clocks and security of the cluster, which determine the
+// describeCluster describes the network, disks, clocks and security of the cluster, which determine the
 // possible faults.
-func level(r *testcluster.Rig) string {
+func describeCluster(r *testcluster.Rig) string {
 	level := "joined by " + r.Joined
 	if r.WithoutDisks == "" {
 		level += ", with disks of our own"
@@ -131,34 +134,34 @@ func level(r *testcluster.Rig) string {
 type run struct {
 	*Plan
 
-	rig      *testcluster.Rig
+	cluster  *testcluster.Rig
 	recorder *history.Recorder
 	report   *Report
-	trial    *runner.Trial
+	runner   *runner.Trial
 	// others holds the verdicts that do not come from the runner.
 	others []check.Verdict
 }
 
-// all runs the workloads under faults, and then inspects the final state.
-func (r *run) all(ctx context.Context) error {
+// execute runs the workloads under faults, and then inspects the final state.
+func (r *run) execute(ctx context.Context) error {
 	n, err := r.choose()
 	if err != nil {
-		return errors.Join(err, r.rig.Resource.Close(ctx))
+		return errors.Join(err, r.cluster.Resource.Close(ctx))
 	}
-	stop, err := r.trial.Watch(ctx)
+	stop, err := r.runner.Watch(ctx)
 	defer stop()
 	if err == nil {
-		err = r.trial.Work(ctx, r.Duration, func(working context.Context) error { return r.faults(ctx, working, n) })
+		err = r.runner.Work(ctx, r.Duration, func(working context.Context) error { return r.faults(ctx, working, n) })
 	}
 	r.report.Events = n.Events()
-	r.noteBegun()
-	if err = errors.Join(err, r.rig.Resource.Close(ctx)); err != nil {
+	r.recordNodeStarts()
+	if err = errors.Join(err, r.cluster.Resource.Close(ctx)); err != nil {
 		return err
 	}
-	if err := r.trial.Inspect(ctx); err != nil {
+	if err := r.runner.Inspect(ctx); err != nil {
 		return err
 	}
-	v, err := r.strangers(ctx)
+	v, err := r.checkForeignCluster(ctx)
 	if err == nil {
 		r.others = append(r.others, v)
 	}
@@ -168,14 +171,14 @@ func (r *run) all(ctx context.Context) error {
 // check runs the checkers on the recorded history.
 func (r *run) check(ops []history.Op) error {
 	r.Log.Info("checking", "operations", len(ops))
-	panics, err := panicsOf(r.rig)
-	r.report.Verdicts = slices.Concat(r.trial.Check(ops, r.damaged()), []check.Verdict{panics}, r.others)
+	panics, err := checkPanics(r.cluster)
+	r.report.Verdicts = slices.Concat(r.runner.Check(ops, r.damaged()), []check.Verdict{panics}, r.others)
 	return err
 }
 
-// panicsOf searches the nodes' logs for calls that panicked, because clients see only a generic
+// checkPanics searches the nodes' logs for calls that panicked, because clients see only a generic
 // error.
-func panicsOf(r *testcluster.Rig) (check.Verdict, error) {
+func checkPanics(r *testcluster.Rig) (check.Verdict, error) {
 	found, logs, err := r.Panics()
 	return check.Verdict{Name: "no call has panicked", Checked: logs, Violations: found[:min(len(found), 20)]}, err
 }
@@ -183,7 +186,7 @@ func panicsOf(r *testcluster.Rig) (check.Verdict, error) {
 // damaged returns the intervals in which files were damaged, on the history's clock.
 func (r *run) damaged() (spans []check.Span) {
 	at := func(t time.Time) time.Duration { return r.recorder.Now() - time.Since(t) }
-	for _, d := range r.rig.Damages() {
+	for _, d := range r.cluster.Damages() {
 		spans = append(spans, check.Span{Begin: at(d.Begin), End: at(d.End)})
 	}
 	return spans
@@ -191,20 +194,20 @@ func (r *run) damaged() (spans []check.Span) {
 
 // choose creates the workloads, and a nemesis with the faults that this machine can inject.
 func (r *run) choose() (*nemesis.Nemesis, error) {
-	r.trial.Site = workload.Site{Resource: r.rig.Resource.Socket, Files: r.rig.Files, AuthorityKey: r.rig.AuthorityKey, Nodes: r.rig.Endpoints()}
-	for _, w := range workload.All(r.recorder, r.trial.Site) {
+	r.runner.Site = workload.Site{Resource: r.cluster.Resource.Socket, Files: r.cluster.Files, AuthorityKey: r.cluster.AuthorityKey, Nodes: r.cluster.Endpoints()}
+	for _, w := range workload.All(r.recorder, r.runner.Site) {
 		switch {
 		case len(r.Workloads) > 0 && !slices.Contains(r.Workloads, w.Name()):
-		case w.Name() == workload.IdentitiesName && !r.guarded() && len(r.Workloads) == 0:
+		case w.Name() == workload.IdentitiesName && !r.needsAuth() && len(r.Workloads) == 0:
 			r.report.Skipped = append(r.report.Skipped, "the workload "+w.Name())
 		default:
-			r.trial.Workloads = append(r.trial.Workloads, w)
+			r.runner.Workloads = append(r.runner.Workloads, w)
 		}
 	}
-	if len(r.trial.Workloads) == 0 || len(r.Workloads) > len(r.trial.Workloads) {
+	if len(r.runner.Workloads) == 0 || len(r.Workloads) > len(r.runner.Workloads) {
 		return nil, fmt.Errorf("not all of %q are workloads", strings.Join(r.Workloads, ","))
 	}
-	n := &nemesis.Nemesis{Rig: r.rig, Rng: rand.New(rand.NewPCG(r.Seed, 1)), Now: r.recorder.Now, Log: r.Log}
+	n := &nemesis.Nemesis{Rig: r.cluster, Rng: rand.New(rand.NewPCG(r.Seed, 1)), Now: r.recorder.Now, Log: r.Log}
 	if len(r.Faults) == 1 && r.Faults[0] == "none" {
 		return n, nil
 	}
@@ -213,8 +216,8 @@ func (r *run) choose() (*nemesis.Nemesis, error) {
 		return nil, err
 	}
 	for _, f := range faults {
-		if f.Network && r.rig.Network == nil || f.Disks && r.rig.WithoutDisks != "" || f.Clocks && r.rig.WithoutClocks != "" ||
-			f.Clients && !r.crewed() || f.Previous && r.rig.Previous == "" {
+		if f.Network && r.cluster.Network == nil || f.Disks && r.cluster.WithoutDisks != "" || f.Clocks && r.cluster.WithoutClocks != "" ||
+			f.Clients && !r.usesClientProcesses() || f.Previous && r.cluster.Previous == "" {
 			r.report.Skipped = append(r.report.Skipped, f.Name)
 			continue
 		}
@@ -226,27 +229,27 @@ func (r *run) choose() (*nemesis.Nemesis, error) {
 
 // faults starts the client processes, and injects faults until working is done.
 func (r *run) faults(ctx, working context.Context, n *nemesis.Nemesis) error {
-	err := r.startCrews()
+	err := r.startClientProcesses()
 	// The calm start gives every checker something to check, even if the faults leave no majority afterwards.
 	if err == nil && async.Sleep(working, min(r.Duration/5, 6*time.Second)) {
 		err = n.Run(working)
 	}
-	return errors.Join(err, r.closeCrews(ctx))
+	return errors.Join(err, r.stopClientProcesses(ctx))
 }
 
-// crewed reports whether some clients run in separate processes. Clients that share memory with
+// usesClientProcesses reports whether some clients run in separate processes. Clients that share memory with
 // each other cannot.
-func (r *run) crewed() bool {
-	return r.Clients > 1 && slices.ContainsFunc(r.trial.Workloads, func(w workload.Workload) bool {
+func (r *run) usesClientProcesses() bool {
+	return r.Clients > 1 && slices.ContainsFunc(r.runner.Workloads, func(w workload.Workload) bool {
 		_, together := w.(workload.Together)
 		return !together
 	})
 }
 
-// noteBegun records when each node process started or resumed, for the identities checker.
-func (r *run) noteBegun() {
-	for i, endpoint := range r.rig.Endpoints() {
-		for _, at := range r.rig.Begun(i) {
+// recordNodeStarts records when each node process started or resumed, for the identities checker.
+func (r *run) recordNodeStarts() {
+	for i, endpoint := range r.cluster.Endpoints() {
+		for _, at := range r.cluster.Begun(i) {
 			r.recorder.Add(history.Op{
 				Kind: history.Begun, Agent: workload.IdentitiesName + "/", Node: endpoint, Call: r.recorder.Now() - time.Since(at), Outcome: history.OK,
 			})
@@ -254,21 +257,21 @@ func (r *run) noteBegun() {
 	}
 }
 
-// startCrews starts the client processes. Each runs one client of every workload.
-func (r *run) startCrews() error {
-	if !r.crewed() {
+// startClientProcesses starts the client processes. Each runs one client of every workload.
+func (r *run) startClientProcesses() error {
+	if !r.usesClientProcesses() {
 		return nil
 	}
 	for turn := 1; turn < r.Clients; turn += 2 {
-		task := clientproc.Task{Seed: r.Seed, Site: r.trial.Site}
-		for i, w := range r.trial.Workloads {
+		task := clientproc.Task{Seed: r.Seed, Site: r.runner.Site}
+		for i, w := range r.runner.Workloads {
 			if _, ok := w.(workload.Together); !ok {
-				id, know := r.trial.Member(i, turn)
+				id, know := r.runner.Member(i, turn)
 				task.Members = append(task.Members, clientproc.Member{ID: id, Workload: w.Name(), Know: know})
 			}
 		}
 		c := clientproc.New(fmt.Sprintf("crew-%d", turn/2+1), r.Dir, task, r.recorder)
-		r.rig.Crews = append(r.rig.Crews, c)
+		r.cluster.Crews = append(r.cluster.Crews, c)
 		if err := c.Start(); err != nil {
 			return err
 		}
@@ -276,12 +279,93 @@ func (r *run) startCrews() error {
 	return nil
 }
 
-func (r *run) closeCrews(ctx context.Context) error {
-	errs := make([]error, len(r.rig.Crews))
+func (r *run) stopClientProcesses(ctx context.Context) error {
+	errs := make([]error, len(r.cluster.Crews))
 	var all sync.WaitGroup
-	for i, c := range r.rig.Crews {
+	for i, c := range r.cluster.Crews {
 		all.Go(func() { errs[i] = c.Close(ctx) })
 	}
 	all.Wait()
 	return errors.Join(errs...)
 }
+
+// clusterAdapter adapts a test cluster to runner.Cluster.
+type clusterAdapter struct{ rig *testcluster.Rig }
+
+// Nodes implements runner.Cluster.
+func (r clusterAdapter) Nodes() (nodes []runner.Node) {
+	for _, n := range r.rig.Nodes()[:r.rig.Size()] {
+		node := runner.Node{Name: n.Name, Client: n.Client}
+		if r.rig.Previous == "" { // an older version may lack the HTTP API
+			node.API = n.HTTP
+		}
+		nodes = append(nodes, node)
+	}
+	return nodes
+}
+
+// Metric implements runner.Cluster.
+func (r clusterAdapter) Metric(ctx context.Context, i int, name string) (float64, error) {
+	value, err := r.rig.Metric(ctx, i, name)
+	if err != nil && !r.rig.Running(i) {
+		err = cmp.Or(r.rig.Explain(i), err)
+	}
+	return value, err
+}
+
+// Ready implements runner.Cluster. While it waits, it restarts nodes that exit because of an
+// earlier disk fault.
+func (r clusterAdapter) Ready(ctx context.Context) error {
+	for {
+		if err := r.rig.Revive(); err != nil {
+			return err
+		}
+		waiting, cancel := context.WithTimeout(ctx, 2*time.Second)
+		err := r.rig.ReadyAll(waiting)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// checkForeignCluster checks that no client wrote to the foreign cluster, even when its own cluster failed.
+// Some clients have a node of the foreign cluster in their endpoint lists.
+func (r *run) checkForeignCluster(ctx context.Context) (check.Verdict, error) {
+	v := check.Verdict{Name: "clients stay with their cluster"}
+	for i := range r.runner.Workloads {
+		for turn := range r.Clients {
+			if _, know := r.runner.Member(i, turn); slices.Contains(know, r.cluster.Stranger()) {
+				v.Checked++
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, runner.RecoverTime)
+	defer cancel()
+	conn, err := workload.DialNode(r.runner.Site, r.cluster.Stranger())
+	if err != nil {
+		return v, err
+	}
+	defer func() { _ = conn.Close() }()
+	status, err := conn.Cluster().Status(ctx)
+	if err != nil {
+		return v, fmt.Errorf("status of the other cluster: %w", err)
+	}
+	for batch, err := range conn.Watch(ctx, client.After(hawser.Cursor{Generation: status.Generation})) {
+		if err != nil {
+			return v, fmt.Errorf("events of the other cluster: %w", err)
+		}
+		for _, e := range batch.Events {
+			if !e.Name.IsZero() && len(v.Violations) < maxEvents {
+				v.Violations = append(v.Violations, fmt.Sprintf("%s of %s at the other cluster", e.Kind, e.Name))
+			}
+		}
+		if batch.Cursor.Revision >= status.Revision {
+			break
+		}
+	}
+	return v, nil
+}
+
+// maxEvents is the max number of the foreign cluster's events that a verdict lists.
+const maxEvents = 10

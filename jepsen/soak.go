@@ -22,7 +22,7 @@ const upgradeEvery = 5
 // soak repeats the plan with consecutive seeds for the given duration, and writes a combined
 // report. If a run finds a problem, soak keeps its directory and continues.
 func soak(ctx context.Context, plan Plan, duration time.Duration) (int, error) {
-	sum := &soaked{faults: map[string]*faultSummary{}, checked: map[string]int{}, level: map[string]int{}, skipped: map[string]int{}}
+	sum := &soakSummary{faults: map[string]*faultSummary{}, checked: map[string]int{}, level: map[string]int{}, skipped: map[string]int{}}
 	dir, begin, previous := plan.Dir, time.Now(), plan.Previous
 	for time.Since(begin) < duration && ctx.Err() == nil {
 		plan.Dir = filepath.Join(dir, fmt.Sprintf("run-%03d", sum.runs+1))
@@ -47,8 +47,8 @@ func soak(ctx context.Context, plan Plan, duration time.Duration) (int, error) {
 	return sum.code(plan.Faults)
 }
 
-// soaked accumulates the results of a soak.
-type soaked struct {
+// soakSummary accumulates the results of a soak.
+type soakSummary struct {
 	runs, ops int
 	working   time.Duration
 	faults    map[string]*faultSummary
@@ -60,9 +60,9 @@ type soaked struct {
 }
 
 // code returns the exit code for the results so far, even if the soak was interrupted.
-func (s *soaked) code(asked []string) (int, error) {
+func (s *soakSummary) code(asked []string) (int, error) {
 	if len(s.broken) > 0 {
-		return codeBroken, nil
+		return codeViolation, nil
 	}
 	seen := map[string]bool{}
 	for name, f := range s.faults {
@@ -75,7 +75,7 @@ func (s *soaked) code(asked []string) (int, error) {
 }
 
 // run executes the plan and adds its results to s. It reports whether the run passed.
-func (s *soaked) run(ctx context.Context, plan Plan) (good bool) {
+func (s *soakSummary) run(ctx context.Context, plan Plan) (good bool) {
 	r, err := plan.Run(ctx)
 	if ctx.Err() != nil && !r.Broken() {
 		return false // an interrupted run proves nothing
@@ -112,7 +112,7 @@ func (s *soaked) run(ctx context.Context, plan Plan) (good bool) {
 	return err == nil && r.Good()
 }
 
-func (s *soaked) text(took time.Duration) string {
+func (s *soakSummary) text(took time.Duration) string {
 	var b strings.Builder
 	p := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	p("# %d runs in %s, %s of faults, %d operations", s.runs, took.Round(time.Second), s.working, s.ops)

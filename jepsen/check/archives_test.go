@@ -46,3 +46,35 @@ func TestArchives(t *testing.T) {
 		}
 	}
 }
+
+// Claim: a restore from an archive creates the archived version under the reported number, and a
+// refused restore creates nothing.
+func TestUnarchived(t *testing.T) {
+	restored := func(outcome history.Outcome, agent string, number, expect, version uint64) history.Op {
+		return history.Op{
+			Kind: history.Unarchive, Agent: agent, Agents: []string{"a"}, Number: number, Expect: &expect,
+			Version: version, Revision: version, Outcome: outcome,
+		}
+	}
+	final := Final{"n1": {"a": chain("x", "y", "x"), "copy": chain("y")}}
+	for name, tt := range map[string]struct {
+		op   history.Op
+		want string
+	}{
+		"on top":                   {restored(history.OK, "a", 1, 2, 3), ""},
+		"as a new agent":           {restored(history.OK, "copy", 2, 0, 1), ""},
+		"another content":          {restored(history.OK, "copy", 1, 0, 1), "as version 1 of it"},
+		"lost":                     {restored(history.OK, "gone", 1, 0, 1), "as version 1 of it"},
+		"on top of a newer one":    {restored(history.OK, "a", 1, 1, 3), "not the version after 1"},
+		"refused and made":         {restored(history.Failed, "copy", 2, 0, 0), "of what was refused"},
+		"unknown, another content": {restored(history.Unknown, "copy", 1, 0, 0), "as version 1 of it"},
+		"unknown, and not made":    {restored(history.Unknown, "gone", 1, 0, 0), "checked: 0"},
+		"a conflict":               {restored(history.Failed, "a", 1, 1, 0), "checked: 0"},
+		"none":                     {history.Op{Kind: history.Save, Outcome: history.OK}, "checked: 0"},
+	} {
+		v := Unarchived([]history.Op{tt.op}, final)
+		if text := fmt.Sprintf("%s\nchecked: %d", strings.Join(v.Violations, "\n"), v.Checked); v.Good() != (tt.want == "") || !strings.Contains(text, tt.want) {
+			t.Errorf("%s: %+v", name, v)
+		}
+	}
+}

@@ -388,13 +388,13 @@ func late(op history.Op) history.Op {
 
 func TestFencing(t *testing.T) {
 	// The epochs are 1 and 3, from revision 10 to 20 and from 30 on.
-	told := []history.Op{at(0, 0, hold(history.Granted, -1, 1)), at(4, 4, ended(-1, 1, "released")), at(4, 4, hold(history.Granted, -1, 3))}
+	received := []history.Op{at(0, 0, hold(history.Granted, -1, 1)), at(4, 4, ended(-1, 1, "released")), at(4, 4, hold(history.Granted, -1, 3))}
 	owners := []history.Op{
 		at(0, 3, own(1, 1)), at(1, 2, saveUnder(1, 1, save("x", 1))), at(4, 7, own(2, 3)), at(5, 6, saveUnder(2, 3, save("y", 2))),
 	}
-	ops := slices.Concat(told, owners)
-	with := func(ops ...history.Op) []history.Op { return slices.Concat(told, ops, owners) }
-	first := func(op history.Op) []history.Op { return slices.Concat(told, []history.Op{op}, owners[1:]) }
+	ops := slices.Concat(received, owners)
+	with := func(ops ...history.Op) []history.Op { return slices.Concat(received, ops, owners) }
+	first := func(op history.Op) []history.Op { return slices.Concat(received, []history.Op{op}, owners[1:]) }
 	x, y := under(1, Version{Value: "x", Revision: 15}), under(3, Version{Value: "y", Revision: 35})
 	moved := func(revision uint64, v Version) Version {
 		v.Revision = revision
@@ -414,7 +414,7 @@ func TestFencing(t *testing.T) {
 		"late, refused":                 {with(at(8, 9, late(refused(0, saveUnder(1, 1, save("z", 0)))))), Chain{x, y}, ""},
 		"late, and done":                {with(at(8, 9, late(saveUnder(1, 1, save("z", 3))))), Chain{x, y}, "given back"},
 		"an epoch of two":               {with(at(8, 9, own(3, 3))), Chain{x, y}, "an epoch is two clients'"},
-		"epochs go back":                {slices.Concat(told, owners[2:], []history.Op{at(8, 9, own(3, 1))}), Chain{y}, "goes back"},
+		"epochs go back":                {slices.Concat(received, owners[2:], []history.Op{at(8, 9, own(3, 1))}), Chain{y}, "goes back"},
 		"versions go back":              {ops, Chain{y, x}, "one before it of 3"},
 		"deposed":                       {ops, Chain{x, under(1, y)}, "is of epoch 1, but"},
 		"nobody's":                      {ops, Chain{x, under(0, y)}, "is of epoch 0, but"},
@@ -467,21 +467,21 @@ func TestBank(t *testing.T) {
 
 func TestWatches(t *testing.T) {
 	final := Final{"n1": {"a": {{Revision: 1}, {Revision: 4}}, "b": {{Revision: 4}, {Revision: 6}}}}
-	told := func(list ...Told) []Told { return list }
+	received := func(list ...Told) []Told { return list }
 	a1, a2, b1, b2 := Told{1, "a", 1}, Told{4, "a", 2}, Told{4, "b", 1}, Told{6, "b", 2}
 	for name, tt := range map[string]struct {
 		told []Told
 		good bool
 	}{
-		"all, in order":         {told(a1, a2, b1, b2), true},
-		"one revision, swapped": {told(a1, b1, a2, b2), true},
-		"one left out":          {told(a1, b1, b2), false},
-		"the last left out":     {told(a1, a2, b1), false},
-		"one twice":             {told(a1, a2, a2, b1, b2), false},
-		"out of order":          {told(a1, a2, b2, b1), false},
-		"one made up":           {told(a1, a2, b1, Told{5, "c", 1}, b2), false},
-		"another number":        {told(a1, a2, b1, Told{6, "b", 3}), false},
-		"another revision":      {told(a1, a2, b1, Told{7, "b", 2}), false},
+		"all, in order":         {received(a1, a2, b1, b2), true},
+		"one revision, swapped": {received(a1, b1, a2, b2), true},
+		"one left out":          {received(a1, b1, b2), false},
+		"the last left out":     {received(a1, a2, b1), false},
+		"one twice":             {received(a1, a2, a2, b1, b2), false},
+		"out of order":          {received(a1, a2, b2, b1), false},
+		"one made up":           {received(a1, a2, b1, Told{5, "c", 1}, b2), false},
+		"another number":        {received(a1, a2, b1, Told{6, "b", 3}), false},
+		"another revision":      {received(a1, a2, b1, Told{7, "b", 2}), false},
 	} {
 		if v := Watches(map[string][]Told{"w": tt.told}, final); v.Good() != tt.good || v.Checked == 0 {
 			t.Errorf("%s: %+v", name, v)

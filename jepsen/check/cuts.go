@@ -29,10 +29,10 @@ func Cuts(ops []history.Op, final Final) Verdict {
 	}
 	for _, node := range slices.Sorted(maps.Keys(final)) {
 		for _, name := range slices.Sorted(maps.Keys(g.members)) {
-			c := &crew{Verdict: &v, groups: g, node: node, name: name, chains: final[node]}
-			c.together()
+			c := &groupChecker{Verdict: &v, groups: g, node: node, name: name, chains: final[node]}
+			c.checkSameVersions()
 			c.check(ops)
-			c.repeats(ops)
+			c.checkDuplicates(ops)
 		}
 	}
 	return v
@@ -61,8 +61,8 @@ func groupsOf(ops []history.Op) groups {
 	return g
 }
 
-// crew checks one group against the final state of one node.
-type crew struct {
+// groupChecker checks one group against the final state of one node.
+type groupChecker struct {
 	*Verdict
 	groups
 
@@ -70,12 +70,12 @@ type crew struct {
 	chains     map[string]Chain
 }
 
-// chain returns the versions of the group's first agent. [crew.together] checks that the other
+// chain returns the versions of the group's first agent. [groupChecker.checkSameVersions] checks that the other
 // agents match.
-func (c *crew) chain() Chain { return c.chains[c.members[c.name][0]] }
+func (c *groupChecker) chain() Chain { return c.chains[c.members[c.name][0]] }
 
-// together checks that all agents of the group have the same versions.
-func (c *crew) together() {
+// checkSameVersions checks that all agents of the group have the same versions.
+func (c *groupChecker) checkSameVersions() {
 	first := c.members[c.name][0]
 	for _, agent := range c.members[c.name][1:] {
 		c.Checked++
@@ -98,7 +98,7 @@ func (c *crew) together() {
 }
 
 // at returns version op.Numbers[i] of the agent op.Agents[i], or the zero Version.
-func (c *crew) at(op history.Op, i int) Version {
+func (c *groupChecker) at(op history.Op, i int) Version {
 	chain, n := c.chains[op.Agents[i]], op.Numbers[i]
 	if n == 0 || n > uint64(len(chain)) {
 		return Version{}
@@ -107,7 +107,7 @@ func (c *crew) at(op history.Op, i int) Version {
 }
 
 // check checks the group's successful operations.
-func (c *crew) check(ops []history.Op) {
+func (c *groupChecker) check(ops []history.Op) {
 	for _, op := range ops {
 		if op.Agent != c.name || op.Outcome != history.OK {
 			continue
@@ -115,12 +115,12 @@ func (c *crew) check(ops []history.Op) {
 		c.Checked++
 		switch op.Kind { //nolint:exhaustive // other kinds do not involve versions
 		case history.SaveAll:
-			c.made(op, func(int) string { return op.Value })
+			c.checkCreated(op, func(int) string { return op.Value })
 		case history.Cut, history.ShowCut:
-			c.current(op)
+			c.checkCut(op)
 		case history.RollbackTo:
 			if cut, known := c.cuts[op.Value]; known && slices.Equal(op.Agents, cut.Agents) {
-				c.made(op, func(i int) string { return c.at(cut, i).Value })
+				c.checkCreated(op, func(i int) string { return c.at(cut, i).Value })
 			} else if known {
 				c.add("not the agents of the cut: %s\n  and %s", describe(op), describe(cut))
 			}
@@ -128,9 +128,9 @@ func (c *crew) check(ops []history.Op) {
 	}
 }
 
-// made checks that op created the versions that it reports. value returns the expected content for
+// checkCreated checks that op created the versions that it reports. value returns the expected content for
 // the i-th agent.
-func (c *crew) made(op history.Op, value func(i int) string) {
+func (c *groupChecker) checkCreated(op history.Op, value func(i int) string) {
 	for i, agent := range op.Agents {
 		if is := c.at(op, i); is.Revision != op.Revision || is.Value != value(i) {
 			c.add("node %s has as version %d of agent %s %q of revision %d, not %q: %s",
@@ -139,8 +139,8 @@ func (c *crew) made(op history.Op, value func(i int) string) {
 	}
 }
 
-// current checks that a cut contains the versions that were current at its revision.
-func (c *crew) current(op history.Op) {
+// checkCut checks that a cut contains the versions that were current at its revision.
+func (c *groupChecker) checkCut(op history.Op) {
 	if !slices.Equal(op.Agents, c.members[c.name]) {
 		c.add("not the agents of the group: %s", describe(op))
 	}
@@ -159,9 +159,9 @@ func (c *crew) current(op history.Op) {
 	}
 }
 
-// repeats checks that every version comes from a save or a rollback, and that each of those created
+// checkDuplicates checks that every version comes from a save or a rollback, and that each of those created
 // at most one version.
-func (c *crew) repeats(ops []history.Op) {
+func (c *groupChecker) checkDuplicates(ops []history.Op) {
 	done := map[uint64]bool{} // revisions of rollbacks
 	var open []string         // values that rollbacks with unknown outcome may have restored; "" matches any value
 	for _, op := range ops {

@@ -42,10 +42,10 @@ func Effects(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "effects"}
 	j := &journals{Verdict: &v, effects: map[string]map[string]*effect{}, forks: map[string]history.Op{}, requests: map[string][]history.Op{}}
 	for _, op := range ops {
-		j.note(op)
+		j.index(op)
 	}
 	for _, node := range slices.Sorted(maps.Keys(final)) {
-		j.saved(node, ops, final[node])
+		j.addSaved(node, ops, final[node])
 	}
 	for _, agent := range slices.Sorted(maps.Keys(j.effects)) {
 		for _, id := range slices.Sorted(maps.Keys(j.effects[agent])) {
@@ -53,8 +53,8 @@ func Effects(ops []history.Op, final Final) Verdict {
 			j.check(j.effects[agent][id])
 		}
 	}
-	j.keys()
-	j.restores(ops)
+	j.checkKeys()
+	j.checkRestores(ops)
 	return v
 }
 
@@ -98,21 +98,21 @@ func (j *journals) of(agent, id string) *effect {
 	return e
 }
 
-// end returns the effect result that op received or recorded, or "".
-func end(op history.Op) string {
+// resultOf returns the effect result that op received or recorded, or "".
+func resultOf(op history.Op) string {
 	if op.Kind == history.Save {
 		return op.Values[0]
 	}
 	return op.Value
 }
 
-// note indexes an operation.
-func (j *journals) note(op history.Op) {
+// index indexes an operation.
+func (j *journals) index(op history.Op) {
 	if op.Kind == history.Fork && op.Outcome == history.OK {
 		j.forks[op.Agent] = op
 	}
 	if op.Kind == history.Restore && op.Outcome == history.OK {
-		j.told(op)
+		j.addRestored(op)
 	}
 	if op.Effect == "" {
 		return
@@ -142,13 +142,13 @@ func (j *journals) note(op history.Op) {
 	if op.Key != "" || op.Outcome == history.OK {
 		e.begun = min(e.begun, op.Return)
 	}
-	if op.Outcome == history.OK && op.Kind != history.Pay && end(op) != "" {
+	if op.Outcome == history.OK && op.Kind != history.Pay && resultOf(op) != "" {
 		e.ends, e.ended = append(e.ends, op), min(e.ended, op.Return)
 	}
 }
 
-// told records the effect results that a restore reported.
-func (j *journals) told(op history.Op) {
+// addRestored records the effect results that a restore reported.
+func (j *journals) addRestored(op history.Op) {
 	for i := 0; i+1 < len(op.Values); i += 2 {
 		e := j.of(op.Agent, op.Values[i])
 		e.begun = min(e.begun, op.Return)
@@ -160,19 +160,19 @@ func (j *journals) told(op history.Op) {
 	}
 }
 
-// saved records the effect results that were saved with versions that exist on node.
-func (j *journals) saved(node string, ops []history.Op, chains map[string]Chain) {
-	there := map[string]bool{}
+// addSaved records the effect results that were saved with versions that exist on node.
+func (j *journals) addSaved(node string, ops []history.Op, chains map[string]Chain) {
+	stored := map[string]bool{}
 	for agent, chain := range chains {
 		for _, made := range chain {
-			there[agent+" "+made.Value] = true
+			stored[agent+" "+made.Value] = true
 		}
 	}
 	for _, op := range ops {
 		if op.Kind != history.Save || op.Effect == "" {
 			continue
 		}
-		is := there[op.Agent+" "+op.Value]
+		is := stored[op.Agent+" "+op.Value]
 		e := j.of(op.Agent, op.Effect)
 		switch {
 		case is && op.Outcome == history.Unknown:
@@ -181,15 +181,15 @@ func (j *journals) saved(node string, ops []history.Op, chains map[string]Chain)
 			j.add("node %s has the version: %s", node, describe(op))
 		case !is && op.Outcome == history.OK:
 			j.add("node %s does not have the version: %s", node, describe(op))
-		case !is && j.only(e, op):
+		case !is && j.onlyFrom(e, op):
 			j.add("node %s does not have the version, and there is the end: %s", node, describe(op))
 		}
 	}
 }
 
-// only reports whether the result in the journal can only have come from save: no other caller ran
+// onlyFrom reports whether the result in the journal can only have come from save: no other caller ran
 // the effect, and the agent is not a fork.
-func (j *journals) only(e *effect, save history.Op) bool {
+func (j *journals) onlyFrom(e *effect, save history.Op) bool {
 	_, isFork := j.forks[e.agent]
 	ran := 0
 	for _, op := range e.tries {
@@ -209,14 +209,14 @@ func (j *journals) check(e *effect) {
 		}
 	}
 	for _, op := range e.ends {
-		if first := e.ends[0]; end(op) != end(first) {
+		if first := e.ends[0]; resultOf(op) != resultOf(first) {
 			j.add("two ends of one effect: %s\n  and %s", describe(first), describe(op))
 		}
-		if !j.given(e, end(op)) {
+		if !j.serverReturned(e, resultOf(op)) {
 			j.add("the server did not give it for the key %q: %s", j.key(e.agent, e.id), describe(op))
 		}
 	}
-	j.inherited(e)
+	j.checkInherited(e)
 	if e.journal == nil {
 		return // the journal was never read
 	}
@@ -231,8 +231,8 @@ func (j *journals) check(e *effect) {
 	}
 }
 
-// given reports whether the server returned the result end for the effect's key.
-func (j *journals) given(e *effect, end string) bool {
+// serverReturned reports whether the server returned the result end for the effect's key.
+func (j *journals) serverReturned(e *effect, end string) bool {
 	asked := j.requests[j.key(e.agent, e.id)]
 	if end == FailedEnd {
 		return slices.ContainsFunc(asked, func(op history.Op) bool { return op.Outcome == history.Failed })
@@ -265,8 +265,8 @@ func (j *journals) ended(agent, id string) time.Duration {
 	return at
 }
 
-// inherited checks the key and result that a fork inherits from its source.
-func (j *journals) inherited(e *effect) {
+// checkInherited checks the key and result that a fork inherits from its source.
+func (j *journals) checkInherited(e *effect) {
 	fork, ok := j.forks[e.agent]
 	if !ok {
 		return
@@ -291,13 +291,13 @@ func (j *journals) inherited(e *effect) {
 			j.add("agent %s had its end by %.3fs: %s", source.agent, source.ended.Seconds(), describe(op))
 		}
 	}
-	if len(e.paid) == 0 && len(e.ends) > 0 && len(source.ends) > 0 && end(e.ends[0]) != end(source.ends[0]) {
-		j.add("another end than that of agent %s, %q: %s", source.agent, end(source.ends[0]), describe(e.ends[0]))
+	if len(e.paid) == 0 && len(e.ends) > 0 && len(source.ends) > 0 && resultOf(e.ends[0]) != resultOf(source.ends[0]) {
+		j.add("another end than that of agent %s, %q: %s", source.agent, resultOf(source.ends[0]), describe(e.ends[0]))
 	}
 }
 
-// keys checks which effects share a key, and how often each key was used.
-func (j *journals) keys() {
+// checkKeys checks which effects share a key, and how often each key was used.
+func (j *journals) checkKeys() {
 	for _, key := range slices.Sorted(maps.Keys(j.requests)) {
 		j.Checked++
 		asked := j.requests[key]
@@ -323,8 +323,8 @@ func (j *journals) root(agent string) string {
 	}
 }
 
-// restores checks that each restore reports the effects that began after the restored version.
-func (j *journals) restores(ops []history.Op) {
+// checkRestores checks that each restore reports the effects that began after the restored version.
+func (j *journals) checkRestores(ops []history.Op) {
 	type version struct {
 		agent  string
 		number uint64
@@ -345,7 +345,7 @@ func (j *journals) restores(ops []history.Op) {
 			from, known = made[version{op.Agent, from.Number}]
 		}
 		if known {
-			j.tells(op, from.Return, first[j.root(op.Agent)])
+			j.checkRestore(op, from.Return, first[j.root(op.Agent)])
 		}
 	}
 }
@@ -368,18 +368,18 @@ func (j *journals) first() map[string]map[string]time.Duration {
 	return first
 }
 
-// tells checks one restore of a version that existed by the time made.
-func (j *journals) tells(op history.Op, made time.Duration, first map[string]time.Duration) {
+// checkRestore checks one restore of a version that existed by the time made.
+func (j *journals) checkRestore(op history.Op, made time.Duration, first map[string]time.Duration) {
 	j.Checked++
-	told := map[string]string{}
+	received := map[string]string{}
 	for i := 0; i+1 < len(op.Values); i += 2 {
-		told[op.Values[i]] = op.Values[i+1]
+		received[op.Values[i]] = op.Values[i+1]
 	}
 	for _, e := range slices.SortedFunc(maps.Values(j.effects[op.Agent]), func(a, b *effect) int { return cmp.Compare(a.id, b.id) }) {
 		if first[e.id] <= made || e.begun >= op.Call {
 			continue
 		}
-		if is, ok := told[e.id]; !ok {
+		if is, ok := received[e.id]; !ok {
 			j.add("effect %q was begun by %.3fs, after the version, and is not told of: %s", e.id, e.begun.Seconds(), describe(op))
 		} else if is == "" && e.ended < op.Call {
 			j.add("effect %q had its end by %.3fs, and is told of as open: %s", e.id, e.ended.Seconds(), describe(op))

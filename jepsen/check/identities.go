@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// revokedWithin is the max time from the response to a revocation until every node enforces it.
-const revokedWithin = 2 * time.Second
+// revocationDelay is the max time from the response to a revocation until every node enforces it.
+const revocationDelay = 2 * time.Second
 
 // Identities checks access control (G11). More than two seconds after a revocation, the identity
 // must not save, read, or receive new events. As the only exception, a node that has had no leader
@@ -22,7 +22,7 @@ const revokedWithin = 2 * time.Second
 // permission must never be denied.
 func Identities(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "identities"}
-	who := newRights(ops, final)
+	who := newPermissions(ops, final)
 	allowed, refused, cutOff := 0, 0, 0
 	for _, op := range ops {
 		if op.As == "" || op.Node == "" {
@@ -39,15 +39,15 @@ func Identities(ops []history.Op, final Final) Verdict {
 			} else if op.Outcome == history.OK {
 				allowed++
 			}
-		case last.Kind == history.Revoke && last.Return+revokedWithin < op.Call:
+		case last.Kind == history.Revoke && last.Return+revocationDelay < op.Call:
 			v.Checked++
 			if isRefused {
 				refused++
 			}
-			if !who.done(op, last) {
+			if !who.tookEffect(op, last) {
 				continue
 			}
-			if why := who.unexcused(op, last); why != "" {
+			if why := who.violation(op, last); why != "" {
 				v.add("%s: %s\n  %s", why, describe(op), describe(last))
 			} else {
 				cutOff++
@@ -66,23 +66,23 @@ func Identities(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// rights indexes a history by which identity had permission when.
-type rights struct {
+// permissions indexes a history by which identity had permission when.
+type permissions struct {
 	// changes lists the grants and revocations of each identity, in order.
 	changes map[string][]history.Op
 	// saved maps a revision to the call time of the save that created it, by any client.
 	saved map[uint64]time.Duration
-	// there is the set of values in the final state of any node.
-	there map[string]bool
+	// stored is the set of values in the final state of any node.
+	stored map[string]bool
 	// begun lists the times at which each node started or resumed. led lists each node's responses
 	// from when it knew a leader.
 	begun map[string][]time.Duration
 	led   map[string][]history.Op
 }
 
-func newRights(ops []history.Op, final Final) *rights {
-	r := &rights{
-		changes: map[string][]history.Op{}, saved: map[uint64]time.Duration{}, there: map[string]bool{},
+func newPermissions(ops []history.Op, final Final) *permissions {
+	r := &permissions{
+		changes: map[string][]history.Op{}, saved: map[uint64]time.Duration{}, stored: map[string]bool{},
 		begun: map[string][]time.Duration{}, led: map[string][]history.Op{},
 	}
 	for _, op := range ops {
@@ -100,7 +100,7 @@ func newRights(ops []history.Op, final Final) *rights {
 	for chains := range maps.Values(final) {
 		for chain := range maps.Values(chains) {
 			for _, version := range chain {
-				r.there[version.Value] = true
+				r.stored[version.Value] = true
 			}
 		}
 	}
@@ -108,7 +108,7 @@ func newRights(ops []history.Op, final Final) *rights {
 }
 
 // last returns the latest permission change of op's identity that started before op returned.
-func (r *rights) last(op history.Op) (last history.Op) {
+func (r *permissions) last(op history.Op) (last history.Op) {
 	for _, change := range r.changes[op.As] {
 		if change.Call <= op.Return && change.Call >= last.Call {
 			last = change
@@ -117,23 +117,23 @@ func (r *rights) last(op history.Op) (last history.Op) {
 	return last
 }
 
-// done reports whether op took effect although it started after the revocation.
-func (r *rights) done(op, revoked history.Op) bool {
+// tookEffect reports whether op took effect although it started after the revocation.
+func (r *permissions) tookEffect(op, revoked history.Op) bool {
 	switch op.Kind { //nolint:exhaustive // identities perform no other kinds
 	case history.Save:
-		return op.Outcome == history.OK || r.there[op.Value]
+		return op.Outcome == history.OK || r.stored[op.Value]
 	case history.Restore:
 		return op.Outcome == history.OK && op.Version != 0
 	case history.Saw: // an older event may have been in flight
-		return r.saved[op.Revision] > revoked.Return+revokedWithin
+		return r.saved[op.Revision] > revoked.Return+revocationDelay
 	}
 	return false
 }
 
-// unexcused returns the reason that op is a violation, or "" if op is a stale read that a node
+// violation returns the reason that op is a violation, or "" if op is a stale read that a node
 // without a leader may serve.
-func (r *rights) unexcused(op, revoked history.Op) string {
-	from := op.Return - revokedWithin
+func (r *permissions) violation(op, revoked history.Op) string {
+	from := op.Return - revocationDelay
 	switch {
 	case op.Kind != history.Restore || !op.Stale:
 		return "it was done without the right"
@@ -152,11 +152,11 @@ func (r *rights) unexcused(op, revoked history.Op) string {
 		}
 		last = max(last, answer.Call)
 	}
-	if last-first >= ledFor {
+	if last-first >= minLeaderTime {
 		return "a node that had a leader has let it read"
 	}
 	return ""
 }
 
-// ledFor is how long a node must have known a leader before it is expected to act on it.
-const ledFor = 200 * time.Millisecond
+// minLeaderTime is how long a node must have known a leader before it is expected to act on it.
+const minLeaderTime = 200 * time.Millisecond

@@ -32,13 +32,13 @@ const (
 // one.
 func Leases(ops []history.Op) Verdict {
 	v := Verdict{Name: "leases"}
-	l := learn(ops)
+	l := indexLeases(ops)
 	for _, end := range l.ends {
 		if end.Reason != expired {
 			continue
 		}
 		v.Checked++
-		l.early(&v, end)
+		l.checkEarly(&v, end)
 		if own := l.owned[grant{end.Agent, end.Epoch}]; own.Sure > end.Call {
 			v.add("its holder still counted on it: %s\n  after %s", describe(own), describe(end))
 		}
@@ -53,7 +53,7 @@ func Leases(ops []history.Op) Verdict {
 		if op.Kind == history.Own && op.Outcome == history.Unknown {
 			v.Checked++
 			deaths++
-			l.late(&v, op)
+			l.checkLate(&v, op)
 		}
 	}
 	if deaths > 0 {
@@ -90,7 +90,7 @@ type term struct {
 	revision    uint64
 }
 
-func learn(ops []history.Op) *leases {
+func indexLeases(ops []history.Op) *leases {
 	l := &leases{renewed: map[string]history.Op{}, opened: map[string]time.Duration{}, granted: map[grant]history.Op{}, owned: map[grant]history.Op{}}
 	ended := map[grant]history.Op{}
 	terms := map[uint64][]history.Op{}
@@ -128,14 +128,14 @@ func learn(ops []history.Op) *leases {
 		return cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Agent, b.Agent))
 	})
 	slices.Sort(l.answers)
-	l.terms = begins(terms)
+	l.terms = termStarts(terms)
 	return l
 }
 
-// begins estimates the start of each term from the renewals confirmed in it. A response carries the
+// termStarts estimates the start of each term from the renewals confirmed in it. A response carries the
 // node's current term, which may have changed since the renewal was confirmed. Only a request sent
 // after such a response certainly ran in that term.
-func begins(confirmed map[uint64][]history.Op) (list []term) {
+func termStarts(confirmed map[uint64][]history.Op) (list []term) {
 	before := time.Duration(0)
 	numbers := make([]uint64, 0, len(confirmed))
 	for number := range confirmed {
@@ -158,8 +158,8 @@ func begins(confirmed map[uint64][]history.Op) (list []term) {
 	return list
 }
 
-// early adds a violation if the lease behind end expired too early.
-func (l *leases) early(v *Verdict, end history.Op) {
+// checkEarly adds a violation if the lease behind end expired too early.
+func (l *leases) checkEarly(v *Verdict, end history.Op) {
 	renewed, ok := l.renewed[end.Value]
 	if !ok {
 		return // the holder's renewals were not recorded
@@ -178,8 +178,8 @@ func (l *leases) early(v *Verdict, end history.Op) {
 	}
 }
 
-// late adds a violation if a dead client's claim or lock did not end in time.
-func (l *leases) late(v *Verdict, own history.Op) {
+// checkLate adds a violation if a dead client's claim or lock did not end in time.
+func (l *leases) checkLate(v *Verdict, own history.Op) {
 	is, ok := l.granted[grant{own.Agent, own.Epoch}]
 	renewed, known := l.renewed[is.Value]
 	if !ok || !known {
@@ -197,13 +197,13 @@ func (l *leases) late(v *Verdict, own history.Op) {
 			from = max(from, t.first)
 		}
 	}
-	if allowed := renewed.TTL + lateEnd + l.silence(from, over); over-from > allowed {
+	if allowed := renewed.TTL + lateEnd + l.downtime(from, over); over-from > allowed {
 		v.add("it ended %s after its owner, and not within %s of %.3fs: %s", over-died, allowed, from.Seconds(), describe(own))
 	}
 }
 
-// silence returns the total time between from and to in which the cluster was unavailable.
-func (l *leases) silence(from, to time.Duration) (sum time.Duration) {
+// downtime returns the total time between from and to in which the cluster was unavailable.
+func (l *leases) downtime(from, to time.Duration) (sum time.Duration) {
 	i, _ := slices.BinarySearch(l.answers, from)
 	last := from
 	for ; i < len(l.answers) && l.answers[i] < to; i++ {

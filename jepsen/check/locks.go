@@ -5,6 +5,8 @@ package check
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hawserdb/hawser/jepsen/history"
 )
@@ -17,9 +19,9 @@ import (
 //     resource's actual decision.
 func Locks(ops []history.Op) Verdict {
 	v := Verdict{Name: "locks"}
-	v.owners(ops)
-	granted := v.grants(ops)
-	v.judged(ops, granted)
+	v.checkOwners(ops)
+	granted := v.checkGrants(ops)
+	v.checkResource(ops, granted)
 	return v
 }
 
@@ -29,8 +31,8 @@ type grant struct {
 	number uint64
 }
 
-// grants checks the grant events that watchers received, and returns them all.
-func (v *Verdict) grants(ops []history.Op) map[grant]history.Op {
+// checkGrants checks the grant events that watchers received, and returns them all.
+func (v *Verdict) checkGrants(ops []history.Op) map[grant]history.Op {
 	type stream struct {
 		watcher int
 		agent   string
@@ -60,9 +62,9 @@ func (v *Verdict) grants(ops []history.Op) map[grant]history.Op {
 	return granted
 }
 
-// judged checks the resource's decisions on writes, in the resource's order, and checks that the
+// checkResource checks the resource's decisions on writes, in the resource's order, and checks that the
 // writers received the same decisions.
-func (v *Verdict) judged(ops []history.Op, granted map[grant]history.Op) {
+func (v *Verdict) checkResource(ops []history.Op, granted map[grant]history.Op) {
 	newest := map[string]history.Op{} // the last accepted write of each lock
 	judged := map[string]history.Op{}
 	refused := 0
@@ -107,3 +109,58 @@ func (v *Verdict) judged(ops []history.Op, granted map[grant]history.Op) {
 		v.note(fmt.Sprintf("%d judged when their writer had given up", late))
 	}
 }
+
+// Semaphores checks locks with several holders. Fences increase from grant to grant in log order,
+// each belongs to one client, and each was granted before it was held. The number of clients that
+// are certain of holding a semaphore never exceeds its slots.
+func Semaphores(ops []history.Op) Verdict {
+	v := Verdict{Name: "semaphores"}
+	v.checkGrants(ops)
+	owned, capacity := v.checkEpochs(ops), capacitiesOf(ops)
+	peak := 0
+	for _, agent := range slices.Sorted(maps.Keys(owned)) {
+		for _, op := range owned[agent] {
+			certain := certainAt(owned[agent], op)
+			peak = max(peak, len(certain))
+			if len(certain) > capacity.of(agent) {
+				v.add("%d hold it at a time, and it has %d places: %s", len(certain), capacity.of(agent), describeAll(certain))
+			}
+		}
+	}
+	if peak > 0 {
+		v.note(fmt.Sprintf("up to %d held one at a time", peak))
+	}
+	return v
+}
+
+// certainAt returns the holders that are certain of their grant when op starts.
+func certainAt(owned []history.Op, op history.Op) (certain []history.Op) {
+	for _, other := range owned {
+		if other.Call <= op.Call && op.Call < other.Sure {
+			certain = append(certain, other)
+		}
+	}
+	return certain
+}
+
+func describeAll(ops []history.Op) (text string) {
+	for _, op := range ops {
+		text += "\n  " + describe(op)
+	}
+	return text
+}
+
+// capacities maps the name of a semaphore to its number of slots.
+type capacities map[string]int
+
+func capacitiesOf(ops []history.Op) capacities {
+	p := capacities{}
+	for _, op := range ops {
+		if op.Kind == history.Semaphore {
+			p[op.Agent] = int(op.Number)
+		}
+	}
+	return p
+}
+
+func (p capacities) of(agent string) int { return max(1, p[agent]) }

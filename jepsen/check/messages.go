@@ -11,9 +11,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// wholeInbox is the max number of messages that a restore returns. A shorter list is the complete
+// maxShownMessages is the max number of messages that a restore returns. A shorter list is the complete
 // inbox.
-const wholeInbox = 100
+const maxShownMessages = 100
 
 // Messages checks a message pipeline in which each version records the messages that it consumed
 // and sent. According to docs/messages.md:
@@ -36,21 +36,21 @@ func Messages(ops []history.Op, final Final) Verdict {
 		}
 	}
 	for i, node := range slices.Sorted(maps.Keys(final)) {
-		p := &pipeline{Verdict: &v, node: node, posts: map[letter]*post{}, held: map[slot]letter{}}
+		p := &pipeline{Verdict: &v, node: node, messages: map[messageKey]*message{}, held: map[slot]messageKey{}}
 		p.send(ops, final[node], saves)
 		p.consume(final[node], saves)
-		p.leave(ops)
-		p.account(ops)
-		p.order(ops, final[node], saves)
+		p.addRemaining(ops)
+		p.checkNoneLost(ops)
+		p.checkOrder(ops, final[node], saves)
 		if i == 0 { // [Replicas] checks that the other nodes match
-			p.shown(ops)
+			p.checkReads(ops)
 		}
 	}
 	return v
 }
 
-// letter identifies a message. Each value is sent to an agent only once.
-type letter struct{ agent, value string }
+// messageKey identifies a message. Each value is sent to an agent only once.
+type messageKey struct{ agent, value string }
 
 // slot is a position in an inbox.
 type slot struct {
@@ -58,9 +58,9 @@ type slot struct {
 	number uint64
 }
 
-// post holds the known facts about one message.
-type post struct {
-	letter
+// message holds the known facts about one message.
+type message struct {
+	messageKey
 
 	// op is the send, or the save of an existing version that sent the message.
 	op      history.Op
@@ -72,7 +72,7 @@ type post struct {
 	left                   bool
 }
 
-func (p *post) outcome() history.Outcome {
+func (p *message) outcome() history.Outcome {
 	if p.version {
 		return history.OK
 	}
@@ -83,33 +83,33 @@ func (p *post) outcome() history.Outcome {
 type pipeline struct {
 	*Verdict
 
-	node  string
-	posts map[letter]*post
-	held  map[slot]letter
+	node     string
+	messages map[messageKey]*message
+	held     map[slot]messageKey
 }
 
 // send records the messages that clients and versions sent.
 func (p *pipeline) send(ops []history.Op, chains map[string]Chain, saves map[string]history.Op) {
 	for _, op := range ops {
 		if op.Kind == history.Send {
-			to := letter{op.Agent, op.Value}
-			p.posts[to] = &post{letter: to, op: op, sent: op.Revision}
-			p.place(to, op.Version)
+			to := messageKey{op.Agent, op.Value}
+			p.messages[to] = &message{messageKey: to, op: op, sent: op.Revision}
+			p.setPosition(to, op.Version)
 		}
 	}
 	for _, agent := range slices.Sorted(maps.Keys(chains)) {
 		for _, made := range chains[agent] {
 			op := saves[made.Value]
 			for _, to := range op.Agents {
-				to := letter{to, made.Value}
-				p.posts[to] = &post{letter: to, op: op, version: true, sent: made.Revision}
+				to := messageKey{to, made.Value}
+				p.messages[to] = &message{messageKey: to, op: op, version: true, sent: made.Revision}
 			}
 		}
 	}
 }
 
-// place records the inbox position of a message. It ignores the number 0, which means unknown.
-func (p *pipeline) place(is letter, number uint64) {
+// setPosition records the inbox position of a message. It ignores the number 0, which means unknown.
+func (p *pipeline) setPosition(is messageKey, number uint64) {
 	if number == 0 {
 		return
 	}
@@ -118,7 +118,7 @@ func (p *pipeline) place(is letter, number uint64) {
 		p.add("node %s: message %d of agent %s is %q and %q", p.node, number, is.agent, other.value, is.value)
 	}
 	p.held[at] = is
-	if m := p.posts[is]; m.number != 0 && m.number != number {
+	if m := p.messages[is]; m.number != 0 && m.number != number {
 		p.add("node %s: agent %s has one message twice, as %d and %d: %s", p.node, is.agent, m.number, number, describe(m.op))
 	} else {
 		m.number = number
@@ -127,8 +127,8 @@ func (p *pipeline) place(is letter, number uint64) {
 
 // find returns the message that the operation by observed at the given position. If that message
 // cannot exist, find adds a violation and returns nil.
-func (p *pipeline) find(is letter, number uint64, by history.Op) *post {
-	m := p.posts[is]
+func (p *pipeline) find(is messageKey, number uint64, by history.Op) *message {
+	m := p.messages[is]
 	switch {
 	case m == nil:
 		p.add("node %s: nobody sent message %d %q: %s", p.node, number, is.value, describe(by))
@@ -137,7 +137,7 @@ func (p *pipeline) find(is letter, number uint64, by history.Op) *post {
 		p.add("node %s: message %d was refused (%s): %s", p.node, number, describe(m.op), describe(by))
 		return nil
 	}
-	p.place(is, number)
+	p.setPosition(is, number)
 	return m
 }
 
@@ -148,7 +148,7 @@ func (p *pipeline) consume(chains map[string]Chain, saves map[string]history.Op)
 			op := saves[made.Value]
 			for i, value := range op.Values {
 				p.Checked++
-				m := p.find(letter{agent, value}, op.Numbers[i], op)
+				m := p.find(messageKey{agent, value}, op.Numbers[i], op)
 				if m == nil {
 					continue
 				}
@@ -164,14 +164,14 @@ func (p *pipeline) consume(chains map[string]Chain, saves map[string]history.Op)
 	}
 }
 
-// leave records the messages that remain in inboxes.
-func (p *pipeline) leave(ops []history.Op) {
+// addRemaining records the messages that remain in inboxes.
+func (p *pipeline) addRemaining(ops []history.Op) {
 	for _, op := range ops {
 		if op.Kind != history.Left {
 			continue
 		}
 		for i, value := range op.Values {
-			m := p.find(letter{op.Agent, value}, op.Numbers[i], op)
+			m := p.find(messageKey{op.Agent, value}, op.Numbers[i], op)
 			if m == nil {
 				continue
 			}
@@ -183,9 +183,9 @@ func (p *pipeline) leave(ops []history.Op) {
 	}
 }
 
-// account checks that no acknowledged message is lost, and that every inbox position belongs to a
+// checkNoneLost checks that no acknowledged message is lost, and that every inbox position belongs to a
 // known message.
-func (p *pipeline) account(ops []history.Op) {
+func (p *pipeline) checkNoneLost(ops []history.Op) {
 	read := map[string]bool{}
 	for _, op := range ops {
 		if op.Kind == history.Left && op.Outcome == history.OK {
@@ -208,7 +208,7 @@ func (p *pipeline) account(ops []history.Op) {
 		for number := uint64(1); number <= last[agent]; number++ {
 			if is, ok := p.held[slot{agent, number}]; !ok {
 				p.add("node %s: nobody has seen message %d of agent %s, which has %d", p.node, number, agent, last[agent])
-			} else if m := p.posts[is]; read[agent] && m.by == "" && !m.left {
+			} else if m := p.messages[is]; read[agent] && m.by == "" && !m.left {
 				p.add("node %s: message %d of agent %s is neither consumed nor left: %s", p.node, number, agent, describe(m.op))
 			}
 		}
@@ -216,37 +216,37 @@ func (p *pipeline) account(ops []history.Op) {
 }
 
 // sorted returns the messages ordered by send time.
-func (p *pipeline) sorted() []*post {
-	return slices.SortedFunc(maps.Values(p.posts), func(a, b *post) int {
+func (p *pipeline) sorted() []*message {
+	return slices.SortedFunc(maps.Values(p.messages), func(a, b *message) int {
 		return cmp.Or(cmp.Compare(a.op.Call, b.op.Call), cmp.Compare(a.value, b.value), cmp.Compare(a.agent, b.agent))
 	})
 }
 
-// order checks that inboxes preserve the order of each sender.
-func (p *pipeline) order(ops []history.Op, chains map[string]Chain, saves map[string]history.Op) {
-	byClient := map[int][]*post{}
+// checkOrder checks that inboxes preserve the order of each sender.
+func (p *pipeline) checkOrder(ops []history.Op, chains map[string]Chain, saves map[string]history.Op) {
+	byClient := map[int][]*message{}
 	for _, op := range ops {
 		if op.Kind == history.Send {
-			byClient[op.Client] = append(byClient[op.Client], p.posts[letter{op.Agent, op.Value}])
+			byClient[op.Client] = append(byClient[op.Client], p.messages[messageKey{op.Agent, op.Value}])
 		}
 	}
 	for _, client := range slices.Sorted(maps.Keys(byClient)) {
 		p.ascending(byClient[client])
 	}
 	for _, agent := range slices.Sorted(maps.Keys(chains)) {
-		var sent []*post
+		var sent []*message
 		for _, made := range chains[agent] {
 			for _, to := range saves[made.Value].Agents {
-				sent = append(sent, p.posts[letter{to, made.Value}])
+				sent = append(sent, p.messages[messageKey{to, made.Value}])
 			}
 		}
 		p.ascending(sent)
 	}
 }
 
-func (p *pipeline) ascending(sent []*post) {
-	before := map[string]*post{}
-	var newest *post
+func (p *pipeline) ascending(sent []*message) {
+	before := map[string]*message{}
+	var newest *message
 	for _, m := range sent {
 		if last := before[m.agent]; last != nil && m.number != 0 && m.number < last.number {
 			p.add("node %s: message %d of agent %s was sent after message %d: %s\n  and before it: %s",
@@ -264,11 +264,11 @@ func (p *pipeline) ascending(sent []*post) {
 	}
 }
 
-// shown checks reads of inboxes. A read must return only sent messages, each once and in order. A
+// checkReads checks reads of inboxes. A read must return only sent messages, each once and in order. A
 // read that comes with a state must return the messages pending at its revision.
-func (p *pipeline) shown(ops []history.Op) {
-	inboxes := map[string][]*post{}
-	for _, m := range p.posts {
+func (p *pipeline) checkReads(ops []history.Op) {
+	inboxes := map[string][]*message{}
+	for _, m := range p.messages {
 		if m.sent != 0 && m.outcome() == history.OK {
 			inboxes[m.agent] = append(inboxes[m.agent], m)
 		}
@@ -284,12 +284,12 @@ func (p *pipeline) shown(ops []history.Op) {
 				p.add("message %d comes again, or out of order: %s", op.Numbers[i], describe(op))
 			}
 			has[value] = true
-			m := p.find(letter{op.Agent, value}, op.Numbers[i], op)
+			m := p.find(messageKey{op.Agent, value}, op.Numbers[i], op)
 			if m != nil && op.Revision != 0 && (m.sent > op.Revision || m.by != "" && m.consumed <= op.Revision) {
 				p.add("message %d was sent at revision %d, and consumed at %d: %s", op.Numbers[i], m.sent, m.consumed, describe(op))
 			}
 		}
-		if op.Revision == 0 || len(op.Values) >= wholeInbox {
+		if op.Revision == 0 || len(op.Values) >= maxShownMessages {
 			continue
 		}
 		for _, m := range inboxes[op.Agent] {

@@ -17,12 +17,12 @@ import (
 // a busy machine.
 const ownSlack = 250 * time.Millisecond
 
-// owners checks the owners of claims and locks: each epoch belongs to one client, epochs increase
+// checkOwners checks the owners of claims and locks: each epoch belongs to one client, epochs increase
 // from owner to owner, and ownership does not overlap. A paused owner may learn of its loss after
 // another client has taken over. owners counts and allows such overlaps, provided that the old
 // owner was not certain of its ownership.
-func (v *Verdict) owners(ops []history.Op) {
-	owned := v.numbers(ops)
+func (v *Verdict) checkOwners(ops []history.Op) {
+	owned := v.checkEpochs(ops)
 	allowed := 0
 	for _, agent := range slices.Sorted(maps.Keys(owned)) {
 		list := owned[agent]
@@ -44,9 +44,9 @@ func (v *Verdict) owners(ops []history.Op) {
 	}
 }
 
-// numbers checks that each epoch of a claim or lock belongs to one client. It returns the owners of
+// checkEpochs checks that each epoch of a claim or lock belongs to one client. It returns the owners of
 // each claim or lock, ordered by start time.
-func (v *Verdict) numbers(ops []history.Op) map[string][]history.Op {
+func (v *Verdict) checkEpochs(ops []history.Op) map[string][]history.Op {
 	owners := map[grant]history.Op{}
 	owned := map[string][]history.Op{}
 	for _, op := range ops {

@@ -17,7 +17,7 @@ func TestOwners_GrantThatArrivesLate(t *testing.T) {
 	for certain, broken := range map[time.Duration]bool{0: false, 2 * time.Second: true} {
 		woken := history.Op{Kind: history.Own, Client: 1, Epoch: 9, Call: 2 * time.Second, Sure: certain, Return: 2*time.Second + 1, Paused: true}
 		var v Verdict
-		if v.owners([]history.Op{current, woken}); (len(v.Violations) > 0) != broken {
+		if v.checkOwners([]history.Op{current, woken}); (len(v.Violations) > 0) != broken {
 			t.Errorf("certain until %v: %v", certain, v.Violations)
 		}
 	}

@@ -31,7 +31,7 @@ func Serializable(ops []history.Op, final Final) Verdict {
 		return v
 	}
 	var none Verdict // Bank reports contradictory decisions
-	g := &orders{chains: final[nodes[0]], of: map[string]int{}}
+	g := &graph{chains: final[nodes[0]], of: map[string]int{}}
 	g.write(&v, none.transfers(ops), votes(ops))
 	for _, op := range ops {
 		if op.Kind == history.Total && op.Outcome == history.OK && len(op.Numbers) == len(op.Agents) {
@@ -42,9 +42,9 @@ func Serializable(ops []history.Op, final Final) Verdict {
 		}
 	}
 	v.Checked = len(g.events)
-	g.inTime()
-	if circle := g.circle(); circle != nil {
-		v.add("no order explains them:\n  %s", g.describe(circle))
+	g.addRealTimeEdges()
+	if cycle := g.cycle(); cycle != nil {
+		v.add("no order explains them:\n  %s", g.describe(cycle))
 	}
 	return v
 }
@@ -63,9 +63,9 @@ func votes(ops []history.Op) map[staged]uint64 {
 	return read
 }
 
-// orders is the dependency graph. Its first vertices are events: committed transfers and reads. The
+// graph is the dependency graph. Its first vertices are events: committed transfers and reads. The
 // remaining vertices are points in time, which carry the real-time edges.
-type orders struct {
+type graph struct {
 	chains map[string]Chain
 	events []history.Op
 	of     map[string]int // event index by transaction
@@ -73,20 +73,20 @@ type orders struct {
 }
 
 // add adds an event without edges and returns its index.
-func (g *orders) add(op history.Op) int {
+func (g *graph) add(op history.Op) int {
 	g.events, g.next = append(g.events, op), append(g.next, map[int]string{})
 	return len(g.events) - 1
 }
 
-// relate adds an edge from a to b, labeled why.
-func (g *orders) relate(a, b int, why string) {
+// addEdge adds an edge from a to b, labeled why.
+func (g *graph) addEdge(a, b int, why string) {
 	if _, ok := g.next[a][b]; a != b && !ok {
 		g.next[a][b] = why
 	}
 }
 
 // write adds the transfers that created versions, with their dependencies.
-func (g *orders) write(v *Verdict, transfers map[string]history.Op, read map[staged]uint64) {
+func (g *graph) write(v *Verdict, transfers map[string]history.Op, read map[staged]uint64) {
 	agents := slices.Sorted(maps.Keys(g.chains))
 	for _, agent := range agents {
 		for _, made := range g.chains[agent] {
@@ -102,8 +102,8 @@ func (g *orders) write(v *Verdict, transfers map[string]history.Op, read map[sta
 			if !ok {
 				continue
 			}
-			if before, ok := g.maker(agent, uint64(i)); ok {
-				g.relate(before, event, "is overwritten in "+agent+" by")
+			if before, ok := g.writer(agent, uint64(i)); ok {
+				g.addEdge(before, event, "is overwritten in "+agent+" by")
 			}
 			sha := made.Value[strings.LastIndexByte(made.Value, ' ')+1:]
 			if number, ok := read[staged{made.Txn, agent, sha}]; ok {
@@ -115,25 +115,25 @@ func (g *orders) write(v *Verdict, transfers map[string]history.Op, read map[sta
 	}
 }
 
-// maker returns the event of the transfer that created a version.
-func (g *orders) maker(agent string, number uint64) (int, bool) {
+// writer returns the event of the transfer that created a version.
+func (g *graph) writer(agent string, number uint64) (int, bool) {
 	event, ok := g.of[g.chains[agent].at(number).Txn]
 	return event, ok
 }
 
 // reads adds the edges for an event that read the given version and not the next one.
-func (g *orders) reads(event int, agent string, number uint64) {
-	if made, ok := g.maker(agent, number); ok {
-		g.relate(made, event, "is read in "+agent+" by")
+func (g *graph) reads(event int, agent string, number uint64) {
+	if made, ok := g.writer(agent, number); ok {
+		g.addEdge(made, event, "is read in "+agent+" by")
 	}
-	if next, ok := g.maker(agent, number+1); ok {
-		g.relate(event, next, "did not yet see in "+agent)
+	if next, ok := g.writer(agent, number+1); ok {
+		g.addEdge(event, next, "did not yet see in "+agent)
 	}
 }
 
-// inTime adds real-time edges, from each event to those called after it returned. Each response
+// addRealTimeEdges adds real-time edges, from each event to those called after it returned. Each response
 // adds a vertex to a chain of points in time, which keeps the number of edges linear.
-func (g *orders) inTime() {
+func (g *graph) addRealTimeEdges() {
 	type end struct {
 		at    time.Duration
 		event int
@@ -156,37 +156,37 @@ func (g *orders) inTime() {
 	for _, e := range ends {
 		if e.call {
 			if last >= 0 {
-				g.relate(last, e.event, "")
+				g.addEdge(last, e.event, "")
 			}
 			continue
 		}
 		g.next = append(g.next, map[int]string{})
 		moment := len(g.next) - 1
-		g.relate(e.event, moment, "was over before")
+		g.addEdge(e.event, moment, "was over before")
 		if last >= 0 {
-			g.relate(last, moment, "")
+			g.addEdge(last, moment, "")
 		}
 		last = moment
 	}
 }
 
-// circle returns the vertices of a short cycle, or nil if there is none. It finds any cycle, and
+// cycle returns the vertices of a short cycle, or nil if there is none. It finds any cycle, and
 // returns the shortest cycle through one of its events.
-func (g *orders) circle() (shortest []int) {
-	for _, i := range g.anyCircle() {
+func (g *graph) cycle() (shortest []int) {
+	for _, i := range g.anyCycle() {
 		if i >= len(g.events) {
 			continue
 		}
-		if way := g.back(i); shortest == nil || len(way) < len(shortest) {
-			shortest = way
+		if path := g.pathToSelf(i); shortest == nil || len(path) < len(shortest) {
+			shortest = path
 		}
 	}
 	return shortest
 }
 
-// anyCircle returns some cycle, or nil if there is none. It repeatedly removes vertices without
+// anyCycle returns some cycle, or nil if there is none. It repeatedly removes vertices without
 // predecessors. Walking backward from any remaining vertex must then reach a cycle.
-func (g *orders) anyCircle() []int {
+func (g *graph) anyCycle() []int {
 	before := make([]int, len(g.next))
 	for _, next := range g.next {
 		for i := range next {
@@ -221,16 +221,16 @@ func (g *orders) anyCircle() []int {
 	if at < 0 {
 		return nil
 	}
-	var way []int
-	for !slices.Contains(way, at) {
-		way = append(way, at)
+	var path []int
+	for !slices.Contains(path, at) {
+		path = append(path, at)
 		at = previous[at]
 	}
-	return way[slices.Index(way, at):]
+	return path[slices.Index(path, at):]
 }
 
-// back returns a shortest path from an event to itself, or nil if there is none.
-func (g *orders) back(event int) []int {
+// pathToSelf returns a shortest path from an event to itself, or nil if there is none.
+func (g *graph) pathToSelf(event int) []int {
 	from, reached := map[int]int{}, []int{event}
 	for len(reached) > 0 {
 		i := reached[0]
@@ -243,23 +243,23 @@ func (g *orders) back(event int) []int {
 				reached = append(reached, next)
 				continue
 			}
-			way := []int{i}
+			path := []int{i}
 			for i != event {
 				i = from[i]
-				way = append(way, i)
+				path = append(path, i)
 			}
-			slices.Reverse(way)
-			return way
+			slices.Reverse(path)
+			return path
 		}
 	}
 	return nil
 }
 
 // describe formats a cycle as its events and the edges between them.
-func (g *orders) describe(circle []int) string {
+func (g *graph) describe(cycle []int) string {
 	var b strings.Builder
-	for k, i := range circle {
-		why := g.next[i][circle[(k+1)%len(circle)]]
+	for k, i := range cycle {
+		why := g.next[i][cycle[(k+1)%len(cycle)]]
 		if i < len(g.events) {
 			fmt.Fprintf(&b, "%s\n  ", describe(g.events[i]))
 		}

@@ -121,7 +121,7 @@ func (v *Verdict) missing(ops []history.Op, gone map[string]deleted) {
 // deleted records the highest version of an agent that was certainly deleted, and the highest that
 // may have been. A delete consumes a version number of its own.
 type deleted struct {
-	certain, most uint64
+	certain, possible uint64
 	// removed holds the versions that were, or may have been, removed individually.
 	removed map[uint64]history.Op
 }
@@ -146,7 +146,7 @@ func deletes(ops []history.Op) map[string]deleted {
 			d.certain = max(d.certain, *op.Expect+1)
 		}
 		if op.Outcome == history.OK || !tooLate(op, ops) {
-			d.most = max(d.most, *op.Expect+1)
+			d.possible = max(d.possible, *op.Expect+1)
 		}
 		gone[op.Agent] = d
 	}
@@ -163,7 +163,7 @@ func tooLate(del history.Op, ops []history.Op) bool {
 
 // maybe reports whether a version may have been deleted or removed.
 func (d deleted) maybe(number uint64) bool {
-	return number <= d.most || d.removed[number].Outcome != ""
+	return number <= d.possible || d.removed[number].Outcome != ""
 }
 
 func (d deleted) surely(number uint64) bool {
@@ -206,7 +206,7 @@ func parentOf(chain Chain, i int, gone deleted) uint64 {
 	if i == 0 {
 		return 0
 	}
-	if chain[i-1] != (Version{}) || before > gone.most {
+	if chain[i-1] != (Version{}) || before > gone.possible {
 		return before
 	}
 	if _, ok := gone.removed[before]; ok && chain[i].Parent == before { // it was removed, not deleted

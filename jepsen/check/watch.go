@@ -7,6 +7,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"github.com/hawserdb/hawser/jepsen/history"
 )
 
 // Told records one version event that a watcher received.
@@ -25,52 +27,122 @@ func Watches(watchers map[string][]Told, final Final) Verdict {
 		v.Inconclusive = "no node told what it has"
 		return v
 	}
-	var there []Told
+	var stored []Told
 	for agent, chain := range final[nodes[0]] {
 		for i, made := range chain {
 			if made == (Version{}) {
 				continue // it was deleted
 			}
-			there = append(there, Told{made.Revision, agent, uint64(i + 1)})
+			stored = append(stored, Told{made.Revision, agent, uint64(i + 1)})
 		}
 	}
 	order := func(a, b Told) int {
 		return cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Agent, b.Agent), cmp.Compare(a.Number, b.Number))
 	}
-	slices.SortFunc(there, order)
+	slices.SortFunc(stored, order)
 	for _, name := range slices.Sorted(maps.Keys(watchers)) {
-		told := watchers[name]
-		v.Checked += len(told)
-		for i := 1; i < len(told); i++ {
-			if told[i].Revision < told[i-1].Revision {
-				v.add("watcher %s was told of %+v after %+v", name, told[i], told[i-1])
+		received := watchers[name]
+		v.Checked += len(received)
+		for i := 1; i < len(received); i++ {
+			if received[i].Revision < received[i-1].Revision {
+				v.add("watcher %s was told of %+v after %+v", name, received[i], received[i-1])
 			}
 		}
-		told = slices.DeleteFunc(slices.Clone(told), func(t Told) bool {
+		received = slices.DeleteFunc(slices.Clone(received), func(t Told) bool {
 			chain, ok := final[nodes[0]][t.Agent]
 			return ok && (len(chain) == 0 || t.Number <= uint64(len(chain)) && chain[t.Number-1] == Version{})
 		})
-		slices.SortFunc(told, order) // events of one revision arrive in any order
-		v.difference(name, told, there)
+		slices.SortFunc(received, order) // events of one revision arrive in any order
+		v.difference(name, received, stored)
 	}
 	return v
 }
 
 // difference adds a violation for each difference between two sorted lists.
-func (v *Verdict) difference(name string, told, there []Told) {
-	for len(told) > 0 || len(there) > 0 {
+func (v *Verdict) difference(name string, received, stored []Told) {
+	for len(received) > 0 || len(stored) > 0 {
 		switch {
-		case len(there) == 0 || len(told) > 0 && told[0].Revision < there[0].Revision:
-			v.add("watcher %s was told of %+v, which is not there, or was told before", name, told[0])
-			told = told[1:]
-		case len(told) == 0 || told[0].Revision > there[0].Revision:
-			v.add("watcher %s was not told of %+v", name, there[0])
-			there = there[1:]
-		case told[0] != there[0]:
-			v.add("watcher %s was told of %+v, and there is %+v", name, told[0], there[0])
-			told, there = told[1:], there[1:]
+		case len(stored) == 0 || len(received) > 0 && received[0].Revision < stored[0].Revision:
+			v.add("watcher %s was told of %+v, which is not there, or was told before", name, received[0])
+			received = received[1:]
+		case len(received) == 0 || received[0].Revision > stored[0].Revision:
+			v.add("watcher %s was not told of %+v", name, stored[0])
+			stored = stored[1:]
+		case received[0] != stored[0]:
+			v.add("watcher %s was told of %+v, and there is %+v", name, received[0], stored[0])
+			received, stored = received[1:], stored[1:]
 		default:
-			told, there = told[1:], there[1:]
+			received, stored = received[1:], stored[1:]
+		}
+	}
+}
+
+// Holds checks the grant and end events of claims and locks (G6). All watchers must receive the
+// same events, each once. Each end must follow its grant, and each grant must follow the previous
+// end or, for a semaphore, find a free slot. The caller guarantees that all watchers have caught up
+// to the revision last.
+func Holds(ops []history.Op, watchers []int, last uint64) Verdict {
+	v := Verdict{Name: "watches of holds"}
+	received := map[int][]history.Op{}
+	for _, op := range ops {
+		if (op.Kind == history.Granted || op.Kind == history.Ended) && op.Revision <= last {
+			received[op.Client] = append(received[op.Client], op)
+		}
+	}
+	capacity := capacitiesOf(ops)
+	for _, w := range watchers {
+		v.Checked += len(received[w])
+		v.checkCapacity(received[w], capacity)
+		v.checkSameEvents(watchers[0], w, received)
+	}
+	return v
+}
+
+// checkSameEvents checks that two watchers received the same events.
+func (v *Verdict) checkSameEvents(one, other int, received map[int][]history.Op) {
+	first, second := received[one], received[other]
+	for k := range min(len(first), len(second)) {
+		a, b := first[k], second[k]
+		if b.Client, b.Call, b.Return = a.Client, a.Call, a.Return; describe(a) != describe(b) {
+			v.add("watchers %d and %d were not told the same: %s\n  and %s", one, other, describe(a), describe(b))
+			return
+		}
+	}
+	if len(first) != len(second) {
+		longer := first
+		if len(second) > len(first) {
+			longer = second
+		}
+		v.add("watchers %d and %d were told %d and %d grants and ends; only one was told of: %s",
+			one, other, len(first), len(second), describe(longer[min(len(first), len(second))]))
+	}
+}
+
+// checkCapacity checks that no claim or lock has more holders than slots, and that each end matches a
+// current holder. The first end may belong to a grant from before the watch started.
+func (v *Verdict) checkCapacity(received []history.Op, capacity capacities) {
+	last := map[string]history.Op{}
+	held := map[grant]bool{}
+	count := map[string]int{}
+	for _, op := range received {
+		before, ok := last[op.Agent]
+		last[op.Agent] = op
+		at := grant{op.Agent, op.Epoch}
+		switch {
+		case op.Kind == history.Granted && count[op.Agent] >= capacity.of(op.Agent):
+			v.add("it was granted before it had ended: %s\n  and then %s", describe(before), describe(op))
+		case op.Kind == history.Ended && ok && !held[at]:
+			v.add("an end is not of what is held: %s\n  and then %s", describe(before), describe(op))
+		case op.Revision < before.Revision:
+			v.add("the order of the log goes back: %s\n  and then %s", describe(before), describe(op))
+		}
+		switch {
+		case op.Kind == history.Granted:
+			held[at] = true
+			count[op.Agent]++
+		case held[at]:
+			delete(held, at)
+			count[op.Agent]--
 		}
 	}
 }

@@ -62,11 +62,11 @@ type Crew struct {
 	starts   int
 }
 
-// values is the size of the range of values reserved for each process. lives is the offset added to
+// valueStride is the size of the range of values reserved for each process. lives is the offset added to
 // client IDs at each restart.
 const (
-	values = 1 << 32
-	lives  = 10_000
+	valueStride = 1 << 32
+	idStride    = 10_000
 )
 
 // New returns a client process for task, without starting it. Start sets the task's Begin and
@@ -85,10 +85,10 @@ func (c *Crew) Start() error {
 	}
 	c.starts++
 	task := c.task
-	task.Begin, task.First = c.recorder.Beginning(), int64(c.starts)*values
+	task.Begin, task.First = c.recorder.Beginning(), int64(c.starts)*valueStride
 	task.Members = nil
 	for _, m := range c.task.Members {
-		m.ID += (c.starts - 1) * lives
+		m.ID += (c.starts - 1) * idStride
 		task.Members = append(task.Members, m)
 	}
 	var err error
@@ -109,19 +109,19 @@ func launch(command string, task any, log string, recorder *history.Recorder) (*
 	if err != nil {
 		return nil, nil, err
 	}
-	told, tell := io.Pipe()
-	p, err := localcluster.Start(localcluster.Command{Path: self, Args: []string{command, string(text)}, Log: log, Output: tell})
+	reader, writer := io.Pipe()
+	p, err := localcluster.Start(localcluster.Command{Path: self, Args: []string{command, string(text)}, Log: log, Output: writer})
 	if err != nil {
 		return nil, nil, err
 	}
 	followed := make(chan error, 1)
 	go func() {
 		<-p.Done()
-		_ = tell.Close() // never fails
+		_ = writer.Close() // never fails
 	}()
 	go func() {
-		err := recorder.Follow(told)
-		_ = told.Close() // unblocks the writer if Follow failed
+		err := recorder.Follow(reader)
+		_ = reader.Close() // unblocks the writer if Follow failed
 		followed <- err
 	}()
 	return p, followed, nil

@@ -58,12 +58,12 @@ func (t Task) work(ctx context.Context, recorder *history.Recorder) error {
 	return nil
 }
 
-// stopTime is the timeout for stopping a process.
-const stopTime = 30 * time.Second
+// stopTimeout is the timeout for stopping a process.
+const stopTimeout = 30 * time.Second
 
-// stop stops p gracefully, even if ctx is done, and kills it after stopTime.
+// stop stops p gracefully, even if ctx is done, and kills it after stopTimeout.
 func stop(ctx context.Context, p *localcluster.Process) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	if err := p.Stop(ctx); err != nil {
 		return errors.Join(errors.New("it does not end"), err)

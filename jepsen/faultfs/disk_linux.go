@@ -21,18 +21,18 @@ import (
 
 // Disk is a mounted file system. It is safe for concurrent use.
 type Disk struct {
-	back, mount string
-	server      *fuse.Server
-	root        *node
+	backing, mount string
+	server         *fuse.Server
+	root           *node
 
 	mu     sync.Mutex // guards the fields below, and serializes changes
-	state  *volatile
+	state  *undoLog
 	faults Faults
 	count  Counts
 	// hanging is closed to release hung syncs.
 	hanging chan struct{}
-	// free is the time at which a rate-limited disk finishes its queued writes.
-	free time.Time
+	// busyUntil is the time at which a rate-limited disk finishes its queued writes.
+	busyUntil time.Time
 }
 
 // Faults configures the failures of a disk. The zero value is a healthy disk.
@@ -62,19 +62,19 @@ type Counts struct {
 
 // Mount creates a disk in dir and mounts it at dir/disk. It requires root and /dev/fuse.
 func Mount(dir string) (*Disk, error) {
-	d := &Disk{back: filepath.Join(dir, "behind"), mount: filepath.Join(dir, "disk"), hanging: make(chan struct{})}
+	d := &Disk{backing: filepath.Join(dir, "behind"), mount: filepath.Join(dir, "disk"), hanging: make(chan struct{})}
 	lost := filepath.Join(dir, "removed")
-	for _, path := range []string{d.back, d.mount, lost} {
+	for _, path := range []string{d.backing, d.mount, lost} {
 		if err := os.MkdirAll(path, 0o700); err != nil {
 			return nil, err
 		}
 	}
-	d.state = newVolatile(d.back, lost)
+	d.state = newUndoLog(d.backing, lost)
 	return d, d.start()
 }
 
 func (d *Disk) start() error {
-	data := &fs.LoopbackRoot{Path: d.back}
+	data := &fs.LoopbackRoot{Path: d.backing}
 	d.root = &node{LoopbackNode: &fs.LoopbackNode{RootData: data}, disk: d}
 	data.RootNode = d.root
 	syscall.ForkLock.RLock() // prevent forks until the device is close-on-exec
@@ -84,14 +84,14 @@ func (d *Disk) start() error {
 	if err != nil {
 		return fmt.Errorf("mount %s: %w", d.mount, err)
 	}
-	return keepDevices()
+	return setCloseOnExec()
 }
 
-// keepDevices sets close-on-exec on all open FUSE devices, which the library does not do. The
+// setCloseOnExec sets close-on-exec on all open FUSE devices, which the library does not do. The
 // kernel aborts a file system whose server has died only when no process has the device open. A
 // node that inherited the device would block forever, with all its open files, even while being
 // killed.
-func keepDevices() error {
+func setCloseOnExec() error {
 	const open = "/proc/self/fd"
 	files, err := os.ReadDir(open)
 	if err != nil {
@@ -177,12 +177,12 @@ func (d *Disk) Wipe(into string) error {
 		return err
 	}
 	d.mu.Lock()
-	err := os.Rename(d.back, into)
+	err := os.Rename(d.backing, into)
 	if err == nil {
-		err = os.Mkdir(d.back, 0o700)
+		err = os.Mkdir(d.backing, 0o700)
 	}
 	// Drop all undo records, because the inodes may be reused.
-	d.state = newVolatile(d.back, d.state.lost)
+	d.state = newUndoLog(d.backing, d.state.lost)
 	d.mu.Unlock()
 	return errors.Join(err, d.start())
 }
@@ -193,7 +193,7 @@ func (d *Disk) Below(path string) string {
 	if err != nil {
 		return path
 	}
-	return filepath.Join(d.back, relative)
+	return filepath.Join(d.backing, relative)
 }
 
 // Changed invalidates the kernel's cache of a file whose backing file was modified.
@@ -266,19 +266,19 @@ func (d *Disk) syncedLocked(f *file, upTo uint64) {
 	d.state.synced(f.inode, upTo)
 }
 
-// pace waits until a rate-limited disk has written its backlog and size more bytes.
-func (d *Disk) pace(size int) {
+// throttle waits until a rate-limited disk has written its backlog and size more bytes.
+func (d *Disk) throttle(size int) {
 	d.mu.Lock()
 	if d.faults.Rate == 0 {
 		d.mu.Unlock()
 		return
 	}
-	if now := time.Now(); d.free.Before(now) {
-		d.free = now
+	if now := time.Now(); d.busyUntil.Before(now) {
+		d.busyUntil = now
 	}
-	d.free = d.free.Add(time.Duration(size) * time.Second / time.Duration(d.faults.Rate))
+	d.busyUntil = d.busyUntil.Add(time.Duration(size) * time.Second / time.Duration(d.faults.Rate))
 	d.count.SlowWrites++
-	wait := time.Until(d.free)
+	wait := time.Until(d.busyUntil)
 	d.mu.Unlock()
 	time.Sleep(wait)
 }

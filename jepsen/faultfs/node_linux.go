@@ -25,13 +25,13 @@ func (n *node) WrapChild(_ context.Context, ops fs.InodeEmbedder) fs.InodeEmbedd
 	return &node{LoopbackNode: ops.(*fs.LoopbackNode), disk: n.disk}
 }
 
-func (n *node) path() string { return filepath.Join(n.disk.back, n.Path(n.Root())) }
+func (n *node) path() string { return filepath.Join(n.disk.backing, n.Path(n.Root())) }
 
 // noteLocked records a change to the directory. The caller holds the disk's lock, which makes the
 // record atomic with the change.
 func (n *node) noteLocked(e entry) {
 	if inode, err := inodeOf(n.path()); err == nil {
-		n.disk.state.enters(inode, e)
+		n.disk.state.recordEntry(inode, e)
 	}
 }
 
@@ -109,7 +109,7 @@ func (n *node) Rmdir(_ context.Context, name string) syscall.Errno {
 func (n *node) remove(name string) syscall.Errno {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
-	kept, err := n.disk.state.keep(filepath.Join(n.path(), name))
+	kept, err := n.disk.state.moveAside(filepath.Join(n.path(), name))
 	if err != nil {
 		return fs.ToErrno(err)
 	}
@@ -131,7 +131,7 @@ func (n *node) Rename(_ context.Context, name string, parent fs.InodeEmbedder, t
 	e := entry{kind: renamed, name: name, to: to, toDir: toDir}
 	path := filepath.Join(target.path(), to)
 	if _, err := os.Lstat(path); err == nil {
-		if e.kept, err = n.disk.state.keep(path); err != nil {
+		if e.kept, err = n.disk.state.moveAside(path); err != nil {
 			return fs.ToErrno(err)
 		}
 	}
@@ -167,7 +167,7 @@ func (n *node) resizeLocked(size int64) syscall.Errno {
 	if size > st.Size && n.disk.refusesLocked() {
 		return syscall.ENOSPC
 	}
-	n.disk.state.resizes(f, st.Ino, st.Size, size)
+	n.disk.state.recordResize(f, st.Ino, st.Size, size)
 	return fs.ToErrno(f.Truncate(size))
 }
 
@@ -224,7 +224,7 @@ func (h *file) Read(_ context.Context, dest []byte, at int64) (fuse.ReadResult, 
 }
 
 func (h *file) Write(_ context.Context, data []byte, at int64) (uint32, syscall.Errno) {
-	h.disk.pace(len(data))
+	h.disk.throttle(len(data))
 	h.disk.mu.Lock()
 	defer h.disk.mu.Unlock()
 	if h.disk.refusesLocked() {
@@ -234,7 +234,7 @@ func (h *file) Write(_ context.Context, data []byte, at int64) (uint32, syscall.
 	if errno != 0 {
 		return 0, errno
 	}
-	h.disk.state.writes(h.f, h.inode, size, data, at)
+	h.disk.state.recordWrite(h.f, h.inode, size, data, at)
 	n, err := h.f.WriteAt(data, at)
 	return uint32(n), fs.ToErrno(err)
 }
@@ -253,7 +253,7 @@ func (h *file) Allocate(_ context.Context, offset, length uint64, mode uint32) s
 		if h.disk.refusesLocked() {
 			return syscall.ENOSPC
 		}
-		h.disk.state.resizes(h.f, h.inode, size, end)
+		h.disk.state.recordResize(h.f, h.inode, size, end)
 		return fs.ToErrno(h.f.Truncate(end))
 	} else if errno == 0 && mode&^1 == 0 { // the size does not change
 		return 0

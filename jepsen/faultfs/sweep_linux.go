@@ -25,7 +25,7 @@ func Sweep() (swept []string, err error) {
 		return nil, err
 	}
 	var errs []error
-	for _, path := range left(string(mounts), func(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }) {
+	for _, path := range orphaned(string(mounts), func(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }) {
 		if err := unix.Unmount(path, unix.MNT_DETACH); err != nil {
 			errs = append(errs, fmt.Errorf("unmount %s: %w", path, err))
 			continue
@@ -35,8 +35,8 @@ func Sweep() (swept []string, err error) {
 	return swept, errors.Join(errs...)
 }
 
-// left parses mounts, in mountinfo format, and returns the mount points of dead processes' disks.
-func left(mounts string, dead func(pid int) bool) (paths []string) {
+// orphaned parses mounts, in mountinfo format, and returns the mount points of dead processes' disks.
+func orphaned(mounts string, dead func(pid int) bool) (paths []string) {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	for line := range strings.Lines(mounts) {
 		place, kind, _ := strings.Cut(line, " - ")

@@ -9,7 +9,7 @@ import (
 )
 
 // Claim: Sweep selects only faultfs disks whose process is dead.
-func TestLeft(t *testing.T) {
+func TestOrphaned(t *testing.T) {
 	mounts := `22 1 8:1 / / rw shared:1 - ext4 /dev/sda1 rw
 40 22 0:50 / /tmp/dead\040one/disk rw,nosuid shared:2 - fuse.faultfs faultfs-7 rw,user_id=0
 41 22 0:51 / /tmp/alive/disk rw - fuse.faultfs faultfs-8 rw
@@ -17,7 +17,7 @@ func TestLeft(t *testing.T) {
 43 22 0:53 / /tmp/unnamed/disk rw - fuse.faultfs faultfs rw
 44 22 0:54 / /tmp/also rw - fuse.faultfs 7 rw
 `
-	if got := left(mounts, func(pid int) bool { return pid == 7 }); !slices.Equal(got, []string{"/tmp/dead one/disk"}) {
+	if got := orphaned(mounts, func(pid int) bool { return pid == 7 }); !slices.Equal(got, []string{"/tmp/dead one/disk"}) {
 		t.Errorf("%q", got)
 	}
 }

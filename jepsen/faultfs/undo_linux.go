@@ -16,8 +16,8 @@ import (
 	"syscall"
 )
 
-// sector is the size of an atomic disk write.
-const sector = 512
+// sectorSize is the size of an atomic disk write.
+const sectorSize = 512
 
 // change is an unsynced write to a file, or an unsynced change of its size.
 type change struct {
@@ -51,9 +51,9 @@ const (
 	renamed
 )
 
-// volatile is the undo log of changes that a power failure may lose. It is keyed by the inodes of
+// undoLog is the undo log of changes that a power failure may lose. It is keyed by the inodes of
 // the backing files.
-type volatile struct {
+type undoLog struct {
 	root string // the backing directory
 	lost string // holds removed files until their directory is synced
 
@@ -63,60 +63,60 @@ type volatile struct {
 	last uint64
 }
 
-func newVolatile(root, lost string) *volatile {
-	return &volatile{root: root, lost: lost, files: map[uint64][]change{}, entries: map[uint64][]entry{}}
+func newUndoLog(root, lost string) *undoLog {
+	return &undoLog{root: root, lost: lost, files: map[uint64][]change{}, entries: map[uint64][]entry{}}
 }
 
-// writes records that data is about to be written to f.
-func (v *volatile) writes(f io.ReaderAt, inode uint64, size int64, data []byte, at int64) {
+// recordWrite records that data is about to be written to f.
+func (v *undoLog) recordWrite(f io.ReaderAt, inode uint64, size int64, data []byte, at int64) {
 	c := change{at: at, new: slices.Clone(data), oldSize: size, newSize: max(size, at+int64(len(data)))}
 	if at < size {
 		c.old = make([]byte, min(int64(len(data)), size-at))
 		n, _ := f.ReadAt(c.old, at) // unreadable bytes cannot be restored either
 		c.old = c.old[:n]
 	}
-	v.changes(inode, c)
+	v.recordChange(inode, c)
 }
 
-func (v *volatile) changes(inode uint64, c change) {
+func (v *undoLog) recordChange(inode uint64, c change) {
 	v.last++
 	c.number = v.last
 	v.files[inode] = append(v.files[inode], c)
 }
 
-func (v *volatile) enters(inode uint64, e entry) {
+func (v *undoLog) recordEntry(inode uint64, e entry) {
 	v.last++
 	e.number = v.last
 	v.entries[inode] = append(v.entries[inode], e)
 }
 
-// resizes records that the size of a file is about to change.
-func (v *volatile) resizes(f io.ReaderAt, inode uint64, from, to int64) {
+// recordResize records that the size of a file is about to change.
+func (v *undoLog) recordResize(f io.ReaderAt, inode uint64, from, to int64) {
 	c := change{at: min(from, to), oldSize: from, newSize: to}
 	if to < from {
 		c.old = make([]byte, from-to)
 		n, _ := f.ReadAt(c.old, to)
 		c.old = c.old[:n]
 	}
-	v.changes(inode, c)
+	v.recordChange(inode, c)
 }
 
-// keep moves a file aside instead of removing it, and returns the new path.
-func (v *volatile) keep(path string) (string, error) {
+// moveAside moves a file aside instead of removing it, and returns the new path.
+func (v *undoLog) moveAside(path string) (string, error) {
 	v.last++
 	aside := filepath.Join(v.lost, strconv.FormatUint(v.last, 10))
 	return aside, os.Rename(path, aside)
 }
 
 // synced marks a file's changes up to number upTo as durable.
-func (v *volatile) synced(inode, upTo uint64) {
+func (v *undoLog) synced(inode, upTo uint64) {
 	if v.files[inode] = slices.DeleteFunc(v.files[inode], func(c change) bool { return c.number <= upTo }); len(v.files[inode]) == 0 {
 		delete(v.files, inode)
 	}
 }
 
 // promised records that a lying sync reported a file's changes up to upTo as durable.
-func (v *volatile) promised(inode, upTo uint64) {
+func (v *undoLog) promised(inode, upTo uint64) {
 	for i := range v.files[inode] {
 		if c := &v.files[inode][i]; c.number <= upTo {
 			c.promised = true
@@ -133,7 +133,7 @@ func matches(patterns []string, name string) bool {
 }
 
 // syncedDir marks a directory's changes up to number upTo as durable.
-func (v *volatile) syncedDir(inode, upTo uint64) {
+func (v *undoLog) syncedDir(inode, upTo uint64) {
 	v.entries[inode] = slices.DeleteFunc(v.entries[inode], func(e entry) bool {
 		if e.number <= upTo && e.kept != "" {
 			v.forget(e.kept)
@@ -148,7 +148,7 @@ func (v *volatile) syncedDir(inode, upTo uint64) {
 
 // forget drops the changes of files that are about to be removed permanently, because their inodes
 // will be reused.
-func (v *volatile) forget(kept string) {
+func (v *undoLog) forget(kept string) {
 	_ = filepath.WalkDir(kept, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
 			return nil //nolint:nilerr // then it has no inode
@@ -163,7 +163,7 @@ func (v *volatile) forget(kept string) {
 
 // lose simulates a power failure, and returns the number of undone changes. rng decides whether it
 // undoes all changes, none, or random sectors and entries.
-func (v *volatile) lose(rng *rand.Rand) (undone int, err error) {
+func (v *undoLog) lose(rng *rand.Rand) (undone int, err error) {
 	paths, err := v.paths()
 	if err != nil {
 		return 0, err
@@ -204,7 +204,7 @@ func (v *volatile) lose(rng *rand.Rand) (undone int, err error) {
 
 // loseSynced undoes all changes to the files that match patterns, including promised changes. It
 // returns the number of undone changes.
-func (v *volatile) loseSynced(patterns []string) (undone int, err error) {
+func (v *undoLog) loseSynced(patterns []string) (undone int, err error) {
 	paths, err := v.paths()
 	if err != nil {
 		return 0, err
@@ -231,7 +231,7 @@ func (v *volatile) loseSynced(patterns []string) (undone int, err error) {
 }
 
 // paths returns the path of every inode that has one.
-func (v *volatile) paths() (map[uint64]string, error) {
+func (v *undoLog) paths() (map[uint64]string, error) {
 	paths := map[uint64]string{}
 	return paths, filepath.WalkDir(v.root, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
@@ -278,7 +278,7 @@ func undoFile(path string, changes []change, keeps func(change) bool) (undone in
 			continue
 		}
 		for begin := 0; begin < len(c.new); {
-			end := min(len(c.new), begin+sector-int((c.at+int64(begin))%sector))
+			end := min(len(c.new), begin+sectorSize-int((c.at+int64(begin))%sectorSize))
 			if !keeps(c) {
 				undone++
 			} else if _, err := f.WriteAt(c.new[begin:end], c.at+int64(begin)); err != nil {
@@ -290,7 +290,7 @@ func undoFile(path string, changes []change, keeps func(change) bool) (undone in
 	return undone, nil
 }
 
-func (v *volatile) undoEntry(paths map[uint64]string, inode uint64, e entry) error {
+func (v *undoLog) undoEntry(paths map[uint64]string, inode uint64, e entry) error {
 	dir, ok := paths[inode]
 	if !ok {
 		return nil // the directory is gone

@@ -31,10 +31,10 @@ type LAN struct {
 
 // host is an address and its network device.
 type host struct {
-	address netip.Addr
-	space   string // the network namespace, or "" for this process's own
-	device  string
-	tun     *os.File
+	address   netip.Addr
+	namespace string // the network namespace, or "" for this process's own
+	device    string
+	tun       *os.File
 }
 
 // New creates a network of n hosts, each in its own network namespace, plus this process as host n.
@@ -58,19 +58,19 @@ func (l *LAN) make(n int, seed uint64) error {
 	for i := range n + 1 {
 		h := &host{address: netip.MustParseAddr(subnet + strconv.Itoa(i+1)), device: l.name + "t" + strconv.Itoa(i)}
 		if i < n {
-			h.space = l.name + "n" + strconv.Itoa(i)
-			if err := l.ip("netns add "+h.space, "netns del "+h.space); err != nil {
+			h.namespace = l.name + "n" + strconv.Itoa(i)
+			if err := l.ip("netns add "+h.namespace, "netns del "+h.namespace); err != nil {
 				return err
 			}
 		}
 		var err error
-		if h.tun, err = openTUN(h.space, h.device); err != nil {
+		if h.tun, err = openTUN(h.namespace, h.device); err != nil {
 			return fmt.Errorf("network device of host %d: %w", i, err)
 		}
 		l.hosts = append(l.hosts, h)
 		in := ""
-		if h.space != "" {
-			in = "-n " + h.space + " "
+		if h.namespace != "" {
+			in = "-n " + h.namespace + " "
 		}
 		for _, step := range []string{"addr add " + h.address.String() + "/24 dev " + h.device, "link set " + h.device + " up", "link set lo up"} {
 			if err := l.ip(in+step, ""); err != nil {
@@ -95,7 +95,7 @@ func (l *LAN) make(n int, seed uint64) error {
 }
 
 // openTUN creates a TUN device in a namespace.
-func openTUN(space, name string) (*os.File, error) {
+func openTUN(namespace, name string) (*os.File, error) {
 	type opened struct {
 		file *os.File
 		err  error
@@ -103,22 +103,22 @@ func openTUN(space, name string) (*os.File, error) {
 	done := make(chan opened, 1)
 	go func() {
 		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
-		file, err := tunHere(space, name)
+		file, err := tunHere(namespace, name)
 		done <- opened{file, err}
 	}()
 	o := <-done
 	return o.file, o.err
 }
 
-func tunHere(space, name string) (*os.File, error) {
-	if space != "" {
-		ns, err := os.Open("/var/run/netns/" + space)
+func tunHere(namespace, name string) (*os.File, error) {
+	if namespace != "" {
+		ns, err := os.Open("/var/run/netns/" + namespace)
 		if err != nil {
 			return nil, err
 		}
 		defer func() { _ = ns.Close() }()
 		if err := unix.Setns(int(ns.Fd()), unix.CLONE_NEWNET); err != nil {
-			return nil, fmt.Errorf("enter %s: %w", space, err)
+			return nil, fmt.Errorf("enter %s: %w", namespace, err)
 		}
 	}
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
@@ -179,12 +179,12 @@ func (l *LAN) Address(host int) string { return l.hosts[host].address.String() }
 // only the network namespace. "ip netns exec" would also create a mount namespace, which keeps
 // unmounted file systems alive.
 func (l *LAN) Within(host int) []string {
-	return []string{"nsenter", "--net=/var/run/netns/" + l.hosts[host].space}
+	return []string{"nsenter", "--net=/var/run/netns/" + l.hosts[host].namespace}
 }
 
 // Spoil degrades links until the caller calls mend, which it must do only once. Each link is a pair
 // of sender and receiver. The effects of several calls on one link accumulate.
-func (l *LAN) Spoil(links [][2]int, q Quality) (mend func()) { return spoil(l.links, links, q) }
+func (l *LAN) Spoil(links [][2]int, q Quality) (restore func()) { return degrade(l.links, links, q) }
 
 // Lost returns the number of packets that the given links, or all links by default, have dropped
 // because of a cut, random loss or a full queue.

@@ -22,7 +22,7 @@ func within[T any](t *testing.T, l *LAN, host int, f func() (T, error)) (result 
 	go func() {
 		runtime.LockOSThread()
 		done <- func() error {
-			ns, err := os.Open("/var/run/netns/" + l.hosts[host].space)
+			ns, err := os.Open("/var/run/netns/" + l.hosts[host].namespace)
 			if err != nil {
 				return err
 			}
@@ -79,7 +79,7 @@ func ask(t *testing.T, address, text string, within time.Duration) (time.Duratio
 }
 
 // Claim: degrading a link affects only that link, in one direction.
-func TestLAN_SpoilsOneWay(t *testing.T) {
+func TestLAN_DegradesOneWay(t *testing.T) {
 	l, err := New(2, 1)
 	if err != nil {
 		t.Skipf("SKIPPED: no network can be made here: %v", err)
@@ -93,7 +93,7 @@ func TestLAN_SpoilsOneWay(t *testing.T) {
 	const self = 2
 	fine := func(address string) {
 		t.Helper()
-		if took, ok := ask(t, address, "hello", patient); !ok {
+		if took, ok := ask(t, address, "hello", replyTimeout); !ok {
 			t.Errorf("%s does not answer in %s", address, took)
 		}
 	}
@@ -101,28 +101,28 @@ func TestLAN_SpoilsOneWay(t *testing.T) {
 	fine(second)
 
 	answers := [][2]int{{0, self}}
-	mend := l.Spoil(answers, Quality{Delay: 50 * time.Millisecond})
-	if took, ok := ask(t, first, "hello", patient); !ok || took < 50*time.Millisecond || l.Delayed() == 0 {
+	restore := l.Spoil(answers, Quality{Delay: 50 * time.Millisecond})
+	if took, ok := ask(t, first, "hello", replyTimeout); !ok || took < 50*time.Millisecond || l.Delayed() == 0 {
 		t.Errorf("delayed by 50 ms, answered: %t, after %s", ok, took)
 	}
 	fine(second)
 
-	mend()
-	mend = l.Spoil(answers, Quality{Rate: 20_000}) // 50 ms for a thousand bytes
-	if took, ok := ask(t, first, strings.Repeat("x", 1000), patient); !ok || took < 50*time.Millisecond {
+	restore()
+	restore = l.Spoil(answers, Quality{Rate: 20_000}) // 50 ms for a thousand bytes
+	if took, ok := ask(t, first, strings.Repeat("x", 1000), replyTimeout); !ok || took < 50*time.Millisecond {
 		t.Errorf("with 20 kB/s a thousand bytes were answered: %t, after %s", ok, took)
 	}
 	fine(second)
 
 	mendCut := l.Spoil(answers, Quality{Cut: true})
-	mend()
+	restore()
 	if _, ok := ask(t, first, "hello", 500*time.Millisecond); ok || l.Lost() == 0 {
 		t.Errorf("cut, and it answered; %d packets were lost", l.Lost())
 	}
 	fine(second)
 
 	mendCut()
-	mend = l.Spoil(answers, Quality{Loss: 0.5})
+	restore = l.Spoil(answers, Quality{Loss: 0.5})
 	answered := 0
 	for i := range 20 {
 		if _, ok := ask(t, first, fmt.Sprint(i), 500*time.Millisecond); ok {
@@ -132,9 +132,9 @@ func TestLAN_SpoilsOneWay(t *testing.T) {
 	if answered == 0 || answered == 20 {
 		t.Errorf("half is lost, and %d of 20 were answered", answered)
 	}
-	mend()
+	restore()
 	fine(first)
 }
 
-// patient is the timeout for an expected reply, generous enough for a busy machine.
-const patient = 20 * time.Second
+// replyTimeout is the timeout for an expected reply, generous enough for a busy machine.
+const replyTimeout = 20 * time.Second

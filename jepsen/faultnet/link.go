@@ -32,22 +32,22 @@ type Quality struct {
 // maxQueue is the max queueing delay of a rate-limited link, like the buffer of a router.
 const maxQueue = 200 * time.Millisecond
 
-// maxUnderWay is the max number of packets in flight on a link. The link drops further packets, as
+// maxInFlight is the max number of packets in flight on a link. The link drops further packets, as
 // a router does.
-const maxUnderWay = 4096
+const maxInFlight = 4096
 
 // link carries packets one way.
 type link struct {
 	to            io.Writer
 	quality       atomic.Pointer[Quality] // the combined effect of all degradations
 	lost, delayed atomic.Uint64
-	underWay      chan packet
+	inFlight      chan packet
 	done          chan struct{}
 
-	mu     sync.Mutex
-	free   time.Time  // when a rate-limited link has drained its queue; guarded by mu
-	rng    *rand.Rand // guarded by mu
-	spoilt []*Quality // guarded by mu
+	mu        sync.Mutex
+	busyUntil time.Time  // when a rate-limited link has drained its queue; guarded by mu
+	rng       *rand.Rand // guarded by mu
+	faults    []*Quality // guarded by mu
 }
 
 type packet struct {
@@ -56,28 +56,28 @@ type packet struct {
 }
 
 func newLink(to io.Writer, rng *rand.Rand) *link {
-	k := &link{to: to, rng: rng, underWay: make(chan packet, maxUnderWay), done: make(chan struct{})}
+	k := &link{to: to, rng: rng, inFlight: make(chan packet, maxInFlight), done: make(chan struct{})}
 	k.quality.Store(&Quality{})
 	return k
 }
 
-func (k *link) spoil(q *Quality) {
+func (k *link) degrade(q *Quality) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.spoilt = append(k.spoilt, q)
+	k.faults = append(k.faults, q)
 	k.sumLocked()
 }
 
-func (k *link) mend(q *Quality) {
+func (k *link) restore(q *Quality) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.spoilt = slices.DeleteFunc(k.spoilt, func(s *Quality) bool { return s == q })
+	k.faults = slices.DeleteFunc(k.faults, func(s *Quality) bool { return s == q })
 	k.sumLocked()
 }
 
 func (k *link) sumLocked() {
 	sum := &Quality{}
-	for _, q := range k.spoilt {
+	for _, q := range k.faults {
 		sum.Cut = sum.Cut || q.Cut
 		sum.Loss = 1 - (1-sum.Loss)*(1-q.Loss)
 		sum.Delay, sum.Jitter = sum.Delay+q.Delay, sum.Jitter+q.Jitter
@@ -88,8 +88,8 @@ func (k *link) sumLocked() {
 	k.quality.Store(sum)
 }
 
-// loses reports whether to drop a packet at random.
-func (k *link) loses(q *Quality) bool {
+// drops reports whether to drop a packet at random.
+func (k *link) drops(q *Quality) bool {
 	if q.Loss == 0 {
 		return false
 	}
@@ -98,8 +98,8 @@ func (k *link) loses(q *Quality) bool {
 	return k.rng.Float64() < q.Loss
 }
 
-// holds returns the delay for one packet.
-func (k *link) holds(q *Quality) time.Duration {
+// delay returns the delay for one packet.
+func (k *link) delay(q *Quality) time.Duration {
 	if q.Jitter == 0 {
 		return q.Delay
 	}
@@ -117,11 +117,11 @@ func (k *link) queue(q *Quality, size int) time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := time.Now()
-	if k.free.Before(now) {
-		k.free = now
+	if k.busyUntil.Before(now) {
+		k.busyUntil = now
 	}
-	k.free = k.free.Add(time.Duration(size) * time.Second / time.Duration(q.Rate))
-	return k.free.Sub(now)
+	k.busyUntil = k.busyUntil.Add(time.Duration(size) * time.Second / time.Duration(q.Rate))
+	return k.busyUntil.Sub(now)
 }
 
 // full reports whether the queue of a rate-limited link is full.
@@ -131,26 +131,26 @@ func (k *link) full(q *Quality) bool {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return time.Until(k.free) > maxQueue
+	return time.Until(k.busyUntil) > maxQueue
 }
 
 // send delivers, queues or drops a packet. It does not retain data. Only one goroutine may call it.
 func (k *link) send(data []byte) {
 	q := k.quality.Load()
-	if q.Cut || k.loses(q) || k.full(q) {
+	if q.Cut || k.drops(q) || k.full(q) {
 		k.lost.Add(1)
 		return
 	}
-	if q.Delay == 0 && q.Rate == 0 && len(k.underWay) == 0 {
+	if q.Delay == 0 && q.Rate == 0 && len(k.inFlight) == 0 {
 		_, _ = k.to.Write(data) // a full or closed device drops the packet, as a network would
 		return
 	}
 	p := packet{data: slices.Clone(data)}
-	if hold := k.holds(q) + k.queue(q, len(data)); hold > 0 {
+	if hold := k.delay(q) + k.queue(q, len(data)); hold > 0 {
 		p.at = time.Now().Add(hold)
 	}
 	select {
-	case k.underWay <- p:
+	case k.inFlight <- p:
 		k.delayed.Add(1)
 	default:
 		k.lost.Add(1)
@@ -161,7 +161,7 @@ func (k *link) send(data []byte) {
 func (k *link) run() {
 	for {
 		select {
-		case p := <-k.underWay:
+		case p := <-k.inFlight:
 			select {
 			case <-time.After(time.Until(p.at)):
 			case <-k.done:
@@ -180,14 +180,14 @@ func (k *link) run() {
 
 func (k *link) close() { close(k.done) }
 
-// spoil degrades the links in some until mend is called.
-func spoil(all map[[2]int]*link, some [][2]int, q Quality) (mend func()) {
+// degrade degrades the links in some until mend is called.
+func degrade(all map[[2]int]*link, some [][2]int, q Quality) (restore func()) {
 	for _, k := range some {
-		all[k].spoil(&q)
+		all[k].degrade(&q)
 	}
 	return func() {
 		for _, k := range some {
-			all[k].mend(&q)
+			all[k].restore(&q)
 		}
 	}
 }

@@ -11,15 +11,15 @@ import (
 	"syscall"
 )
 
-// spaces is the directory of named network namespaces.
-const spaces = "/var/run/netns"
+// namespaceDir is the directory of named network namespaces.
+const namespaceDir = "/var/run/netns"
 
-// ours matches the name of a LAN's namespace, and captures the ID of its process.
-var ours = regexp.MustCompile(`^hj([0-9]+)n[0-9]+$`)
+// namespacePattern matches the name of a LAN's namespace, and captures the ID of its process.
+var namespacePattern = regexp.MustCompile(`^hj([0-9]+)n[0-9]+$`)
 
 // Sweep removes the network namespaces that dead processes left behind, and returns their names.
 func Sweep() (swept []string, err error) {
-	entries, err := os.ReadDir(spaces)
+	entries, err := os.ReadDir(namespaceDir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
@@ -28,7 +28,7 @@ func Sweep() (swept []string, err error) {
 		names = append(names, e.Name())
 	}
 	errs := []error{err}
-	for _, name := range left(names, func(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }) {
+	for _, name := range orphaned(names, func(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }) {
 		if err := new(LAN).ip("netns del "+name, ""); err != nil {
 			errs = append(errs, err)
 			continue
@@ -38,10 +38,10 @@ func Sweep() (swept []string, err error) {
 	return swept, errors.Join(errs...)
 }
 
-// left returns the namespaces among names that dead processes have left.
-func left(names []string, dead func(pid int) bool) (list []string) {
+// orphaned returns the namespaces among names that dead processes have left.
+func orphaned(names []string, dead func(pid int) bool) (list []string) {
 	for _, name := range names {
-		found := ours.FindStringSubmatch(name)
+		found := namespacePattern.FindStringSubmatch(name)
 		if found == nil {
 			continue
 		}

@@ -9,9 +9,9 @@ import (
 )
 
 // Claim: Sweep selects only faultnet namespaces whose process is dead.
-func TestLeft(t *testing.T) {
+func TestOrphaned(t *testing.T) {
 	names := []string{"hj7n0", "hj7n12", "hj8n0", "hj7", "hj7n", "xhj7n0", "hj7n0x", "blue"}
-	if got := left(names, func(pid int) bool { return pid == 7 }); !slices.Equal(got, []string{"hj7n0", "hj7n12"}) {
+	if got := orphaned(names, func(pid int) bool { return pid == 7 }); !slices.Equal(got, []string{"hj7n0", "hj7n12"}) {
 		t.Errorf("%q", got)
 	}
 }

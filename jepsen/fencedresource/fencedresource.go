@@ -92,7 +92,7 @@ func (r *resource) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	switch err := r.take(wr); {
+	switch err := r.apply(wr); {
 	case errors.Is(err, hawser.ErrFenced):
 		http.Error(w, err.Error(), http.StatusConflict)
 	case err != nil:
@@ -100,8 +100,8 @@ func (r *resource) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// take accepts or refuses a write, and records the decision before it handles the next write.
-func (r *resource) take(wr Writing) error {
+// apply accepts or refuses a write, and records the decision before it handles the next write.
+func (r *resource) apply(wr Writing) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	err := r.guard.Check(wr.Fence)

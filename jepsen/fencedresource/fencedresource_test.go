@@ -22,7 +22,7 @@ import (
 
 // Claim: a resource refuses stale fences, even after a restart with the same file, and reports all
 // of its decisions in order.
-func TestMain_RefusesOldFencesAndTellsAll(t *testing.T) {
+func TestMain_RefusesStaleFencesAndReportsAll(t *testing.T) {
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "resource") //nolint:usetesting // a socket path must be short
 	if err != nil {

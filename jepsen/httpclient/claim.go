@@ -44,9 +44,9 @@ func (c *Client) Claim(ctx context.Context, name string, ttl time.Duration, conf
 	own.renewed(sent)
 	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	own.stop = stop
-	go own.keep(renewing)
+	go own.keepAlive(renewing)
 	if err := own.await(ctx); err != nil {
-		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTime)
+		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout)
 		defer cancel()
 		_ = own.Release(ending) // on failure, the lease expires with its TTL
 		return nil, err
@@ -83,8 +83,8 @@ func (c *Claim) await(ctx context.Context) error {
 	}
 }
 
-// keep renews the lease until ctx ends or it is lost.
-func (c *Claim) keep(ctx context.Context) {
+// keepAlive renews the lease until ctx ends or it is lost.
+func (c *Claim) keepAlive(ctx context.Context) {
 	defer close(c.done)
 	ticker := time.NewTicker(c.ttl / 6)
 	defer ticker.Stop()

@@ -24,10 +24,10 @@ import (
 )
 
 const (
-	// attemptTime is the timeout of one attempt, in addition to any long-poll wait.
-	attemptTime = time.Second
-	// pause is the delay between attempts.
-	pause = 20 * time.Millisecond
+	// attemptTimeout is the timeout of one attempt, in addition to any long-poll wait.
+	attemptTimeout = time.Second
+	// retryDelay is the delay between attempts.
+	retryDelay = 20 * time.Millisecond
 	// The client drops one in every lossy responses to writes with an idempotency key.
 	lossy = 10
 )
@@ -117,7 +117,7 @@ func (c *Client) do(ctx context.Context, r request) (answer, error) {
 			lost = err
 		}
 		c.next.CompareAndSwap(node, node+1)
-		if tooLate || lost != nil && r.once || !async.Sleep(ctx, pause) {
+		if tooLate || lost != nil && r.once || !async.Sleep(ctx, retryDelay) {
 			break
 		}
 	}
@@ -136,7 +136,7 @@ var errUnsent = errors.New("not sent")
 
 // try sends a request to one node. Only errors of type *problem come from a node.
 func (c *Client) try(ctx context.Context, r request, node string, attempt int) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, attemptTime+r.wait)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout+r.wait)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, "http://"+node+"/v1/"+r.path+"?"+r.query.Encode(), bytes.NewReader(r.body))
 	if err != nil {

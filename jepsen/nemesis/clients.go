@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// anyCrew returns a random client process that is running.
-func anyCrew(r *testcluster.Rig, rng *rand.Rand) (*clientproc.Crew, error) {
+// anyClientProcess returns a random client process that is running.
+func anyClientProcess(r *testcluster.Rig, rng *rand.Rand) (*clientproc.Crew, error) {
 	for _, i := range rng.Perm(len(r.Crews)) {
 		if r.Crews[i].Running() {
 			return r.Crews[i], nil
@@ -28,9 +28,9 @@ func anyCrew(r *testcluster.Rig, rng *rand.Rand) (*clientproc.Crew, error) {
 // killClient kills a client process with SIGKILL. Healing starts a new one.
 func killClient() Fault {
 	return Fault{Name: "kill-client", Clients: true, Inject: func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
-		c, err := anyCrew(r, rng)
+		c, err := anyClientProcess(r, rng)
 		if err != nil {
-			return nothing("%w", err)
+			return notInjected("%w", err)
 		}
 		process := c.Process()
 		if err := c.Kill(); err != nil {
@@ -44,9 +44,9 @@ func killClient() Fault {
 // pauseClient stops a client process with SIGSTOP.
 func pauseClient() Fault {
 	return Fault{Name: "pause-client", Clients: true, Inject: func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
-		c, err := anyCrew(r, rng)
+		c, err := anyClientProcess(r, rng)
 		if err != nil {
-			return nothing("%w", err)
+			return notInjected("%w", err)
 		}
 		return freeze(c.Process(), "the clients "+c.Name)
 	}}
@@ -57,7 +57,7 @@ func pauseClient() Fault {
 func pauseResource() Fault {
 	return Fault{Name: "pause-judge", Inject: func(_ context.Context, r *testcluster.Rig, _ *rand.Rand) (Injury, error) {
 		if r.Resource == nil {
-			return nothing("no resource is guarded")
+			return notInjected("no resource is guarded")
 		}
 		return freeze(r.Resource.Process(), "the resource that locks guard")
 	}}

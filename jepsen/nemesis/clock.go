@@ -22,15 +22,15 @@ var jumps = []time.Duration{
 }
 
 // clockJump steps a node's wall clock to a wrong time. Healing steps it back.
-func clockJump(who chooser) Fault {
-	return Fault{Name: "clock-" + who.name, Clocks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+func clockJump(target chooser) Fault {
+	return Fault{Name: "clock-" + target.name, Clocks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		offset := jumps[rng.IntN(len(jumps))]
-		i, err := who.node(ctx, r, rng)
+		i, err := target.node(ctx, r, rng)
 		if err != nil {
-			return nothing("%w", err)
+			return notInjected("%w", err)
 		}
 		if !r.Running(i) || r.Stuck(i) {
-			return nothing("%s is not up", names([]int{i}))
+			return notInjected("%s is not up", names([]int{i}))
 		}
 		p := r.Process(i)
 		c, err := faultclock.Take(p.PID())
@@ -38,13 +38,13 @@ func clockJump(who chooser) Fault {
 			err = c.Set(offset)
 		}
 		if errors.Is(err, fs.ErrNotExist) || err != nil && !r.Running(i) {
-			return nothing("%s has ended", names([]int{i}))
+			return notInjected("%s has ended", names([]int{i}))
 		}
 		if err != nil {
 			return Injury{}, err
 		}
 		seen := make(chan error, 1)
-		go func() { seen <- tells(r, i, offset) }()
+		go func() { seen <- awaitClockSkew(r, i, offset) }()
 		heal := func(context.Context) error {
 			// Set fails if the process has exited, which is harmless.
 			if err := c.Set(0); err != nil && !errors.Is(err, fs.ErrNotExist) && r.Running(i) && r.Process(i) == p {
@@ -56,8 +56,8 @@ func clockJump(who chooser) Fault {
 	}}
 }
 
-// tells polls node i until the Date header of a response shows that its clock is off by offset.
-func tells(r *testcluster.Rig, i int, offset time.Duration) (err error) {
+// awaitClockSkew polls node i until the Date header of a response shows that its clock is off by offset.
+func awaitClockSkew(r *testcluster.Rig, i int, offset time.Duration) (err error) {
 	asking := http.Client{Timeout: 300 * time.Millisecond}
 	for range 5 {
 		var resp *http.Response

@@ -17,11 +17,11 @@ import (
 
 // power simulates a simultaneous power failure of nodes: it kills the processes, and their disks
 // lose some or all unsynced data.
-func power(who chooser) Fault {
-	return Fault{Name: "power-" + who.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
-		nodes := who.choose(ctx, r, rng)
+func power(target chooser) Fault {
+	return Fault{Name: "power-" + target.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+		nodes := target.choose(ctx, r, rng)
 		if !r.Risk(nodes...) {
-			return nothing("another node has lost data, or may")
+			return notInjected("another node has lost data, or may")
 		}
 		if err := killAll(r, nodes); err != nil {
 			return Injury{}, err
@@ -44,24 +44,24 @@ func power(who chooser) Fault {
 	}}
 }
 
-// stopsWithin is the max time for a node to exit after a failed sync.
-const stopsWithin = 5 * time.Second
+// exitTimeout is the max time for a node to exit after a failed sync.
+const exitTimeout = 5 * time.Second
 
 // syncError fails the given number of a node's syncs, or all if times is negative. The node must
 // exit, because a later successful sync does not prove that the data is durable (Rebello et al.,
 // "Can Applications Recover from fsync Failures?", ATC 2020).
-func syncError(name string, times int, who chooser) Fault {
-	return Fault{Name: name + "-" + who.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
-		i, err := who.node(ctx, r, rng)
+func syncError(name string, times int, target chooser) Fault {
+	return Fault{Name: name + "-" + target.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+		i, err := target.node(ctx, r, rng)
 		if err != nil {
-			return nothing("%w", err)
+			return notInjected("%w", err)
 		}
 		d, before, p := r.Disks[i], r.Disks[i].Counts().SyncErrors, r.Process(i)
 		d.Change(func(f *faultfs.Faults) { f.SyncError, f.SyncErrors = syscall.EIO, times })
 		heal := func(ctx context.Context) error {
 			failed := d.Counts().SyncErrors > before
 			// Another fault may have ended the process, or started the next one.
-			for end := time.Now().Add(stopsWithin); failed && r.Process(i) == p && r.Running(i) && !r.Stuck(i); {
+			for end := time.Now().Add(exitTimeout); failed && r.Process(i) == p && r.Running(i) && !r.Stuck(i); {
 				if time.Now().After(end) {
 					return &testcluster.ShownError{What: names([]int{i}) + " goes on although a sync failed"}
 				}
@@ -87,9 +87,9 @@ func slowSyncs(f *faultfs.Faults, on bool) {
 	}
 }
 
-// spoilDisks switches a fault on for the disks of nodes. heal switches the fault off, and starts
+// degradeDisks switches a fault on for the disks of nodes. heal switches the fault off, and starts
 // the nodes that have stopped themselves. used counts the disks for which seen has risen.
-func spoilDisks(r *testcluster.Rig, nodes []int, set diskSwitch, seen func(faultfs.Counts) uint64) (heal func(context.Context) error, used func() int) {
+func degradeDisks(r *testcluster.Rig, nodes []int, set diskSwitch, seen func(faultfs.Counts) uint64) (heal func(context.Context) error, used func() int) {
 	before := make([]uint64, len(nodes))
 	for k, i := range nodes {
 		before[k] = seen(r.Disks[i].Counts())
@@ -112,22 +112,22 @@ func spoilDisks(r *testcluster.Rig, nodes []int, set diskSwitch, seen func(fault
 }
 
 // disk returns a disk fault that the node may survive.
-func disk(name, what string, set diskSwitch, seen func(faultfs.Counts) uint64, who chooser) Fault {
-	return Fault{Name: name + "-" + who.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
-		nodes := who.choose(ctx, r, rng)
+func disk(name, what string, set diskSwitch, seen func(faultfs.Counts) uint64, target chooser) Fault {
+	return Fault{Name: name + "-" + target.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+		nodes := target.choose(ctx, r, rng)
 		if len(nodes) == 0 {
-			return nothing("%w", errNobody)
+			return notInjected("%w", errNoLeader)
 		}
-		heal, used := spoilDisks(r, nodes, set, seen)
+		heal, used := degradeDisks(r, nodes, set, seen)
 		proof := evidence(func() bool { return used() > 0 }, "the disks were not used")
 		return Injury{What: fmt.Sprintf(what, names(nodes)), Heal: heal, Proof: proof}, nil
 	}}
 }
 
-func hungDisk(who chooser) Fault {
-	return disk("hung-disk", "no sync of %s ends", hungSyncs, func(c faultfs.Counts) uint64 { return c.HungSyncs }, who)
+func hungDisk(target chooser) Fault {
+	return disk("hung-disk", "no sync of %s ends", hungSyncs, func(c faultfs.Counts) uint64 { return c.HungSyncs }, target)
 }
 
-func fullDisk(who chooser) Fault {
-	return disk("full-disk", "the disk of %s is full", noSpace, func(c faultfs.Counts) uint64 { return c.Refused }, who)
+func fullDisk(target chooser) Fault {
+	return disk("full-disk", "the disk of %s is full", noSpace, func(c faultfs.Counts) uint64 { return c.Refused }, target)
 }

@@ -57,19 +57,19 @@ func AllLasting() (all []Lasting) {
 	for _, leader := range []bool{false, true} {
 		all = append(
 			all, paused(leader), dead(leader),
-			spoilt("cut", leader, cut, everyWay(true, true, false)), spoilt("unplugged", leader, cut, everyWay(true, true, true)),
-			spoilt("mute", leader, cut, everyWay(true, false, false)), spoilt("deaf", leader, cut, everyWay(false, true, false)),
-			spoilt("bridge", leader, cut, toAllButFirst(true, true)),
-			spoilt("half-bridge-out", leader, cut, toAllButFirst(true, false)), spoilt("half-bridge-in", leader, cut, toAllButFirst(false, true)),
-			spoilt("poor-links", leader, faultnet.Quality{Loss: 0.4}, everyWay(true, true, true)),
-			spoilt("slow-links", leader, faultnet.Quality{Delay: time.Second}, everyWay(true, true, true)),
+			linkFault("cut", leader, cut, everyWay(true, true, false)), linkFault("unplugged", leader, cut, everyWay(true, true, true)),
+			linkFault("mute", leader, cut, everyWay(true, false, false)), linkFault("deaf", leader, cut, everyWay(false, true, false)),
+			linkFault("bridge", leader, cut, toAllButFirst(true, true)),
+			linkFault("half-bridge-out", leader, cut, toAllButFirst(true, false)), linkFault("half-bridge-in", leader, cut, toAllButFirst(false, true)),
+			linkFault("poor-links", leader, faultnet.Quality{Loss: 0.4}, everyWay(true, true, true)),
+			linkFault("slow-links", leader, faultnet.Quality{Delay: time.Second}, everyWay(true, true, true)),
 			flapping(leader),
-			spoiltDisk("slow-disk", leader, slowSyncs),
+			diskFault("slow-disk", leader, slowSyncs),
 			hung(leader),
-			spoiltDisk("full-disk", leader, noSpace),
+			diskFault("full-disk", leader, noSpace),
 		)
 	}
-	return append(all, spoilt("no-clients", true, cut, clientsOnly))
+	return append(all, linkFault("no-clients", true, cut, clientsOnly))
 }
 
 // title names a fault after the nodes outside the core.
@@ -92,19 +92,19 @@ func dead(leaderOutside bool) Lasting {
 	}}
 }
 
-// linksOf selects the links to degrade for the nodes outside the core.
-type linksOf func(r *testcluster.Rig, core, outside []int) [][2]int
+// linkSelector selects the links to degrade for the nodes outside the core.
+type linkSelector func(r *testcluster.Rig, core, outside []int) [][2]int
 
-func spoilt(name string, leaderOutside bool, how faultnet.Quality, which linksOf) Lasting {
+func linkFault(name string, leaderOutside bool, how faultnet.Quality, which linkSelector) Lasting {
 	name = title(name, leaderOutside)
 	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, core, outside []int) (Injury, error) {
-		return spoilLinks(r, fmt.Sprintf("%s: %s, the core is %s", name, names(outside), names(core)), which(r, core, outside), how), nil
+		return degradeLinks(r, fmt.Sprintf("%s: %s, the core is %s", name, names(outside), names(core)), which(r, core, outside), how), nil
 	}}
 }
 
 // everyWay selects the links from the outside nodes to the core (out), the reverse links (in), or
 // both. If clients is true, it includes the links to clients.
-func everyWay(out, in, clients bool) linksOf {
+func everyWay(out, in, clients bool) linkSelector {
 	return func(r *testcluster.Rig, core, outside []int) [][2]int {
 		if clients {
 			core = append(slices.Clone(core), r.Hosts())
@@ -115,7 +115,7 @@ func everyWay(out, in, clients bool) linksOf {
 
 // toAllButFirst selects the links between the outside nodes and the core, except those of the
 // core's first node, which still reaches every node.
-func toAllButFirst(out, in bool) linksOf {
+func toAllButFirst(out, in bool) linkSelector {
 	return func(_ *testcluster.Rig, core, outside []int) [][2]int { return across(outside, core[1:], out, in) }
 }
 
@@ -143,12 +143,12 @@ func flapping(leaderOutside bool) Lasting {
 	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, core, outside []int) (Injury, error) {
 		what := fmt.Sprintf("%s: %s, the core is %s", name, names(outside), names(core))
 		links := across(outside, core, true, true)
-		proof := packetsHurt(r, links)
+		proof := packetsAffected(r, links)
 		heal := inBackground(context.Background(), func(ctx context.Context) error {
 			for going := true; going; going = async.Sleep(ctx, time.Second/3) {
-				mend := r.Network.Spoil(links, cut)
+				restore := r.Network.Spoil(links, cut)
 				async.Sleep(ctx, time.Second/3)
-				mend()
+				restore()
 			}
 			return nil
 		})
@@ -159,17 +159,17 @@ func flapping(leaderOutside bool) Lasting {
 // hung returns a fault in which disks hang. A node exits after its disk has hung for ten seconds;
 // see docs/operations.md.
 func hung(leaderOutside bool) Lasting {
-	l := spoiltDisk("hung-disk", leaderOutside, hungSyncs)
+	l := diskFault("hung-disk", leaderOutside, hungSyncs)
 	if leaderOutside {
 		l.Within = 15 * time.Second
 	}
 	return l
 }
 
-func spoiltDisk(name string, leaderOutside bool, set diskSwitch) Lasting {
+func diskFault(name string, leaderOutside bool, set diskSwitch) Lasting {
 	return Lasting{Name: title(name, leaderOutside), Disks: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, _, outside []int) (Injury, error) {
 		wrongs := func(c faultfs.Counts) uint64 { return c.SlowSyncs + c.HungSyncs + c.Refused }
-		heal, used := spoilDisks(r, outside, set, wrongs)
+		heal, used := degradeDisks(r, outside, set, wrongs)
 		proof := evidence(func() bool { return used() == len(outside) }, "a disk was not used")
 		return Injury{What: fmt.Sprintf("%s of %s", name, names(outside)), Heal: heal, Proof: proof}, nil
 	}}

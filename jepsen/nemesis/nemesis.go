@@ -93,15 +93,15 @@ func (n *Nemesis) Run(ctx context.Context) error {
 			return nil
 		}
 		count := 1 + n.Rng.IntN(2)
-		if err := n.strike(ctx, count); err != nil {
+		if err := n.runRound(ctx, count); err != nil {
 			return err
 		}
 	}
 }
 
-// strike injects count faults at once, and heals them in the same order.
-func (n *Nemesis) strike(ctx context.Context, count int) error {
-	var there []*injured
+// runRound injects count faults at once, and heals them in the same order.
+func (n *Nemesis) runRound(ctx context.Context, count int) error {
+	var there []*injection
 	var errs []error
 	for _, i := range n.draw(count) {
 		f := n.Faults[i]
@@ -109,22 +109,22 @@ func (n *Nemesis) strike(ctx context.Context, count int) error {
 		// Give each fault its own generator. The number of values that a fault draws depends on the
 		// cluster's state, and must not affect later faults.
 		rng := rand.New(rand.NewPCG(n.Rng.Uint64(), n.Rng.Uint64())) //nolint:gosec // the sequence must be reproducible
-		injury, err := f.Inject(ctx, n.Rig, rng)
+		active, err := f.Inject(ctx, n.Rig, rng)
 		if err != nil {
 			if ctx.Err() == nil {
 				errs = append(errs, fmt.Errorf("inject %s: %w", f.Name, err))
 			}
 			continue
 		}
-		n.Log.Info("fault", "fault", f.Name, "what", injury.What)
-		there = append(there, &injured{Injury: injury, event: n.note(Event{Fault: f.Name, What: injury.What, Begin: begin})})
+		n.Log.Info("fault", "fault", f.Name, "what", active.What)
+		there = append(there, &injection{Injury: active, event: n.note(Event{Fault: f.Name, What: active.What, Begin: begin})})
 	}
 	async.Sleep(ctx, between(n.Rng, minFault, maxFault))
 	healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), healTime)
 	defer cancel()
 	for _, i := range there {
 		if i.err = i.Heal(healing); i.Finish == nil || i.err != nil {
-			n.over(i)
+			n.recordEnd(i)
 		}
 	}
 	// A node that was paused or slow may exit only now.
@@ -132,7 +132,7 @@ func (n *Nemesis) strike(ctx context.Context, count int) error {
 	for _, i := range there {
 		if i.Finish != nil && i.err == nil {
 			i.err = i.finish(ctx)
-			n.over(i)
+			n.recordEnd(i)
 		}
 		errs = append(errs, i.err)
 	}
@@ -167,22 +167,22 @@ func before(a, b bool) int {
 	return 1
 }
 
-// injured tracks an injected fault, its event and its error.
-type injured struct {
+// injection tracks an injected fault, its event and its error.
+type injection struct {
 	Injury
 
 	event int
 	err   error
 }
 
-func (i *injured) finish(ctx context.Context) error {
+func (i *injection) finish(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTime)
 	defer cancel()
 	return i.Finish(ctx)
 }
 
-// over records the end of a fault, and whether it had an effect.
-func (n *Nemesis) over(i *injured) {
+// recordEnd records the end of a fault, and whether it had an effect.
+func (n *Nemesis) recordEnd(i *injection) {
 	text, outcome := errorText(i.err), ""
 	if i.err != nil {
 		i.err = fmt.Errorf("heal %s: %w", i.What, i.err)
@@ -197,8 +197,8 @@ func (n *Nemesis) over(i *injured) {
 	n.end(i.event, outcome, text)
 }
 
-// nothing returns a no-op fault whose Proof explains why it could not be injected.
-func nothing(format string, args ...any) (Injury, error) {
+// notInjected returns a no-op fault whose Proof explains why it could not be injected.
+func notInjected(format string, args ...any) (Injury, error) {
 	why := fmt.Errorf(format, args...)
 	return Injury{
 		What: "nothing: " + why.Error(),
@@ -277,4 +277,19 @@ func Choose(names []string) ([]Fault, error) {
 
 func between(rng *rand.Rand, low, high time.Duration) time.Duration {
 	return low + time.Duration(rng.Int64N(int64(high-low)))
+}
+
+// All returns every fault. A fault belongs here if it needs a real kernel, process or file, or if a
+// mutant names it. The simulator covers the other partitions, kills and slow disks.
+func All() []Fault {
+	faults := []Fault{
+		kill(one), kill(leader), rolling(),
+		pause(one), pause(leader), pause(majority), pause(all), starve(one), starve(leader),
+		isolate(one), unplug(leader), oneWay(one), slow(), poor(), throttleLinks(), move(one), move(all),
+		power(exposed), power(all), lostWrites(), putBack(), syncError("sync-error", 1, one), syncError("sync-errors", -1, leader),
+		hungDisk(leader), fullDisk(all), throttleDisks(),
+		clockJump(one), clockJump(leader), transfers(), addRemove(), upgrade(),
+		killClient(), pauseClient(), pauseResource(),
+	}
+	return append(faults, corruptions()...)
 }

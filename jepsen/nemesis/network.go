@@ -13,28 +13,28 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// spoil returns a fault that degrades the links that the function which selects. Each link is a
+// networkFault returns a fault that degrades the links that the function which selects. Each link is a
 // pair of sender and receiver, and the clients are host r.Hosts(). If the function selects no
 // links, its text gives the reason.
-func spoil(name string, how faultnet.Quality, which func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (links [][2]int, what string)) Fault {
+func networkFault(name string, how faultnet.Quality, which func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (links [][2]int, what string)) Fault {
 	return Fault{Name: name, Network: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		links, what := which(ctx, r, rng)
 		if len(links) == 0 {
-			return nothing("%s", what)
+			return notInjected("%s", what)
 		}
-		return spoilLinks(r, what, links, how), nil
+		return degradeLinks(r, what, links, how), nil
 	}}
 }
 
-// spoilLinks degrades links until the fault is healed.
-func spoilLinks(r *testcluster.Rig, what string, links [][2]int, how faultnet.Quality) Injury {
-	proof := packetsHurt(r, links)
-	mend := r.Network.Spoil(links, how)
-	return Injury{What: what, Heal: func(context.Context) error { mend(); return nil }, Proof: proof}
+// degradeLinks degrades links until the fault is healed.
+func degradeLinks(r *testcluster.Rig, what string, links [][2]int, how faultnet.Quality) Injury {
+	proof := packetsAffected(r, links)
+	restore := r.Network.Spoil(links, how)
+	return Injury{What: what, Heal: func(context.Context) error { restore(); return nil }, Proof: proof}
 }
 
-// packetsHurt returns a Proof that links have lost or delayed a packet since this call.
-func packetsHurt(r *testcluster.Rig, links [][2]int) func() error {
+// packetsAffected returns a Proof that links have lost or delayed a packet since this call.
+func packetsAffected(r *testcluster.Rig, links [][2]int) func() error {
 	hurt := func() uint64 { return r.Network.Lost(links...) + r.Network.Delayed(links...) }
 	before := hurt()
 	return evidence(func() bool { return hurt() != before }, "no packet was lost or held back")
@@ -56,9 +56,9 @@ func hostsExcept(i, hosts int) (others []int) {
 }
 
 // isolate partitions a node from the other nodes in both directions, but not from the clients.
-func isolate(who chooser) Fault {
-	return spoil("cut-"+who.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
-		i, err := who.node(ctx, r, rng)
+func isolate(target chooser) Fault {
+	return networkFault("cut-"+target.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
+		i, err := target.node(ctx, r, rng)
 		if err != nil {
 			return nil, err.Error()
 		}
@@ -67,9 +67,9 @@ func isolate(who chooser) Fault {
 }
 
 // unplug partitions a node from the other nodes and from the clients.
-func unplug(who chooser) Fault {
-	return spoil("unplug-"+who.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
-		i, err := who.node(ctx, r, rng)
+func unplug(target chooser) Fault {
+	return networkFault("unplug-"+target.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
+		i, err := target.node(ctx, r, rng)
 		if err != nil {
 			return nil, err.Error()
 		}
@@ -79,9 +79,9 @@ func unplug(who chooser) Fault {
 
 // oneWay drops either all packets that a node sends to its peers, or all that it receives from
 // them.
-func oneWay(who chooser) Fault {
-	return spoil("one-way-"+who.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
-		i, err := who.node(ctx, r, rng)
+func oneWay(target chooser) Fault {
+	return networkFault("one-way-"+target.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
+		i, err := target.node(ctx, r, rng)
 		if err != nil {
 			return nil, err.Error()
 		}
@@ -96,11 +96,11 @@ func oneWay(who chooser) Fault {
 
 // slow delays the packets on every link.
 func slow() Fault {
-	return spoil("slow-links", faultnet.Quality{Delay: 40 * time.Millisecond, Jitter: 120 * time.Millisecond}, everyLink("every packet takes 40 to 160 ms"))
+	return networkFault("slow-links", faultnet.Quality{Delay: 40 * time.Millisecond, Jitter: 120 * time.Millisecond}, everyLink("every packet takes 40 to 160 ms"))
 }
 
 func poor() Fault {
-	return spoil("poor-links", faultnet.Quality{Loss: 0.15}, everyLink("every seventh packet is lost"))
+	return networkFault("poor-links", faultnet.Quality{Loss: 0.15}, everyLink("every seventh packet is lost"))
 }
 
 func everyLink(what string) func(context.Context, *testcluster.Rig, *rand.Rand) ([][2]int, string) {
@@ -110,4 +110,21 @@ func everyLink(what string) func(context.Context, *testcluster.Rig, *rand.Rand) 
 		}
 		return links, what
 	}
+}
+
+// move restarts nodes with their data at new addresses, as happens to containers. Their command
+// lines list the current addresses of all nodes.
+func move(target chooser) Fault {
+	return Fault{Name: "move-" + target.name, Network: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+		nodes := target.choose(ctx, r, rng)
+		if err := killAll(r, nodes); err != nil {
+			return Injury{}, err
+		}
+		for _, i := range nodes {
+			if !r.Move(i) {
+				return onlyRestart(r, "each node has one address here", nodes...)
+			}
+		}
+		return Injury{What: fmt.Sprintf("%s begin again at other addresses", names(nodes)), Heal: restart(r, nodes...)}, nil
+	}}
 }

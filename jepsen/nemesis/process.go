@@ -28,7 +28,7 @@ var (
 		return []int{rng.IntN(r.Size())}
 	}}
 	leader = chooser{"leader", func(ctx context.Context, r *testcluster.Rig, _ *rand.Rand) []int {
-		for end := time.Now().Add(leadsWithin); ; {
+		for end := time.Now().Add(leaderTimeout); ; {
 			if i := r.Leader(ctx); i >= 0 {
 				return []int{i}
 			}
@@ -53,9 +53,9 @@ var (
 	}}
 )
 
-// leadsWithin is the time that a leader fault waits for a leader, because another fault may have
+// leaderTimeout is the time that a leader fault waits for a leader, because another fault may have
 // removed the last one.
-const leadsWithin = 5 * time.Second
+const leaderTimeout = 5 * time.Second
 
 // electable reports whether enough nodes run to have a leader.
 func electable(r *testcluster.Rig) bool {
@@ -68,24 +68,24 @@ func electable(r *testcluster.Rig) bool {
 	return up > r.Size()/2
 }
 
-// errNobody is returned when a fault targets the leader and no node claims to be the leader.
-var errNobody = errors.New("no node leads")
+// errNoLeader is returned when a fault targets the leader and no node claims to be the leader.
+var errNoLeader = errors.New("no node leads")
 
 // node chooses one node.
 func (c chooser) node(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (int, error) {
 	nodes := c.choose(ctx, r, rng)
 	if len(nodes) == 0 {
-		return 0, errNobody
+		return 0, errNoLeader
 	}
 	return nodes[0], nil
 }
 
 // kill kills nodes with SIGKILL. Healing restarts them.
-func kill(who chooser) Fault {
-	return Fault{Name: "kill-" + who.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
-		nodes := slices.DeleteFunc(who.choose(ctx, r, rng), func(i int) bool { return !r.Running(i) })
+func kill(target chooser) Fault {
+	return Fault{Name: "kill-" + target.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+		nodes := slices.DeleteFunc(target.choose(ctx, r, rng), func(i int) bool { return !r.Running(i) })
 		if len(nodes) == 0 {
-			return nothing("no node runs that can be killed")
+			return notInjected("no node runs that can be killed")
 		}
 		if err := killAll(r, nodes); err != nil {
 			return Injury{}, err
@@ -122,11 +122,11 @@ func rolling() Fault {
 }
 
 // pause stops processes with SIGSTOP.
-func pause(who chooser) Fault {
-	return Fault{Name: "pause-" + who.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
-		nodes := slices.DeleteFunc(who.choose(ctx, r, rng), func(i int) bool { return !r.Running(i) })
+func pause(target chooser) Fault {
+	return Fault{Name: "pause-" + target.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+		nodes := slices.DeleteFunc(target.choose(ctx, r, rng), func(i int) bool { return !r.Running(i) })
 		if len(nodes) == 0 {
-			return nothing("no node runs that can be paused")
+			return notInjected("no node runs that can be paused")
 		}
 		return pauseAll(r, nodes)
 	}}
@@ -149,12 +149,12 @@ func pauseAll(r *testcluster.Rig, nodes []int) (Injury, error) {
 }
 
 // starve lets a node run for only a fifth of the time.
-func starve(who chooser) Fault {
+func starve(target chooser) Fault {
 	const cycle, share = 50 * time.Millisecond, 10 * time.Millisecond
-	return Fault{Name: "starve-" + who.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
-		i, err := who.node(ctx, r, rng)
+	return Fault{Name: "starve-" + target.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+		i, err := target.node(ctx, r, rng)
 		if err != nil {
-			return nothing("%w", err)
+			return notInjected("%w", err)
 		}
 		cycles := 0
 		heal := inBackground(ctx, func(ctx context.Context) error {
@@ -210,11 +210,11 @@ func restart(r *testcluster.Rig, nodes ...int) func(context.Context) error {
 	return func(context.Context) error { return startAgain(r, nodes) }
 }
 
-// onlyRestart is [nothing] for a fault that has already killed nodes.
+// onlyRestart is [notInjected] for a fault that has already killed nodes.
 func onlyRestart(r *testcluster.Rig, why string, nodes ...int) (Injury, error) {
-	injury, err := nothing("%s", why)
-	injury.Heal = restart(r, nodes...)
-	return injury, err
+	active, err := notInjected("%s", why)
+	active.Heal = restart(r, nodes...)
+	return active, err
 }
 
 func names(nodes []int) string {

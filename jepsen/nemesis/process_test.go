@@ -27,10 +27,10 @@ func TestLeaderFaults_NeedALeader(t *testing.T) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		injury, err := f.Inject(ctx, r, rand.New(rand.NewPCG(1, 2)))
+		active, err := f.Inject(ctx, r, rand.New(rand.NewPCG(1, 2)))
 		cancel()
-		if err != nil || injury.Proof == nil || injury.Proof() == nil || !strings.HasPrefix(injury.What, "nothing") {
-			t.Errorf("%s: %+v, %v", f.Name, injury, err)
+		if err != nil || active.Proof == nil || active.Proof() == nil || !strings.HasPrefix(active.What, "nothing") {
+			t.Errorf("%s: %+v, %v", f.Name, active, err)
 		}
 	}
 }

@@ -23,9 +23,9 @@ func upgrade() Fault {
 		program := r.Other()
 		switch {
 		case program == r.Previous:
-			return nothing("all nodes have the new version already")
+			return notInjected("all nodes have the new version already")
 		case r.Size() < 2:
-			return nothing("there is no other node that keeps the old version")
+			return notInjected("there is no other node that keeps the old version")
 		}
 		order := rng.Perm(r.Size())
 		first, wentBack := order[:1+rng.IntN(r.Size()-1)], 0
@@ -44,18 +44,18 @@ func upgrade() Fault {
 				if !r.Runs(i, program) {
 					continue
 				}
-				if err := goOver(ctx, r, i, r.Previous); err != nil {
+				if err := switchVersion(ctx, r, i, r.Previous); err != nil {
 					return err
 				}
 				wentBack++
 			}
 			for _, i := range order {
-				if err := goOver(ctx, r, i, program); err != nil {
+				if err := switchVersion(ctx, r, i, program); err != nil {
 					return err
 				}
 			}
 			r.Settle(program)
-			return levelled(ctx, r)
+			return awaitFeatureLevel(ctx, r)
 		}
 		proof := func() error {
 			for i := range r.Size() {
@@ -73,10 +73,10 @@ func upgrade() Fault {
 	}}
 }
 
-// levelled waits until the cluster has raised its feature level to the level that all nodes
+// awaitFeatureLevel waits until the cluster has raised its feature level to the level that all nodes
 // support, because the new features are untested until then. It returns early if a node is
 // permanently down, which holds the level back until another fault replaces the node.
-func levelled(ctx context.Context, r *testcluster.Rig) error {
+func awaitFeatureLevel(ctx context.Context, r *testcluster.Rig) error {
 	for {
 		for i := range r.Size() {
 			if r.Refuses(i) {
@@ -99,9 +99,9 @@ func levelled(ctx context.Context, r *testcluster.Rig) error {
 	}
 }
 
-// goOver restarts node i with program, unless it already runs that program, and waits until the
+// switchVersion restarts node i with program, unless it already runs that program, and waits until the
 // node serves.
-func goOver(ctx context.Context, r *testcluster.Rig, i int, program string) error {
+func switchVersion(ctx context.Context, r *testcluster.Rig, i int, program string) error {
 	if r.Runs(i, program) {
 		return nil
 	}

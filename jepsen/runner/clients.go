@@ -90,23 +90,23 @@ func (t *Trial) prepare(ctx context.Context) error {
 
 // Member returns the ID and the endpoints of a client of workload i. Every third client has a
 // single endpoint. The others have all nodes, plus the foreign node at a varying position.
-func (t *Trial) Member(i, turn int) (id int, know []string) {
-	know = t.endpoints()
+func (t *Trial) Member(i, turn int) (id int, endpoints []string) {
+	endpoints = t.endpoints()
 	switch {
 	case turn%3 == 0:
-		know = know[(i+turn/3)%len(know):][:1]
+		endpoints = endpoints[(i+turn/3)%len(endpoints):][:1]
 	case t.Stranger != "":
-		know = slices.Insert(know, (i+turn)%(len(know)+1), t.Stranger)
+		endpoints = slices.Insert(endpoints, (i+turn)%(len(endpoints)+1), t.Stranger)
 	}
-	return 100*i + turn, know
+	return 100*i + turn, endpoints
 }
 
 func (t *Trial) rng(id int) *rand.Rand { return rand.New(rand.NewPCG(t.Seed, uint64(id)+2)) }
 
 func (t *Trial) startClients(ctx context.Context, group *sync.WaitGroup) {
-	start := func(w workload.Workload, id int, know []string, work func(context.Context, int, *client.Client, *rand.Rand), more ...grpc.DialOption) {
+	start := func(w workload.Workload, id int, endpoints []string, work func(context.Context, int, *client.Client, *rand.Rand), more ...grpc.DialOption) {
 		group.Go(func() {
-			conn, err := workload.Dial(ctx, t.Recorder, t.Site, w, id, know, more...)
+			conn, err := workload.Dial(ctx, t.Recorder, t.Site, w, id, endpoints, more...)
 			if err != nil {
 				t.Log.Error("a client did not begin", "workload", w.Name(), "client", id, "error", err)
 				return
@@ -121,8 +121,8 @@ func (t *Trial) startClients(ctx context.Context, group *sync.WaitGroup) {
 			step = 2
 		}
 		for turn := 0; turn < t.Clients; turn += step {
-			id, know := t.Member(i, turn)
-			start(w, id, know, w.Run)
+			id, endpoints := t.Member(i, turn)
+			start(w, id, endpoints, w.Run)
 		}
 		if over, ok := w.(workload.OverHTTP); ok && t.Cluster.Nodes()[0].API != "" {
 			t.startHTTP(ctx, group, over, 100*i+50)
@@ -136,13 +136,13 @@ func (t *Trial) startClients(ctx context.Context, group *sync.WaitGroup) {
 	}
 }
 
-// overHTTP is the number of HTTP clients per workload.
-const overHTTP = 2
+// httpClients is the number of HTTP clients per workload.
+const httpClients = 2
 
 // startHTTP starts the HTTP clients, each with a different first node.
 func (t *Trial) startHTTP(ctx context.Context, group *sync.WaitGroup, w workload.OverHTTP, first int) {
 	nodes := t.Cluster.Nodes()
-	for k := range overHTTP {
+	for k := range httpClients {
 		var addresses []string
 		for n := range nodes {
 			addresses = append(addresses, nodes[(n+k)%len(nodes)].API)

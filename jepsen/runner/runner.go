@@ -63,10 +63,10 @@ type Trial struct {
 	last hawser.Revision
 	// complete is true once the workloads have recorded their final state. The fields below hold as
 	// much of the subsequent inspection as succeeded.
-	complete bool
-	final    check.Final
-	told     map[string][]check.Told
-	others   []check.Verdict
+	complete  bool
+	final     check.Final
+	delivered map[string][]check.Told
+	others    []check.Verdict
 }
 
 // Dial returns an administrator's client of the whole cluster.
@@ -104,7 +104,7 @@ func (t *Trial) Check(ops []history.Op, damaged []check.Span) []check.Verdict {
 	for _, w := range t.Workloads {
 		verdicts = append(verdicts, w.Check(of(w.Name(), ops), t.final.Below(w.Name()))...)
 	}
-	return append(append(verdicts, check.Replicas(t.final), check.Watches(t.told, t.final)), t.others...)
+	return append(append(verdicts, check.Replicas(t.final), check.Watches(t.delivered, t.final)), t.others...)
 }
 
 // has reports whether one of these workloads runs.

@@ -40,7 +40,7 @@ func (t *tally) String() string {
 
 // search runs the seeds in parallel until stops returns true for one. It never calls stops
 // concurrently.
-func search(ctx context.Context, o *orders, run runFunc, stops func(outcome) bool) (t tally, found *outcome, err error) {
+func search(ctx context.Context, o *options, run runFunc, stops func(outcome) bool) (t tally, found *outcome, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex // guards the results
@@ -73,11 +73,11 @@ func search(ctx context.Context, o *orders, run runFunc, stops func(outcome) boo
 }
 
 // explore runs the seeds, and explains the first that fails.
-func explore(ctx context.Context, o *orders, run runFunc, out io.Writer) error {
+func explore(ctx context.Context, o *options, run runFunc, out io.Writer) error {
 	t, failed, err := search(ctx, o, run, func(got outcome) bool {
 		var single tally
 		single.add(got)
-		say(out, "seed %d %v: %s", got.plan.Seed, got.plan.Workloads, &single)
+		printf(out, "seed %d %v: %s", got.plan.Seed, got.plan.Workloads, &single)
 		return len(got.findings()) > 0
 	})
 	switch {
@@ -88,13 +88,13 @@ func explore(ctx context.Context, o *orders, run runFunc, out io.Writer) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.checked)) {
 		if t.checked[name] == 0 {
-			say(out, "nothing to check: %s", name)
+			printf(out, "nothing to check: %s", name)
 		} else {
-			say(out, "ok: %s (%d checked)", name, t.checked[name])
+			printf(out, "ok: %s (%d checked)", name, t.checked[name])
 		}
 	}
-	say(out, "%d seeds: %s", t.runs, &t)
+	printf(out, "%d seeds: %s", t.runs, &t)
 	return nil
 }
 
-func say(out io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(out, format+"\n", args...) }
+func printf(out io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(out, format+"\n", args...) }

@@ -26,7 +26,7 @@ import (
 )
 
 func main() {
-	beWorld()
+	maybeRunWorld()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := command(ctx, os.Args[1:], os.Stdout)
 	stop()
@@ -42,8 +42,8 @@ func main() {
 // errFound reports a violated guarantee, or a mutant that was not detected.
 var errFound = errors.New("FAILED")
 
-// orders holds the parsed command-line flags.
-type orders struct {
+// options holds the parsed command-line flags.
+type options struct {
 	seed            uint64
 	seeds, parallel int
 	pace, order     int
@@ -62,7 +62,7 @@ type orders struct {
 }
 
 // plan returns the plan of the i-th seed.
-func (o *orders) plan(i int) world.Plan {
+func (o *options) plan(i int) world.Plan {
 	p := world.Draw(o.seed+uint64(i), o.duration, o.workloads, o.kinds)
 	p.Pace, p.Order = o.pace, o.order
 	if o.drift >= 0 {
@@ -74,8 +74,8 @@ func (o *orders) plan(i int) world.Plan {
 	return p
 }
 
-func parse(args []string) (*orders, error) {
-	o := new(orders)
+func parse(args []string) (*options, error) {
+	o := new(options)
 	flags := flag.NewFlagSet("sim", flag.ContinueOnError)
 	flags.Uint64Var(&o.seed, "seed", rand.Uint64N(1e9), "the first seed")
 	flags.IntVar(&o.order, "order", 0, "another number gives the same plan another history")
@@ -106,7 +106,7 @@ func parse(args []string) (*orders, error) {
 	return o, nil
 }
 
-func (o *orders) setWorkloads(text string) error {
+func (o *options) setWorkloads(text string) error {
 	o.workloads = strings.Split(text, ",")
 	for _, name := range o.workloads {
 		if !slices.Contains(world.Workloads(), name) {
@@ -116,7 +116,7 @@ func (o *orders) setWorkloads(text string) error {
 	return nil
 }
 
-func (o *orders) setFaults(text string) error {
+func (o *options) setFaults(text string) error {
 	o.isScripted = text == "none" || strings.Contains(text, "@")
 	for name := range strings.SplitSeq(text, ",") {
 		switch {
@@ -136,8 +136,8 @@ func (o *orders) setFaults(text string) error {
 	return nil
 }
 
-// again returns the command that repeats a plan.
-func again(p world.Plan) string {
+// replayCommand returns the command that repeats a plan.
+func replayCommand(p world.Plan) string {
 	faults := make([]string, len(p.Faults))
 	for i, f := range p.Faults {
 		faults[i] = f.String()
@@ -151,13 +151,13 @@ func command(ctx context.Context, args []string, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	r := &runner{dir: o.dir, keeps: o.dir != "", profile: o.profile}
+	r := &runner{dir: o.dir, keepAll: o.dir != "", profile: o.profile}
 	if err := r.open(); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.close(errors.Is(err, errFound))) }()
 	if len(o.mutants) > 0 {
-		return hunt(ctx, o, r, out)
+		return runMutants(ctx, o, r, out)
 	}
 	if err := r.build(ctx); err != nil {
 		return err

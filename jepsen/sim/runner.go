@@ -30,8 +30,8 @@ type task struct {
 	Profile bool
 }
 
-// beWorld runs a world and exits if a runner started this process. Otherwise it does nothing.
-func beWorld() {
+// maybeRunWorld runs a world and exits if a runner started this process. Otherwise it does nothing.
+func maybeRunWorld() {
 	var t task
 	if len(os.Args) == 3 && os.Args[1] == worldCommand && json.Unmarshal([]byte(os.Args[2]), &t) == nil {
 		world.Main(t.Plan, t.Profile)
@@ -62,12 +62,12 @@ type runner struct {
 	dir, program string
 	// mutant is the name of the mutant to enable, if the program contains it.
 	mutant string
-	// keeps is true if the files of passing runs are kept too.
-	keeps, profile bool
+	// keepAll is true if the files of passing runs are kept too.
+	keepAll, profile bool
 }
 
 func (r *runner) open() (err error) {
-	if !r.keeps {
+	if !r.keepAll {
 		r.dir, err = os.MkdirTemp("", "hawser-sim-")
 		return err
 	}
@@ -78,7 +78,7 @@ func (r *runner) open() (err error) {
 }
 
 func (r *runner) close(hasFailed bool) error {
-	if r.keeps || hasFailed {
+	if r.keepAll || hasFailed {
 		return os.RemoveAll(r.built())
 	}
 	return os.RemoveAll(r.dir)
@@ -94,8 +94,8 @@ func (r *runner) build(ctx context.Context, more ...string) (err error) {
 
 func (r *runner) built() string { return filepath.Join(r.dir, "built") }
 
-// lastWords matches the message with which a Go program crashes.
-var lastWords = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
+// crashPattern matches the message with which a Go program crashes.
+var crashPattern = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
 
 func (r *runner) run(ctx context.Context, plan world.Plan) (o outcome, err error) {
 	o.plan = plan
@@ -103,7 +103,7 @@ func (r *runner) run(ctx context.Context, plan world.Plan) (o outcome, err error
 		return o, err
 	}
 	defer func() {
-		if !r.keeps && len(o.findings()) == 0 {
+		if !r.keepAll && len(o.findings()) == 0 {
 			err = errors.Join(err, os.RemoveAll(o.dir))
 		}
 	}()
@@ -125,7 +125,7 @@ func (r *runner) run(ctx context.Context, plan world.Plan) (o outcome, err error
 	if ended == nil {
 		return o, json.Unmarshal(result.Bytes(), &o.Result)
 	}
-	words := lastWords.Find(log.Bytes())
+	words := crashPattern.Find(log.Bytes())
 	if o.cpu > world.MostTime(plan)-time.Second {
 		words = fmt.Appendf(nil, "the run does not end within %s of processor time: repeat it, and send it SIGQUIT to see where it is", o.cpu)
 	}

@@ -34,12 +34,12 @@ func explain(ctx context.Context, failed outcome, runs int, run runFunc, out io.
 	}
 	s.smallest = failed
 	if tried > 0 && s.err == nil {
-		say(out, "it failed again in %d of %d other orders", failures, tried)
+		printf(out, "it failed again in %d of %d other orders", failures, tried)
 		// A plan that fails as often as this one is missed about once in seven times.
 		s.shrink(ctx, int(math.Ceil(2*float64(tried+1)/float64(failures+1)))-1)
 	}
-	if again(s.smallest.plan) != again(failed.plan) {
-		say(out, "\nshrunk from %d faults to %d in %d runs:", len(failed.plan.Faults), len(s.smallest.plan.Faults), runs-s.left)
+	if replayCommand(s.smallest.plan) != replayCommand(failed.plan) {
+		printf(out, "\nshrunk from %d faults to %d in %d runs:", len(failed.plan.Faults), len(s.smallest.plan.Faults), runs-s.left)
 		describe(out, s.smallest)
 	}
 	return errors.Join(fmt.Errorf("%w: seed %d", errFound, failed.plan.Seed), s.err)
@@ -48,18 +48,18 @@ func explain(ctx context.Context, failed outcome, runs int, run runFunc, out io.
 func describe(out io.Writer, o outcome) {
 	for _, v := range o.findings() {
 		if len(v.Violations) == 0 {
-			say(out, "INCONCLUSIVE: %s: %s", v.Name, v.Inconclusive)
+			printf(out, "INCONCLUSIVE: %s: %s", v.Name, v.Inconclusive)
 			continue
 		}
-		say(out, "BROKEN: %s", v.Name)
+		printf(out, "BROKEN: %s", v.Name)
 		for _, text := range v.Violations[:min(3, len(v.Violations))] {
-			say(out, "  %s", text)
+			printf(out, "  %s", text)
 		}
 	}
 	for _, f := range o.plan.Faults {
-		say(out, "fault %-16s at %7.3fs for %6.3fs", f.Kind, f.At.Seconds(), f.For.Seconds())
+		printf(out, "fault %-16s at %7.3fs for %6.3fs", f.Kind, f.At.Seconds(), f.For.Seconds())
 	}
-	say(out, "log and history: %s\nrepeat it with:\n  %s", o.dir, again(o.plan))
+	printf(out, "log and history: %s\nrepeat it with:\n  %s", o.dir, replayCommand(o.plan))
 }
 
 // shrinker searches for a smaller plan that fails in the same way.

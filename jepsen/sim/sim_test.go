@@ -24,7 +24,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/sim/world"
 )
 
-func ordered(t *testing.T, flags string) *orders {
+func ordered(t *testing.T, flags string) *options {
 	t.Helper()
 	o, err := parse(strings.Fields(flags))
 	if err != nil {
@@ -42,7 +42,7 @@ const tour = "cut-leader@1s+3s,lost-answers@5s+2s,kill-leader@8s+1s,one-way-one@
 // victims, and the simulator detects a real loss.
 func TestWorlds(t *testing.T) {
 	testutil.Long(t)
-	r := &runner{dir: t.TempDir(), keeps: true}
+	r := &runner{dir: t.TempDir(), keepAll: true}
 	if err := r.build(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func TestWorlds(t *testing.T) {
 		got, err := r.run(t.Context(), ordered(t, flags).plan(0))
 		text, readErr := os.ReadFile(filepath.Join(got.dir, file))
 		if err := errors.Join(err, readErr); err != nil || len(got.findings()) > 0 || got.Ops == 0 {
-			t.Fatalf("%s: %d operations, %+v, %v", again(got.plan), got.Ops, got.findings(), err)
+			t.Fatalf("%s: %d operations, %+v, %v", replayCommand(got.plan), got.Ops, got.findings(), err)
 		}
 		return string(text)
 	}
@@ -102,12 +102,12 @@ func TestWorlds(t *testing.T) {
 }
 
 // Claim: a seed always yields the same plan, and the printed command reproduces it.
-func TestAgain_RepeatsThePlan(t *testing.T) {
+func TestReplayCommand_RepeatsThePlan(t *testing.T) {
 	o := ordered(t, "-seed 0")
 	drawn := map[string]bool{}
 	for i := range 200 {
 		plan := o.plan(i)
-		repeated := ordered(t, strings.TrimPrefix(again(plan), "go run ./jepsen/sim")).plan(0)
+		repeated := ordered(t, strings.TrimPrefix(replayCommand(plan), "go run ./jepsen/sim")).plan(0)
 		if !reflect.DeepEqual(plan, o.plan(i)) || !reflect.DeepEqual(plan, repeated) {
 			t.Fatalf("seed %d has the plans\n%v\n%v\n%v", i, plan, o.plan(i), repeated)
 		}
@@ -121,7 +121,7 @@ func TestAgain_RepeatsThePlan(t *testing.T) {
 }
 
 func TestParse_RefusesMistakes(t *testing.T) {
-	o := new(orders)
+	o := new(options)
 	for name, err := range map[string]error{
 		"kind": o.setFaults("cut"), "time": o.setFaults("cut-one@1s"), "mixed": o.setFaults("cut-one@1s+1s,cut-one"), "negative": o.setFaults("cut-one@-1s+1s"),
 		"workload": o.setWorkloads("identities"), "mutant": o.setMutants("none"), "beyond": o.setMutants("http-key-ignored"),
@@ -152,7 +152,7 @@ func TestExplain_ShrinksToTheFewestFaults(t *testing.T) {
 		var out bytes.Buffer
 		err := explain(t.Context(), failed, 100, run, &out)
 		end := (max(needed[0].At+needed[0].For, needed[1].At+needed[1].For) + 5*time.Second).Truncate(time.Second)
-		_, want, _ := strings.Cut(again(world.Plan{Duration: end, Pace: plan.Pace, Workloads: []string{"bank"}, Faults: needed}), "-duration")
+		_, want, _ := strings.Cut(replayCommand(world.Plan{Duration: end, Pace: plan.Pace, Workloads: []string{"bank"}, Faults: needed}), "-duration")
 		often := map[int]string{1: "again in 4 of 4", 2: "again in 2 of 4"}[every]
 		if !errors.Is(err, errFound) || !strings.HasSuffix(out.String(), want+"\n") || !strings.Contains(out.String(), often) {
 			t.Errorf("%v\n%s\nwant %q and %s", err, &out, often, want)
@@ -184,7 +184,7 @@ func TestFindings_NoArchiveIsNoFailure(t *testing.T) {
 }
 
 // Claim: only a mutant's expected checkers count as finding it.
-func TestFinder(t *testing.T) {
+func TestDetectedBy(t *testing.T) {
 	m := mutant.Mutant{By: []string{"archives", "does not come to the end"}}
 	for _, tt := range []struct {
 		verdict check.Verdict
@@ -195,7 +195,7 @@ func TestFinder(t *testing.T) {
 		{check.Verdict{Name: "restores from archives", Checked: 1, Violations: []string{"x"}}, false},
 		{check.Verdict{Name: "archives", Inconclusive: "x"}, false},
 	} {
-		if by := finder(m, outcome{Result: world.Result{Verdicts: []check.Verdict{tt.verdict}}}); (by != "") != tt.finds {
+		if by := detectedBy(m, outcome{Result: world.Result{Verdicts: []check.Verdict{tt.verdict}}}); (by != "") != tt.finds {
 			t.Errorf("%+v: found by %q", tt.verdict, by)
 		}
 	}

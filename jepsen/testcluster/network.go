@@ -56,13 +56,13 @@ func (r *Rig) Move(i int) bool {
 	n := r.Nodes()[i]
 	next := func(address string) string {
 		host, _, _ := net.SplitHostPort(address)
-		first := localcluster.DefaultBasePort + (int(port(address))-localcluster.DefaultBasePort)%movesBy
-		move := ((int(port(address))-first)/movesBy + 1) % addresses
-		return net.JoinHostPort(host, strconv.Itoa(first+move*movesBy))
+		first := localcluster.DefaultBasePort + (int(port(address))-localcluster.DefaultBasePort)%portStride
+		move := ((int(port(address))-first)/portStride + 1) % addresses
+		return net.JoinHostPort(host, strconv.Itoa(first+move*portStride))
 	}
 	r.Cluster.Move(i, next(n.Peer), next(n.Gossip))
 	return true
 }
 
-// movesBy is the distance between the ports of consecutive addresses.
-const movesBy = 100
+// portStride is the distance between the ports of consecutive addresses.
+const portStride = 100

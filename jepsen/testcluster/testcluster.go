@@ -75,16 +75,16 @@ type Rig struct {
 	Files               client.Files
 	Token, AuthorityKey string
 
-	dir      string
-	program  string
-	roles    *roles
-	stranger *localcluster.Cluster
+	dir     string
+	program string
+	slots   *slotTable
+	foreign *localcluster.Cluster
 }
 
 // Timeouts for starting and stopping a cluster.
 const (
-	startTime = 60 * time.Second
-	stopTime  = 20 * time.Second
+	startTimeout = 60 * time.Second
+	stopTimeout  = 20 * time.Second
 )
 
 // Start starts a cluster and waits until it is ready. The caller closes it.
@@ -111,28 +111,28 @@ func (r *Rig) start(ctx context.Context, cfg Config) error {
 		return err
 	}
 	if cfg.Secure {
-		args, err := r.certify(ctx, plan.Nodes)
+		args, err := r.createCerts(ctx, plan.Nodes)
 		if err != nil {
 			return err
 		}
 		plan.Args = append(plan.Args, args...)
 	}
 	r.Cluster = localcluster.NewCluster(plan)
-	r.roles = newRoles(cfg.Nodes, len(plan.Nodes))
-	r.roles.previously = cfg.Previous != ""
-	if err := errors.Join(r.StartAll(), r.startStranger(ctx, cfg, plan.Args)); err != nil {
+	r.slots = newSlotTable(cfg.Nodes, len(plan.Nodes))
+	r.slots.runsPrevious = cfg.Previous != ""
+	if err := errors.Join(r.StartAll(), r.startForeign(ctx, cfg, plan.Args)); err != nil {
 		return err
 	}
-	ready, cancel := context.WithTimeout(ctx, startTime)
+	ready, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	if err := errors.Join(r.ReadyAll(ready), r.stranger.ReadyAll(ready)); err != nil {
+	if err := errors.Join(r.ReadyAll(ready), r.foreign.ReadyAll(ready)); err != nil {
 		return err
 	}
-	if err := r.learn(ready); err != nil {
+	if err := r.recordIDs(ready); err != nil {
 		return err
 	}
 	if cfg.Secure {
-		if err := r.enforce(ready); err != nil {
+		if err := r.enableAuth(ready); err != nil {
 			return err
 		}
 	}
@@ -217,14 +217,14 @@ func (r *Rig) Running(i int) bool { return r.Process(i).Running() }
 
 // Start starts node i, unless its slot should be empty.
 func (r *Rig) Start(i int) error {
-	if r.roles.isAway(i) {
+	if r.slots.isEmpty(i) {
 		return nil
 	}
 	var began faultfs.Counts
 	if r.Disks != nil {
 		began = r.Disks[i].Counts()
 	}
-	r.roles.change(i, func(p *place) { p.began, p.stops, p.stood, p.begun = began, 0, 0, append(p.begun, time.Now()) })
+	r.slots.change(i, func(p *slot) { p.began, p.stops, p.stood, p.begun = began, 0, 0, append(p.begun, time.Now()) })
 	return r.Cluster.Start(i)
 }
 
@@ -258,9 +258,9 @@ func (r *Rig) Explain(i int) error {
 	case panicked:
 	case code == 0 && p.AskedToStop(), code == -1 && p.AskedToEnd(), r.Refuses(i):
 		return nil
-	case code == halt.Hung.ExitCode() && r.roles.get(i).stood > hungAfter: // paused with a write in flight
+	case code == halt.Hung.ExitCode() && r.slots.get(i).stood > hungAfter: // paused with a write in flight
 		return nil
-	case r.Disks != nil && explains(r.roles.get(i).began, r.Disks[i].Counts(), code):
+	case r.Disks != nil && explains(r.slots.get(i).began, r.Disks[i].Counts(), code):
 		return nil
 	}
 	node := r.Nodes()[i]
@@ -335,7 +335,7 @@ func (r *Rig) Stuck(i int) bool {
 // matching Resume. A failed Pause has no effect.
 func (r *Rig) Pause(i int) error {
 	p := r.Process(i)
-	r.roles.change(i, func(at *place) {
+	r.slots.change(i, func(at *slot) {
 		if at.stops++; at.stops == 1 {
 			at.since = time.Now()
 		}
@@ -347,11 +347,11 @@ func (r *Rig) Pause(i int) error {
 	return err
 }
 
-// stoodLong is the min pause after which a node's view of its peers is out of date.
-const stoodLong = 2 * time.Second
+// longPause is the min pause after which a node's view of its peers is out of date.
+const longPause = 2 * time.Second
 
 // Begun returns the times at which node i started, or resumed after a long pause.
-func (r *Rig) Begun(i int) []time.Time { return slices.Clone(r.roles.get(i).begun) }
+func (r *Rig) Begun(i int) []time.Time { return slices.Clone(r.slots.get(i).begun) }
 
 // Freeze sends SIGSTOP to p, and waits until the kernel reports it as stopped.
 func Freeze(p *localcluster.Process) error {
@@ -372,9 +372,9 @@ func (r *Rig) Paused(i int) bool { return isStopped(r.Process(i).PID()) }
 
 // Resume undoes one Pause. The process continues after the last one.
 func (r *Rig) Resume(i int) (err error) {
-	r.roles.change(i, func(at *place) { // under the lock, to exclude a concurrent Pause
+	r.slots.change(i, func(at *slot) { // under the lock, to exclude a concurrent Pause
 		if at.stops == 1 {
-			if stood := time.Since(at.since); stood > stoodLong {
+			if stood := time.Since(at.since); stood > longPause {
 				at.begun = append(at.begun, time.Now())
 			}
 			at.stood = max(at.stood, time.Since(at.since))
@@ -401,7 +401,7 @@ func (r *Rig) Close(ctx context.Context) error {
 	if r.Cluster != nil {
 		errs = append(errs, r.stopAll(ctx))
 	}
-	errs = append(errs, r.closeStranger(context.WithoutCancel(ctx)), r.unmount())
+	errs = append(errs, r.stopForeign(context.WithoutCancel(ctx)), r.unmount())
 	if r.Network != nil {
 		errs = append(errs, r.Network.Close())
 	}
@@ -422,7 +422,7 @@ func (r *Rig) stopAll(ctx context.Context) error {
 			errs = append(errs, r.Explain(i))
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	errs = append(errs, r.StopAll(ctx))
 	for _, i := range running {

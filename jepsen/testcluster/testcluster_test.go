@@ -25,7 +25,7 @@ func startScript(t *testing.T, script string) *Rig {
 		t.Fatal(err)
 	}
 	within := func(int) []string { return []string{"sh", "-c", script} }
-	r := &Rig{Cluster: localcluster.NewCluster(localcluster.Config{Path: "hawser", Nodes: nodes, Within: within}), roles: newRoles(1, 1)}
+	r := &Rig{Cluster: localcluster.NewCluster(localcluster.Config{Path: "hawser", Nodes: nodes, Within: within}), slots: newSlotTable(1, 1)}
 	if err := r.Start(0); err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func startScript(t *testing.T, script string) *Rig {
 
 // Claim: pauses nest, so starving a node does not end another fault's pause. A new process starts
 // unpaused.
-func TestRig_PausesAddUp(t *testing.T) {
+func TestCluster_PausesNest(t *testing.T) {
 	r := startScript(t, "exec sleep 60")
 	must := func(errs ...error) {
 		t.Helper()
@@ -66,7 +66,7 @@ func TestRig_PausesAddUp(t *testing.T) {
 }
 
 // Claim: Close returns an error if a node exits with a nonzero code, or had already exited.
-func TestRig_CloseExplainsEveryEnd(t *testing.T) {
+func TestCluster_CloseChecksEveryExit(t *testing.T) {
 	for _, test := range []struct {
 		name, script string
 		want         bool
@@ -88,7 +88,7 @@ func TestRig_CloseExplainsEveryEnd(t *testing.T) {
 }
 
 // Claim: killing a node that has already exited does not hide that exit.
-func TestRig_KillExplainsAnEndBefore(t *testing.T) {
+func TestCluster_KillReportsEarlierExit(t *testing.T) {
 	r := startScript(t, "exit 2")
 	<-r.Process(0).Done()
 	if _, ended := errors.AsType[*EndedError](r.Kill(0)); !ended {
@@ -131,7 +131,7 @@ func TestExplains(t *testing.T) {
 }
 
 // Claim: if any disk cannot be mounted, no node gets one.
-func TestRig_DisksForAllOrNone(t *testing.T) {
+func TestCluster_DisksForAllOrNone(t *testing.T) {
 	nodes, err := localcluster.PlanFree(t.TempDir(), 2)
 	if err != nil {
 		t.Fatal(err)
@@ -149,7 +149,7 @@ func TestRig_DisksForAllOrNone(t *testing.T) {
 }
 
 // Claim: a panicked call is found anywhere in a log, however much output follows it.
-func TestRig_FindsPanicsOfCalls(t *testing.T) {
+func TestCluster_FindsPanickedCalls(t *testing.T) {
 	dir := t.TempDir()
 	log := filepath.Join(dir, "log")
 	line := "level=ERROR msg=\"call panicked\" method=/hawser.v1.State/Save\n"

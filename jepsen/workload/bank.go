@@ -66,7 +66,7 @@ func (b *Bank) Run(ctx context.Context, id int, conn *client.Client, rng *rand.R
 	case 1:
 		b.own(ctx, id, conn)
 	case 2:
-		other := b.another(ctx, id, conn)
+		other := b.secondClient(ctx, id, conn)
 		defer func() { _ = other.Close() }()
 		for ctx.Err() == nil {
 			b.transfer(ctx, id, conn, other, rng)
@@ -131,9 +131,9 @@ func (b *Bank) serve(ctx context.Context, id int, a *client.Agent) {
 func (b *Bank) transfer(ctx context.Context, id int, conn, other *client.Client, rng *rand.Rand) {
 	from, amount := rng.IntN(accounts), 1+rng.IntN(50)
 	to := (from + 1 + rng.IntN(accounts-1)) % accounts
-	patience, again := 2*transferTime, rng.IntN(4) == 0
+	timeout, again := 2*transferTime, rng.IntN(4) == 0
 	if rng.IntN(3) == 0 {
-		patience = time.Duration(rng.Int64N(int64(50 * time.Millisecond)))
+		timeout = time.Duration(rng.Int64N(int64(50 * time.Millisecond)))
 	}
 	asking, cancel := context.WithTimeout(ctx, callTime)
 	now, err := conn.Now(asking)
@@ -144,7 +144,7 @@ func (b *Bank) transfer(ctx context.Context, id int, conn, other *client.Client,
 	txn := client.Txn{ID: hawser.NewTxnID(conn.Namespace()).ID, Deadline: now.Add(transferTime), Participants: []client.TxnTask{
 		{Agent: b.account(from), Payload: fmt.Append(nil, -amount)}, {Agent: b.account(to), Payload: fmt.Append(nil, amount)},
 	}}
-	op := b.transact(ctx, id, conn, txn, patience, false)
+	op := b.transact(ctx, id, conn, txn, timeout, false)
 	if op.Outcome == history.Unknown || again {
 		b.transact(ctx, id, other, txn, 2*transferTime, true)
 	}
@@ -152,19 +152,19 @@ func (b *Bank) transfer(ctx context.Context, id int, conn, other *client.Client,
 
 // transact starts or joins a transfer, and records the result. It omits the revision of a retry,
 // which may be old.
-func (b *Bank) transact(ctx context.Context, id int, conn *client.Client, txn client.Txn, patience time.Duration, again bool) history.Op {
+func (b *Bank) transact(ctx context.Context, id int, conn *client.Client, txn client.Txn, timeout time.Duration, again bool) history.Op {
 	op := b.recorder.Begin(history.Op{
 		Client: id, Kind: history.Transfer, Agent: b.Name() + "/", Value: txn.ID, Agents: []string{txn.Participants[0].Agent, txn.Participants[1].Agent},
 	})
 	defer b.recorder.End(op)
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	info, err := conn.Transact(ctx, txn)
 	op.Outcome, op.Error = outcome(err)
 	op.Code = hawser.CodeOf(err)
-	_, told := errors.AsType[*hawser.TxnAbortedError](err)
+	_, received := errors.AsType[*hawser.TxnAbortedError](err)
 	switch {
-	case told:
+	case received:
 		op.Reason = aborted
 	case errors.Is(err, hawser.ErrRequestExpired):
 		op.Outcome = history.Unknown // it finished earlier, or never started
@@ -182,9 +182,9 @@ func (b *Bank) transact(ctx context.Context, id int, conn *client.Client, txn cl
 	return *op
 }
 
-// another returns a second client of the same cluster, connected to all members. It returns conn if
+// secondClient returns a second client of the same cluster, connected to all members. It returns conn if
 // that fails.
-func (b *Bank) another(ctx context.Context, id int, conn *client.Client) *client.Client {
+func (b *Bank) secondClient(ctx context.Context, id int, conn *client.Client) *client.Client {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
 	members, err := conn.Cluster().Members(ctx)

@@ -37,19 +37,19 @@ func (c *Claims) Run(ctx context.Context, id int, conn *client.Client, rng *rand
 		if rng.IntN(3) == 0 {
 			c.take(ctx, id, a, rng)
 		} else {
-			c.tenure(ctx, id, a, rng)
+			c.hold(ctx, id, a, rng)
 		}
 		pause(ctx, rng, 200*time.Millisecond)
 	}
 }
 
-// tenure owns an agent for a while, or until the claim is lost.
-func (c *Claims) tenure(ctx context.Context, id int, a *client.Agent, rng *rand.Rand) {
+// hold owns an agent for a while, or until the claim is lost.
+func (c *Claims) hold(ctx context.Context, id int, a *client.Agent, rng *rand.Rand) {
 	claim, err := a.Claim(ctx, client.TTL(time.Second))
 	if err != nil {
 		return
 	}
-	name, r, epoch := a.ID().Name, c.recorder, number(claim)
+	name, r, epoch := a.ID().Name, c.recorder, epochOf(claim)
 	end := own(ctx, r, id, name, claim)
 	for range rng.IntN(20) {
 		if claim.Err() != nil || ctx.Err() != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // Claim: a state of any size maps back to its own value, and a large state has the requested size.
-func TestContent_StandsForItsValue(t *testing.T) {
+func TestContent_RoundTrips(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, value := range []string{"c1-1", large(rng) + "c1-2", "new140000-c1-3", "same200000-c1-4", "same-c1-5", "newer-c1-6"} {

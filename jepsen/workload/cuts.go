@@ -121,26 +121,26 @@ func (c *Cuts) cut(ctx context.Context, id int, conn *client.Client, group int, 
 	}
 	made, err := conn.Cut(ctx, op.Value, of)
 	op.Outcome, op.Error = outcome(err)
-	took(op, made)
+	copyCut(op, made)
 	c.recorder.End(op)
 	if op.Outcome == history.Failed {
 		return
 	}
-	if old := c.keep(group, op.Value); old != "" {
+	if old := c.remember(group, op.Value); old != "" {
 		_ = conn.DeleteCut(ctx, old) // a leftover cut is harmless
 	}
 }
 
-// took copies the contents of cut into op.
-func took(op *history.Op, cut hawser.Cut) {
+// copyCut copies the contents of cut into op.
+func copyCut(op *history.Op, cut hawser.Cut) {
 	op.Revision = uint64(cut.Revision)
 	for _, a := range cut.Agents {
 		op.Agents, op.Numbers = append(op.Agents, a.Agent.Name), append(op.Numbers, a.Number)
 	}
 }
 
-// keep records the name of a cut, and returns the name of an old cut to delete, or "".
-func (c *Cuts) keep(group int, name string) (old string) {
+// remember records the name of a cut, and returns the name of an old cut to delete, or "".
+func (c *Cuts) remember(group int, name string) (old string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.cuts[group] = append(c.cuts[group], name); len(c.cuts[group]) > keptCuts {
@@ -174,7 +174,7 @@ func (c *Cuts) show(ctx context.Context, id int, conn *client.Client, group int,
 	if op.Outcome, op.Error = outcome(err); err != nil {
 		return
 	}
-	took(op, cut)
+	copyCut(op, cut)
 	for listed, err := range conn.Cuts(ctx) {
 		if err == nil && listed.Name.Name == name && listed.Revision != cut.Revision {
 			op.Revision = uint64(listed.Revision)

@@ -8,11 +8,13 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net"
+	"runtime"
 	"slices"
 	"strconv"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/stats"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -27,7 +29,7 @@ func Dial(
 	ctx context.Context, r *history.Recorder, site Site, w Workload, id int, endpoints []string, more ...grpc.DialOption,
 ) (*client.Client, error) {
 	renewing := &renewals{recorder: r, workload: w.Name(), id: id, leases: map[hawser.LeaseID]opened{}}
-	options := slices.Concat(site.Through(id), renewing.options(), showing(), more)
+	options := slices.Concat(site.Through(id), renewing.options(), headerOptions(), more)
 	for {
 		conn, err := client.Dial(client.Config{
 			Endpoints: endpoints, Instance: "client-" + strconv.Itoa(id), Files: site.Files, DialOptions: options,
@@ -88,3 +90,18 @@ func (s Site) Only(id int, endpoint string) grpc.DialOption {
 		return s.connect(ctx, id, "tcp", address)
 	})
 }
+
+// yielding lets other goroutines run before gRPC retries a call by itself. While another goroutine
+// closes the connection, gRPC retries without blocking. The simulator preempts no goroutine, so that
+// loop would never end there.
+type yielding struct{}
+
+func (yielding) HandleRPC(_ context.Context, event stats.RPCStats) {
+	if begin, ok := event.(*stats.Begin); ok && begin.IsTransparentRetryAttempt {
+		runtime.Gosched()
+	}
+}
+
+func (yielding) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context   { return ctx }
+func (yielding) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+func (yielding) HandleConn(context.Context, stats.ConnStats)                       {}

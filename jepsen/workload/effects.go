@@ -93,7 +93,7 @@ func (e *Effects) Run(ctx context.Context, id int, conn *client.Client, rng *ran
 		name, owned := e.choose(rng)
 		a := conn.Agent(name)
 		if owned {
-			e.tenure(ctx, id, a, rng)
+			e.hold(ctx, id, a, rng)
 		} else {
 			e.act(ctx, id, a, a, rng)
 		}
@@ -132,9 +132,9 @@ func (e *Effects) use(agent, effect string) {
 	e.used[agent][effect] = true
 }
 
-// tenure owns an agent for a while, or until the claim is lost. It sometimes tries to begin an
+// hold owns an agent for a while, or until the claim is lost. It sometimes tries to begin an
 // effect after the release, which must fail.
-func (e *Effects) tenure(ctx context.Context, id int, a *client.Agent, rng *rand.Rand) {
+func (e *Effects) hold(ctx context.Context, id int, a *client.Agent, rng *rand.Rand) {
 	claiming, cancel := context.WithTimeout(ctx, callTime)
 	own, err := a.Claim(claiming, client.TTL(time.Second))
 	cancel()
@@ -194,7 +194,7 @@ func (e *Effects) run(ctx context.Context, id int, a *client.Agent, by payer, rn
 	case errors.Is(err, errRefused) && hawser.CodeOf(err) == hawser.CodeInternal: // the failure is recorded in the journal
 		op.Outcome, op.Value = history.OK, check.FailedEnd
 	default:
-		told(op, result, err)
+		setResult(op, result, err)
 	}
 	e.recorder.End(op)
 	if op.Outcome == history.OK && rng.IntN(10) == 0 {
@@ -202,8 +202,8 @@ func (e *Effects) run(ctx context.Context, id int, a *client.Agent, by payer, rn
 	}
 }
 
-// told sets the outcome of op from the result of an effect.
-func told(op *history.Op, result []byte, err error) {
+// setResult sets the outcome of op from the result of an effect.
+func setResult(op *history.Op, result []byte, err error) {
 	switch {
 	case err == nil:
 		op.Outcome, op.Value = history.OK, string(result)
@@ -252,7 +252,7 @@ func (e *Effects) beginAndPay(ctx context.Context, id int, name string, by payer
 		return history.Op{}
 	}
 	if !run {
-		op.Value = endOf(is)
+		op.Value = resultOf(is)
 		return history.Op{}
 	}
 	op.Key = is.Key
@@ -263,8 +263,8 @@ func (e *Effects) beginAndPay(ctx context.Context, id int, name string, by payer
 	return receipt
 }
 
-// endOf returns the result of an effect, or "" if it is unfinished.
-func endOf(e hawser.Effect) string {
+// resultOf returns the result of an effect, or "" if it is unfinished.
+func resultOf(e hawser.Effect) string {
 	switch e.State {
 	case hawser.EffectDone:
 		return string(e.Result)
@@ -339,7 +339,7 @@ func (e *Effects) restore(ctx context.Context, id int, name string, by payer, nu
 		cp, err := by.Restore(ctx, client.AtVersion(number))
 		op.Version, op.Revision = cp.Version.Number, uint64(cp.Revision)
 		for _, is := range cp.Effects {
-			op.Values = append(op.Values, is.ID, endOf(is))
+			op.Values = append(op.Values, is.ID, resultOf(is))
 		}
 		return err
 	})
@@ -383,7 +383,7 @@ func (e *Effects) journal(ctx context.Context, a *client.Agent, effect string) e
 	if op.Outcome, op.Error = outcome(err); err != nil {
 		return err
 	}
-	op.Value, op.Number, op.Key = endOf(is), uint64(is.Attempts), is.Key
+	op.Value, op.Number, op.Key = resultOf(is), uint64(is.Attempts), is.Key
 	return nil
 }
 

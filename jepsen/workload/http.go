@@ -126,7 +126,7 @@ func (c *Claims) RunHTTP(ctx context.Context, id int, api *httpclient.Client, rn
 		if rng.IntN(4) == 0 {
 			c.takeHTTP(ctx, id, api.Agent(agent), rng)
 		} else if claim, err := claimHTTP(ctx, c.recorder, c, id, api, agent); err == nil {
-			c.tenureHTTP(ctx, id, claim, rng)
+			c.holdHTTP(ctx, id, claim, rng)
 		}
 		pause(ctx, rng, 200*time.Millisecond)
 	}
@@ -147,8 +147,8 @@ func (c *Claims) takeHTTP(ctx context.Context, id int, a *httpclient.Agent, rng 
 	op.Outcome, op.Error = outcome(a.Unclaim(ctx, op.Value))
 }
 
-func (c *Claims) tenureHTTP(ctx context.Context, id int, claim *httpclient.Claim, rng *rand.Rand) {
-	saving := history.Op{Client: id, Agent: claim.Name(), Epoch: number(claim)}
+func (c *Claims) holdHTTP(ctx context.Context, id int, claim *httpclient.Claim, rng *rand.Rand) {
+	saving := history.Op{Client: id, Agent: claim.Name(), Epoch: epochOf(claim)}
 	send := func(ctx context.Context, state []byte) (hawser.Version, error) { return claim.Save(ctx, state, nil) }
 	end := own(ctx, c.recorder, id, claim.Name(), claim)
 	for range rng.IntN(20) {
@@ -170,7 +170,7 @@ func (e *Effects) RunHTTP(ctx context.Context, id int, api *httpclient.Client, r
 	for ctx.Err() == nil {
 		name, owned := e.choose(rng)
 		if owned {
-			e.tenureHTTP(ctx, id, api, name, rng)
+			e.holdHTTP(ctx, id, api, name, rng)
 		} else if a := api.Agent(name); a.Look(ctx) == nil {
 			e.runHTTP(ctx, id, a, rng)
 		}
@@ -178,7 +178,7 @@ func (e *Effects) RunHTTP(ctx context.Context, id int, api *httpclient.Client, r
 	}
 }
 
-func (e *Effects) tenureHTTP(ctx context.Context, id int, api *httpclient.Client, name string, rng *rand.Rand) {
+func (e *Effects) holdHTTP(ctx context.Context, id int, api *httpclient.Client, name string, rng *rand.Rand) {
 	claiming, cancel := context.WithTimeout(ctx, callTime)
 	claim, err := claimHTTP(claiming, e.recorder, e, id, api, name)
 	cancel()

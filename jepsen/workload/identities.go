@@ -34,13 +34,13 @@ type Identities struct {
 const IdentitiesName = "identities"
 
 const (
-	// mostRight is the max time for which an identity keeps its permission.
-	mostRight = 2 * time.Second
-	// outFor is the time for which an identity keeps calling after a revocation. It exceeds the
+	// maxGrantTime is the max time for which an identity keeps its permission.
+	maxGrantTime = 2 * time.Second
+	// revokedTime is the time for which an identity keeps calling after a revocation. It exceeds the
 	// time that a revocation may take.
-	outFor = 3500 * time.Millisecond
-	// asIdentity is the timeout of an identity's calls.
-	asIdentity = time.Second
+	revokedTime = 3500 * time.Millisecond
+	// identityTimeout is the timeout of an identity's calls.
+	identityTimeout = time.Second
 )
 
 // Name implements Workload.
@@ -55,7 +55,7 @@ func (i *Identities) Prepare(ctx context.Context, conn *client.Client) error {
 func (i *Identities) Run(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	for ctx.Err() == nil {
 		name := fmt.Sprintf("c%d-%d", id, i.recorder.Next())
-		p := &person{Identities: i, id: id, name: name, agent: i.Name() + "/" + name, admin: conn}
+		p := &identity{Identities: i, id: id, name: name, agent: i.Name() + "/" + name, admin: conn}
 		if i.site.AuthorityKey != "" && rng.IntN(3) == 0 {
 			if err := p.certify(); err != nil {
 				i.recorder.Record(history.Op{Client: id, Kind: history.Grant, Agent: p.agent, As: name, Outcome: history.Failed, Error: err.Error()})
@@ -63,14 +63,14 @@ func (i *Identities) Run(ctx context.Context, id int, conn *client.Client, rng *
 			}
 		}
 		for range 1 + rng.IntN(2) { // some identities regain their permission
-			p.tenure(ctx, rng)
+			p.grantAndRevoke(ctx, rng)
 		}
 		_, _ = p.revokeRule(ctx), p.revokeTokens(ctx) // the numbers of rules and tokens are limited
 	}
 }
 
-// person is an identity.
-type person struct {
+// identity is an identity.
+type identity struct {
 	*Identities
 
 	id          int
@@ -82,7 +82,7 @@ type person struct {
 }
 
 // certify issues a certificate for the identity.
-func (p *person) certify() error {
+func (p *identity) certify() error {
 	a, err := tlsutil.OpenAuthority(p.site.Files.CA, p.site.AuthorityKey)
 	if err != nil {
 		return err
@@ -96,9 +96,9 @@ func (p *person) certify() error {
 	return err
 }
 
-// tenure grants the permission, runs calls, revokes the permission, and keeps the calls running for
+// grantAndRevoke grants the permission, runs calls, revokes the permission, and keeps the calls running for
 // a while.
-func (p *person) tenure(ctx context.Context, rng *rand.Rand) {
+func (p *identity) grantAndRevoke(ctx context.Context, rng *rand.Rand) {
 	if !p.change(ctx, history.Grant, p.grant) {
 		return
 	}
@@ -112,7 +112,7 @@ func (p *person) tenure(ctx context.Context, rng *rand.Rand) {
 	}
 	node := p.site.Nodes[rng.IntN(len(p.site.Nodes))]
 	calls.Go(func() { p.watch(working, node) })
-	pause(ctx, rng, mostRight)
+	pause(ctx, rng, maxGrantTime)
 	revoke := p.revokeRule
 	if p.certificate == nil && rng.IntN(2) == 0 {
 		revoke = p.revokeTokens
@@ -120,14 +120,14 @@ func (p *person) tenure(ctx context.Context, rng *rand.Rand) {
 	if !p.change(ctx, history.Revoke, revoke) {
 		return
 	}
-	for out := time.Now().Add(outFor); time.Now().Before(out) && ctx.Err() == nil; pause(ctx, rng, 500*time.Millisecond) {
+	for out := time.Now().Add(revokedTime); time.Now().Before(out) && ctx.Err() == nil; pause(ctx, rng, 500*time.Millisecond) {
 		Save(ctx, p.recorder, p.id, p.admin.Agent(p.agent)) // the identity must not see this save
 	}
 }
 
 // change grants or revokes the permission, and retries until the cluster confirms. It returns false
 // if the run ends first.
-func (p *person) change(ctx context.Context, kind history.Kind, try func(context.Context) error) bool {
+func (p *identity) change(ctx context.Context, kind history.Kind, try func(context.Context) error) bool {
 	op := p.recorder.Begin(history.Op{Client: p.id, Kind: kind, Agent: p.agent, As: p.name})
 	defer p.recorder.End(op)
 	for ctx.Err() == nil {
@@ -143,11 +143,11 @@ func (p *person) change(ctx context.Context, kind history.Kind, try func(context
 	return false
 }
 
-func (p *person) rule() client.AccessRule {
+func (p *identity) rule() client.AccessRule {
 	return client.AccessRule{Identity: p.name, Role: "write", Namespace: hawser.DefaultNamespace, Prefix: p.agent}
 }
 
-func (p *person) grant(ctx context.Context) (err error) {
+func (p *identity) grant(ctx context.Context) (err error) {
 	if p.certificate == nil {
 		if p.token, _, err = p.admin.Access().CreateToken(ctx, p.name, 0); err != nil {
 			return err
@@ -156,16 +156,16 @@ func (p *person) grant(ctx context.Context) (err error) {
 	return p.admin.Access().Grant(ctx, p.rule())
 }
 
-func (p *person) revokeRule(ctx context.Context) error {
-	return unlessGone(p.admin.Access().Revoke(ctx, p.rule()))
+func (p *identity) revokeRule(ctx context.Context) error {
+	return ignoreNotFound(p.admin.Access().Revoke(ctx, p.rule()))
 }
 
-func (p *person) revokeTokens(ctx context.Context) error {
-	return unlessGone(p.admin.Access().RevokeTokens(ctx, p.name))
+func (p *identity) revokeTokens(ctx context.Context) error {
+	return ignoreNotFound(p.admin.Access().RevokeTokens(ctx, p.name))
 }
 
-// unlessGone ignores a not-found error, which means that an earlier attempt succeeded.
-func unlessGone(err error) error {
+// ignoreNotFound ignores a not-found error, which means that an earlier attempt succeeded.
+func ignoreNotFound(err error) error {
 	if errors.Is(err, hawser.ErrNotFound) {
 		return nil
 	}
@@ -173,10 +173,10 @@ func unlessGone(err error) error {
 }
 
 // dial connects to one node as the identity.
-func (p *person) dial(node string) (*client.Client, error) {
+func (p *identity) dial(node string) (*client.Client, error) {
 	cfg := client.Config{
 		Endpoints: []string{node}, OnlyEndpoints: true, Instance: p.name, MaxCachedBytes: -1, Token: p.token,
-		Files: client.Files{CA: p.site.Files.CA}, DialOptions: append([]grpc.DialOption{p.site.Only(Harness, node)}, showing()...),
+		Files: client.Files{CA: p.site.Files.CA}, DialOptions: append([]grpc.DialOption{p.site.Only(Harness, node)}, headerOptions()...),
 	}
 	if p.certificate != nil {
 		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{*p.certificate}}
@@ -185,7 +185,7 @@ func (p *person) dial(node string) (*client.Client, error) {
 }
 
 // call saves and reads at one node until ctx ends.
-func (p *person) call(ctx context.Context, node string, rng *rand.Rand) {
+func (p *identity) call(ctx context.Context, node string, rng *rand.Rand) {
 	conn, err := p.dial(node)
 	if err != nil {
 		return // cannot happen with valid files and a valid address
@@ -193,7 +193,7 @@ func (p *person) call(ctx context.Context, node string, rng *rand.Rand) {
 	defer func() { _ = conn.Close() }()
 	a := conn.Agent(p.agent)
 	for ctx.Err() == nil {
-		calling, cancel := context.WithTimeout(ctx, asIdentity)
+		calling, cancel := context.WithTimeout(ctx, identityTimeout)
 		op := history.Op{Client: p.id, Agent: p.agent, As: p.name, Node: node}
 		switch rng.IntN(4) {
 		case 0:
@@ -210,7 +210,7 @@ func (p *person) call(ctx context.Context, node string, rng *rand.Rand) {
 }
 
 // read reads the head, and records whether the node knew a leader.
-func (p *person) read(ctx context.Context, op history.Op, a *client.Agent, opts ...client.RestoreOption) {
+func (p *identity) read(ctx context.Context, op history.Op, a *client.Agent, opts ...client.RestoreOption) {
 	readBy(ctx, p.recorder, op, func(ctx context.Context) (got history.Op, state []byte, err error) {
 		h, err := headerOf(ctx, func(ctx context.Context) error {
 			cp, err := a.Restore(ctx, opts...)
@@ -223,7 +223,7 @@ func (p *person) read(ctx context.Context, op history.Op, a *client.Agent, opts 
 }
 
 // watch records the version events from one node until ctx is done.
-func (p *person) watch(ctx context.Context, node string) {
+func (p *identity) watch(ctx context.Context, node string) {
 	conn, err := p.dial(node)
 	if err != nil {
 		return // as in call

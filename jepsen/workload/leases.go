@@ -20,8 +20,8 @@ type Leases struct{ recorder *history.Recorder }
 
 const (
 	leased = 3
-	// longest is the max time for which a client owns an agent.
-	longest = 10 * time.Second
+	// maxHoldTime is the max time for which a client owns an agent.
+	maxHoldTime = 10 * time.Second
 )
 
 // Name implements Workload.
@@ -33,21 +33,21 @@ func (*Leases) Prepare(context.Context, *client.Client) error { return nil }
 // Run implements Workload.
 func (l *Leases) Run(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	for ctx.Err() == nil {
-		l.tenure(ctx, id, conn.Agent(nameIn(l, rng.IntN(leased))), rng)
+		l.hold(ctx, id, conn.Agent(nameIn(l, rng.IntN(leased))), rng)
 		pause(ctx, rng, 100*time.Millisecond)
 	}
 }
 
-// tenure owns an agent for a random time, or until the claim is lost.
-func (l *Leases) tenure(ctx context.Context, id int, a *client.Agent, rng *rand.Rand) {
+// hold owns an agent for a random time, or until the claim is lost.
+func (l *Leases) hold(ctx context.Context, id int, a *client.Agent, rng *rand.Rand) {
 	ttl := hawser.MinTTL + time.Duration(rng.Int64N(int64(2*time.Second)))
 	claim, err := a.Claim(ctx, client.TTL(ttl))
 	if err != nil {
 		return
 	}
-	name, r, epoch := a.ID().Name, l.recorder, number(claim)
+	name, r, epoch := a.ID().Name, l.recorder, epochOf(claim)
 	end := own(ctx, r, id, name, claim)
-	for until := r.Now() + time.Duration(rng.Int64N(int64(longest))); r.Now() < until && claim.Err() == nil && ctx.Err() == nil; {
+	for until := r.Now() + time.Duration(rng.Int64N(int64(maxHoldTime))); r.Now() < until && claim.Err() == nil && ctx.Err() == nil; {
 		overwrite(ctx, r, history.Op{Client: id, Agent: name, Epoch: epoch}, claim)
 		pause(ctx, rng, 400*time.Millisecond)
 	}

@@ -38,14 +38,14 @@ func (*Locks) Prepare(context.Context, *client.Client) error { return nil }
 // Run implements Workload.
 func (l *Locks) Run(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	for ctx.Err() == nil {
-		l.tenure(ctx, id, conn, nameIn(l, rng.IntN(locks)), rng)
+		l.hold(ctx, id, conn, nameIn(l, rng.IntN(locks)), rng)
 		pause(ctx, rng, 200*time.Millisecond)
 	}
 }
 
-// tenure holds a lock for a while, or until it is lost. The lock may be lost between checking it
+// hold holds a lock for a while, or until it is lost. The lock may be lost between checking it
 // and writing.
-func (l *Locks) tenure(ctx context.Context, id int, conn *client.Client, name string, rng *rand.Rand) {
+func (l *Locks) hold(ctx context.Context, id int, conn *client.Client, name string, rng *rand.Rand) {
 	lock, err := conn.Lock(ctx, name, client.TTL(lockTTL))
 	if err != nil {
 		return
@@ -93,4 +93,41 @@ func keep(ctx context.Context, r *history.Recorder, id int, name string, lock *c
 	}
 	end()                  // before another client can hold the lock
 	_ = release(ctx, lock) // on failure, the lock expires with its TTL
+}
+
+// Semaphores is a workload in which clients compete for semaphores that have fewer slots than there
+// are clients.
+type Semaphores struct{ recorder *history.Recorder }
+
+const (
+	semaphores = 2
+	// capacity is the capacity of each semaphore.
+	capacity = 2
+)
+
+// Name implements Workload.
+func (*Semaphores) Name() string { return "semaphores" }
+
+// Prepare implements Workload. It records the capacity of each semaphore.
+func (s *Semaphores) Prepare(context.Context, *client.Client) error {
+	for i := range semaphores {
+		s.recorder.Record(history.Op{Kind: history.Semaphore, Agent: nameIn(s, i), Number: capacity, Outcome: history.OK})
+	}
+	return nil
+}
+
+// Run implements Workload.
+func (s *Semaphores) Run(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
+	for ctx.Err() == nil {
+		name := nameIn(s, rng.IntN(semaphores))
+		if lock, err := conn.Lock(ctx, name, client.TTL(lockTTL), client.Capacity(capacity)); err == nil {
+			keep(ctx, s.recorder, id, name, lock, rng, func() {})
+		}
+		pause(ctx, rng, 100*time.Millisecond)
+	}
+}
+
+// Check implements Workload.
+func (*Semaphores) Check(ops []history.Op, _ check.Final) []check.Verdict {
+	return []check.Verdict{check.Semaphores(ops)}
 }

@@ -51,7 +51,7 @@ func (p *Pools) member(ctx context.Context, id int, conn *client.Client, rng *ra
 	if err != nil {
 		return
 	}
-	var tenures sync.WaitGroup
+	var holders sync.WaitGroup
 	living, end := context.WithCancel(ctx)
 	for range 1 + rng.IntN(8) {
 		if lease.Err() != nil || living.Err() != nil {
@@ -59,12 +59,12 @@ func (p *Pools) member(ctx context.Context, id int, conn *client.Client, rng *ra
 		}
 		for _, claim := range p.claim(living, conn, lease, rng) {
 			own := rand.New(rand.NewPCG(rng.Uint64(), 1))
-			tenures.Go(func() { p.tenure(living, id, claim, own) })
+			holders.Go(func() { p.hold(living, id, claim, own) })
 		}
 		pause(living, rng, 500*time.Millisecond)
 	}
 	end()
-	tenures.Wait()
+	holders.Wait()
 	releasing, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
 	defer cancel()
 	_ = lease.Release(releasing) // on failure, the lease expires with its TTL
@@ -85,10 +85,10 @@ func (p *Pools) claim(ctx context.Context, conn *client.Client, lease *client.Le
 	return []*client.Claim{claim}
 }
 
-// tenure owns an agent for a while, or until the claim is lost. It releases some claims, and leaves
+// hold owns an agent for a while, or until the claim is lost. It releases some claims, and leaves
 // the others to end with the lease.
-func (p *Pools) tenure(ctx context.Context, id int, claim *client.Claim, rng *rand.Rand) {
-	name, epoch := claim.Agent().ID().Name, number(claim)
+func (p *Pools) hold(ctx context.Context, id int, claim *client.Claim, rng *rand.Rand) {
+	name, epoch := claim.Agent().ID().Name, epochOf(claim)
 	end := own(ctx, p.recorder, id, name, claim)
 	defer end()
 	for range 1 + rng.IntN(12) {

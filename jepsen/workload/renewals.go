@@ -80,11 +80,11 @@ func (r *renewals) stream(
 	if err != nil || method != hawserv1.Coordination_KeepAlive_FullMethodName {
 		return s, err
 	}
-	return &renewed{ClientStream: s, renewals: r}, nil
+	return &keepAliveStream{ClientStream: s, renewals: r}, nil
 }
 
-// renewed is a keep-alive stream, which has one request in flight at a time.
-type renewed struct {
+// keepAliveStream is a keep-alive stream, which has one request in flight at a time.
+type keepAliveStream struct {
 	grpc.ClientStream
 
 	renewals *renewals
@@ -95,7 +95,7 @@ type renewed struct {
 }
 
 // SendMsg implements grpc.ClientStream.
-func (s *renewed) SendMsg(m any) error {
+func (s *keepAliveStream) SendMsg(m any) error {
 	if req, ok := m.(*hawserv1.KeepAliveRequest); ok {
 		s.mu.Lock()
 		s.sent, s.asked = s.renewals.recorder.Now(), req.GetLeases()
@@ -105,7 +105,7 @@ func (s *renewed) SendMsg(m any) error {
 }
 
 // RecvMsg implements grpc.ClientStream.
-func (s *renewed) RecvMsg(m any) error {
+func (s *keepAliveStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
 	if resp, ok := m.(*hawserv1.KeepAliveResponse); ok && err == nil {
 		s.answered(resp)
@@ -114,7 +114,7 @@ func (s *renewed) RecvMsg(m any) error {
 }
 
 // answered records a renewal for each requested lease that resp does not report as lost.
-func (s *renewed) answered(resp *hawserv1.KeepAliveResponse) {
+func (s *keepAliveStream) answered(resp *hawserv1.KeepAliveResponse) {
 	lost := map[hawser.LeaseID]bool{}
 	for _, id := range split(resp.GetExpired()) {
 		lost[id] = true

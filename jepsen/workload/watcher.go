@@ -23,9 +23,9 @@ type Watcher struct {
 	id       int
 	recorder *history.Recorder
 
-	mu     sync.Mutex
-	told   []check.Told
-	cursor hawser.Cursor // zero until the watch has begun
+	mu        sync.Mutex
+	delivered []check.Told
+	cursor    hawser.Cursor // zero until the watch has begun
 }
 
 // NewWatcher returns a watcher that uses conn exclusively, and records as the client id.
@@ -68,7 +68,7 @@ func (w *Watcher) take(b client.Batch) {
 	for _, e := range b.Events {
 		switch e.Kind { //nolint:exhaustive // the others are of no interest here
 		case hawser.EventVersionSaved:
-			w.told = append(w.told, check.Told{Revision: uint64(e.Revision), Agent: e.Name.Name, Number: e.Number})
+			w.delivered = append(w.delivered, check.Told{Revision: uint64(e.Revision), Agent: e.Name.Name, Number: e.Number})
 		case hawser.EventClaimGranted, hawser.EventLockGranted:
 			w.record(history.Granted, e)
 		case hawser.EventClaimEnded, hawser.EventLockEnded:
@@ -91,10 +91,10 @@ func (w *Watcher) record(kind history.Kind, e hawser.Event) {
 func (w *Watcher) Told(ctx context.Context, upTo hawser.Revision) ([]check.Told, error) {
 	for {
 		w.mu.Lock()
-		told, at := w.told, w.cursor
+		received, at := w.delivered, w.cursor
 		w.mu.Unlock()
 		if !at.IsZero() && at.Revision >= upTo {
-			return told, nil
+			return received, nil
 		}
 		if !async.Sleep(ctx, 20*time.Millisecond) {
 			return nil, ctx.Err()

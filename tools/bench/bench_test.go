@@ -108,7 +108,7 @@ func TestLoad_CountsWaits(t *testing.T) {
 				}
 				return nil
 			}
-			l, err := work{clients: 1, rate: rate}.load(t.Context(), job{call: hang}, 2*time.Second)
+			l, err := workload{clients: 1, rate: rate}.load(t.Context(), job{call: hang}, 2*time.Second)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -181,7 +181,7 @@ func TestAgain_WritesTheManual(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "peers.json"), results, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := again(dir); err != nil {
+	if err := regenerate(dir); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"peers.json", "peers.md", "peers.svg"} {

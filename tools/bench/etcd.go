@@ -56,7 +56,7 @@ func startEtcd(ctx context.Context, o options, dir string) (store, error) {
 		}
 		s.clients = append(s.clients, c)
 	}
-	if err := until(ctx, "etcd is not ready", func(ctx context.Context) error { return s.save(ctx, 0, "ready", nil) }); err != nil {
+	if err := retry(ctx, "etcd is not ready", func(ctx context.Context) error { return s.save(ctx, 0, "ready", nil) }); err != nil {
 		return nil, errors.Join(err, s.stop(ctx))
 	}
 	return s, nil

@@ -40,13 +40,13 @@ type result struct {
 }
 
 // measure runs one workload against a system.
-func measure(ctx context.Context, st store, w work, o options) (result, error) {
+func measure(ctx context.Context, st store, w workload, o options) (result, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.duration+graceTime)
 	defer cancel()
 	j := w.job(st, w.clients)
 	if j.prepare != nil {
 		err := loadgen.Each(ctx, w.clients, w.clients, func(client int) error {
-			return until(ctx, "prepare", func(ctx context.Context) error { return j.prepare(ctx, client) })
+			return retry(ctx, "prepare", func(ctx context.Context) error { return j.prepare(ctx, client) })
 		})
 		if err != nil {
 			return result{}, err
@@ -58,7 +58,7 @@ func measure(ctx context.Context, st store, w work, o options) (result, error) {
 			if err == nil {
 				break
 			}
-			if ctx.Err() != nil || errors.Is(err, errNone) { // other errors may come from a leader election
+			if ctx.Err() != nil || errors.Is(err, errUnsupported) { // other errors may come from a leader election
 				return result{}, err
 			}
 		}
@@ -81,8 +81,8 @@ func measure(ctx context.Context, st store, w work, o options) (result, error) {
 	return resultOf(l, took, after.since(before)), nil
 }
 
-// together runs all clients at once, and returns when all are done.
-func together(clients int, do func(client int)) {
+// runClients runs all clients at once, and returns when all are done.
+func runClients(clients int, do func(client int)) {
 	var group sync.WaitGroup
 	for i := range clients {
 		group.Go(func() { do(i) })
@@ -91,11 +91,11 @@ func together(clients int, do func(client int)) {
 }
 
 // load runs all clients for a time, or until they have made their calls.
-func (w work) load(ctx context.Context, j job, duration time.Duration) (*loadgen.Tally, error) {
+func (w workload) load(ctx context.Context, j job, duration time.Duration) (*loadgen.Tally, error) {
 	l := &loadgen.Tally{}
 	begin := time.Now()
 	due := w.schedule(begin, duration)
-	together(w.clients, func(client int) {
+	runClients(w.clients, func(client int) {
 		for n := 0; j.calls == 0 || n < j.calls; n++ {
 			at, more := due()
 			if ctx.Err() != nil || j.calls == 0 && !more {
@@ -105,7 +105,7 @@ func (w work) load(ctx context.Context, j job, duration time.Duration) (*loadgen
 			l.Note(at, j.call(ctx, client, n))
 		}
 	})
-	if err := l.Err(); err != nil && (l.Count() == 0 || errors.Is(err, errNone)) {
+	if err := l.Err(); err != nil && (l.Count() == 0 || errors.Is(err, errUnsupported)) {
 		return nil, fmt.Errorf("no call succeeded: %w", err)
 	}
 	return l, ctx.Err()
@@ -114,7 +114,7 @@ func (w work) load(ctx context.Context, j job, duration time.Duration) (*loadgen
 // schedule returns a function that yields the start time of a client's next call, and whether that
 // is within duration. With a rate, the next idle client takes the next call when it is due, or
 // late. Latency counts from the due time, which avoids coordinated omission.
-func (w work) schedule(begin time.Time, duration time.Duration) func() (time.Time, bool) {
+func (w workload) schedule(begin time.Time, duration time.Duration) func() (time.Time, bool) {
 	if w.rate == 0 {
 		var once sync.Once
 		var end time.Time

@@ -52,7 +52,7 @@ func run(ctx context.Context, args []string) error {
 	flags.StringVar(&o.dir, "dir", "", "keep the nodes' data under `DIR` while they run (the default for temporary files)")
 	flags.StringVar(&o.out, "out", ".", "write peers.json, peers.md and peers.svg into `DIR`")
 	flags.StringVar(&systems, "systems", strings.Join(names(allSystems), ","), "measure these `SYSTEMS`")
-	flags.StringVar(&works, "works", strings.Join(names(allWorks), ","), "do these kinds of `WORK`")
+	flags.StringVar(&works, "works", strings.Join(names(allWorkloads), ","), "do these kinds of `WORK`")
 	flags.BoolVar(&o.again, "again", false, "measure nothing: write peers.md and peers.svg from the peers.json that is in -out")
 	flags.BoolVar(&o.fsyncs, "fsyncs", true, "give each system one more turn, in which strace counts its fsyncs")
 	flags.IntVar(&o.rounds, "rounds", 3, "have each system take its turn `N` times, and tell the median")
@@ -63,7 +63,7 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	if o.again {
-		return again(o.out)
+		return regenerate(o.out)
 	}
 	o.systems, o.works = strings.Split(systems, ","), strings.Split(works, ",")
 	if err := o.check(flags.Args()); err != nil {
@@ -83,7 +83,7 @@ func (o options) check(rest []string) error {
 	if o.rounds < 1 || o.duration <= 0 {
 		errs = append(errs, errors.New("-rounds and -duration must be more than 0"))
 	}
-	errs = append(errs, known("-systems", o.systems, names(allSystems)), known("-works", o.works, names(allWorks)))
+	errs = append(errs, known("-systems", o.systems, names(allSystems)), known("-works", o.works, names(allWorkloads)))
 	return errors.Join(errs...)
 }
 
@@ -189,7 +189,7 @@ func (o options) measureAll(ctx context.Context, s system, r *report, results *[
 		}
 	}()
 	o.tracer.dir = dir
-	starting, cancel := context.WithTimeout(ctx, startTime)
+	starting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	st, err := s.start(starting, o, dir)
 	if err != nil {
@@ -202,12 +202,12 @@ func (o options) measureAll(ctx context.Context, s system, r *report, results *[
 	if version := st.version(); version != "" {
 		r.Versions[s.name] = version
 	}
-	for _, w := range allWorks {
+	for _, w := range allWorkloads {
 		if !slices.Contains(o.works, w.name) {
 			continue
 		}
 		result, err := measure(ctx, st, w, o)
-		if errors.Is(err, errNone) {
+		if errors.Is(err, errUnsupported) {
 			continue
 		}
 		if ctx.Err() != nil {

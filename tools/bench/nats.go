@@ -56,7 +56,7 @@ func startNATS(ctx context.Context, o options, dir string) (store, error) {
 func (s *natsStore) connect(ctx context.Context, urls string) error {
 	for i := range maxClients / clientsPerConnection {
 		var conn *nats.Conn
-		err := until(ctx, "connect to NATS", func(context.Context) (err error) {
+		err := retry(ctx, "connect to NATS", func(context.Context) (err error) {
 			conn, err = nats.Connect(urls)
 			return err
 		})
@@ -69,7 +69,7 @@ func (s *natsStore) connect(ctx context.Context, urls string) error {
 			return err
 		}
 		if i == 0 {
-			if err := until(ctx, "make a bucket", func(ctx context.Context) error { return makeBucket(ctx, js) }); err != nil {
+			if err := retry(ctx, "make a bucket", func(ctx context.Context) error { return makeBucket(ctx, js) }); err != nil {
 				return err
 			}
 		}
@@ -145,7 +145,7 @@ func (s *natsStore) load(ctx context.Context, n int, agent string) (int, error) 
 	return len(found.Value()), nil
 }
 
-func (s *natsStore) saveBoth(context.Context, int, [2]string, []byte) error { return errNone }
+func (s *natsStore) saveBoth(context.Context, int, [2]string, []byte) error { return errUnsupported }
 
 func (s *natsStore) version() string { return moduleVersion("github.com/nats-io/nats-server/v2") }
 

@@ -44,8 +44,8 @@ const (
 			SELECT checkpoint FROM checkpoints WHERE thread_id = $1 AND checkpoint_ns = '' ORDER BY checkpoint_id DESC LIMIT 1
 		) c JOIN checkpoint_blobs b ON b.thread_id = $1 AND b.checkpoint_ns = '' AND b.channel = 'messages'
 		AND b.version = c.checkpoint->'channel_versions'->>'messages'`
-	// pooled is the size of the connection pool. The server allows 100 connections by default.
-	pooled = 90
+	// poolSize is the size of the connection pool. The server allows 100 connections by default.
+	poolSize = 90
 )
 
 // postgresStore is a primary and a synchronous standby. Each state is a row in LangGraph's schema,
@@ -78,9 +78,9 @@ func startPostgres(ctx context.Context, o options, dir string) (store, error) {
 	return s, nil
 }
 
-// keeper is a script that runs a server until its stdin closes, which also happens if this process
+// wrapperScript is a script that runs a server until its stdin closes, which also happens if this process
 // dies.
-const keeper = `"$@" & server=$!; cat >/dev/null; kill -INT $server; wait $server`
+const wrapperScript = `"$@" & server=$!; cat >/dev/null; kill -INT $server; wait $server`
 
 // unprivileged returns the command prefix that drops root privileges, or nil if this process is not
 // root.
@@ -109,7 +109,7 @@ func (s *postgresStore) start(ctx context.Context, dir string) error {
 		return err
 	}
 	dsn := fmt.Sprintf("host=127.0.0.1 port=%d user=bench dbname=postgres", ports[0])
-	if err := until(ctx, "connect to PostgreSQL", func(ctx context.Context) error { return execute(ctx, dsn, tables) }); err != nil {
+	if err := retry(ctx, "connect to PostgreSQL", func(ctx context.Context) error { return execute(ctx, dsn, tables) }); err != nil {
 		return err
 	}
 	if err := s.tool(ctx, "pg_basebackup", "--pgdata="+standby, "--write-recovery-conf", "--checkpoint=fast", "--dbname="+dsn); err != nil {
@@ -121,10 +121,10 @@ func (s *postgresStore) start(ctx context.Context, dir string) error {
 	if err := execute(ctx, dsn, `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`); err != nil {
 		return err
 	}
-	if s.pool, err = pgxpool.New(ctx, fmt.Sprintf("%s pool_max_conns=%d", dsn, pooled)); err != nil {
+	if s.pool, err = pgxpool.New(ctx, fmt.Sprintf("%s pool_max_conns=%d", dsn, poolSize)); err != nil {
 		return err
 	}
-	return until(ctx, "the standby is not synchronous", func(ctx context.Context) error {
+	return retry(ctx, "the standby is not synchronous", func(ctx context.Context) error {
 		var state string
 		return s.pool.QueryRow(ctx, `SELECT sync_state FROM pg_stat_replication WHERE sync_state = 'sync'`).Scan(&state)
 	})
@@ -143,7 +143,7 @@ func (s *postgresStore) tool(ctx context.Context, name string, args ...string) e
 
 // serve starts a server that listens on loopback only.
 func (s *postgresStore) serve(data string, port int) error {
-	line := append(append(s.tracer.begin(filepath.Base(data)), unprivileged()...), "sh", "-c", keeper, "sh", filepath.Join(s.bin, "postgres"), "-D", data,
+	line := append(append(s.tracer.begin(filepath.Base(data)), unprivileged()...), "sh", "-c", wrapperScript, "sh", filepath.Join(s.bin, "postgres"), "-D", data,
 		"-h", "127.0.0.1", "-p", fmt.Sprint(port), "-k", "")
 	p, err := localcluster.Start(localcluster.Command{Path: line[0], Args: line[1:], Log: data + ".log"})
 	if err == nil {

@@ -51,13 +51,13 @@ var peers = map[string]func(args []string) error{"etcd-node": serveEtcd, "nats-n
 var (
 	// errMissing means that a system cannot run on this machine.
 	errMissing = errors.New("not installed")
-	// errNone means that a system does not support a workload.
-	errNone = errors.New("the system has nothing like it")
+	// errUnsupported means that a system does not support a workload.
+	errUnsupported = errors.New("the system has nothing like it")
 )
 
 const (
-	startTime = 2 * time.Minute
-	stopTime  = 20 * time.Second
+	startTimeout = 2 * time.Minute
+	stopTimeout  = 20 * time.Second
 	// nodes is the cluster size of every system except PostgreSQL, which has a primary and a
 	// standby.
 	nodes = 3
@@ -77,9 +77,9 @@ func (n nodeProcesses) processes() []*localcluster.Process { return n }
 // end stops the nodes, even if ctx is done. It kills hung nodes with their children, which is safe
 // because they have been measured and their data is discarded.
 func (n nodeProcesses) end(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
-	together(len(n), func(i int) {
+	runClients(len(n), func(i int) {
 		if n[i].Stop(ctx) != nil {
 			_ = syscall.Kill(-n[i].PID(), syscall.SIGKILL) // fails if all have ended
 		}
@@ -106,9 +106,9 @@ func awaitStdin() {
 	}
 }
 
-// until retries try until it succeeds or ctx is done, because a system needs a moment after it
+// retry retries try until it succeeds or ctx is done, because a system needs a moment after it
 // starts.
-func until(ctx context.Context, what string, try func(ctx context.Context) error) error {
+func retry(ctx context.Context, what string, try func(ctx context.Context) error) error {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for {

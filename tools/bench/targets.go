@@ -28,15 +28,15 @@ type figure struct {
 }
 
 var (
-	rate      = figure{name: "calls a second", value: func(r result) float64 { return r.PerSecond }}
-	middle    = figure{name: "p50", value: func(r result) float64 { return r.P50 }, atMost: true, unit: " ms"}
-	processor = figure{name: "processor time a call", value: func(r result) float64 { return r.NodesCPU + r.ClientCPU }, atMost: true, unit: " µs"}
+	rate    = figure{name: "calls a second", value: func(r result) float64 { return r.PerSecond }}
+	p50     = figure{name: "p50", value: func(r result) float64 { return r.P50 }, atMost: true, unit: " ms"}
+	cpuTime = figure{name: "processor time a call", value: func(r result) float64 { return r.NodesCPU + r.ClientCPU }, atMost: true, unit: " µs"}
 )
 
 var targets = []target{
-	{"save-64", "etcd", processor, 0.35},
-	{"save-256", "etcd", processor, 0.3},
-	{"save-1", "etcd", middle, 0.7},
+	{"save-64", "etcd", cpuTime, 0.35},
+	{"save-256", "etcd", cpuTime, 0.3},
+	{"save-1", "etcd", p50, 0.7},
 	{"save-64", "etcd", rate, 3},
 	{"save-256", "etcd", rate, 3},
 	{"save-1024", "etcd", rate, 3},
@@ -45,8 +45,8 @@ var targets = []target{
 	{"save-1024", "nats", rate, 1},
 	{"restore-64", "etcd", rate, 2},
 	{"both-16", "", rate, 1000},
-	{"both-16", "", middle, 15},
-	{"histories-9", "save-9", middle, 1.3},
+	{"both-16", "", p50, 15},
+	{"histories-9", "save-9", p50, 1.3},
 	{"histories-64", "etcd", rate, 15},
 	{"histories-64", "nats", rate, 9},
 	{"histories-64", "postgres", rate, 10},
@@ -63,7 +63,7 @@ func (r *report) targets() string {
 		}
 		reached, unit, beside := t.of.value(own), t.of.unit, ""
 		if t.beside != "" {
-			system, work, title := "hawser", t.beside, titleOfWork(t.beside)
+			system, work, title := "hawser", t.beside, workloadTitle(t.beside)
 			if slices.Contains(names(allSystems), t.beside) {
 				system, work, title = t.beside, t.work, titleOf(t.beside)
 			}
@@ -81,7 +81,7 @@ func (r *report) targets() string {
 		if missed := reached < t.limit; missed != t.of.atMost {
 			text = "**" + text + "**"
 		}
-		fmt.Fprintf(&b, "| %s | %s%s | %s %s%s | %s |\n", titleOfWork(t.work), t.of.name, beside, words, figureOf(t.limit), unit, text)
+		fmt.Fprintf(&b, "| %s | %s%s | %s %s%s | %s |\n", workloadTitle(t.work), t.of.name, beside, words, figureOf(t.limit), unit, text)
 	}
 	return b.String()
 }
@@ -94,8 +94,8 @@ func figureOf(x float64) string {
 	return short(x)
 }
 
-func titleOfWork(name string) string {
-	for _, w := range allWorks {
+func workloadTitle(name string) string {
+	for _, w := range allWorkloads {
 		if w.name == name {
 			return w.title
 		}

@@ -33,8 +33,8 @@ const (
 )
 
 const (
-	// load is the max utilization of a CPU or disk. Saves slow down beyond it.
-	load = 0.6
+	// maxUtilization is the max utilization of a CPU or disk. Saves slow down beyond it.
+	maxUtilization = 0.6
 	// maxCores is the max number of cores that the model counts. A Raft group has one log, and
 	// larger machines have not been measured.
 	maxCores = 4
@@ -49,8 +49,8 @@ type machine struct {
 // save describes a save by the bytes that it sends and the number of agents in the cluster.
 type save struct{ bytes, agents float64 }
 
-// processor returns the CPU time of s on the leader and on each other node.
-func (s save) processor() (leader, other time.Duration) {
+// cpuTime returns the CPU time of s on the leader and on each other node.
+func (s save) cpuTime() (leader, other time.Duration) {
 	more := max(0, s.bytes-1024) / (1 << 20)
 	leader, other = leaderTime+time.Duration(more*float64(leaderMiB)), otherTime+time.Duration(more*float64(otherMiB))
 	if s.agents > fewAgents {
@@ -70,8 +70,8 @@ func (s save) disk() float64 {
 // sustains returns the rate of saves like s, per second, that three such machines sustain, and
 // whether the disk is the bottleneck.
 func (m machine) sustains(s save) (saves float64, byDisk bool) {
-	leader, _ := s.processor()
-	processors := load * float64(min(m.cores, maxCores)) / leader.Seconds()
-	disks := load * m.disk / s.disk()
+	leader, _ := s.cpuTime()
+	processors := maxUtilization * float64(min(m.cores, maxCores)) / leader.Seconds()
+	disks := maxUtilization * m.disk / s.disk()
 	return min(processors, disks), disks < processors
 }

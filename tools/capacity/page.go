@@ -65,7 +65,7 @@ func agents() string {
 	var rows [][]string
 	for _, n := range []float64{10_000, 100_000, 1_000_000} {
 		saves, s := n/60, save{step, n}
-		leader, _ := s.processor()
+		leader, _ := s.cpuTime()
 		row := []string{
 			number(n), number(saves), fmt.Sprintf("%.2f", saves*leader.Seconds()),
 			fmt.Sprintf("%.0f MB/s", saves*s.disk()/1e6), fmt.Sprintf("%s GB", number(saves*86400*(step+overhead)/1e9)),

@@ -76,12 +76,12 @@ func Main(plan Plan, profile bool) {
 	os.Args = os.Args[:1] // package testing reads flags
 	testing.Main(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{{Name: "World", F: func(t *testing.T) {
 		t.Helper()
-		chance := rand.New(rand.NewPCG(plan.Seed, uint64(plan.Order)))
-		cryptotest.SetGlobalRandom(t, chance.Uint64())
-		goruntime.Seed(chance.Uint64())
+		rng := rand.New(rand.NewPCG(plan.Seed, uint64(plan.Order)))
+		cryptotest.SetGlobalRandom(t, rng.Uint64())
+		goruntime.Seed(rng.Uint64())
 		synctest.Test(t, func(t *testing.T) {
 			t.Helper()
-			go collect(chance)
+			go collect(rng)
 			result, err := run(t.Context(), plan)
 			exitOn(err)
 			results <- result
@@ -97,17 +97,17 @@ func exitOn(err error) {
 	}
 }
 
-// garbage is the number of bytes allocated between garbage collections.
-const garbage = 192 << 20
+// gcInterval is the number of bytes allocated between garbage collections.
+const gcInterval = 192 << 20
 
 // collect runs the garbage collector when all other goroutines are idle.
-func collect(chance *rand.Rand) {
+func collect(rng *rand.Rand) {
 	allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
-	for next := uint64(garbage); ; time.Sleep(time.Second) {
+	for next := uint64(gcInterval); ; time.Sleep(time.Second) {
 		if metrics.Read(allocated); allocated[0].Value.Uint64() > next {
 			synctest.Wait()
-			goruntime.Collect(chance.Uint64())
-			next = allocated[0].Value.Uint64() + garbage
+			goruntime.Collect(rng.Uint64())
+			next = allocated[0].Value.Uint64() + gcInterval
 		}
 	}
 }

@@ -44,8 +44,8 @@ type node struct {
 	process *process // nil if none runs
 	// held counts the faults that keep the node down.
 	held int
-	// excuses lists the exit reasons that the active faults allow.
-	excuses []halt.Reason
+	// allowedExits lists the exit reasons that the active faults allow.
+	allowedExits []halt.Reason
 }
 
 // process is one run of a node. It serves as the node's cluster.Network and log writer.
@@ -58,9 +58,9 @@ type process struct {
 	// killed is closed when the process has lost its network and its disk. Its remaining goroutines
 	// have no visible effect.
 	killed chan struct{}
-	// excuses lists every exit reason allowed at any time during this process. It is guarded by the
+	// allowedExits lists every exit reason allowed at any time during this process. It is guarded by the
 	// node's mu.
-	excuses []halt.Reason
+	allowedExits []halt.Reason
 }
 
 func nodeIP(i int) netip.Addr { return netip.AddrFrom4([4]byte{127, 77, 0, byte(i + 1)}) }
@@ -111,7 +111,7 @@ func (n *node) supervise(ctx context.Context) {
 		p.group.Go(func() { ended <- p.run(ctx, cfg) })
 		err := <-ended
 		n.mu.Lock()
-		hasEnded, excuses := n.process == p, p.excuses
+		hasEnded, excuses := n.process == p, p.allowedExits
 		if hasEnded {
 			n.killLocked(simdisk.Kill)
 		}
@@ -124,7 +124,7 @@ func (n *node) supervise(ctx context.Context) {
 		}
 		n.world.log.Warn("process has ended", "node", n, "error", err)
 		if stopped, ok := errors.AsType[*halt.Error](err); !ok || !slices.Contains(excuses, stopped.Reason) {
-			n.world.show(mutant.Ended, fmt.Errorf("%s: %w", n, err))
+			n.world.report(mutant.Ended, fmt.Errorf("%s: %w", n, err))
 		}
 		time.Sleep(time.Second)
 	}
@@ -137,7 +137,7 @@ func (n *node) boot() (*process, cluster.Config) {
 	for n.held > 0 {
 		n.changed.Wait()
 	}
-	p := &process{Host: n.world.net.Host(n.ip), world: n.world, group: goruntime.NewGroup(n.speed), killed: make(chan struct{}), excuses: slices.Clone(n.excuses)}
+	p := &process{Host: n.world.net.Host(n.ip), world: n.world, group: goruntime.NewGroup(n.speed), killed: make(chan struct{}), allowedExits: slices.Clone(n.allowedExits)}
 	n.process = p
 	cfg := n.cfg
 	cfg.Tuning.Network, cfg.Tuning.Ports, cfg.Tuning.FS, cfg.Logger = p, p, n.disk.FS(), n.world.logger(p).With("at", n)
@@ -186,7 +186,7 @@ func (p *process) Write(line []byte) (int, error) {
 	default:
 	}
 	if bytes.Contains(line, []byte("call panicked")) {
-		p.world.show("no call has panicked", fmt.Errorf("%.300s", line))
+		p.world.report("no call has panicked", fmt.Errorf("%.300s", line))
 	}
 	return os.Stderr.Write(line)
 }
@@ -223,21 +223,21 @@ func (n *node) hold() (release func()) {
 	}
 }
 
-// excuse allows the current process, and those that start before end is called, to exit for the
+// allowExit allows the current process, and those that start before end is called, to exit for the
 // given reasons.
-func (n *node) excuse(reasons ...halt.Reason) (end func()) {
+func (n *node) allowExit(reasons ...halt.Reason) (end func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.excuses = append(n.excuses, reasons...)
+	n.allowedExits = append(n.allowedExits, reasons...)
 	if p := n.process; p != nil {
-		p.excuses = append(p.excuses, reasons...)
+		p.allowedExits = append(p.allowedExits, reasons...)
 	}
 	return func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		for _, reason := range reasons {
-			i := slices.Index(n.excuses, reason)
-			n.excuses = slices.Delete(n.excuses, i, i+1)
+			i := slices.Index(n.allowedExits, reason)
+			n.allowedExits = slices.Delete(n.allowedExits, i, i+1)
 		}
 	}
 }
@@ -274,7 +274,7 @@ func (n *node) endsWithin(ended <-chan struct{}, left time.Duration) bool {
 		case <-time.After(step):
 		}
 		n.mu.Lock()
-		if !slices.Contains(n.excuses, halt.Hung) {
+		if !slices.Contains(n.allowedExits, halt.Hung) {
 			left -= step
 		}
 		n.mu.Unlock()
@@ -282,8 +282,8 @@ func (n *node) endsWithin(ended <-chan struct{}, left time.Duration) bool {
 	return false
 }
 
-// drive returns the machine's current disk.
-func (n *node) drive() *simdisk.Disk {
+// currentDisk returns the machine's current disk.
+func (n *node) currentDisk() *simdisk.Disk {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.disk

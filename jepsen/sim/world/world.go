@@ -33,13 +33,13 @@ import (
 
 const (
 	size = 3
-	// fewestClients is the min number of clients per workload, which fills all roles of the bank.
+	// minClients is the min number of clients per workload, which fills all roles of the bank.
 	// Some runs use more, with longer pauses, so that queues form.
-	fewestClients = 3
+	minClients = 3
 
-	// lastPieces is the time allowed for requests that faults have delayed to arrive. A later save
+	// drainTime is the time allowed for requests that faults have delayed to arrive. A later save
 	// would change the nodes while the runner compares them.
-	lastPieces = 2 * time.Second
+	drainTime = 2 * time.Second
 
 	secretFile   = "secret"
 	resourceAddr = "127.77.0.100:80"
@@ -57,12 +57,12 @@ type world struct {
 	// syncTime is the max duration of a sync on a healthy disk.
 	syncTime time.Duration
 	// losing is held by a fault that destroys a node's data, until the membership is restored.
-	losing sync.Mutex
-	crew   atomic.Pointer[crew]
+	losing  sync.Mutex
+	clients atomic.Pointer[clientProcess]
 
-	mu      sync.Mutex // guards all below
-	shown   []check.Verdict
-	damaged []check.Span
+	mu       sync.Mutex // guards all below
+	failures []check.Verdict
+	damaged  []check.Span
 }
 
 // run runs a plan in the caller's bubble. An error means that the harness failed.
@@ -78,12 +78,12 @@ func run(ctx context.Context, plan Plan) (Result, error) {
 		return Result{}, err
 	}
 	if err := w.try(ctx); err != nil {
-		w.show("the run ends early", err)
+		w.report("the run ends early", err)
 	}
 	ops, err := recorder.Close()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	verdicts := append(w.trial.Check(ops, w.damaged), w.shown...)
+	verdicts := append(w.trial.Check(ops, w.damaged), w.failures...)
 	for _, v := range verdicts {
 		if v.Picture != nil {
 			err = errors.Join(err, os.WriteFile(v.Name+".html", v.Picture, 0o600))
@@ -112,7 +112,7 @@ func (w *world) start(ctx context.Context) error {
 	tuning := drawTuning(rng)
 	latency := pick(rng, 0, 2*time.Millisecond, 10*time.Millisecond)
 	w.syncTime = pick(rng, 0, time.Millisecond, 5*time.Millisecond)
-	clients := pick(rng, fewestClients, fewestClients, 2*fewestClients)
+	clients := pick(rng, minClients, minClients, 2*minClients)
 	w.log.Info("tuning", "clients", clients, "latency", latency, "sync", w.syncTime, "commit", tuning.Raft.Commit, "short_log", tuning.Retention.KeepBytes != 0)
 	w.net.Spoil(simnet.Fault{Delay: latency, Hits: func(netip.Addr, netip.Addr) bool { return true }})
 	for i := range size {
@@ -139,9 +139,9 @@ func (w *world) start(ctx context.Context) error {
 }
 
 func (w *world) try(ctx context.Context) error {
-	founding, cancel := context.WithTimeout(ctx, runner.RecoverTime)
+	starting, cancel := context.WithTimeout(ctx, runner.RecoverTime)
 	defer cancel()
-	if err := w.Ready(founding); err != nil {
+	if err := w.Ready(starting); err != nil {
 		return &runner.ShownError{What: "the cluster does not begin", Err: err}
 	}
 	// The metrics of libraries would take a thirtieth of the time.
@@ -153,7 +153,7 @@ func (w *world) try(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := w.trial.Work(workload.Slowed(ctx, w.Pace*w.trial.Clients/fewestClients), w.Duration, w.inject); err != nil {
+	if err := w.trial.Work(workload.Slowed(ctx, w.Pace*w.trial.Clients/minClients), w.Duration, w.inject); err != nil {
 		return err
 	}
 	return w.trial.Inspect(ctx)
@@ -163,7 +163,7 @@ func (w *world) try(ctx context.Context) error {
 // healed.
 func (w *world) inject(ctx context.Context) error {
 	var faults sync.WaitGroup
-	faults.Go(func() { w.superviseCrews(ctx) })
+	faults.Go(func() { w.superviseClients(ctx) })
 	for _, f := range w.Faults {
 		faults.Go(func() {
 			if !async.Sleep(ctx, f.At) {
@@ -172,28 +172,28 @@ func (w *world) inject(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, f.For)
 			defer cancel()
 			k := kinds[f.Kind]
-			hit := &hit{world: w, rng: rand.New(rand.NewPCG(w.Seed, uint64(f.At)))}
-			hit.victims = k.whom(hit)
-			w.log.Warn("fault begins", "fault", f, "nodes", hit.victims)
-			k.do(hit, ctx)
+			inj := &injection{world: w, rng: rand.New(rand.NewPCG(w.Seed, uint64(f.At)))}
+			inj.victims = k.targets(inj)
+			w.log.Warn("fault begins", "fault", f, "nodes", inj.victims)
+			k.do(inj, ctx)
 			w.log.Warn("fault is over", "fault", f)
 		})
 	}
 	<-ctx.Done()
 	faults.Wait()
-	time.Sleep(lastPieces)
+	time.Sleep(drainTime)
 	return nil
 }
 
-// show records a failure that the checkers cannot see. A *runner.ShownError overrides name.
-func (w *world) show(name string, err error) {
+// report records a failure that the checkers cannot see. A *runner.ShownError overrides name.
+func (w *world) report(name string, err error) {
 	if shown, ok := errors.AsType[*runner.ShownError](err); ok {
 		name = shown.What
 	}
 	w.log.Error("finding", "name", name, "error", err)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.shown = append(w.shown, check.Verdict{Name: name, Violations: []string{fmt.Sprintf("at %.3fs: %v", w.recorder.Now().Seconds(), err)}})
+	w.failures = append(w.failures, check.Verdict{Name: name, Violations: []string{fmt.Sprintf("at %.3fs: %v", w.recorder.Now().Seconds(), err)}})
 }
 
 // clientIP returns the unique address of a client.

@@ -7,7 +7,7 @@ import "testing"
 
 // Whatever faults overlap, at most a minority may lose data at once. A power failure of all nodes
 // is allowed only on its own.
-func TestRoles_Risk(t *testing.T) {
+func TestSlotTable_Risk(t *testing.T) {
 	for _, test := range []struct {
 		name        string
 		size        int
@@ -23,7 +23,7 @@ func TestRoles_Risk(t *testing.T) {
 		{"a second of five", 5, []int{1}, []int{4}, true},
 		{"a third of five", 5, []int{1, 4}, []int{0}, false},
 	} {
-		r := newRoles(test.size, test.size+1)
+		r := newSlotTable(test.size, test.size+1)
 		if test.held != nil && !r.risk(test.held) {
 			t.Fatalf("%s: %v is refused", test.name, test.held)
 		}
@@ -40,18 +40,18 @@ func TestRoles_Risk(t *testing.T) {
 	}
 }
 
-func TestPlace_RefusesWith(t *testing.T) {
+func TestSlot_RefusesWith(t *testing.T) {
 	for _, test := range []struct {
-		place place
+		place slot
 		code  int
 		want  bool
 	}{
-		{place{}, 15, false},
-		{place{damaged: 1}, 15, true},
-		{place{damaged: 1}, 2, false}, // a panic is no refusal
-		{place{damaged: 1}, 17, false},
-		{place{removed: true}, 17, true},
-		{place{removed: true}, 15, false},
+		{slot{}, 15, false},
+		{slot{damaged: 1}, 15, true},
+		{slot{damaged: 1}, 2, false}, // a panic is no refusal
+		{slot{damaged: 1}, 17, false},
+		{slot{removed: true}, 17, true},
+		{slot{removed: true}, 15, false},
 	} {
 		if got := test.place.refusesWith(test.code); got != test.want {
 			t.Errorf("%+v refuses with code %d: %v, want %v", test.place, test.code, got, test.want)

@@ -13,18 +13,18 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// shown holds the header of the latest response to a call.
-type shown = atomic.Pointer[hawserv1.Header]
+// headerSlot holds the header of the latest response to a call.
+type headerSlot = atomic.Pointer[hawserv1.Header]
 
-// shownKey is the context key of a call's *shown.
-type shownKey struct{}
+// headerKey is the context key of a call's *shown.
+type headerKey struct{}
 
 // headerOf makes a call and returns its response header, which the client does not fully expose.
 // The header is empty if there was no response, or if the connection lacks the options from
-// [showing].
+// [headerOptions].
 func headerOf(ctx context.Context, call func(context.Context) error) (*hawserv1.Header, error) {
-	h := new(shown)
-	err := call(context.WithValue(ctx, shownKey{}, h))
+	h := new(headerSlot)
+	err := call(context.WithValue(ctx, headerKey{}, h))
 	if header := h.Load(); header != nil {
 		return header, err
 	}
@@ -41,47 +41,47 @@ func revisionOf(ctx context.Context, call func(context.Context) error) (hawser.R
 	return hawser.Revision(h.GetRevision()), nil
 }
 
-// showing returns the dial options that headerOf requires.
-func showing() []grpc.DialOption {
-	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(showUnary), grpc.WithChainStreamInterceptor(showStream)}
+// headerOptions returns the dial options that headerOf requires.
+func headerOptions() []grpc.DialOption {
+	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(headerUnary), grpc.WithChainStreamInterceptor(headerStream)}
 }
 
-// show stores the header of a response for headerOf.
-func show(ctx context.Context, reply any) {
-	h, asked := ctx.Value(shownKey{}).(*shown)
+// storeHeader stores the header of a response for headerOf.
+func storeHeader(ctx context.Context, reply any) {
+	h, asked := ctx.Value(headerKey{}).(*headerSlot)
 	if answer, ok := reply.(interface{ GetHeader() *hawserv1.Header }); ok && asked && answer.GetHeader() != nil {
 		h.Store(answer.GetHeader())
 	}
 }
 
-func showUnary(
+func headerUnary(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
 	err := invoke(ctx, method, req, reply, cc, opts...)
 	if err == nil {
-		show(ctx, reply)
+		storeHeader(ctx, reply)
 	}
 	return err
 }
 
-func showStream(
+func headerStream(
 	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, stream grpc.Streamer, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
 	s, err := stream(ctx, desc, cc, method, opts...)
 	if err != nil {
 		return nil, err
 	}
-	return headed{s}, nil
+	return headerCapturingStream{s}, nil
 }
 
-// headed is a stream that stores the headers of its responses.
-type headed struct{ grpc.ClientStream }
+// headerCapturingStream is a stream that stores the headers of its responses.
+type headerCapturingStream struct{ grpc.ClientStream }
 
 // RecvMsg implements grpc.ClientStream.
-func (s headed) RecvMsg(m any) error {
+func (s headerCapturingStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
 	if err == nil {
-		show(s.Context(), m)
+		storeHeader(s.Context(), m)
 	}
 	return err
 }

@@ -15,25 +15,25 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// crew is a simulated process that runs every second client, and that faults pause and kill. As in
+// clientProcess is a simulated process that runs every second client, and that faults pause and kill. As in
 // jepsen, it runs no clients of workloads that implement workload.Together.
-type crew struct {
+type clientProcess struct {
 	group  *goruntime.Group
 	host   *simnet.Host
 	cancel context.CancelFunc
 }
 
-// lives is the offset added to client IDs at each restart.
-const lives = 10_000
+// idStride is the offset added to client IDs at each restart.
+const idStride = 10_000
 
-// superviseCrews restarts the client process whenever it is killed, until ctx is done. It returns
+// superviseClients restarts the client process whenever it is killed, until ctx is done. It returns
 // when all clients have stopped.
-func (w *world) superviseCrews(ctx context.Context) {
+func (w *world) superviseClients(ctx context.Context) {
 	var members sync.WaitGroup
 	for life := 0; ctx.Err() == nil; life++ {
 		living, cancel := context.WithCancel(ctx)
-		c := &crew{group: goruntime.NewGroup(100 - w.Drift), host: w.net.Host(clientIP(lives + life)), cancel: cancel}
-		w.crew.Store(c)
+		c := &clientProcess{group: goruntime.NewGroup(100 - w.Drift), host: w.net.Host(clientIP(idStride + life)), cancel: cancel}
+		w.clients.Store(c)
 		site := w.trial.Site
 		site.Connect = func(ctx context.Context, _ int, address string) (net.Conn, error) {
 			return c.host.DialContext(ctx, "tcp", address)
@@ -45,7 +45,7 @@ func (w *world) superviseCrews(ctx context.Context) {
 				members.Add(1)
 				c.group.Go(func() {
 					defer members.Done()
-					id += life * lives
+					id += life * idStride
 					if conn, err := workload.Dial(living, w.recorder, site, load, id, know); err == nil { // an error means that the process has ended
 						load.Run(living, id, conn, rand.New(rand.NewPCG(w.Seed, uint64(id)+2)))
 						_ = conn.Close() // faults may make it fail
@@ -63,8 +63,8 @@ func (w *world) workloads(site workload.Site) []workload.Workload {
 	return slices.DeleteFunc(workload.All(w.recorder, site), func(l workload.Workload) bool { return !slices.Contains(w.Workloads, l.Name()) })
 }
 
-func (h *hit) pauseClients(ctx context.Context) {
-	if c := h.crew.Load(); c != nil {
+func (h *injection) pauseClients(ctx context.Context) {
+	if c := h.clients.Load(); c != nil {
 		defer c.group.Pause()()
 	}
 	<-ctx.Done()
@@ -72,8 +72,8 @@ func (h *hit) pauseClients(ctx context.Context) {
 
 // killClients kills the client process. It cuts the network first, so that the cluster does not see
 // the clients shut down.
-func (h *hit) killClients(context.Context) {
-	if c := h.crew.Load(); c != nil {
+func (h *injection) killClients(context.Context) {
+	if c := h.clients.Load(); c != nil {
 		c.host.Kill()
 		c.group.End()
 		c.cancel()

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// growsWithin is the timeout for a new log entry to appear.
-const growsWithin = 10 * time.Second
+// growTimeout is the timeout for a new log entry to appear.
+const growTimeout = 10 * time.Second
 
 // lostWrites makes one node's disk lie: syncs of its log succeed, but the data is gone after the
 // next start.
@@ -33,11 +33,11 @@ func lostWrites() Fault {
 	return Fault{Name: "lost-writes-one", Network: true, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i := exposed.choose(ctx, r, rng)[0]
 		if !r.Risk(i) {
-			return nothing("another node has lost data, or may")
+			return notInjected("another node has lost data, or may")
 		}
-		l := &liar{rig: r, node: i, files: []string{"data/wal/*.wal"}, renewals: r.Renewals(i)}
+		l := &lyingDisk{rig: r, node: i, files: []string{"data/wal/*.wal"}, renewals: r.Renewals(i)}
 		what := fmt.Sprintf("syncs of the log of %s are lies", names([]int{i}))
-		if l.whole = rng.IntN(3) == 0; l.whole {
+		if l.undetectable = rng.IntN(3) == 0; l.undetectable {
 			l.files = append(l.files, "data/wal/mark")
 			what += ", and its mark is lost too"
 		}
@@ -51,20 +51,20 @@ func lostWrites() Fault {
 	}}
 }
 
-// liar is a node whose disk lies about some files.
-type liar struct {
-	rig      *testcluster.Rig
-	node     int
-	files    []string // patterns relative to the mount
-	whole    bool     // the loss is undetectable
-	first    uint64   // the last log index when the lies started, or 0 if unknown
-	renewals int
-	lost     int
-	outcome  string
+// lyingDisk is a node whose disk lies about some files.
+type lyingDisk struct {
+	rig          *testcluster.Rig
+	node         int
+	files        []string // patterns relative to the mount
+	undetectable bool     // the loss is undetectable
+	first        uint64   // the last log index when the lies started, or 0 if unknown
+	renewals     int
+	lost         int
+	outcome      string
 }
 
 // finish discards the falsely synced data, checks how the node reacts, and replaces the node.
-func (l *liar) finish(ctx context.Context) error {
+func (l *lyingDisk) finish(ctx context.Context) error {
 	r, disk := l.rig, l.rig.Disks[l.node]
 	defer r.Safe(l.node)
 	defer disk.Change(func(f *faultfs.Faults) { f.SyncLies = nil })
@@ -76,7 +76,7 @@ func (l *liar) finish(ctx context.Context) error {
 		l.outcome = "refused before"
 		return r.Whole(ctx)
 	}
-	l.whole = l.whole || !l.grows(ctx)
+	l.undetectable = l.undetectable || !l.awaitGrowth(ctx)
 	if err := r.Kill(l.node); err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (l *liar) finish(ctx context.Context) error {
 	}
 	defer r.Damaged(l.node)()
 	alone := r.Network.Spoil(around(l.node, r.Hosts()), cut)
-	err = l.wake(ctx)
+	err = l.restartAlone(ctx)
 	err = errors.Join(err, r.Kill(l.node))
 	alone()
 	if err != nil {
@@ -98,10 +98,10 @@ func (l *liar) finish(ctx context.Context) error {
 	return r.Whole(ctx)
 }
 
-// grows waits until the log has an entry written after the lies started, so that the end of the log
+// awaitGrowth waits until the log has an entry written after the lies started, so that the end of the log
 // is certain to be lost. It returns false on timeout, which happens if the clients have stopped.
-func (l *liar) grows(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, growsWithin)
+func (l *lyingDisk) awaitGrowth(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, growTimeout)
 	defer cancel()
 	for {
 		last := lastIndex(ctx, l.rig, l.node)
@@ -115,16 +115,16 @@ func (l *liar) grows(ctx context.Context) bool {
 	}
 }
 
-// wake starts the node, and waits until it refuses its files or has opened its log.
-func (l *liar) wake(ctx context.Context) error {
+// restartAlone starts the node, and waits until it refuses its files or has opened its log.
+func (l *lyingDisk) restartAlone(ctx context.Context) error {
 	if err := l.rig.Start(l.node); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, servesWithin)
+	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
 	for l.rig.Running(l.node) {
 		if lastIndex(ctx, l.rig, l.node) != 0 {
-			if l.outcome = "unnoticed"; !l.whole {
+			if l.outcome = "unnoticed"; !l.undetectable {
 				return &testcluster.ShownError{What: names([]int{l.node}) + " has lost the end of its log, and goes on"}
 			}
 			return nil

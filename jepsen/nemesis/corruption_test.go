@@ -17,15 +17,15 @@ import (
 // reports correctly whether the damage remains, even if another file has taken the name.
 func TestDamage(t *testing.T) {
 	text := append(bytes.Repeat([]byte("content "), 100), make([]byte, 4096)...)
-	for name, spoil := range map[string]func(string, *rand.Rand) (damage, error){"flip": flip, "truncate": truncate, "lose": lose} {
+	for name, apply := range map[string]func(string, *rand.Rand) (damage, error){"flip": flip, "truncate": truncate, "lose": lose} {
 		for seed := range uint64(50) {
 			path := filepath.Join(t.TempDir(), "file")
 			write(t, path, text)
-			d, err := spoil(path, rand.New(rand.NewPCG(seed, 0)))
+			d, err := apply(path, rand.New(rand.NewPCG(seed, 0)))
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
-			if !d.there() {
+			if !d.present() {
 				t.Errorf("%s (%s): it is not there", name, d.what)
 			}
 			checkDamage(t, name, path, text)
@@ -33,7 +33,7 @@ func TestDamage(t *testing.T) {
 			if err := os.Rename(path+".new", path); err != nil {
 				t.Fatal(err)
 			}
-			if d.there() {
+			if d.present() {
 				t.Errorf("%s (%s): it is there, but the file is another", name, d.what)
 			}
 		}

@@ -20,9 +20,9 @@ import (
 // administrator is the identity of the harness.
 const administrator = "jepsen"
 
-// certify creates a CA and one certificate for all nodes. It returns the server arguments that
+// createCerts creates a CA and one certificate for all nodes. It returns the server arguments that
 // enable TLS and client certificates.
-func (r *Rig) certify(ctx context.Context, nodes []localcluster.Node) (args []string, err error) {
+func (r *Rig) createCerts(ctx context.Context, nodes []localcluster.Node) (args []string, err error) {
 	in := func(name string) string { return filepath.Join(r.dir, name) }
 	hosts := make([]string, len(nodes))
 	for i, n := range nodes {
@@ -36,8 +36,8 @@ func (r *Rig) certify(ctx context.Context, nodes []localcluster.Node) (args []st
 	return []string{"--tls-cert", in("nodes.pem"), "--tls-key", in("nodes-key.pem"), "--tls-client-ca", r.Files.CA}, err
 }
 
-// enforce makes the harness an administrator, and switches access control on.
-func (r *Rig) enforce(ctx context.Context) error {
+// enableAuth makes the harness an administrator, and switches access control on.
+func (r *Rig) enableAuth(ctx context.Context) error {
 	conn, err := r.Dial(client.Config{})
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (r *Rig) enforce(ctx context.Context) error {
 		if err == nil {
 			break
 		}
-		if !async.Sleep(ctx, changePause) { // a new cluster does not support tokens yet
+		if !async.Sleep(ctx, retryDelay) { // a new cluster does not support tokens yet
 			return fmt.Errorf("make an administrator: %w", err)
 		}
 	}

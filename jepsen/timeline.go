@@ -15,9 +15,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/nemesis"
 )
 
-// picture is the data for the timeline of a run: the number of operations by outcome in each time
+// timeline is the data for the timeline of a run: the number of operations by outcome in each time
 // slot, and the active faults.
-type picture struct {
+type timeline struct {
 	Report        *Report
 	Width, Height float64
 	Bars          []bar
@@ -69,7 +69,7 @@ func (r *Report) Draw(w io.Writer) error {
 	x := func(t time.Duration) float64 { return labelWidth + (pictureWidth-labelWidth)*float64(t)/float64(end) }
 	var text strings.Builder
 	r.Print(&text)
-	p := picture{Report: r, Width: pictureWidth, Text: text.String()}
+	p := timeline{Report: r, Width: pictureWidth, Text: text.String()}
 	p.bars(r.Ops, end, x)
 	byFault := map[string][]nemesis.Event{}
 	for _, e := range r.Events {
@@ -90,19 +90,19 @@ func (r *Report) Draw(w io.Writer) error {
 }
 
 // bars builds the bar chart, which counts outcomes by response time.
-func (p *picture) bars(ops []history.Op, end time.Duration, x func(time.Duration) float64) {
+func (p *timeline) bars(ops []history.Op, end time.Duration, x func(time.Duration) float64) {
 	outcomes := []history.Outcome{history.OK, history.Failed, history.Unknown}
 	var counts [slots + 1][3]int
-	most := 1
+	peak := 1
 	for _, op := range ops {
 		slot := &counts[slots*op.Return/end]
 		slot[slices.Index(outcomes, op.Outcome)]++
-		most = max(most, slot[0]+slot[1]+slot[2])
+		peak = max(peak, slot[0]+slot[1]+slot[2])
 	}
 	for i, slot := range counts {
 		y := chartHeight
 		for k, n := range slot {
-			height := chartHeight * float64(n) / float64(most)
+			height := chartHeight * float64(n) / float64(peak)
 			if y -= height; n > 0 {
 				left := x(end * time.Duration(i) / slots)
 				p.Bars = append(p.Bars, bar{left, y, (pictureWidth - labelWidth) / slots, height, outcomes[k], n})

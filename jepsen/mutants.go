@@ -20,8 +20,8 @@ import (
 // maxRuns is the max number of runs in which a mutant must be detected.
 const maxRuns = 3
 
-// hunt tries to detect each named mutant, and prints how long each one took.
-func hunt(ctx context.Context, plan Plan, names string) (code int, err error) {
+// runMutants tries to detect each named mutant, and prints how long each one took.
+func runMutants(ctx context.Context, plan Plan, names string) (code int, err error) {
 	mutants := mutant.All()
 	if names != "all" {
 		wanted := strings.Split(names, ",")
@@ -35,21 +35,21 @@ func hunt(ctx context.Context, plan Plan, names string) (code int, err error) {
 		return codeFailed, err
 	}
 	if slices.ContainsFunc(mutants, func(m mutant.Mutant) bool { return m.Test == "" }) {
-		if err := control(ctx, plan); err != nil {
+		if err := runControl(ctx, plan); err != nil {
 			return codeFailed, fmt.Errorf("the program without a defect: %w", err)
 		}
 	}
 	table := []string{"| mutant | found | in |", "|---|---|---|"}
 	for _, m := range mutants {
 		began := time.Now()
-		how, err := find(ctx, plan, m, root)
+		how, err := detect(ctx, plan, m, root)
 		if err != nil {
 			fmt.Println(strings.Join(table, "\n"))
 			return codeFailed, err
 		}
 		took := time.Since(began).Round(time.Second)
 		if !how.found {
-			code = codeBroken
+			code = codeViolation
 			how.text = "**no**" + how.text
 		}
 		fmt.Printf("%s (%s): %s in %s\n", m.Name, m.Defect, how.text, took)
@@ -59,8 +59,8 @@ func hunt(ctx context.Context, plan Plan, names string) (code int, err error) {
 	return code, nil
 }
 
-// control runs the unmodified program, and fails if any checker reports a problem.
-func control(ctx context.Context, plan Plan) (err error) {
+// runControl runs the unmodified program, and fails if any checker reports a problem.
+func runControl(ctx context.Context, plan Plan) (err error) {
 	if plan.Program, err = build(ctx, plan.Dir); err != nil {
 		return err
 	}
@@ -76,16 +76,16 @@ func control(ctx context.Context, plan Plan) (err error) {
 	return err
 }
 
-// finding records whether one of a mutant's expected detectors found it, and which one. If none
+// detection records whether one of a mutant's expected detectors found it, and which one. If none
 // did, text may list the other detectors that reported a problem.
-type finding struct {
+type detection struct {
 	found bool
 	text  string
 }
 
-// noticed returns the expected detector that found m in a run. If there is none, it returns the
+// detectedBy returns the expected detector that found m in a run. If there is none, it returns the
 // other detectors that reported a problem.
-func noticed(m mutant.Mutant, report *Report, failure error) (by string, others []string) {
+func detectedBy(m mutant.Mutant, report *Report, failure error) (by string, others []string) {
 	for _, v := range report.Verdicts {
 		if len(v.Violations) == 0 {
 			continue
@@ -111,9 +111,9 @@ func noticed(m mutant.Mutant, report *Report, failure error) (by string, others 
 	return "", others
 }
 
-// find runs a mutant, or its test, until an expected detector reports it. Other findings, such as a
+// detect runs a mutant, or its test, until an expected detector reports it. Other findings, such as a
 // cluster that does not recover on a busy machine, do not count.
-func find(ctx context.Context, plan Plan, m mutant.Mutant, root string) (how finding, err error) {
+func detect(ctx context.Context, plan Plan, m mutant.Mutant, root string) (how detection, err error) {
 	if m.Test != "" {
 		if how.found, err = m.Fails(ctx, root, plan.Dir); how.found {
 			how.text = "by `" + m.Test + "`"
@@ -139,10 +139,10 @@ func find(ctx context.Context, plan Plan, m mutant.Mutant, root string) (how fin
 		if ctx.Err() != nil {
 			return how, errors.Join(ctx.Err(), err)
 		}
-		by, others := noticed(m, report, err)
+		by, others := detectedBy(m, report, err)
 		switch {
 		case by != "":
-			return finding{true, fmt.Sprintf("by %s in run %d", by, run+1)}, nil
+			return detection{true, fmt.Sprintf("by %s in run %d", by, run+1)}, nil
 		case len(others) > 0:
 			how.text += fmt.Sprintf(", only %s in run %d", strings.Join(others, ", "), run+1)
 		case err != nil:

@@ -12,14 +12,14 @@ import (
 	"github.com/hawserdb/hawser/jepsen/faultfs"
 )
 
-// roles holds the state of the cluster's slots that cannot be read from their processes.
-type roles struct {
+// slotTable holds the state of the cluster's slots that cannot be read from their processes.
+type slotTable struct {
 	size int // the intended number of nodes
 
-	mu     sync.Mutex // guards all below
-	places []place
-	// previously is true while all nodes run the previous version.
-	previously bool
+	mu    sync.Mutex // guards all below
+	slots []slot
+	// runsPrevious is true while all nodes run the previous version.
+	runsPrevious bool
 	// damages lists the intervals in which files were damaged.
 	damages []Damage
 }
@@ -27,12 +27,12 @@ type roles struct {
 // Damage is the interval from the corruption of a file to its repair or replacement.
 type Damage struct{ Begin, End time.Time }
 
-// place is a slot in which one node at a time runs.
-type place struct {
+// slot is a slot in which one node at a time runs.
+type slot struct {
 	// id is the ID of the last known voter in this slot.
 	id string
-	// away is true if the slot should be empty.
-	away bool
+	// empty is true if the slot should be empty.
+	empty bool
 	// removed is true if the node has been, or is being, removed from the cluster.
 	removed bool
 	// damaged counts the corruptions that may still be present in the node's files.
@@ -54,28 +54,28 @@ type place struct {
 	begun []time.Time
 }
 
-func newRoles(size, places int) *roles {
-	r := &roles{size: size, places: make([]place, places)}
+func newSlotTable(size, places int) *slotTable {
+	r := &slotTable{size: size, slots: make([]slot, places)}
 	for i := size; i < places; i++ {
-		r.places[i].away = true
+		r.slots[i].empty = true
 	}
 	return r
 }
 
 // change calls change on slot i while holding the lock.
-func (r *roles) change(i int, change func(*place)) {
+func (r *slotTable) change(i int, change func(*slot)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	change(&r.places[i])
+	change(&r.slots[i])
 }
 
-func (r *roles) get(i int) place {
+func (r *slotTable) get(i int) slot {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.places[i]
+	return r.slots[i]
 }
 
-func (r *roles) isAway(i int) bool { return r.get(i).away }
+func (r *slotTable) isEmpty(i int) bool { return r.get(i).empty }
 
 // refusals are the exit codes with which a node may refuse damaged files, see
 // docs/operations.md.
@@ -86,7 +86,7 @@ var refusals = []int{
 
 // refusesWith reports whether a node that exited with code must not be restarted with its current
 // files.
-func (p place) refusesWith(code int) bool {
+func (p slot) refusesWith(code int) bool {
 	return p.removed && code == halt.Removed.ExitCode() || p.damaged > 0 && slices.Contains(refusals, code)
 }
 
@@ -94,11 +94,11 @@ func (p place) refusesWith(code int) bool {
 // a minority is affected, so risk returns false if existing reservations plus nodes exceed a
 // minority. A fault of all nodes destroys no durable data, and is allowed only without other
 // reservations.
-func (r *roles) risk(nodes []int) bool {
+func (r *slotTable) risk(nodes []int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	held, all := 0, 0
-	for i, p := range r.places[:r.size] {
+	for i, p := range r.slots[:r.size] {
 		if p.risks > 0 {
 			held++
 		}
@@ -110,20 +110,20 @@ func (r *roles) risk(nodes []int) bool {
 		return false
 	}
 	for _, i := range nodes {
-		r.places[i].risks++
+		r.slots[i].risks++
 	}
 	return true
 }
 
-func (r *roles) safe(nodes []int) {
+func (r *slotTable) safe(nodes []int) {
 	for _, i := range nodes {
-		r.change(i, func(p *place) { p.risks-- })
+		r.change(i, func(p *slot) { p.risks-- })
 	}
 }
 
 // atRisk returns a reserved node, or -1.
-func (r *roles) atRisk() int {
+func (r *slotTable) atRisk() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.IndexFunc(r.places[:r.size], func(p place) bool { return p.risks > 0 })
+	return slices.IndexFunc(r.slots[:r.size], func(p slot) bool { return p.risks > 0 })
 }

@@ -38,8 +38,8 @@ func transfers() Fault {
 	}}
 }
 
-// stepPause is the delay between attempts of a step.
-const stepPause = 100 * time.Millisecond
+// retryDelay is the delay between attempts of a step.
+const retryDelay = 100 * time.Millisecond
 
 // addRemove adds a node and promotes it to voter. It then removes either that node or the leader,
 // in which case a new node replaces the leader.
@@ -59,8 +59,8 @@ func addRemove() Fault {
 		}
 		voted, done := false, false
 		var all steps = func(ctx context.Context, cluster *client.Cluster) {
-			id := joined(ctx, r, cluster, r.Spare())
-			if voted = id != "" && repeat(ctx, func() error { return cluster.Promote(ctx, id) }); !voted || !async.Sleep(ctx, pause) {
+			id := awaitMember(ctx, r, cluster, r.Spare())
+			if voted = id != "" && retry(ctx, func() error { return cluster.Promote(ctx, id) }); !voted || !async.Sleep(ctx, pause) {
 				return
 			}
 			goes, gone := r.Spare(), id
@@ -68,9 +68,9 @@ func addRemove() Fault {
 				goes, gone = leads, r.ID(leads)
 			}
 			r.Removing(goes)
-			done = repeat(ctx, func() error { return cluster.Remove(ctx, gone, false) })
+			done = retry(ctx, func() error { return cluster.Remove(ctx, gone, false) })
 		}
-		stop := inBackground(ctx, func(ctx context.Context) error { return all.take(ctx, r) })
+		stop := inBackground(ctx, func(ctx context.Context) error { return all.run(ctx, r) })
 		finish := func(ctx context.Context) error {
 			if leads >= 0 {
 				defer r.Safe(leads)
@@ -78,7 +78,7 @@ func addRemove() Fault {
 			if !done { // other faults blocked the steps
 				later, cancel := context.WithTimeout(ctx, finishTime/3)
 				defer cancel()
-				if err := all.take(later, r); err != nil {
+				if err := all.run(later, r); err != nil {
 					return err
 				}
 			}
@@ -92,8 +92,8 @@ func addRemove() Fault {
 // steps changes the membership of a cluster, and stops when ctx is done.
 type steps func(ctx context.Context, cluster *client.Cluster)
 
-// take runs s on a new connection.
-func (s steps) take(ctx context.Context, r *testcluster.Rig) error {
+// run runs s on a new connection.
+func (s steps) run(ctx context.Context, r *testcluster.Rig) error {
 	conn, err := r.Dial(client.Config{RequestTimeout: 2 * time.Second})
 	if err != nil {
 		return err
@@ -102,21 +102,21 @@ func (s steps) take(ctx context.Context, r *testcluster.Rig) error {
 	return conn.Close()
 }
 
-// repeat retries step, which other faults may block, until it succeeds. It returns false if ctx is
+// retry retries step, which other faults may block, until it succeeds. It returns false if ctx is
 // done first.
-func repeat(ctx context.Context, step func() error) bool {
+func retry(ctx context.Context, step func() error) bool {
 	for step() != nil {
-		if !async.Sleep(ctx, stepPause) {
+		if !async.Sleep(ctx, retryDelay) {
 			return false
 		}
 	}
 	return true
 }
 
-// joined waits until the new node in slot i is a member, and returns its ID. It returns "" if ctx
+// awaitMember waits until the new node in slot i is a member, and returns its ID. It returns "" if ctx
 // is done first.
-func joined(ctx context.Context, r *testcluster.Rig, cluster *client.Cluster, i int) (id string) {
-	repeat(ctx, func() error {
+func awaitMember(ctx context.Context, r *testcluster.Rig, cluster *client.Cluster, i int) (id string) {
+	retry(ctx, func() error {
 		s, err := r.Status(ctx, i)
 		if err != nil {
 			return err

@@ -17,27 +17,27 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// kind is a category of files in a data directory; see cluster/STORAGE.md.
-type kind struct {
+// fileKind is a category of files in a data directory; see cluster/STORAGE.md.
+type fileKind struct {
 	name     string
 	patterns []string
 }
 
 var (
-	logFiles    = kind{"log", []string{"wal/*.wal"}}
-	markFiles   = kind{"mark", []string{"wal/mark", "wal/meta"}}
-	stableFiles = kind{"stable", []string{"stable.db"}}
-	nodeFiles   = kind{"node", []string{"node.json"}}
-	stateFiles  = kind{"state", []string{"state/*/*.sst", "state/*/*.blob"}}
-	metaFiles   = kind{"meta", []string{"state/current", "state/*/MANIFEST-*", "state/*/OPTIONS-*"}}
+	logFiles    = fileKind{"log", []string{"wal/*.wal"}}
+	markFiles   = fileKind{"mark", []string{"wal/mark", "wal/meta"}}
+	stableFiles = fileKind{"stable", []string{"stable.db"}}
+	nodeFiles   = fileKind{"node", []string{"node.json"}}
+	stateFiles  = fileKind{"state", []string{"state/*/*.sst", "state/*/*.blob"}}
+	metaFiles   = fileKind{"meta", []string{"state/current", "state/*/MANIFEST-*", "state/*/OPTIONS-*"}}
 )
 
-func kinds() []kind {
-	return []kind{logFiles, markFiles, stableFiles, nodeFiles, stateFiles, metaFiles}
+func fileKinds() []fileKind {
+	return []fileKind{logFiles, markFiles, stableFiles, nodeFiles, stateFiles, metaFiles}
 }
 
 // choose returns a random file of this kind in the data directory dir, or "".
-func (k kind) choose(dir string, rng *rand.Rand) (string, error) {
+func (k fileKind) choose(dir string, rng *rand.Rand) (string, error) {
 	var files []string
 	for _, pattern := range k.patterns {
 		found, err := filepath.Glob(filepath.Join(dir, filepath.FromSlash(pattern)))
@@ -55,8 +55,8 @@ func (k kind) choose(dir string, rng *rand.Rand) (string, error) {
 // damage describes the corruption of a file.
 type damage struct {
 	what string
-	// there reports whether the corruption is still present.
-	there func() bool
+	// present reports whether the corruption is still present.
+	present func() bool
 }
 
 // errEmpty is returned for a file that has no data to corrupt.
@@ -134,27 +134,27 @@ func overwrite(path string, change func(*os.File) error) error {
 	return errors.Join(change(f), f.Close())
 }
 
-// rot corrupts a file of one stopped or running node. The node may not notice, may repair itself,
+// corrupt corrupts a file of one stopped or running node. The node may not notice, may repair itself,
 // or may refuse to run, in which case a new node replaces it.
-func rot(name string, spoil func(path string, rng *rand.Rand) (damage, error), of ...kind) Fault {
+func corrupt(name string, apply func(path string, rng *rand.Rand) (damage, error), of ...fileKind) Fault {
 	return Fault{Name: name, Inject: func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i, path, err := find(r, of[rng.IntN(len(of))], rng)
 		if err != nil {
 			return Injury{}, err
 		}
 		if path == "" || !r.Risk(i) {
-			return nothing("no node that may lose data has such a file")
+			return notInjected("no node that may lose data has such a file")
 		}
-		p := &patient{rig: r, node: i, running: r.Running(i) && rng.IntN(2) == 0, renewals: r.Renewals(i)}
+		p := &damagedNode{rig: r, node: i, running: r.Running(i) && rng.IntN(2) == 0, renewals: r.Renewals(i)}
 		if !p.running {
 			if err := r.Kill(i); err != nil {
 				return Injury{}, err
 			}
 		}
-		p.sound = r.Damaged(i)
-		p.damage, err = spoil(r.Below(i, path), rng)
+		p.markRepaired = r.Damaged(i)
+		p.damage, err = apply(r.Below(i, path), rng)
 		if errors.Is(err, errEmpty) || errors.Is(err, os.ErrNotExist) {
-			p.sound()
+			p.markRepaired()
 			r.Safe(i)
 			return onlyRestart(r, fmt.Sprintf("%s: %v", path, err), i)
 		}
@@ -172,7 +172,7 @@ func rot(name string, spoil func(path string, rng *rand.Rand) (damage, error), o
 
 // find chooses a node that may lose data, and one of its files of kind k. The path is "" if there
 // is no such file.
-func find(r *testcluster.Rig, k kind, rng *rand.Rand) (i int, path string, err error) {
+func find(r *testcluster.Rig, k fileKind, rng *rand.Rand) (i int, path string, err error) {
 	nodes := rng.Perm(r.Size())
 	if weak := r.AtRisk(); weak >= 0 {
 		nodes = []int{weak}
@@ -185,24 +185,24 @@ func find(r *testcluster.Rig, k kind, rng *rand.Rand) (i int, path string, err e
 	return 0, "", nil
 }
 
-// servesWithin is the max time for a damaged node to become ready or refuse to run.
-const servesWithin = 30 * time.Second
+// serveTimeout is the max time for a damaged node to become ready or refuse to run.
+const serveTimeout = 30 * time.Second
 
-// patient is a node with a corrupted file.
-type patient struct {
+// damagedNode is a node with a corrupted file.
+type damagedNode struct {
 	damage
 
-	rig      *testcluster.Rig
-	node     int
-	running  bool // at the time of the corruption
-	sound    func()
-	renewals int
-	outcome  string
+	rig          *testcluster.Rig
+	node         int
+	running      bool // at the time of the corruption
+	markRepaired func()
+	renewals     int
+	outcome      string
 }
 
 // heal starts the node if it was stopped. A node that was running may have exited because of the
 // corruption.
-func (p *patient) heal(context.Context) error {
+func (p *damagedNode) heal(context.Context) error {
 	if !p.rig.Refuses(p.node) {
 		return startAgain(p.rig, []int{p.node})
 	}
@@ -212,15 +212,15 @@ func (p *patient) heal(context.Context) error {
 	return nil
 }
 
-func (p *patient) refusal() string {
+func (p *damagedNode) refusal() string {
 	return fmt.Sprintf("refused (%d)", p.rig.Process(p.node).ExitCode())
 }
 
 // finish restarts the node to see how it handles its files. Like an operator who knows of the
 // damage, it replaces the node if the node refuses to run or the damage remains.
-func (p *patient) finish(ctx context.Context) error {
+func (p *damagedNode) finish(ctx context.Context) error {
 	defer p.rig.Safe(p.node)
-	defer p.sound()
+	defer p.markRepaired()
 	if p.rig.Renewals(p.node) != p.renewals {
 		if p.outcome == "" {
 			p.outcome = "replaced before"
@@ -230,7 +230,7 @@ func (p *patient) finish(ctx context.Context) error {
 	if err := p.examine(ctx); err != nil {
 		return err
 	}
-	if p.rig.Refuses(p.node) || p.there() {
+	if p.rig.Refuses(p.node) || p.present() {
 		if err := p.rig.Renew(p.node); err != nil {
 			return err
 		}
@@ -238,7 +238,7 @@ func (p *patient) finish(ctx context.Context) error {
 	return p.rig.Whole(ctx)
 }
 
-func (p *patient) examine(ctx context.Context) error {
+func (p *damagedNode) examine(ctx context.Context) error {
 	if p.rig.Refuses(p.node) {
 		if p.outcome == "" {
 			p.outcome = p.refusal()
@@ -248,7 +248,7 @@ func (p *patient) examine(ctx context.Context) error {
 	if err := errors.Join(p.rig.Kill(p.node), p.rig.Start(p.node)); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, servesWithin)
+	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
 	err := p.rig.Ready(ctx, p.node)
 	if err == nil {
@@ -267,7 +267,7 @@ func (p *patient) examine(ctx context.Context) error {
 		return err
 	case repaired != 0:
 		p.outcome = "repaired"
-	case p.there():
+	case p.present():
 		p.outcome = "unnoticed"
 	default:
 		p.outcome = "harmless"
@@ -276,7 +276,7 @@ func (p *patient) examine(ctx context.Context) error {
 }
 
 // read restores and verifies the head of every agent from this node only.
-func (p *patient) read(ctx context.Context) error {
+func (p *damagedNode) read(ctx context.Context) error {
 	conn, err := workload.DialNode(workload.Site{Files: p.rig.Files}, p.rig.Nodes()[p.node].Client)
 	if err != nil {
 		return err
@@ -294,10 +294,10 @@ func (p *patient) read(ctx context.Context) error {
 	return nil
 }
 
-// rots returns the faults that corrupt the files of one node.
-func rots() (faults []Fault) {
-	for _, k := range kinds() {
-		faults = append(faults, rot("flip-"+k.name+"-one", flip, k), rot("truncate-"+k.name+"-one", truncate, k))
+// corruptions returns the faults that corrupt the files of one node.
+func corruptions() (faults []Fault) {
+	for _, k := range fileKinds() {
+		faults = append(faults, corrupt("flip-"+k.name+"-one", flip, k), corrupt("truncate-"+k.name+"-one", truncate, k))
 	}
-	return append(faults, rot("lose-file-one", lose, kinds()...))
+	return append(faults, corrupt("lose-file-one", lose, fileKinds()...))
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // Claim: only a mutant's expected detectors count as finding it. A slow cluster does not.
-func TestNoticed(t *testing.T) {
+func TestDetectedBy(t *testing.T) {
 	found := func(name string) *Report {
 		return &Report{Verdicts: []check.Verdict{{Name: "other"}, {Name: name, Violations: []string{"x"}}}}
 	}
@@ -36,7 +36,7 @@ func TestNoticed(t *testing.T) {
 		"an error of the harness":  {[]string{"goes on"}, &Report{}, errors.New("n1 goes on"), false},
 		"nothing that anyone sees": {[]string{"bank"}, &Report{}, nil, false},
 	} {
-		if by, _ := noticed(mutant.Mutant{By: tt.by}, tt.report, tt.failure); (by != "") != tt.want {
+		if by, _ := detectedBy(mutant.Mutant{By: tt.by}, tt.report, tt.failure); (by != "") != tt.want {
 			t.Errorf("%s: found by %q", name, by)
 		}
 	}

@@ -21,8 +21,8 @@ import (
 
 // midWrite waits until the first victim's disk freezes during one of its next few changes, or until
 // a second has passed. A crash at a random time would rarely separate a write from its sync.
-func (h *hit) midWrite(ctx context.Context) {
-	d := h.victims[0].drive()
+func (h *injection) midWrite(ctx context.Context) {
+	d := h.victims[0].currentDisk()
 	d.CrashAfter(h.rng.IntN(1 << h.rng.IntN(7)))
 	select {
 	case <-d.Crashed():
@@ -31,7 +31,7 @@ func (h *hit) midWrite(ctx context.Context) {
 	}
 }
 
-func (h *hit) kill(ctx context.Context) {
+func (h *injection) kill(ctx context.Context) {
 	h.midWrite(ctx)
 	for _, n := range h.victims {
 		defer n.hold()()
@@ -42,7 +42,7 @@ func (h *hit) kill(ctx context.Context) {
 
 // power simulates a power failure: unsynced writes are lost or torn, and peers see no connection
 // reset until the fault ends.
-func (h *hit) power(ctx context.Context) {
+func (h *injection) power(ctx context.Context) {
 	h.midWrite(ctx)
 	for _, n := range h.victims {
 		defer n.hold()()
@@ -55,14 +55,14 @@ func (h *hit) power(ctx context.Context) {
 
 // pause stops a node's goroutines. Its sockets still accept connections and data, and its clocks
 // keep running.
-func (h *hit) pause(ctx context.Context) {
-	defer h.victims[0].excuse(halt.Hung)() // a pending sync appears to hang
+func (h *injection) pause(ctx context.Context) {
+	defer h.victims[0].allowExit(halt.Hung)() // a pending sync appears to hang
 	defer h.victims[0].pause()()
 	<-ctx.Done()
 }
 
 // stop stops a node gracefully.
-func (h *hit) stop(ctx context.Context) {
+func (h *injection) stop(ctx context.Context) {
 	defer h.victims[0].hold()()
 	if opened := h.victims[0].running(); opened != nil {
 		go opened.Close(context.WithoutCancel(ctx)) //nolint:errcheck // other faults may make it fail
@@ -70,7 +70,7 @@ func (h *hit) stop(ctx context.Context) {
 	<-ctx.Done()
 }
 
-func (h *hit) transfers(ctx context.Context) {
+func (h *injection) transfers(ctx context.Context) {
 	h.operate(func(c *client.Cluster) error {
 		for async.Sleep(ctx, 300*time.Millisecond) {
 			_ = c.TransferLeadership(ctx, "") // other faults may make it fail
@@ -80,36 +80,36 @@ func (h *hit) transfers(ctx context.Context) {
 }
 
 // operate calls do with an administrator's connection, and reports an error as a finding.
-func (h *hit) operate(do func(*client.Cluster) error) {
+func (h *injection) operate(do func(*client.Cluster) error) {
 	conn, err := h.trial.Dial()
 	if err == nil {
 		err = errors.Join(do(conn.Cluster()), conn.Close())
 	}
 	if err != nil {
-		h.show("the cluster is not whole again", err)
+		h.report("the cluster is not whole again", err)
 	}
 }
 
 // delayDisk makes the victim's syncs slow until ctx ends.
-func (h *hit) delayDisk(ctx context.Context, most time.Duration) {
-	d := h.victims[0].drive()
+func (h *injection) delayDisk(ctx context.Context, most time.Duration) {
+	d := h.victims[0].currentDisk()
 	d.SetDelay(most)
 	defer d.SetDelay(h.syncTime)
 	<-ctx.Done()
 }
 
-func (h *hit) slowDisk(ctx context.Context) {
+func (h *injection) slowDisk(ctx context.Context) {
 	h.delayDisk(ctx, between(h.rng, 0, 800*time.Millisecond))
 }
 
-func (h *hit) hungDisk(ctx context.Context) {
-	defer h.victims[0].excuse(halt.Hung)()
+func (h *injection) hungDisk(ctx context.Context) {
+	defer h.victims[0].allowExit(halt.Hung)()
 	h.delayDisk(ctx, time.Hour)
 }
 
 // stall partitions a leader whose disk hangs. Raft's goroutine waits for the disk, so the leader
 // does not step down, and clients still reach it after a successor is elected.
-func (h *hit) stall(ctx context.Context) {
+func (h *injection) stall(ctx context.Context) {
 	go h.hungDisk(ctx)
 	if async.Sleep(ctx, 200*time.Millisecond) {
 		h.cut(ctx)
@@ -118,14 +118,14 @@ func (h *hit) stall(ctx context.Context) {
 
 // syncError makes the next sync of the log fail. The node must exit, because a later sync does not
 // recover data that the disk dropped.
-func (h *hit) syncError(ctx context.Context) {
+func (h *injection) syncError(ctx context.Context) {
 	n := h.victims[0]
 	if !n.failing.TryLock() {
 		return
 	}
 	defer n.failing.Unlock()
-	defer n.excuse(halt.Log)()
-	d, failed := n.drive(), make(chan (<-chan struct{}), 1)
+	defer n.allowExit(halt.Log)()
+	d, failed := n.currentDisk(), make(chan (<-chan struct{}), 1)
 	defer d.FailSyncs(0)
 	defer d.Watch(nil)
 	d.Watch(func(change string) {
@@ -138,16 +138,16 @@ func (h *hit) syncError(ctx context.Context) {
 	select {
 	case ended := <-failed:
 		if !n.endsWithin(ended, 5*time.Second) {
-			h.show(n.String()+" goes on although a sync failed", errors.New("it still runs after 5s"))
+			h.report(n.String()+" goes on although a sync failed", errors.New("it still runs after 5s"))
 		}
 	case <-ctx.Done():
 	}
 }
 
-func (h *hit) fullDisk(ctx context.Context) {
+func (h *injection) fullDisk(ctx context.Context) {
 	for _, n := range h.victims {
-		defer n.excuse(halt.Directory, halt.Log, halt.Stable, halt.Engine)()
-		d := n.drive()
+		defer n.allowExit(halt.Directory, halt.Log, halt.Stable, halt.Engine)()
+		d := n.currentDisk()
 		d.SetFree(h.rng.Int64N(64 << 10))
 		defer d.SetFree(-1)
 	}
@@ -155,7 +155,7 @@ func (h *hit) fullDisk(ctx context.Context) {
 }
 
 // replace replaces a node's disk with an empty one.
-func (h *hit) replace(ctx context.Context) {
+func (h *injection) replace(ctx context.Context) {
 	h.lose(ctx, func(n *node) {
 		defer n.hold()()
 		n.kill(simdisk.Kill)
@@ -165,11 +165,11 @@ func (h *hit) replace(ctx context.Context) {
 
 // flip flips a stored bit and restarts the node. The node may refuse to run, but must not serve
 // wrong data.
-func (h *hit) flip(ctx context.Context) {
+func (h *injection) flip(ctx context.Context) {
 	h.lose(ctx, func(n *node) {
-		defer n.excuse(halt.Directory, halt.Log, halt.Stable, halt.Engine, halt.Damaged, halt.Level, halt.Diverged, halt.RolledBack)()
+		defer n.allowExit(halt.Directory, halt.Log, halt.Stable, halt.Engine, halt.Damaged, halt.Level, halt.Diverged, halt.RolledBack)()
 		began := h.recorder.Now()
-		path, _ := n.drive().Rot(func(path string) bool { return !strings.HasSuffix(path, "/lock") }) // it contains the process ID
+		path, _ := n.currentDisk().Rot(func(path string) bool { return !strings.HasSuffix(path, "/lock") }) // it contains the process ID
 		h.log.Warn("a bit has flipped", "file", path)
 		if async.Sleep(ctx, between(h.rng, 0, 2*time.Second)) {
 			n.kill(simdisk.Kill)
@@ -184,7 +184,7 @@ func (h *hit) flip(ctx context.Context) {
 // lose calls harm on the victim, and then replaces the victim with a new node as the manual
 // describes. It does nothing while another node is being replaced, because two of three nodes would
 // lose data.
-func (h *hit) lose(ctx context.Context, harm func(*node)) {
+func (h *injection) lose(ctx context.Context, harm func(*node)) {
 	if !h.losing.TryLock() {
 		h.log.Warn("fault is left out: another node has lost its data")
 		return
@@ -195,13 +195,13 @@ func (h *hit) lose(ctx context.Context, harm func(*node)) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.Duration+runner.RecoverTime) // other faults may delay the replacement
 	defer cancel()
 	h.operate(func(c *client.Cluster) error {
-		return retry(ctx, func(ctx context.Context) error { return h.approach(ctx, c) })
+		return retry(ctx, func(ctx context.Context) error { return h.reconcile(ctx, c) })
 	})
 }
 
-// approach makes one membership change toward a cluster whose members are exactly the running
+// reconcile makes one membership change toward a cluster whose members are exactly the running
 // nodes, all voters. It returns nil if no change is needed.
-func (w *world) approach(ctx context.Context, c *client.Cluster) error {
+func (w *world) reconcile(ctx context.Context, c *client.Cluster) error {
 	if err := w.Ready(ctx); err != nil {
 		return err
 	}
@@ -227,9 +227,9 @@ func (w *world) approach(ctx context.Context, c *client.Cluster) error {
 }
 
 // putBack reverts all nodes to the disks that they had when the fault began.
-func (h *hit) putBack(ctx context.Context) {
+func (h *injection) putBack(ctx context.Context) {
 	for _, n := range h.victims {
-		defer n.swap(n.drive().Clone())
+		defer n.swap(n.currentDisk().Clone())
 	}
 	<-ctx.Done()
 }

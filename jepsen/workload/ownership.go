@@ -21,16 +21,16 @@ type held interface {
 }
 
 const (
-	// lookTime is the interval at which a holder checks that it still holds its claim or lock.
-	lookTime = 20 * time.Millisecond
-	// stoodStill is the delay of a check beyond which the process counts as paused.
-	stoodStill = 100 * time.Millisecond
+	// checkInterval is the interval at which a holder checks that it still holds its claim or lock.
+	checkInterval = 20 * time.Millisecond
+	// pauseThreshold is the delay of a check beyond which the process counts as paused.
+	pauseThreshold = 100 * time.Millisecond
 )
 
 // own records that a client holds h, until h is lost or end is called. Call end before releasing h.
 func own(ctx context.Context, r *history.Recorder, id int, agent string, h held) (end func()) {
-	op := r.Begin(history.Op{Client: id, Kind: history.Own, Agent: agent, Epoch: number(h)})
-	if h.Do(ctx, nothing) == nil {
+	op := r.Begin(history.Op{Client: id, Kind: history.Own, Agent: agent, Epoch: epochOf(h)})
+	if h.Do(ctx, noop) == nil {
 		op.Sure = op.Call
 	} else {
 		op.Paused = true // the process was paused since the grant
@@ -38,7 +38,7 @@ func own(ctx context.Context, r *history.Recorder, id int, agent string, h held)
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		look(ctx, r, h, op, stop)
+		trackOwnership(ctx, r, h, op, stop)
 		op.Outcome = history.OK
 		r.End(op)
 	}()
@@ -55,10 +55,10 @@ func release(ctx context.Context, h held) error {
 	return h.Release(ctx)
 }
 
-// look keeps op.Sure at the last time when h was certainly held, until h is lost or stop is closed.
+// trackOwnership keeps op.Sure at the last time when h was certainly held, until h is lost or stop is closed.
 // A successful check proves ownership at the time that the check started.
-func look(ctx context.Context, r *history.Recorder, h held, op *history.Op, stop <-chan struct{}) {
-	ticker := time.NewTicker(lookTime)
+func trackOwnership(ctx context.Context, r *history.Recorder, h held, op *history.Op, stop <-chan struct{}) {
+	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	last := r.Now()
 	for over := false; !over; {
@@ -70,19 +70,19 @@ func look(ctx context.Context, r *history.Recorder, h held, op *history.Op, stop
 			over = true
 		}
 		now := r.Now()
-		if now-last > lookTime+stoodStill {
+		if now-last > checkInterval+pauseThreshold {
 			op.Paused = true
 		}
-		if last = now; h.Do(ctx, nothing) == nil {
+		if last = now; h.Do(ctx, noop) == nil {
 			op.Sure = now
 		}
 	}
 }
 
-func nothing(context.Context) error { return nil }
+func noop(context.Context) error { return nil }
 
-// number returns the epoch of the grant, which increases from grant to grant.
-func number(h held) uint64 {
+// epochOf returns the epoch of the grant, which increases from grant to grant.
+func epochOf(h held) uint64 {
 	_, n := hawser.SplitToken(h.Fence().Token)
 	return n
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// noticedWithin is the time allowed for the other nodes to learn a node's progress.
-const noticedWithin = 3 * time.Second
+// progressDelay is the time allowed for the other nodes to learn a node's progress.
+const progressDelay = 3 * time.Second
 
 // putBack replaces a node's files with an older copy. The node has then lost acknowledged entries,
 // so it must refuse to run, and a new node replaces it.
@@ -25,9 +25,9 @@ func putBack() Fault {
 	return Fault{Name: "put-back-one", Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i := exposed.choose(ctx, r, rng)[0]
 		if !r.Risk(i) {
-			return nothing("another node has lost data, or may")
+			return notInjected("another node has lost data, or may")
 		}
-		c := &copied{rig: r, node: i, renewals: r.Renewals(i)}
+		c := &staleCopy{rig: r, node: i, renewals: r.Renewals(i)}
 		if err := r.Kill(i); err != nil {
 			return Injury{}, err
 		}
@@ -46,8 +46,8 @@ func putBack() Fault {
 	}}
 }
 
-// copied is a node whose files were copied.
-type copied struct {
+// staleCopy is a node whose files were copied.
+type staleCopy struct {
 	rig      *testcluster.Rig
 	node     int
 	files    string
@@ -56,7 +56,7 @@ type copied struct {
 	outcome  string
 }
 
-func (c *copied) finish(ctx context.Context) error {
+func (c *staleCopy) finish(ctx context.Context) error {
 	r := c.rig
 	defer r.Safe(c.node)
 	defer func() { _ = os.RemoveAll(c.files) }()
@@ -71,7 +71,7 @@ func (c *copied) finish(ctx context.Context) error {
 		return &testcluster.ShownError{What: names([]int{c.node}) + " does not serve again after a copy was made", Err: err}
 	}
 	first := lastIndex(ctx, r, c.node)
-	async.Sleep(ctx, noticedWithin)
+	async.Sleep(ctx, progressDelay)
 	grown := lastIndex(ctx, r, c.node) > first
 	defer r.Damaged(c.node)()
 	if err := r.PutBack(c.node, c.files); err != nil {

@@ -17,26 +17,26 @@ import (
 
 func mutants() []mutant.Mutant { return append(mutant.All(), mutant.Simulated()...) }
 
-func (o *orders) setMutants(text string) error {
+func (o *options) setMutants(text string) error {
 	for name := range strings.SplitSeq(text, ",") {
 		before := len(o.mutants)
 		for _, m := range mutants() {
-			if m.Name == name || name == "all" && beyond(m) == "" {
+			if m.Name == name || name == "all" && unsupported(m) == "" {
 				o.mutants = append(o.mutants, m)
 			}
 		}
 		if len(o.mutants) == before {
 			return fmt.Errorf("%q is no mutant", name)
 		}
-		if why := beyond(o.mutants[before]); why != "" {
+		if why := unsupported(o.mutants[before]); why != "" {
 			return fmt.Errorf("the simulator cannot show %s, which needs %s", name, why)
 		}
 	}
 	return nil
 }
 
-// beyond returns a requirement of m that the simulator lacks, or "".
-func beyond(m mutant.Mutant) string {
+// unsupported returns a requirement of m that the simulator lacks, or "".
+func unsupported(m mutant.Mutant) string {
 	switch {
 	case m.Test != "":
 		return "a Go test"
@@ -50,9 +50,9 @@ func beyond(m mutant.Mutant) string {
 	return ""
 }
 
-// provoking lists additional fault kinds for mutants that jepsen triggers with its load, or with
+// extraFaults lists additional fault kinds for mutants that jepsen triggers with its load, or with
 // faults that the simulator lacks.
-var provoking = map[string][]string{
+var extraFaults = map[string][]string{
 	"repeat-forgotten": {"lost-answers"}, "repeat-forgotten-by-successor": {"lost-answers", "kill-leader"},
 	"message-repeat-forgotten": {"lost-answers"}, "rollback-repeat-forgotten": {"lost-answers"}, "transfer-done-again": {"lost-answers"},
 	"term-not-begun": {"kill-all", "transfers", "slow-disk-one"},
@@ -60,11 +60,11 @@ var provoking = map[string][]string{
 
 // kindsFor returns the fault kinds that m needs and the simulator supports.
 func kindsFor(m mutant.Mutant) []string {
-	return slices.DeleteFunc(slices.Concat(m.Faults, provoking[m.Name]), func(name string) bool { return !world.IsKind(name) })
+	return slices.DeleteFunc(slices.Concat(m.Faults, extraFaults[m.Name]), func(name string) bool { return !world.IsKind(name) })
 }
 
-// finder returns the name of an expected detector that found m, or "".
-func finder(m mutant.Mutant, o outcome) string {
+// detectedBy returns the name of an expected detector that found m, or "".
+func detectedBy(m mutant.Mutant, o outcome) string {
 	for _, v := range o.findings() {
 		// The name of a failure of a node starts with the node's name.
 		is := func(by string) bool { return v.Name == by || v.Checked == 0 && strings.HasSuffix(v.Name, by) }
@@ -89,18 +89,18 @@ func workloadsFor(m mutant.Mutant) []string {
 	return []string{"register"}
 }
 
-// controls is the number of seeds to run first with all mutants disabled.
-const controls = 3
+// controlSeeds is the number of seeds to run first with all mutants disabled.
+const controlSeeds = 3
 
-// hunt builds the simulator with the mutants, enables them one at a time, and prints how long each
+// runMutants builds the simulator with the mutants, enables them one at a time, and prints how long each
 // takes to detect.
-func hunt(ctx context.Context, o *orders, r *runner, out io.Writer) error {
+func runMutants(ctx context.Context, o *options, r *runner, out io.Writer) error {
 	root, err := mutant.Root(ctx)
 	if err != nil {
 		return err
 	}
 	// Always build the same set of mutants, so that the build is cached.
-	overlay, err := mutant.Switched(root, r.dir, slices.DeleteFunc(mutants(), func(m mutant.Mutant) bool { return beyond(m) != "" }))
+	overlay, err := mutant.Switched(root, r.dir, slices.DeleteFunc(mutants(), func(m mutant.Mutant) bool { return unsupported(m) != "" }))
 	if err != nil {
 		return err
 	}
@@ -108,11 +108,11 @@ func hunt(ctx context.Context, o *orders, r *runner, out io.Writer) error {
 		return err
 	}
 	control := *o
-	control.seeds = min(o.seeds, controls)
+	control.seeds = min(o.seeds, controlSeeds)
 	if err := explore(ctx, &control, r.run, out); err != nil {
 		return fmt.Errorf("with no mutant on, so that a hunt would prove nothing: %w", err)
 	}
-	say(out, "\nThat was with no mutant on.\n\n| mutant | found by | seeds | virtual time | processor time |\n|---|---|---|---|---|")
+	printf(out, "\nThat was with no mutant on.\n\n| mutant | found by | seeds | virtual time | processor time |\n|---|---|---|---|---|")
 	var missed []string
 	for _, m := range o.mutants {
 		r.mutant = m.Name
@@ -126,17 +126,17 @@ func hunt(ctx context.Context, o *orders, r *runner, out io.Writer) error {
 		if m.Name == "save-lost" { // a register sees its fiftieth version only at full load, without drawn faults
 			aimed.pace, aimed.isScripted = 1, true
 		}
-		t, found, err := search(ctx, &aimed, r.run, func(got outcome) bool { return finder(m, got) != "" })
+		t, found, err := search(ctx, &aimed, r.run, func(got outcome) bool { return detectedBy(m, got) != "" })
 		if err != nil {
 			return fmt.Errorf("mutant %s: %w", m.Name, err)
 		}
 		by := "**nobody**"
 		if found != nil {
-			by = finder(m, *found)
+			by = detectedBy(m, *found)
 		} else {
 			missed = append(missed, m.Name)
 		}
-		say(out, "| %s | %s | %d | %s | %s |", m.Name, by, t.runs, t.virtual.Round(time.Second), t.cpu.Round(100*time.Millisecond))
+		printf(out, "| %s | %s | %d | %s | %s |", m.Name, by, t.runs, t.virtual.Round(time.Second), t.cpu.Round(100*time.Millisecond))
 	}
 	if len(missed) > 0 {
 		return fmt.Errorf("%w: not found: %s", errFound, strings.Join(missed, ", "))

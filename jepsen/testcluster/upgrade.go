@@ -12,9 +12,9 @@ import (
 // Other returns the executable that the cluster is not running: the version under test or the
 // previous version.
 func (r *Rig) Other() string {
-	r.roles.mu.Lock()
-	defer r.roles.mu.Unlock()
-	if r.roles.previously {
+	r.slots.mu.Lock()
+	defer r.slots.mu.Unlock()
+	if r.slots.runsPrevious {
 		return r.program
 	}
 	return r.Previous
@@ -22,9 +22,9 @@ func (r *Rig) Other() string {
 
 // Settle records that all nodes have switched to program.
 func (r *Rig) Settle(program string) {
-	r.roles.mu.Lock()
-	defer r.roles.mu.Unlock()
-	r.roles.previously = program == r.Previous
+	r.slots.mu.Lock()
+	defer r.slots.mu.Unlock()
+	r.slots.runsPrevious = program == r.Previous
 	for i := range r.Nodes() {
 		r.Use(i, program)
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
@@ -18,37 +19,37 @@ import (
 )
 
 const (
-	// changePause is the delay between attempts at a membership change.
-	changePause = 100 * time.Millisecond
-	// leavesWithin is the max time for a node to exit after it learns of its removal.
-	leavesWithin = 10 * time.Second
+	// retryDelay is the delay between attempts at a membership change.
+	retryDelay = 100 * time.Millisecond
+	// leaveTimeout is the max time for a node to exit after it learns of its removal.
+	leaveTimeout = 10 * time.Second
 )
 
 // Risk reserves nodes for a fault that may destroy their data, until Safe is called. It returns
 // false if that would put more than a minority at risk.
-func (r *Rig) Risk(nodes ...int) bool { return r.roles.risk(nodes) }
+func (r *Rig) Risk(nodes ...int) bool { return r.slots.risk(nodes) }
 
 // Safe releases a reservation made by Risk.
-func (r *Rig) Safe(nodes ...int) { r.roles.safe(nodes) }
+func (r *Rig) Safe(nodes ...int) { r.slots.safe(nodes) }
 
 // AtRisk returns a node reserved by Risk, or -1.
-func (r *Rig) AtRisk() int { return r.roles.atRisk() }
+func (r *Rig) AtRisk() int { return r.slots.atRisk() }
 
 // Damaged records that a file of node i is damaged. The node may refuse to run until sound is
 // called or the node is replaced.
 func (r *Rig) Damaged(i int) (sound func()) {
 	var renewed, at int
-	r.roles.change(i, func(p *place) {
+	r.slots.change(i, func(p *slot) {
 		p.damaged, renewed = p.damaged+1, p.renewed
-		at = len(r.roles.damages)
-		r.roles.damages = append(r.roles.damages, Damage{Begin: time.Now()})
+		at = len(r.slots.damages)
+		r.slots.damages = append(r.slots.damages, Damage{Begin: time.Now()})
 	})
 	return func() {
-		r.roles.change(i, func(p *place) {
+		r.slots.change(i, func(p *slot) {
 			if p.renewed == renewed {
 				p.damaged--
 			}
-			r.roles.damages[at].End = time.Now()
+			r.slots.damages[at].End = time.Now()
 		})
 	}
 }
@@ -56,9 +57,9 @@ func (r *Rig) Damaged(i int) (sound func()) {
 // Damages returns the intervals in which files were damaged. Open intervals end at the current
 // time.
 func (r *Rig) Damages() []Damage {
-	r.roles.mu.Lock()
-	defer r.roles.mu.Unlock()
-	list := slices.Clone(r.roles.damages)
+	r.slots.mu.Lock()
+	defer r.slots.mu.Unlock()
+	list := slices.Clone(r.slots.damages)
 	for i := range list {
 		if list[i].End.IsZero() {
 			list[i].End = time.Now()
@@ -68,20 +69,20 @@ func (r *Rig) Damages() []Damage {
 }
 
 // Renewals returns the number of nodes that have started in slot i with an empty disk.
-func (r *Rig) Renewals(i int) int { return r.roles.get(i).renewed }
+func (r *Rig) Renewals(i int) int { return r.slots.get(i).renewed }
 
 // Removing records that node i is about to be removed, so it may exit.
-func (r *Rig) Removing(i int) { r.roles.change(i, func(p *place) { p.removed = true }) }
+func (r *Rig) Removing(i int) { r.slots.change(i, func(p *slot) { p.removed = true }) }
 
 // Refuses reports whether node i has exited and refuses to run with its files, for a reason that a
 // fault explains.
 func (r *Rig) Refuses(i int) bool {
 	p := r.Process(i)
-	return p != nil && !r.Running(i) && r.roles.get(i).refusesWith(p.ExitCode())
+	return p != nil && !r.Running(i) && r.slots.get(i).refusesWith(p.ExitCode())
 }
 
 // ID returns the ID of the last known voter in slot i.
-func (r *Rig) ID(i int) string { return r.roles.get(i).id }
+func (r *Rig) ID(i int) string { return r.slots.get(i).id }
 
 // Renew kills node i and starts a new node with an empty disk in its slot. The new node joins the
 // cluster as a standby by itself.
@@ -89,7 +90,7 @@ func (r *Rig) Renew(i int) error {
 	if err := r.clear(i); err != nil {
 		return err
 	}
-	r.roles.change(i, func(p *place) { p.away, p.removed, p.damaged, p.renewed = false, false, 0, p.renewed+1 })
+	r.slots.change(i, func(p *slot) { p.empty, p.removed, p.damaged, p.renewed = false, false, 0, p.renewed+1 })
 	return r.Start(i)
 }
 
@@ -98,7 +99,7 @@ func (r *Rig) clear(i int) error {
 	if err := r.Kill(i); err != nil {
 		return err
 	}
-	node, was := r.Nodes()[i], r.roles.get(i).replaced
+	node, was := r.Nodes()[i], r.slots.get(i).replaced
 	into, err := os.MkdirTemp(r.dir, node.Name+"-replaced-")
 	if err != nil {
 		return err
@@ -110,7 +111,7 @@ func (r *Rig) clear(i int) error {
 	} else if err := os.Rename(node.Dir, into); !errors.Is(err, os.ErrNotExist) {
 		errs = append(errs, err)
 	}
-	r.roles.change(i, func(p *place) { p.replaced = filepath.Dir(into) })
+	r.slots.change(i, func(p *slot) { p.replaced = filepath.Dir(into) })
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("an empty disk for node %s: %w", node.Name, err)
 	}
@@ -126,22 +127,22 @@ func (r *Rig) Whole(ctx context.Context) error {
 	}
 	defer func() { _ = conn.Close() }()
 	for {
-		if err := r.occupy(); err != nil {
+		if err := r.fillSlots(); err != nil {
 			return err
 		}
-		open := r.approach(ctx, conn.Cluster())
+		open := r.reconcile(ctx, conn.Cluster())
 		if open == nil {
 			break
 		}
-		if !async.Sleep(ctx, changePause) {
+		if !async.Sleep(ctx, retryDelay) {
 			return &ShownError{What: "the cluster is not whole again", Err: open}
 		}
 	}
-	return r.dismiss(ctx)
+	return r.stopSpare(ctx)
 }
 
-// occupy ensures that a node runs in every slot that should have one.
-func (r *Rig) occupy() error {
+// fillSlots ensures that a node runs in every slot that should have one.
+func (r *Rig) fillSlots() error {
 	if err := r.Revive(); err != nil {
 		return err
 	}
@@ -155,9 +156,9 @@ func (r *Rig) occupy() error {
 	return nil
 }
 
-// approach makes the next membership change for Whole. It returns an error that describes the
+// reconcile makes the next membership change for Whole. It returns an error that describes the
 // remaining work, or nil if there is none.
-func (r *Rig) approach(ctx context.Context, cluster *client.Cluster) error {
+func (r *Rig) reconcile(ctx context.Context, cluster *client.Cluster) error {
 	ids, err := r.identify(ctx)
 	if err != nil {
 		return err
@@ -186,16 +187,16 @@ func (r *Rig) approach(ctx context.Context, cluster *client.Cluster) error {
 		return errors.Join(fmt.Errorf("%s is still a member", id), cluster.Remove(ctx, id, false))
 	}
 	for i, id := range ids {
-		r.roles.change(i, func(p *place) { p.id, p.removed = id, false })
+		r.slots.change(i, func(p *slot) { p.id, p.removed = id, false })
 	}
 	return nil
 }
 
-// learn fetches and records the IDs of the nodes.
-func (r *Rig) learn(ctx context.Context) error {
+// recordIDs fetches and records the IDs of the nodes.
+func (r *Rig) recordIDs(ctx context.Context) error {
 	ids, err := r.identify(ctx)
 	for i, id := range ids {
-		r.roles.change(i, func(p *place) { p.id = id })
+		r.slots.change(i, func(p *slot) { p.id = id })
 	}
 	return err
 }
@@ -230,15 +231,15 @@ func (r *Rig) Status(ctx context.Context, i int) (client.Status, error) {
 	return s, nil
 }
 
-// dismiss empties the spare slot. If its node was removed from the cluster, dismiss waits for the
+// stopSpare empties the spare slot. If its node was removed from the cluster, dismiss waits for the
 // node to exit by itself.
-func (r *Rig) dismiss(ctx context.Context) error {
+func (r *Rig) stopSpare(ctx context.Context) error {
 	i := r.Spare()
-	if r.roles.isAway(i) {
+	if r.slots.isEmpty(i) {
 		return nil
 	}
-	r.roles.change(i, func(p *place) { p.away = true })
-	if !r.roles.get(i).removed {
+	r.slots.change(i, func(p *slot) { p.empty = true })
+	if !r.slots.get(i).removed {
 		return r.Kill(i) // it never became a member
 	}
 	select {
@@ -247,7 +248,7 @@ func (r *Rig) dismiss(ctx context.Context) error {
 			return fmt.Errorf("node %s was removed and ended with code %d", r.Nodes()[i].Name, code)
 		}
 		return nil
-	case <-time.After(leavesWithin):
+	case <-time.After(leaveTimeout):
 		return errors.Join(fmt.Errorf("node %s was removed and goes on", r.Nodes()[i].Name), r.Kill(i))
 	case <-ctx.Done():
 		return errors.Join(ctx.Err(), r.Kill(i))
@@ -267,4 +268,34 @@ func (r *Rig) Changed(i int, path string) {
 	if r.WithoutDisks == "" {
 		r.Disks[i].Changed(path)
 	}
+}
+
+// Copy copies the files of a stopped node, and returns the directory of the copy, which the caller
+// must remove. The error matches fs.ErrNotExist if the node has no files.
+func (r *Rig) Copy(i int) (string, error) {
+	node := r.Nodes()[i]
+	from := r.Below(i, node.Dir)
+	if _, err := os.Stat(from); err != nil {
+		return "", err
+	}
+	into, err := os.MkdirTemp(r.dir, node.Name+"-copy-")
+	if err != nil {
+		return "", err
+	}
+	return into, copyFiles(from, filepath.Join(into, "files"))
+}
+
+// PutBack kills a node and replaces its files with an older copy, like restoring a virtual machine.
+func (r *Rig) PutBack(i int, from string) error {
+	if err := r.clear(i); err != nil {
+		return err
+	}
+	return copyFiles(filepath.Join(from, "files"), r.Below(i, r.Nodes()[i].Dir))
+}
+
+func copyFiles(from, to string) error {
+	if out, err := exec.Command("cp", "-a", from, to).CombinedOutput(); err != nil {
+		return fmt.Errorf("copy %s: %w: %s", from, err, out)
+	}
+	return nil
 }

@@ -17,10 +17,10 @@ const (
 	headHeight                     = 64
 )
 
-// picture draws each system's calls per second as an SVG bar chart, with one panel per workload.
-func (r *report) picture() string {
-	var works []work
-	for _, w := range allWorks {
+// chart draws each system's calls per second as an SVG bar chart, with one panel per workload.
+func (r *report) chart() string {
+	var works []workload
+	for _, w := range allWorkloads {
 		for _, s := range allSystems {
 			if _, found := r.median(s.name, w.name); found {
 				works = append(works, w)

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// work is a workload, which is the same for all systems.
-type work struct {
+// workload is a workload, which is the same for all systems.
+type workload struct {
 	name, title string
 	clients     int
 	// rate is the number of calls started per second, regardless of earlier calls. If it is 0, each
@@ -23,7 +23,7 @@ type work struct {
 	job  func(st store, clients int) job
 }
 
-func (w work) id() string { return w.name }
+func (w workload) id() string { return w.name }
 
 // job is a workload bound to one system. All clients call its functions concurrently, each with its
 // own index.
@@ -38,7 +38,7 @@ type job struct {
 
 // The histories come last, because the background work that they cause would be charged to the next
 // workload.
-var allWorks = []work{
+var allWorkloads = []workload{
 	{"save-1", "save 1 KiB, 1 client", 1, 0, saves},
 	{"save-9", "save 1 KiB, 9 clients", 9, 0, saves},
 	{"save-64", "save 1 KiB, 64 clients", 64, 0, saves},

@@ -30,8 +30,8 @@ const (
 	followed      = 64
 )
 
-// narrowDisks throttles the disks of all nodes. The nodes may lag, but none may exit.
-func narrowDisks() Fault {
+// throttleDisks throttles the disks of all nodes. The nodes may lag, but none may exit.
+func throttleDisks() Fault {
 	return Fault{Name: "narrow-disk-all", Disks: true, Inject: func(_ context.Context, r *testcluster.Rig, _ *rand.Rand) (Injury, error) {
 		until, before := time.Now().Add(narrowFor), uint64(0)
 		for _, d := range r.Disks {
@@ -59,35 +59,35 @@ func narrowDisks() Fault {
 	}}
 }
 
-// narrowLinks kills a node, and makes it catch up over throttled links.
-func narrowLinks() Fault {
+// throttleLinks kills a node, and makes it catch up over throttled links.
+func throttleLinks() Fault {
 	return Fault{Name: "narrow-links-one", Network: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i := one.choose(ctx, r, rng)[0]
 		if err := r.Kill(i); err != nil {
 			return Injury{}, err
 		}
 		links := around(i, r.Hosts())
-		var mend func()
+		var restore func()
 		heal := func(context.Context) error {
-			mend = r.Network.Spoil(links, faultnet.Quality{Rate: narrowLink})
+			restore = r.Network.Spoil(links, faultnet.Quality{Rate: narrowLink})
 			err := startAgain(r, []int{i})
 			if err != nil {
-				mend()
+				restore()
 			}
 			return err
 		}
 		finish := func(ctx context.Context) error {
-			defer mend()
-			return follows(ctx, r, i)
+			defer restore()
+			return awaitCatchUp(ctx, r, i)
 		}
 		what := fmt.Sprintf("%s is down, and catches up over links of %d KiB a second", names([]int{i}), narrowLink>>10)
 		return Injury{What: what, Heal: heal, Finish: finish}, nil
 	}}
 }
 
-// follows waits until the log of node i has grown by followed entries, or has caught up with the
+// awaitCatchUp waits until the log of node i has grown by followed entries, or has caught up with the
 // leader's.
-func follows(ctx context.Context, r *testcluster.Rig, i int) error {
+func awaitCatchUp(ctx context.Context, r *testcluster.Rig, i int) error {
 	ctx, cancel := context.WithTimeout(ctx, followsWithin)
 	defer cancel()
 	first := uint64(0)
@@ -100,7 +100,7 @@ func follows(ctx context.Context, r *testcluster.Rig, i int) error {
 		if last != 0 && (last >= first+followed || leader >= 0 && last >= lastIndex(ctx, r, leader)) {
 			return nil
 		}
-		if !async.Sleep(ctx, stepPause) {
+		if !async.Sleep(ctx, retryDelay) {
 			return &testcluster.ShownError{What: fmt.Sprintf("%s got %d entries over a narrow link in %s", names([]int{i}), last-first, followsWithin)}
 		}
 	}
