@@ -191,7 +191,7 @@ func (h *livenessRun) runFault(ctx context.Context, r *testcluster.Rig, f nemesi
 	return l
 }
 
-// prober runs the probe clients, each of which saves its own agent.
+// prober runs the probe clients. Each saves its own agent.
 type prober struct {
 	recorder *history.Recorder
 	fault    string // part of the agents' names

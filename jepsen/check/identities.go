@@ -158,5 +158,6 @@ func (r *permissions) violation(op, revoked history.Op) string {
 	return ""
 }
 
-// minLeaderTime is how long a node must have known a leader before it is expected to act on it.
+// minLeaderTime is the time after which a node that knows a leader is expected to act on that
+// knowledge.
 const minLeaderTime = 200 * time.Millisecond

@@ -19,7 +19,7 @@ const ownSlack = 250 * time.Millisecond
 
 // checkOwners checks the owners of claims and locks: each epoch belongs to one client, epochs increase
 // from owner to owner, and ownership does not overlap. A paused owner may learn of its loss after
-// another client has taken over. owners counts and allows such overlaps, provided that the old
+// another client has taken over. checkOwners counts and allows such overlaps, provided that the old
 // owner was not certain of its ownership.
 func (v *Verdict) checkOwners(ops []history.Op) {
 	owned := v.checkEpochs(ops)

@@ -62,7 +62,7 @@ type Crew struct {
 	starts   int
 }
 
-// valueStride is the size of the range of values reserved for each process. lives is the offset added to
+// valueStride is the size of the range of values reserved for each process. idStride is the offset added to
 // client IDs at each restart.
 const (
 	valueStride = 1 << 32

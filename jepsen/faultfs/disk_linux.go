@@ -40,7 +40,7 @@ type Faults struct {
 	// The next SyncErrors syncs fail with SyncError. If SyncErrors is negative, all syncs fail.
 	SyncError  syscall.Errno
 	SyncErrors int
-	// SyncDelay is how long a sync takes.
+	// SyncDelay is the latency added to each sync.
 	SyncDelay time.Duration
 	// SyncHangs blocks all syncs while it is set.
 	SyncHangs bool

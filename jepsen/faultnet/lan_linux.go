@@ -182,7 +182,7 @@ func (l *LAN) Within(host int) []string {
 	return []string{"nsenter", "--net=/var/run/netns/" + l.hosts[host].namespace}
 }
 
-// Spoil degrades links until the caller calls mend, which it must do only once. Each link is a pair
+// Spoil degrades links until the caller calls restore, which it must do only once. Each link is a pair
 // of sender and receiver. The effects of several calls on one link accumulate.
 func (l *LAN) Spoil(links [][2]int, q Quality) (restore func()) { return degrade(l.links, links, q) }
 

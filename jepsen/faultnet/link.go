@@ -180,7 +180,7 @@ func (k *link) run() {
 
 func (k *link) close() { close(k.done) }
 
-// degrade degrades the links in some until mend is called.
+// degrade applies q to the links in some until restore is called.
 func degrade(all map[[2]int]*link, some [][2]int, q Quality) (restore func()) {
 	for _, k := range some {
 		all[k].degrade(&q)

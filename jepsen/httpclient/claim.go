@@ -54,7 +54,7 @@ func (c *Client) Claim(ctx context.Context, name string, ttl time.Duration, conf
 	return own, nil
 }
 
-// longPoll is how long a node is asked to wait for a claim.
+// longPoll is the max time for which a node holds a claim request.
 const longPoll = 2 * time.Second
 
 func (c *Claim) await(ctx context.Context) error {

@@ -231,7 +231,7 @@ func (r *Rig) Status(ctx context.Context, i int) (client.Status, error) {
 	return s, nil
 }
 
-// stopSpare empties the spare slot. If its node was removed from the cluster, dismiss waits for the
+// stopSpare empties the spare slot. If its node was removed from the cluster, stopSpare waits for the
 // node to exit by itself.
 func (r *Rig) stopSpare(ctx context.Context) error {
 	i := r.Spare()

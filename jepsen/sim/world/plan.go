@@ -20,7 +20,7 @@ type Plan struct {
 	// Order selects one of the plan's possible histories. Together with the seed, it determines
 	// goroutine scheduling, IDs and random timeouts.
 	Order int
-	// Duration is how long clients work, in virtual time.
+	// Duration is the clients' running time, in virtual time.
 	Duration time.Duration
 	// Pace multiplies the clients' pauses between operations, relative to jepsen.
 	Pace int
