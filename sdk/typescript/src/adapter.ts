@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /**
- * What the packages that keep the state of agent frameworks share. Programs do not need it.
+ * Helpers shared by the framework adapters. Applications do not need them.
  *
  * @module
  */
@@ -14,9 +14,12 @@ import { timeFor } from "./http.js";
 
 const plain = /%(20|24|26|2B|2C|3A|3B|3D|40|7C)/g; // " $&+,:;=@|" stay as they are
 const most = 256;
-const mostBytes = 32 << 20; // of the newest states
+const mostBytes = 32 << 20; // total size of the cached states
 
-/** Returns the options of an adapter. A client in their place, as Python takes it, must not mean the default cluster. */
+/**
+ * Validates and returns an adapter's options. It also accepts a bare client, as Python does, so
+ * that passing one does not silently select the default cluster.
+ */
 export function optionsOf<T extends { hawser?: Hawser }>(options: T): T {
   if (options instanceof Hawser) return { hawser: options as Hawser } as T;
   if (typeof options === "string" || typeof options.hawser === "string") {
@@ -25,13 +28,19 @@ export function optionsOf<T extends { hawser?: Hawser }>(options: T): T {
   return options;
 }
 
-/** Returns an id as text. It refuses a plain object, because all of those have the same text. */
+/**
+ * Converts an id to a string. It rejects plain objects, because they all convert to the same
+ * string.
+ */
 export function textOfId(id: unknown): string {
   if (typeof id !== "string" && String(id) === "[object Object]") throw new TypeError("an id is a text, not an object");
   return String(id);
 }
 
-/** Returns any text, such as the id of a thread, as one segment of an agent's name. `decodeURIComponent` undoes it. */
+/**
+ * Encodes any string, such as a thread id, as one segment of an agent name. `decodeURIComponent`
+ * reverses it.
+ */
 export function segmentOf(text: string): string {
   const name = encodeURIComponent(text).replace(plain, decodeURIComponent);
   return /^\.+$/.test(name) ? name.replaceAll(".", "%2E") : name; // "." and ".." are refused
@@ -65,7 +74,10 @@ export function textOfSegment(segment: string): string {
   }
 }
 
-/** Throws the error that a write by a handle would get because the agent is claimed. It writes nothing. */
+/**
+ * Throws the `fenced` error that a write through this handle would get if another process owns the
+ * agent. It writes nothing.
+ */
 export async function checkOwner(agent: Agent): Promise<void> {
   const mine = agent.fence()["Hawser-Fence"];
   const answer = await agent.db.call("GET", `claims/${agent.name}`);
@@ -76,7 +88,10 @@ export async function checkOwner(agent: Agent): Promise<void> {
   }
 }
 
-/** Loads a state by a handle. After a timeout it asks for the size, and tries again if a state so large needs more time. */
+/**
+ * Calls `load`. After a timeout it looks up the state's size, and retries with a longer timeout if
+ * the size requires one.
+ */
 export async function patiently<T>(agent: Agent, load: (agent: Agent) => Promise<T>): Promise<T> {
   try {
     return await load(agent);
@@ -89,15 +104,15 @@ export async function patiently<T>(agent: Agent, load: (agent: Agent) => Promise
   }
 }
 
-/** What is known of an agent. Those who use it take turns. */
+/** The cached data of one agent. Operations on it run one at a time. */
 export class Remembered {
-  /** Bytes of the newest state. */
+  /** The size of the newest state, in bytes. */
   size = 0;
-  /** How many calls wait or work. */
+  /** The number of queued or running operations. */
   users = 0;
   #turn: Promise<unknown> = Promise.resolve();
 
-  /** Works when all that was asked for before is done. */
+  /** Runs `work` after all earlier operations have finished. */
   protected async inTurn<T>(work: () => Promise<T>): Promise<T> {
     this.users++;
     const turn = this.#turn.then(work);
@@ -110,12 +125,12 @@ export class Remembered {
   }
 }
 
-/** One object for each agent that is in use, and those that were used last. */
+/** An LRU cache with one object per agent. Objects that are in use are never evicted. */
 export class Recent<T extends Remembered> {
   readonly #make: (agent: string) => T;
-  readonly #found = new Map<string, T>(); // the one that was used last stands last
+  readonly #found = new Map<string, T>(); // least recently used first
 
-  /** `make` returns the object for an agent's name. */
+  /** `make` creates the object for an agent name. */
   constructor(make: (agent: string) => T) {
     this.#make = make;
   }

@@ -1,25 +1,25 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Which jobs a worker looks at, and when. The queue may be longer than memory, so the agenda forgets jobs,
-// and says when the worker must list the queue to find them again.
+// Schedules when a worker checks each job. The queue may not fit in memory, so the agenda drops
+// jobs, and signals when the worker must list the queue to find them again.
 
 const longestTimer = 2 ** 31 - 1;
 
-/** @internal Holds up to `most` jobs that are due, and up to `most` jobs that are due later. */
+/** @internal Holds up to `max` jobs that are due, and up to `max` jobs that are due later. */
 export class Agenda {
-  /** The jobs to look at now, the oldest first. */
+  /** The jobs to check now, oldest first. */
   readonly #due = new Set<string>();
   readonly #later = new Map<string, { at: number; timer: ReturnType<typeof setTimeout> }>();
   readonly #most: number;
   readonly #onDue: () => void;
-  /** When the first forgotten job is due. */
+  /** The time when the first dropped job is due. */
   #missed = Number.POSITIVE_INFINITY;
   #isClosed = false;
   /** Ends the wait of `missed` or `found`. Only one call waits at a time. */
   #wake = () => {};
 
-  /** `onDue` is called when the time of a job has come. */
+  /** `onDue` is called when a job may have become due. */
   constructor(most: number, onDue: () => void) {
     this.#most = most;
     this.#onDue = onDue;
@@ -29,7 +29,10 @@ export class Agenda {
     return this.#due.size + this.#later.size;
   }
 
-  /** Plans the next look at a job in so many ms. `undefined` plans none. A look that is due already stays. */
+  /**
+   * Schedules the next check of a job in `ms` milliseconds, or none for `undefined`. A check that
+   * is already due stays.
+   */
   plan(name: string, ms: number | undefined): void {
     this.#cancel(name);
     if (this.#isClosed) return;
@@ -39,7 +42,10 @@ export class Agenda {
     this.#onDue();
   }
 
-  /** Plans a job from a list, as soon as there is room. A plan that exists may be newer than the list, and stays. */
+  /**
+   * Schedules a job from a listing, once there is capacity. An existing schedule may be newer than
+   * the listing, and is kept.
+   */
   async found(name: string, at: number): Promise<void> {
     while (!this.#isClosed && !(at > Date.now()) && this.#due.size >= this.#most) await this.#change(longestTimer);
     if (!this.#later.has(name)) this.plan(name, at - Date.now());
@@ -56,7 +62,7 @@ export class Agenda {
     return undefined;
   }
 
-  /** Forgets all plans for later, and asks for a list. */
+  /** Cancels all future checks, and requests a listing. */
   reset(): void {
     for (const name of this.#later.keys()) this.#cancel(name);
     this.#miss(0);
@@ -81,7 +87,7 @@ export class Agenda {
 
   #postpone(name: string, ms: number): void {
     const at = Date.now() + ms;
-    if (at >= this.#missed) return; // the list comes first
+    if (at >= this.#missed) return; // the next listing will find it
     this.#later.set(name, { at, timer: setTimeout(() => this.plan(name, 0), Math.min(ms, longestTimer)) });
     if (this.#later.size <= this.#most) return;
     const byTime = [...this.#later].sort(([, a], [, b]) => a.at - b.at);

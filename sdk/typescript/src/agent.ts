@@ -23,61 +23,62 @@ import { type Saving, type Sending, saveAll } from "./several.js";
 import { decode, type Encoded, encode, json } from "./state.js";
 import { type AgentInfo, type Diff, labelHeader, labelQuery, lastSave, type Version } from "./version.js";
 
-// A handle keeps the last state if its bytes are in this range, and sends other machines what differs.
+// A handle caches the last state if its size in bytes is in this range, and sends deltas to remote
+// nodes.
 const leastDelta = 64 << 10;
 const mostDelta = 16 << 20;
 
-/** What to save beside a state. */
+/** Options for `Agent.save`. */
 export interface SaveOptions {
-  /** By which `load` and `versions` find it. */
+  /** Labels by which `load` and `versions` can find the version. */
   labels?: Record<string, string>;
-  /** What wrote the state, for later readers. */
+  /** Identifies the format of the state, for later readers. */
   schema?: string;
-  /** What bytes are; `application/octet-stream` by default. */
+  /** The content type of a binary state. Default: `application/octet-stream`. */
   contentType?: string;
-  /** Saves also if somebody else has saved since the last load. */
+  /** Saves even if another writer has saved since the last load. */
   overwrite?: boolean;
-  /** Messages that leave the agent's inbox with the save. */
+  /** Messages to remove from the agent's inbox atomically with the save. */
   consume?: Iterable<Message>;
-  /** Agents, and the messages that they get with the save. */
+  /** Messages to send atomically with the save, as pairs of recipient and payload. */
   send?: Iterable<readonly [agent: string, payload: unknown]>;
 }
 
-/** Which state to load. */
+/** Options for `Agent.load`. */
 export interface LoadOptions<T> {
   /** The number of an older version. */
   version?: number;
-  /** The newest version that has these labels. */
+  /** Selects the newest version that has these labels. */
   labels?: Record<string, string>;
-  /** Returned if there is no agent. */
+  /** The value to return if the agent does not exist. */
   default?: T;
 }
 
-/** How long to wait for a message. */
+/** Options for waiting for a message. */
 export interface ReceiveOptions {
-  /** ms to wait; without end by default. */
+  /** The maximum wait in ms. Default: no limit. */
   timeout?: number;
-  /** Ends the wait. */
+  /** Cancels the wait. */
   signal?: AbortSignal;
 }
 
 /**
- * One line of work on an agent. It saves on top of what it has loaded or saved last, and a new
- * handle can only create the agent. Two handles of one agent notice each other by the error
- * code `conflict`.
+ * A handle to an agent. Each save is conditional on the version that the handle last loaded or
+ * saved, so a new handle can only create the agent. If another handle has saved in between, the
+ * save fails with the code `conflict`.
  */
 export class Agent {
   /** The name of the agent. */
   readonly name: string;
   /** @internal */
   readonly db: Hawser;
-  /** @internal ms that a node may take to restore the state. */
+  /** @internal Extra time in ms that a node may take to restore the state. */
   loadTime = 0;
   #head = 0;
   #seen: string | undefined;
-  /** A save whose answer was lost. The next one finds out whether it was executed. */
+  /** A save whose response was lost. The next save finds out whether it was applied. */
   #lost: { parent: number; sha256: string; what: string } | undefined;
-  /** The state on top of which the next save goes, if it is worth sending only what differs. */
+  /** The base state for the next delta, if a delta is worthwhile. */
   #base: Encoded["data"] | undefined;
   /** The number of the last message that receive has returned. */
   #taken = 0;
@@ -89,23 +90,23 @@ export class Agent {
     this.name = db.nameOf(name);
   }
 
-  /** The version on top of which this handle saves, 0 for none. */
+  /** The version that the next save is based on, or 0 for none. */
   get head(): number {
     return this.#head;
   }
 
-  /** @internal Returns headers that prove the ownership, if there is one. */
+  /** @internal Returns the fencing header, if this process owns the agent. */
   fence(): Record<string, string> {
     const fence = this.db.given(this.name);
     return fence ? { "Hawser-Fence": fence } : {};
   }
 
-  /** @internal Returns the condition of a save together with others, and the proof of ownership. */
+  /** @internal Returns the precondition and the fencing token for a batch save. */
   condition(): { if_match: number; seen: string | undefined; fence: string | undefined } {
     return { if_match: this.#head, seen: this.#seen, fence: this.fence()["Hawser-Fence"] };
   }
 
-  /** @internal Notes the version on top of which the next save goes. */
+  /** @internal Sets the version that the next save is based on. */
   stand(head: number, seen?: string | null, state?: Encoded["data"]): void {
     const isWorthIt = this.db.sendsDeltas && state && state.length >= leastDelta && state.length <= mostDelta;
     this.#base = isWorthIt ? state : undefined;
@@ -115,8 +116,8 @@ export class Agent {
   }
 
   /**
-   * Saves a state as the next version. Values are kept as JSON, and bytes as they are. What it
-   * consumes and sends happens with it, or not at all.
+   * Saves a state as the next version. Values are stored as JSON, and bytes unchanged. Messages are
+   * consumed and sent atomically with the save.
    */
   async save(state: unknown, options: SaveOptions = {}): Promise<Version> {
     const { labels, schema, contentType, overwrite, consume = [], send = [] } = options;
@@ -129,7 +130,7 @@ export class Agent {
     return this.write({ ...encoded, labels, schema, ...messages }, overwrite);
   }
 
-  /** @internal Saves what is encoded already. */
+  /** @internal Saves an encoded state. */
   async write(saving: Saving, overwrite = false): Promise<Version> {
     const { data, type, labels, schema, consume = [], send = [] } = saving;
     const hasMessages = consume.length + send.length > 0;
@@ -159,12 +160,12 @@ export class Agent {
           this.#head = found.version;
           this.#base = undefined;
           if (found.sha256 === hex(digest) && lost.what === what()) return found;
-        } else if (!overwrite) throw error; // else somebody has made the agent just now
+        } else if (!overwrite) throw error; // with overwrite, retry: another writer has just created the agent
       }
     }
   }
 
-  /** Sends a state, or only what differs from the one that it follows. */
+  /** Sends a state, in full or as a delta against the previous state. */
   async #put(data: Encoded["data"], headers: Record<string, string>, overwrite: boolean): Promise<Answer> {
     if (overwrite) return this.#change("PUT", "state", data, headers, await this.#latest());
     const condition = this.#condition();
@@ -188,13 +189,13 @@ export class Agent {
     return this.#change("PUT", "state", data, { ...headers, ...key, "Hawser-Attempt": "2" }, condition);
   }
 
-  /** Returns the headers that say on top of what to write. They also make a repetition recognisable. */
+  /** Returns the precondition headers of a write. They also let the node recognize a retry. */
   #condition(): Record<string, string> {
     const condition = this.#head === 0 ? { "If-None-Match": "*" } : { "If-Match": `"${this.#head}"` };
     return { ...condition, ...(this.#seen && { "Hawser-Seen": this.#seen }) };
   }
 
-  /** Returns the headers of a write that follows whatever is there. */
+  /** Returns the headers for a write on top of the newest version, whichever that is. */
   async #latest(): Promise<Record<string, string>> {
     try {
       const answer = await this.db.call("GET", `agents/${this.name}`);
@@ -230,8 +231,8 @@ export class Agent {
   }
 
   /**
-   * Returns the newest state, on top of which the next save goes. `version` and `labels` name an
-   * older one, and leave the handle where it is.
+   * Returns the newest state, and bases the next save on it. `version` and `labels` select an older
+   * state, and do not change the handle.
    */
   async load<T = unknown>(options: LoadOptions<T> = {}): Promise<T> {
     try {
@@ -244,20 +245,20 @@ export class Agent {
   }
 
   /**
-   * Returns the newest state like `load`, but `undefined` if this handle has loaded or saved it
-   * already. Then nothing is sent but the question.
+   * Like `load`, but returns `undefined` without transferring the state if this handle has already
+   * loaded or saved the newest version.
    */
   async loadNewer<T = unknown>(): Promise<T | undefined> {
     const found = await this.#read({}, this.#head);
     return found && (decode(found.data, found.type) as T);
   }
 
-  /** @internal Returns what load decodes. */
+  /** @internal Like `load`, but returns the encoded state. */
   async read(options: LoadOptions<unknown> = {}): Promise<Encoded> {
     return (await this.#read(options)) as Encoded;
   }
 
-  /** Returns a state, `undefined` if it is that of the version `unless`. */
+  /** Returns a state, or `undefined` if its version is `unless`. */
   async #read({ version, labels }: LoadOptions<unknown>, unless = 0): Promise<Encoded | undefined> {
     const label = labelQuery(labels);
     const isNewest = version === undefined && label.length === 0;
@@ -270,13 +271,13 @@ export class Agent {
       throw error;
     }
     if (answer.status === 304) return undefined;
-    const number = Number(answer.headers.get("ETag")?.replace(/^W\/|"/g, "")); // a proxy may make it weak
+    const number = Number(answer.headers.get("ETag")?.replace(/^W\/|"/g, "")); // a proxy may make the ETag weak
     if (digestHeader(await sha256(answer.body)) !== answer.headers.get("Repr-Digest")) throw corrupt(number, this.name);
     if (isNewest) this.stand(number, answer.headers.get("Hawser-Seen"), answer.body);
     return { data: answer.body, type: answer.headers.get("Content-Type") ?? "" };
   }
 
-  /** Returns what the cluster knows of the agent, such as its owner. */
+  /** Returns the agent's metadata, such as its owner. */
   async show(): Promise<AgentInfo> {
     return (await this.db.call("GET", `agents/${this.name}`)).json() as AgentInfo;
   }
@@ -297,12 +298,12 @@ export class Agent {
     }
   }
 
-  /** Compares two versions. 0 is the newest. */
+  /** Compares two versions. Version 0 means the newest. */
   async diff(from: number, to = 0): Promise<Diff> {
     return (await this.db.call("GET", `diff/${this.name}`, { query: { from, to } })).json() as Diff;
   }
 
-  /** Makes a new version with the state of an older one. */
+  /** Creates a new version with the state of an older version. */
   async rollback(version: number): Promise<Version> {
     if (this.#head === 0) this.#head = await this.#newestNumber();
     return this.#made(
@@ -310,7 +311,10 @@ export class Agent {
     );
   }
 
-  /** Makes a new agent with a state of this one, by default the newest. It shares the stored bytes. */
+  /**
+   * Creates a new agent from a version of this agent, by default the newest. The two share the
+   * stored data.
+   */
   async fork(name: string, options: { version?: number } = {}): Promise<Agent> {
     const body = JSON.stringify({ from: { agent: this.name, version: options.version ?? 0 } });
     const to = new Agent(this.db, name);
@@ -318,23 +322,25 @@ export class Agent {
     return to;
   }
 
-  /** Has retention keep a version, or no more. */
+  /** Pins or unpins a version. Retention never removes a pinned version. */
   async pin(version: number, pinned = true): Promise<void> {
     const headers = { "Content-Type": json };
     await this.db.call("POST", `pin/${this.name}`, { headers, body: JSON.stringify({ version, pinned }) });
   }
 
   /**
-   * Removes versions for good, all of them or none. The newest version, pinned ones and those in cuts
-   * stay: naming one throws an error with the code `refused`. What is gone already is no error.
+   * Removes versions permanently and atomically. It throws an error with the code `refused` for the
+   * newest version, a pinned version or a version in a cut. Versions that are already removed are
+   * ignored.
    */
   async remove(...versions: number[]): Promise<void> {
     await this.db.call("POST", `remove/${this.name}`, { headers: { "Content-Type": json }, body: JSON.stringify({ versions }) });
   }
 
   /**
-   * Deletes the agent with all of its versions, unless somebody has saved since the last load. `undelete`
-   * brings it back for 7 days, unless you set `purge`. That also works for a deleted agent.
+   * Deletes the agent and all of its versions, unless another writer has saved since the last load.
+   * `undelete` can restore it for 7 days, unless you set `purge`. You can also purge an agent that
+   * is already deleted.
    */
   async delete({ purge = false }: { purge?: boolean } = {}): Promise<void> {
     if (this.#head === 0) this.#head = purge ? ((await this.newest())?.version ?? 0) : await this.#newestNumber();
@@ -350,33 +356,39 @@ export class Agent {
     return version?.version ?? head;
   }
 
-  /** Brings back an agent that was deleted within 7 days, and returns its newest version. Load it before you save. */
+  /**
+   * Restores an agent that was deleted in the last 7 days, and returns its newest version. Load the
+   * agent before you save.
+   */
   async undelete(): Promise<Version> {
     return (await this.db.call("POST", `undelete/${this.name}`, { write: true })).json() as Version;
   }
 
-  /** Takes the agent from its owner, and lets everybody write until the next claim. */
+  /** Revokes the owner's claim, and allows any process to write until the next claim. */
   async unclaim(reason: string): Promise<void> {
     const headers = { "Content-Type": json, "Hawser-Instance": this.db.instance };
     await this.db.call("POST", `open/${this.name}`, { headers, body: JSON.stringify({ reason }), write: true });
   }
 
-  /** Sends the agent a message, and returns its number. It waits in the inbox until a save consumes it. */
+  /**
+   * Sends a message to the agent, and returns the message's number. The message stays in the inbox
+   * until a save consumes it.
+   */
   async send(payload: unknown, options: { labels?: Record<string, string> } = {}): Promise<number> {
     return this.db.sender.send(this.name, payload, options.labels);
   }
 
-  /** @internal Has receive begin again with the oldest message. */
+  /** @internal Makes `receive` start again at the oldest message. */
   again(): void {
     this.#taken = 0;
   }
 
   /**
-   * Waits for the agent's next message; `undefined` when the time is over. It stays in the inbox
-   * until a save consumes it, and a new handle begins again with the oldest.
+   * Waits for the agent's next message. The message stays in the inbox until a save consumes it,
+   * and a new handle starts at the oldest message.
    */
   receive(options?: { signal?: AbortSignal }): Promise<Message>;
-  /** Waits for some time only. */
+  /** Waits for the next message, and returns `undefined` after `timeout`. */
   receive(options: ReceiveOptions): Promise<Message | undefined>;
   async receive({ timeout = Number.POSITIVE_INFINITY, signal }: ReceiveOptions = {}): Promise<Message | undefined> {
     const end = performance.now() + timeout;
@@ -384,7 +396,7 @@ export class Agent {
       const found = await this.inbox(after, Math.min(Math.max(end - performance.now(), 0), longPoll), signal);
       for (const message of found) {
         after = message.number;
-        if (answers in message.labels) continue; // Turn.ask takes answers, or drops them
+        if (answers in message.labels) continue; // Turn.ask consumes or drops answers
         this.#taken = after;
         return message;
       }
@@ -392,7 +404,10 @@ export class Agent {
     }
   }
 
-  /** @internal Returns the oldest messages after a number, or waits so many ms for the next one. */
+  /**
+   * @internal Returns the oldest messages after the number `after`, waiting up to `ms` if there are
+   *   none.
+   */
   async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
     const wait = Math.round(ms);
     const answer = await this.db.call("GET", `messages/${this.name}`, { query: { after, wait_ms: wait }, wait, signal });
@@ -401,8 +416,8 @@ export class Agent {
   }
 
   /**
-   * Owns the agent while `work` runs: no other process can save it. Waits until the agent is free.
-   * If the ownership is lost, `own.signal` aborts and nothing more is written.
+   * Waits until the agent is free, and owns it while `work` runs, so that no other process can save
+   * it. If ownership is lost, `own.signal` aborts and further writes fail.
    */
   async claim<T>(work: (own: Owned) => Promise<T>, options: ClaimOptions = {}): Promise<T> {
     const query = { priority: options.priority };
@@ -411,11 +426,13 @@ export class Agent {
 
   /**
    * Makes a call that must not happen twice, such as a payment, and returns its result. If the
-   * journal of the agent has a result for `id`, that is returned and the call is not made. `key` is
-   * an idempotency key for the other side. Results are kept as JSON, and `Set`, `Map` and `Uint8Array`
-   * survive. A result of more than 1 MB, or one that cannot be kept, is returned, and other processes
-   * get the error `effect_result_gone`. While the cluster is away, the result waits for up to five
-   * minutes to be recorded. `parse` converts the recorded result, for the first call and for a replay.
+   * agent's journal has a result for `id`, it returns that result without calling. `key` is an
+   * idempotency key for the called service.
+   *
+   * Results are stored as JSON; `Set`, `Map` and `Uint8Array` are preserved. A result that is
+   * larger than 1 MB or cannot be stored is still returned, but other processes get the error
+   * `effect_result_gone`. If the cluster is unavailable, recording the result is retried for up to
+   * five minutes. `parse` converts the recorded result, both for the first call and for a replay.
    */
   effect<T, R>(id: string, call: (key: string) => Promise<T> | T, options: ParsedEffectOptions<T, R>): Promise<R>;
   /**
@@ -433,8 +450,9 @@ export class Agent {
   }
 
   /**
-   * Records what became of an effect that has thrown `effect_unknown`. `done`: it happened, and `effect` returns
-   * `result`. `retry`: it did not happen, and the next attempt calls. `failed`: it did not happen and must not.
+   * Records the outcome of an effect that threw `effect_unknown`. `done`: it happened, and `effect`
+   * returns `result`. `retry`: it did not happen, and the next attempt makes the call. `failed`: it
+   * did not happen and must not be retried.
    */
   async resolveEffect(id: string, state: "done" | "failed" | "retry", resolution: Resolution): Promise<void> {
     const body = JSON.stringify({ id, state, ...resolutionOf(state, resolution) });
@@ -442,10 +460,10 @@ export class Agent {
   }
 
   /**
-   * Has the cluster judge metrics by the agent's earlier ones. Returns what is odd, or "" for nothing.
-   * The cluster keeps the newest 500 sets of metrics, and judges from the 51st on. `hawser agent
-   * anomalies` and the console show an odd set for an hour. If the cluster is away, full or too old,
-   * the set is dropped.
+   * Submits metrics for anomaly detection against the agent's earlier metrics. Returns a
+   * description of the anomaly, or "" for none. The cluster keeps the newest 500 samples, and
+   * evaluates from the 51st on. `hawser agent anomalies` and the console show an anomalous sample
+   * for an hour. If the cluster is unavailable, full or too old, the sample is dropped.
    */
   async observe(metrics: Record<string, number>): Promise<string> {
     for (const [name, value] of Object.entries(metrics)) {
@@ -461,7 +479,7 @@ export class Agent {
   }
 }
 
-/** A handle to an agent that this process owns. It begins at the newest version. */
+/** A handle to an agent that this process owns. It starts at the newest version. */
 export class Owned extends Agent {
   /** Aborts when the ownership is lost. Pass it to whatever the agent calls. */
   readonly signal: AbortSignal;
@@ -469,7 +487,7 @@ export class Owned extends Agent {
   readonly hold: Hold;
   /** @internal Ends a wait for messages. */
   stop: AbortSignal;
-  /** @internal A version that a transaction made, and its `lastSave`. */
+  /** @internal A version that a transaction created, and its `lastSave`. */
   byTxn: [version: number, lastSave: number];
 
   /** @internal */
@@ -482,7 +500,10 @@ export class Owned extends Agent {
     this.byTxn = [this.head, Number(held.version?.txn && held.version.labels[lastSave]) || this.head];
   }
 
-  /** @internal The newest version that no transaction has made. A repeated step has the same, whatever came between. */
+  /**
+   * @internal The newest version that was not created by a transaction. It is stable across retries
+   *   of a step.
+   */
   get lastSave(): number {
     return this.byTxn[0] === this.head ? this.byTxn[1] : this.head;
   }
@@ -492,7 +513,10 @@ export class Owned extends Agent {
     this.hold.check();
   }
 
-  /** Gives up the agent unless this is called again within `ms`; without `ms` there is no limit. */
+  /**
+   * Releases the agent unless `progress` is called again within `ms`. Without `ms` there is no
+   * limit.
+   */
   progress(ms?: number): void {
     this.hold.progress(ms);
   }

@@ -10,7 +10,7 @@ export function hex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
-/** Returns so many random bytes as hex digits. */
+/** Returns `bytes` random bytes, hex-encoded. */
 export function random(bytes: number): string {
   return hex(crypto.getRandomValues(new Uint8Array(bytes)));
 }
@@ -22,12 +22,12 @@ export function base64(bytes: Uint8Array): string {
   return btoa(text);
 }
 
-/** Returns the bytes that base64 made text of. */
+/** Decodes base64. */
 export function fromBase64(text: string): Bytes {
   return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 }
 
-/** Returns parts as one. */
+/** Concatenates byte arrays. */
 export function join(parts: Uint8Array[]): Bytes {
   const all = new Uint8Array(parts.reduce((size, part) => size + part.length, 0));
   let end = 0;
@@ -39,7 +39,7 @@ export function join(parts: Uint8Array[]): Bytes {
 }
 
 const sync = builtin?.("node:crypto");
-const long = 1 << 20; // worth another thread
+const long = 1 << 20; // larger inputs are hashed on another thread
 
 /** Returns the SHA-256. */
 export async function sha256(data: Bytes): Promise<Uint8Array> {

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Calls to models, tools and services that survive failures on the other side.
+// Retries, timeouts and circuit breakers for calls to models, tools and services.
 
 import { NotDone } from "./effect.js";
 import { HawserError, invalid } from "./errors.js";
@@ -9,32 +9,43 @@ import { waiting } from "./health.js";
 import { sleep } from "./http.js";
 import { causes, isBusy, notExecuted, retryAfterMs, statusOf, verdict } from "./transient.js";
 
-/** How to call a target. */
+/** Options for a `CallPolicy`. */
 export interface CallPolicyOptions {
-  /** Says that a call may happen twice. Otherwise it is repeated only if the target says that nothing happened. */
+  /**
+   * Whether a call may safely happen twice. If false, it is retried only if the target reports that
+   * it did nothing.
+   */
   idempotent?: boolean;
-  /** How often a call is made at most; 5. */
+  /** The maximum number of attempts. Default: 5. */
   attempts?: number;
-  /** About so many ms lie before the second attempt, and up to three times as many before later ones; 1000. */
+  /**
+   * The approximate delay in ms before the second attempt. Later delays are up to three times as
+   * long. Default: 1000.
+   */
   pause?: number;
-  /** ms for an attempt; 30,000. */
+  /** The timeout of one attempt, in ms. Default: 30,000. */
   timeout?: number;
-  /** Attempts at a time, while others wait; 64. */
+  /** The maximum number of concurrent attempts. Further attempts wait. Default: 64. */
   concurrent?: number;
-  /** Attempts that begin in a second, while others wait; without a limit by default. */
+  /**
+   * The maximum number of attempts that start per second. Further attempts wait. Default: no limit.
+   */
   perSecond?: number;
 }
 
-const failures = 5; // in a row, which open the breaker
+const failures = 5; // consecutive failures that open the breaker
 const openFor = 3000;
-const mostPauses = 3; // a pause grows to so many times the first
-const mostAsked = 60_000; // ms of a Retry-After
+const mostPauses = 3; // maximum delay, as a multiple of the first
+const mostAsked = 60_000; // longest Retry-After that is honored, in ms
 const mostTimer = 2 ** 31 - 1;
-const look = 20; // ms between two looks for a free place
+const look = 20; // ms between checks for a free slot
 
-/** Retries, a breaker, a timeout and limits for the calls to one target. Keep one for each target. */
+/**
+ * Retries, a circuit breaker, a timeout and rate limits for calls to one target. Reuse one policy
+ * per target.
+ */
 export class CallPolicy {
-  /** Names what is called, in errors. */
+  /** The name of the target, for error messages. */
   readonly target: string;
   /** @internal */
   readonly options: Required<CallPolicyOptions>;
@@ -42,10 +53,10 @@ export class CallPolicy {
   #failures = 0;
   #next = 0;
   #openUntil = 0;
-  /** The one attempt that decides about an open breaker is under way. */
+  /** Whether the trial attempt of a half-open breaker is in flight. */
   #isTrying = false;
 
-  /** Makes a policy whose breaker is closed. */
+  /** Creates a policy with a closed breaker. */
   constructor(target: string, options: CallPolicyOptions = {}) {
     const { idempotent = false, attempts = 5, pause = 1000, timeout = 30_000, concurrent = 64 } = options;
     const limits = { attempts, timeout, concurrent, perSecond: options.perSecond ?? Number.POSITIVE_INFINITY };
@@ -56,10 +67,10 @@ export class CallPolicy {
   }
 
   /**
-   * Calls `work`, again if it fails or returns a `Response` that says "later". Pass the signal on: it aborts at
-   * the timeout. Trouble of the target ends in the error `call_failed`, after which `Hawser.run` repeats the
-   * step. Permanent errors are thrown as they are: `NotDone`, a status such as 401, a bug such as a
-   * `TypeError`, and an error with `transient: false`.
+   * Calls `work`, and retries if it fails or returns a `Response` with a retryable status. Pass the
+   * signal on: it aborts at the timeout. If the target keeps failing, `call` throws `call_failed`,
+   * and `Hawser.run` then retries the step. Permanent errors are rethrown unchanged: `NotDone`, a
+   * status such as 401, a bug such as a `TypeError`, and an error with `transient: false`.
    */
   async call<T>(work: (signal: AbortSignal) => Promise<T> | T, options: { signal?: AbortSignal } = {}): Promise<T> {
     const repeat = () => this.#repeat(work, options.signal);
@@ -70,7 +81,7 @@ export class CallPolicy {
     let last: unknown;
     for (let made = 1; ; made++) {
       const isTrial = await this.#enter(made - 1, last, signal);
-      let isWell: boolean | undefined; // a cancelled attempt says nothing
+      let isWell: boolean | undefined; // stays undefined for a cancelled attempt
       try {
         const result = await this.#attempt(work, signal);
         isWell = true;
@@ -94,7 +105,7 @@ export class CallPolicy {
     return this.options.idempotent || causes(error).some((cause) => cause.transient || notExecuted.includes(statusOf(cause)));
   }
 
-  /** Ends at the timeout, also if `work` ignores its signal. */
+  /** Runs one attempt, and rejects at the timeout even if `work` ignores its signal. */
   async #attempt<T>(work: (signal: AbortSignal) => Promise<T> | T, outer: AbortSignal | undefined): Promise<T> {
     const { timeout } = this.options;
     const late = new AbortController();
@@ -117,7 +128,7 @@ export class CallPolicy {
     return new HawserError({ code: "call_failed", retry: "backoff", detail, attempts }, { cause: last });
   }
 
-  /** Waits for a place within the limits, and reports whether this attempt decides about the breaker. */
+  /** Waits for a free slot, and reports whether this attempt is the breaker's trial. */
   async #enter(made: number, last: unknown, signal: AbortSignal | undefined): Promise<boolean> {
     for (;;) {
       signal?.throwIfAborted();
@@ -143,7 +154,7 @@ export class CallPolicy {
   }
 }
 
-/** Returns what `work` returns, except a response whose status says "later". */
+/** Returns the result of `work`, but throws if it is a response with a retryable status. */
 export async function checked<T>(work: () => Promise<T> | T): Promise<T> {
   const result = await work();
   if (!(result instanceof Response && isBusy(result.status))) return result;
@@ -151,7 +162,7 @@ export async function checked<T>(work: () => Promise<T> | T): Promise<T> {
   throw Object.assign(new Error(`HTTP ${result.status}`), { response: result });
 }
 
-/** Waits for a promise, but no longer than until a signal aborts. */
+/** Waits for a promise, and rejects if the signal aborts first. */
 export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const stop = () => reject(signal.reason);
@@ -161,7 +172,7 @@ export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Prom
   });
 }
 
-/** Reports whether an error says that the target is well, and that another attempt would fail too. */
+/** Reports whether an error means that the target is healthy and a retry would fail too. */
 export function isPermanent(error: unknown): boolean {
   const isBug = error instanceof TypeError || error instanceof ReferenceError || error instanceof RangeError;
   return error instanceof NotDone || !(verdict(error) ?? !isBug);

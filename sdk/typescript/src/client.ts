@@ -20,48 +20,62 @@ import type { AgentInfo, Version, VersionRef } from "./version.js";
 import { type TransactOptions, transact } from "./votes.js";
 import { Watch, type WatchOptions } from "./watch.js";
 
-const askerTtl = 30_000; // ms that a program may stand still without losing its answer
+const askerTtl = 30_000; // ms that a program may stall without losing its answer
 
-/** Where the cluster is. */
+/** Options for connecting to a cluster. */
 export interface HawserOptions {
-  /** Addresses of nodes, separated by commas; `$HAWSER_URL`, or the node on this machine. */
+  /** Comma-separated node addresses. Default: `$HAWSER_URL`, or the node on this machine. */
   url?: string;
-  /** `$HAWSER_NAMESPACE`, or `default`. */
+  /** The namespace of the agents. Default: `$HAWSER_NAMESPACE`, or `default`. */
   namespace?: string;
-  /** Proves who calls; `$HAWSER_TOKEN`. It is sent as `Authorization: Bearer`. */
+  /** The token to send as `Authorization: Bearer`. Default: `$HAWSER_TOKEN`. */
   token?: string;
-  /** A file with the token, which is read again when it changes; `$HAWSER_TOKEN_FILE`. */
+  /**
+   * A file that contains the token, and is reloaded when it changes. Default: `$HAWSER_TOKEN_FILE`.
+   */
   tokenFile?: string;
-  /** A file with the certificates to trust for https; `$HAWSER_TLS_CA`. Not in browsers. */
+  /**
+   * A file with the CA certificates to trust for HTTPS. Not supported in browsers. Default:
+   * `$HAWSER_TLS_CA`.
+   */
   tlsCa?: string;
-  /** A file with a certificate that proves who calls; `$HAWSER_TLS_CLIENT_CERT`. */
+  /** A file with the client certificate. Default: `$HAWSER_TLS_CLIENT_CERT`. */
   tlsClientCert?: string;
-  /** A file with its key; `$HAWSER_TLS_CLIENT_KEY`. */
+  /** A file with the client certificate's key. Default: `$HAWSER_TLS_CLIENT_KEY`. */
   tlsClientKey?: string;
-  /** A context of the command `hawser context`, which says what is not given here; `$HAWSER_CONTEXT`. */
+  /**
+   * The name of a context from `hawser context`, which supplies the options not given here.
+   * Default: `$HAWSER_CONTEXT`.
+   */
   context?: string;
-  /** ms for one call with all of its repetitions, not counting while a state is being sent or received; 10,000. */
+  /**
+   * The timeout in ms of one call, including retries but excluding the time spent transferring a
+   * state. Default: 10,000.
+   */
   timeout?: number;
-  /** The name of this process for others, such as in lists of owners; `$HAWSER_INSTANCE`, or a random one. */
+  /**
+   * The name that identifies this process, for example in lists of owners. Default:
+   * `$HAWSER_INSTANCE`, or a random name.
+   */
   instance?: string;
 }
 
-/** A cluster. One is enough for a process. */
+/** A client of a cluster. One client per process is enough. */
 export class Hawser {
-  /** Where the names of its agents are unique. */
+  /** The namespace of the client's agents. */
   readonly namespace: string;
   /** @internal */
   readonly keeper: Keeper;
   /** @internal */
   readonly sender = new Sender(this);
-  /** @internal Whether saves of large states send only what differs. */
+  /** @internal Whether large states are saved as deltas. */
   sendsDeltas: boolean;
   /** @internal Whether all nodes are on this machine. */
   readonly isLocal: boolean;
   readonly #transport: Transport;
   #instance: string | undefined;
 
-  /** Names a cluster, by options or by its `url` alone. It connects when it is first used. */
+  /** Creates a client from options or a URL. It connects on first use. */
   constructor(given: HawserOptions | string = {}) {
     const options = typeof given === "string" ? { url: given } : given;
     const said = environment(options.context, Boolean(options.url));
@@ -77,7 +91,7 @@ export class Hawser {
     this.keeper = new Keeper(this.#transport);
   }
 
-  /** The name of this process for others. */
+  /** The name that identifies this process to other processes. */
   get instance(): string {
     this.#instance ??= `js-${random(6)}`;
     return this.#instance;
@@ -88,13 +102,19 @@ export class Hawser {
     return variable("HAWSER_AGENT") === `${this.namespace}/${name}` ? variable("HAWSER_FENCE") : undefined;
   }
 
-  /** @internal Returns the name of an agent. `$HAWSER_AGENT` of `hawser agent run` has the namespace before the name. */
+  /**
+   * @internal Returns an agent's name without the namespace prefix that `hawser agent run` puts in
+   *   `$HAWSER_AGENT`.
+   */
   nameOf(agent: string): string {
     const name = String(agent).slice(this.namespace.length + 1);
     return agent === `${this.namespace}/${name}` && this.given(name) ? name : agent;
   }
 
-  /** Calls a route of the HTTP API within the namespace, for what this package has no method for. */
+  /**
+   * Calls a route of the HTTP API in the client's namespace. Use it for routes that this package
+   * has no method for.
+   */
   async call(method: string, path: string, call: Call = {}): Promise<Answer> {
     return this.#transport.call(method, path, { ...call, query: { namespace: this.namespace, ...call.query } });
   }
@@ -109,7 +129,10 @@ export class Hawser {
     return this.pages<AgentInfo>("agents", "agents", { prefix: options.prefix }, options.limit);
   }
 
-  /** Sets which versions of the agents below a prefix are kept, and returns how many versions that removes. */
+  /**
+   * Sets the retention rules for the agents below a prefix, and returns the number of versions that
+   * the rules remove.
+   */
   async setRetention(prefix: string, options: RetentionOptions): Promise<number> {
     if (typeof prefix !== "string") throw new TypeError(`the prefix is a string, "" for the whole namespace, not ${prefix}`);
     const query = { prefix, dry_run: String(Boolean(options.dryRun)) };
@@ -117,14 +140,16 @@ export class Hawser {
     return (answer.json() as { versions: number }).versions;
   }
 
-  /** Removes the rules of a prefix, so that those of the next shorter prefix count. */
+  /**
+   * Removes the retention rules of a prefix, so that the rules of the next shorter prefix apply.
+   */
   async removeRetention(prefix: string): Promise<void> {
     await this.call("DELETE", "retention", { query: { prefix }, write: true });
   }
 
   /**
-   * Saves several agents at once, each on top of what its handle has loaded, or none. All
-   * differences together may have 192 KiB.
+   * Saves several agents atomically, each based on the version that its handle has loaded. The
+   * deltas may total 192 KiB.
    */
   async saveAll(states: Iterable<readonly [agent: Agent, state: unknown]>): Promise<Version[]> {
     return saveAll(
@@ -134,17 +159,18 @@ export class Hawser {
   }
 
   /**
-   * Loads up to 1,000 states with one request, in their order; `undefined` stands for one that is not
-   * there. Version 0 is the newest, and all newest ones are of the same moment.
+   * Loads up to 1,000 states in one request, and returns them in order, with `undefined` for a
+   * missing state. Version 0 means the newest, and all newest versions are read at the same point
+   * in time.
    */
   async loadAll(wanted: Iterable<VersionRef>): Promise<unknown[]> {
     return loadAll(this, Array.from(wanted));
   }
 
   /**
-   * Changes several agents together or not at all: saves what `work` has loaded and changed. If
-   * somebody else has saved one of them meanwhile, it throws an error with the code `conflict`, and
-   * nothing is changed. Then call it again.
+   * Atomically saves the agents that `work` has loaded and changed. If another writer has saved one
+   * of them meanwhile, it changes nothing and throws an error with the code `conflict`. You can
+   * then call it again.
    */
   async transaction<T>(work: (transaction: Transaction) => Promise<T>): Promise<T> {
     const transaction = new Transaction(this);
@@ -154,14 +180,14 @@ export class Hawser {
   }
 
   /**
-   * Asks an agent, and waits for its answer; `undefined` when the time is over. This is for programs:
-   * the answer is lost with this process, and `Turn.ask` finds it again.
+   * Sends a question to an agent, and waits for the answer. The answer is lost if this process
+   * dies. In a step, use `Turn.ask`, which recovers it.
    */
   ask(agent: string, question: unknown, options?: { signal?: AbortSignal }): Promise<Message>;
-  /** Waits for some time only. */
+  /** Asks an agent, and returns `undefined` after `timeout`. */
   ask(agent: string, question: unknown, options: ReceiveOptions): Promise<Message | undefined>;
   async ask(agent: string, question: unknown, options: ReceiveOptions = {}): Promise<Message | undefined> {
-    const asker = this.agent(`questions/${random(16)}`); // for the inbox that the answer needs
+    const asker = this.agent(`questions/${random(16)}`); // provides an inbox for the answer
     return asker.claim(
       async (own) => {
         const questions = new Questions(own);
@@ -176,41 +202,48 @@ export class Hawser {
   }
 
   /**
-   * Asks the owners of agents to change them together, and returns the new versions by agent. Each owner gets its
-   * payload in `prepare` of `run`, in any language, and votes. A no or a missing vote throws `txn_aborted` and
-   * changes nothing. After `outcome_unknown` the states of the agents tell what happened. A step uses `Turn.transact`.
+   * Asks the owners of agents to change them atomically, and returns the new version of each agent.
+   * Each owner, in any language, receives its payload in the `prepare` function of `run`, and
+   * votes. A no vote or a missing vote changes nothing and throws `txn_aborted`. After
+   * `outcome_unknown`, read the agents' states to find the outcome. In a step, use `Turn.transact`.
    */
   async transact(payloads: Record<string, unknown>, options: TransactOptions = {}): Promise<Record<string, number>> {
     return transact(this, payloads, options);
   }
 
-  /** Makes this process an instance of a service, under the name `instance`, until the registration is closed. */
+  /**
+   * Registers this process as an instance of a service, under the name `instance`, until the
+   * registration is closed.
+   */
   async register(service: string, address: string, options: RegisterOptions = {}): Promise<Registration> {
     return register(this, service, address, options);
   }
 
-  /** Returns a caller of a service's instances, with a `CallPolicy` of these options. Keep it. */
+  /**
+   * Returns a client for a service's instances, with a `CallPolicy` made from the options. Reuse it
+   * across calls.
+   */
   service(name: string, options: CallPolicyOptions = {}): Service {
     return new Service(this, name, new CallPolicy(name, options));
   }
 
-  /** Watches what happens to agents and locks, from the moment at which this returns. */
+  /** Watches the events of agents and locks, starting when this method returns. */
   async watch(options: WatchOptions = {}): Promise<Watch> {
     return new Watch(this, options).open();
   }
 
   /**
-   * Holds a lock while `work` runs, whatever dies meanwhile. The signal aborts if the lock is lost;
-   * `fence` proves the ownership to others: a later holder has a higher one.
+   * Holds a lock while `work` runs. The signal aborts if the lock is lost. `fence` is a fencing
+   * token: a later holder has a higher one.
    */
   async lock<T>(name: string, work: (held: Lock) => Promise<T>, options: LockOptions = {}): Promise<T> {
     return hold(this, "locks", name, options, { capacity: options.capacity }, work);
   }
 
   /**
-   * Runs an agent in steps, in one process at a time, and returns its last state. Every step is
-   * saved; when the process dies, another one that runs the same agent repeats the step that was
-   * cut short, and continues. A step returns `done` to end the agent.
+   * Runs an agent in steps, in one process at a time, and returns its final state. Every step is
+   * saved. If the process dies, another process that runs the same agent repeats the interrupted
+   * step and continues. A step returns `done` to finish the agent.
    */
   async run<S>(name: string, step: Step<S>, options: RunOptions<S>): Promise<S> {
     return new Runner(this.agent(name), step, options).run();

@@ -6,15 +6,15 @@
 import { type Bytes, join } from "./bytes.js";
 
 export const deltaType = "application/vnd.hawser.delta";
-const anchor = 16; // bytes by which the place after a change is recognised
-const firstReach = 16; // bytes from a change to the first anchor, then four times as far each time
+const anchor = 16; // length in bytes of the match that resynchronizes after a change
+const firstReach = 16; // bytes from a change to the first anchor; each further anchor is four times as far
 const mostInserted = 1 << 20;
 const mostCopies = 1000;
-const mostLooks = 1 << 20; // at places that may be an anchor, which take 0.3 s
+const mostLooks = 1 << 20; // candidate anchor positions to compare; this many take 0.3 s
 
 /**
- * Returns a delta that turns `base` into `state`, or undefined if too much differs to be worth it. It
- * finds what was inserted, replaced or removed. Parts that changed their order are inserted again.
+ * Returns a delta that turns `base` into `state`, or undefined if they differ too much. It detects
+ * insertions, replacements and deletions. Reordered parts are inserted again.
  */
 export function difference(base: Bytes, state: Bytes): Bytes | undefined {
   const operations: number[] = [];
@@ -39,7 +39,7 @@ export function difference(base: Bytes, state: Bytes): Bytes | undefined {
   return join([Uint8Array.from(head), Uint8Array.from(operations), text]);
 }
 
-/** Returns what a delta makes of `base`. Its literals are as they are (format 0x10). */
+/** Applies a delta to `base`. The delta's literals must be uncompressed (format 0x10). */
 export function apply(base: Bytes, delta: Bytes): Bytes {
   let at = 1;
   const number = () => {
@@ -89,7 +89,7 @@ function nextCopy(base: Bytes, at: number, state: Bytes, done: number, looks: { 
   return { start: base.length - rest, insert: state.length - done - rest, same: rest };
 }
 
-/** Returns where some bytes begin, between two places, or -1. */
+/** Returns the first index of `wanted` between `from` and `to`, or -1. */
 function find(state: Bytes, wanted: Bytes, from: number, to: number, looks: { left: number }): number {
   for (let i = state.indexOf(wanted[0] as number, from); i >= 0 && i <= to; i = state.indexOf(wanted[0] as number, i + 1)) {
     if (looks.left-- < 0) return -1;
@@ -98,7 +98,7 @@ function find(state: Bytes, wanted: Bytes, from: number, to: number, looks: { le
   return -1;
 }
 
-/** Returns how many bytes are the same from a[i] and b[j] on. */
+/** Returns the length of the common prefix of a[i:] and b[j:]. */
 function alike(a: Bytes, i: number, b: Bytes, j: number): number {
   const most = Math.min(a.length - i, b.length - j);
   let same = 0;
@@ -106,7 +106,7 @@ function alike(a: Bytes, i: number, b: Bytes, j: number): number {
   return same;
 }
 
-/** Returns how many bytes are the same before a[aEnd] and b[bEnd], and not before a[i] and b[j]. */
+/** Returns the length of the common suffix of a[i:aEnd] and b[j:bEnd]. */
 function alikeBefore(a: Bytes, i: number, aEnd: number, b: Bytes, j: number, bEnd: number): number {
   const most = Math.min(aEnd - i, bEnd - j);
   let same = 0;

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Calls to the outside that must not happen twice.
+// Effects: external calls that must not happen twice.
 
 import type { Agent } from "./agent.js";
 import { random } from "./bytes.js";
@@ -13,7 +13,7 @@ import type { Recorded } from "./recorded.js";
 import { decodeResult, encodeResult, unpack } from "./result.js";
 import { decodeJson, stringify } from "./state.js";
 
-/** ms that an outcome waits for a cluster that is away. */
+/** How long to retry recording an outcome while the cluster is unavailable, in ms. */
 const recordTime = 300_000;
 const mostResult = 1_000_000;
 const mostReason = 256;
@@ -22,16 +22,16 @@ const notKept = "hawser: this effect has happened, and its result is not kept";
 /** The receipts of each client. */
 const receipts = new WeakMap<object, Receipts>();
 
-/** How to make a call that must not happen twice. */
+/** Options for an effect. */
 export interface EffectOptions {
   /**
-   * What to do if a process died during the call: `retry` makes it again with the same key, `skip`
-   * goes on without it, and `ask`, the default, throws until somebody records what happened.
+   * What to do if a process died during the call. `retry` calls again with the same key, `skip`
+   * continues without the call, and `ask`, the default, throws until the effect is resolved.
    */
   onUnknown?: "ask" | "retry" | "skip";
-  /** What it is, for people. */
+  /** A human-readable description. */
   description?: string;
-  /** What the call is made with. Another input under the same id is refused. */
+  /** The input of the call. A different input under the same id is rejected. */
   input?: unknown;
 }
 
@@ -47,9 +47,9 @@ export type AnyEffectOptions = EffectOptions & { parse?: (recorded: never) => un
 /** The effect that an error with the code `effect_unknown` is about. */
 export const unknownEffects = new WeakMap<object, { agent: Agent; id: string }>();
 
-/** What somebody has found out about an effect. */
+/** The outcome of an effect, as determined by an operator or a program. */
 export interface Resolution {
-  /** How you found out. */
+  /** How you determined the outcome. */
   reason: string;
   /** The result of an effect that is done. */
   result?: unknown;
@@ -57,7 +57,7 @@ export interface Resolution {
   force?: boolean;
 }
 
-/** Returns a resolution as a node takes it. */
+/** Converts a resolution to its request body. */
 export function resolutionOf(state: string, { reason, result, force }: Resolution): object {
   if (result === undefined) return { reason, force };
   if (state !== "done") throw invalid(`only an effect that is "done" has a result, not one that is ${JSON.stringify(state)}`);
@@ -66,13 +66,15 @@ export function resolutionOf(state: string, { reason, result, force }: Resolutio
   return { reason, force, result: text };
 }
 
-/** Thrown by the function of an effect to say that the call did not happen, and must not. */
+/**
+ * Thrown by an effect's function to report that the call did not happen and must not be retried.
+ */
 export class NotDone extends Error {
   /** The name of the class. */
   override readonly name = "NotDone";
 }
 
-/** What the journal says of an effect. */
+/** The journal entry of an effect. */
 interface Effect {
   /** Whether to make the call now. */
   run: boolean;
@@ -84,7 +86,7 @@ interface Effect {
   result_base64?: string;
 }
 
-/** Makes a call unless the journal has its result, and returns that. */
+/** Returns an effect's recorded result, and makes the call first if the journal has none. */
 export async function runOnce(
   agent: Agent,
   id: string,
@@ -112,7 +114,7 @@ class Attempt {
   readonly #id: string;
   readonly #options: EffectOptions;
   readonly #receipt: Receipt;
-  /** The end is recorded with it, even if the claim is over by then. */
+  /** The outcome is recorded with this fence, even if the claim has ended by then. */
   readonly #fence: Record<string, string>;
 
   constructor(agent: Agent, id: string, options: EffectOptions, receipt: Receipt) {
@@ -135,7 +137,7 @@ class Attempt {
       receipt.stage = "nothing";
       throw error;
     }
-    this.#agent.fence(); // this process may have stood still since it asked
+    this.#agent.fence(); // this process may have stalled and lost the claim since the request
     receipt.stage = "nothing";
     let value: unknown;
     try {
@@ -149,7 +151,7 @@ class Attempt {
     return this.#result();
   }
 
-  /** Begins the effect, after telling the journal what an earlier attempt could not. */
+  /** Begins the effect, after recording any outcome that an earlier attempt failed to record. */
   async #begin(): Promise<Effect> {
     const receipt = this.#receipt;
     const { onUnknown, description, input } = this.#options;
@@ -157,10 +159,10 @@ class Attempt {
     if (receipt.stage === "not recorded") {
       await this.#finish().catch((error) => {
         if (!hasCode(error, "request_mismatch", "not_found", "invalid")) throw error;
-        receipt.stage = "nothing"; // the journal has another outcome, or will never take this one
+        receipt.stage = "nothing"; // the journal has a different outcome, or will never accept this one
       });
     }
-    if (receipt.stage !== "not called") receipt.nonce = random(16); // else the journal recognises the earlier attempt
+    if (receipt.stage !== "not called") receipt.nonce = random(16); // otherwise reuse the nonce, so that the journal recognizes the earlier attempt
     if (receipt.stage === "nothing") Object.assign(receipt, { stage: "not called", outcome: {} });
     const headers = { ...this.#headers(), "Hawser-Instance": this.#agent.db.instance };
     const query = { id: this.#id, policy: onUnknown, description };
@@ -172,12 +174,14 @@ class Attempt {
     return known;
   }
 
-  /** Returns the result of an effect that is not run now, or throws why there is none. */
+  /**
+   * Returns the recorded result of an effect, or throws an error that explains why there is none.
+   */
   #recall(effect: Effect): unknown {
     const refuse = (code: string, detail: string) =>
       new HawserError({ code, retry: "never", detail: `effect ${JSON.stringify(this.#id)} of ${this.#agent.name} ${detail}` });
     if (effect.result === notKept) {
-      // An upgraded node throws by itself.
+      // An upgraded node returns this error itself.
       throw refuse(
         "effect_result_gone",
         "has happened and does not run again, but its result could not be kept; go on without it",
@@ -194,14 +198,16 @@ class Attempt {
     throw error;
   }
 
-  /** Returns the result of this process's call as other processes get it. */
+  /**
+   * Returns the result of this process's call, in the form in which other processes would get it.
+   */
   #result(): unknown {
     const { text, value } = this.#receipt.outcome ?? {};
-    if (isStream(value)) this.#receipt.stage = "nothing"; // a repeated step would find it empty
+    if (isStream(value)) this.#receipt.stage = "nothing"; // a retried step would find the stream consumed
     return text === undefined ? value : decodeResult(text);
   }
 
-  /** Records an outcome, and waits for the cluster if that is away. */
+  /** Records an outcome, and retries while the cluster is unavailable. */
   async #record(outcome: Receipt["outcome"]): Promise<void> {
     Object.assign(this.#receipt, { stage: "not recorded", outcome });
     const end = performance.now() + recordTime;
@@ -231,7 +237,7 @@ class Attempt {
         this.#receipt.stage = "nothing";
         return;
       } catch (error) {
-        if (!hasCode(error, "too_large")) throw error; // nodes count bytes, and take less until they are upgraded
+        if (!hasCode(error, "too_large")) throw error; // nodes count bytes, and have a lower limit until they are upgraded
       }
     }
     await put(notKept);
@@ -249,7 +255,9 @@ function isStream(value: unknown): boolean {
   return Symbol.asyncIterator in object || (Symbol.iterator in object && typeof object.next === "function");
 }
 
-/** Returns the text of an error as a node takes it. */
+/**
+ * Returns an error's message, truncated and without control characters, so that a node accepts it.
+ */
 function reasonOf(error: Error): string {
   const text = error.message.replace(/\p{C}/gu, " ");
   const { read } = new TextEncoder().encodeInto(text, new Uint8Array(mostReason));

@@ -3,10 +3,12 @@
 
 import type { Version } from "./version.js";
 
-/** Says whether the same call may succeed later. The package has retried before it throws. */
+/**
+ * Whether and how a failed call may be retried. The package has already retried before it throws.
+ */
 export type Retry = "never" | "elsewhere" | "backoff" | "same-id";
 
-/** What a node says of an error, by RFC 9457. */
+/** An error response of a node (RFC 9457). */
 export interface Problem {
   code: string;
   retry: Retry;
@@ -31,29 +33,32 @@ const advice: Record<string, string> = {
 };
 
 /**
- * An error of a node or of this package. `code` says what happened, such as `"conflict"`; the
- * codes are those of the HTTP API.
+ * An error from a node or from this package. `code` is an error code of the HTTP API, such as
+ * `"conflict"`.
  */
 export class HawserError extends Error {
   /** The name of the class. */
   override readonly name = "HawserError";
-  /** What happened. */
+  /** The error code. */
   readonly code: string;
   /** Whether the same call may succeed later. */
   readonly retry: Retry;
-  /** What happened, without the advice that `message` has. */
+  /** The description of the error, without the advice that `message` adds. */
   readonly detail: string;
-  /** conflict: the number of the version that was found, 0 for none. */
+  /** For `conflict`: the number of the current version, or 0 for none. */
   declare readonly head?: number;
-  /** conflict: that version. */
+  /** For `conflict`: the current version. */
   declare readonly version?: Version;
-  /** not_found: the agent to which a message could not be sent. txn_aborted: the agent that voted no. */
+  /**
+   * For `not_found`: the recipient of an undeliverable message. For `txn_aborted`: the agent that
+   * voted no.
+   */
   declare readonly agent?: string;
-  /** fenced: the instance that owns the agent. */
+  /** For `fenced`: the instance that owns the agent. */
   declare readonly owner?: string;
-  /** txn_aborted: why the agent voted no. */
+  /** For `txn_aborted`: the reason for the no vote. */
   declare readonly reason?: string;
-  /** call_failed: how many attempts were made. With 0 nothing was sent. */
+  /** For `call_failed`: the number of attempts. 0 means that nothing was sent. */
   declare readonly attempts?: number;
 
   /** @internal */
@@ -78,13 +83,13 @@ export function invalid(detail: string, cause?: unknown): HawserError {
   return new HawserError({ code: "invalid", retry: "never", detail }, { cause });
 }
 
-/** Returns the error for a state that is not what was saved. */
+/** Returns the error for a state whose checksum does not match. */
 export function corrupt(version: number, agent: string): HawserError {
   const detail = `version ${version} of ${agent} has another SHA-256 than when it was saved`;
   return new HawserError({ code: "corrupt", retry: "never", detail });
 }
 
-/** Reports whether an error has this code. */
+/** Reports whether an error is a `HawserError` with one of the codes. */
 export function hasCode(error: unknown, ...codes: string[]): error is HawserError {
   return error instanceof HawserError && codes.includes(error.code);
 }

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Checks of a process, what it reports about its agents, and probes for Kubernetes.
+// Health checks, health reports about agents, and Kubernetes probes.
 
 import type { AsyncLocalStorage } from "node:async_hooks";
 import type { AddressInfo } from "node:net";
@@ -12,38 +12,46 @@ import { hang, Pulse, rule } from "./pulse.js";
 import { builtin } from "./runtime.js";
 import { scrub } from "./scrub.js";
 
-/** A check of this process. It fails by throwing or by returning false, and measures by returning a number or named numbers. */
+/**
+ * A health check of this process. It fails by throwing or returning false. It may return a number,
+ * or an object of numbers, as metrics.
+ */
 export type CheckFunction = (signal: AbortSignal) => unknown;
 
 /** A check with its settings. */
 export interface Check {
   /** The check. Its signal aborts at the timeout. */
   run: CheckFunction;
-  /** ms between the starts of two runs; 5000. */
+  /** The time between the starts of two runs, in ms. Default: 5000. */
   interval?: number;
-  /** ms after which a run has failed; 5000. */
+  /** The time after which a run fails, in ms. Default: 5000. */
   timeout?: number;
-  /** Has a failure move no agent and fail only `/ready`. Use it for other services. */
+  /**
+   * If true, a failure only fails `/ready` and causes no failover. Use it for checks of other
+   * services.
+   */
   readyOnly?: boolean;
 }
 
-/** How the health of an agent is judged. */
+/** Options for the health checks of an agent. */
 export interface HealthOptions {
-  /** Checks of this process, by their names. A check fails after three failed runs in a row. */
+  /** Health checks of this process, by name. A check fails after three consecutive failed runs. */
   checks?: Record<string, Check | CheckFunction>;
-  /** Moves the agent to a healthy process that waits, if a check fails or a step hangs; true. */
+  /**
+   * Whether to move the agent to a healthy standby if a check fails or a step hangs. Default: true.
+   */
   failover?: boolean;
 }
 
-const failures = 3; // runs in a row after which a check fails
-const most = { metrics: 16, name: 64, problem: 256 }; // of a report; the texts in bytes
+const failures = 3; // consecutive failed runs after which a check fails
+const most = { metrics: 16, name: 64, problem: 256 }; // limits of a report; string lengths are in bytes
 
-/** Returns a text that a node takes. */
+/** Truncates a string to at most `bytes` bytes of UTF-8. */
 function cut(text: string, bytes: number): string {
   return new TextDecoder().decode(new TextEncoder().encode(text).subarray(0, bytes), { stream: true });
 }
 
-/** Runs one check again and again. */
+/** Runs one check periodically. */
 class Watch {
   metrics: [string, number][] = [];
   hasPassed = false;
@@ -98,7 +106,7 @@ class Watch {
 const running = new Set<Vitals>();
 let current: AsyncLocalStorage<Pulse> | undefined;
 
-/** How an agent does in this process, for the cluster and for probes. */
+/** The health of an agent in this process, for reports to the cluster and for probes. */
 export class Vitals {
   readonly pulse: Pulse;
   readonly #agent: Agent;
@@ -116,7 +124,7 @@ export class Vitals {
     this.#watches = Object.entries(checks).map(([name, check]) => new Watch(name, check));
   }
 
-  /** Watches the steps under a claim. */
+  /** Starts monitoring the steps that run under a claim. */
   attend(held: Hold): void {
     this.#hold = held;
     held.pulse = this.pulse;
@@ -151,7 +159,7 @@ export class Vitals {
     return { problem, metrics, yield: this.#failover, silence: this.pulse.tell(), byHabit: this.#isDefault };
   }
 
-  /** Returns what a probe says. */
+  /** Returns the agent's entry in a probe response. */
   status(): { agent: string; state: string; problem: string; ready: boolean } {
     const problem = hang(this.pulse.silence, this.#isDefault) || this.#problem();
     const ready = !problem && this.#watches.every((watch) => watch.hasPassed && !watch.problem);
@@ -159,12 +167,12 @@ export class Vitals {
     return { agent: this.#agent.name, state: isActive ? "active" : "waiting", problem, ready };
   }
 
-  /** Whether a step goes on although its claim is lost. */
+  /** Whether a step is still running although its claim is lost. */
   get #isStuck(): boolean {
     return Boolean(this.#hold?.signal.aborted && this.pulse.silence);
   }
 
-  /** Keeps the agent in the lists while its step hangs and no other process wants it. */
+  /** Keeps the agent listed while its step hangs and no other process claims it. */
   async #stayVisible(stop: AbortSignal): Promise<void> {
     for (let since = performance.now(); ; await sleep(1000, stop)) {
       if (!this.#isStuck) since = performance.now();
@@ -189,7 +197,7 @@ export class Vitals {
   }
 }
 
-/** Has the calling step, if there is one, expect no progress during work that has a time limit of its own. */
+/** Suspends hang detection for the calling step, if any, during work that has its own timeout. */
 export function waiting<T>(work: () => Promise<T>): Promise<T> {
   return current?.getStore()?.during("wait", work) ?? work();
 }
@@ -200,9 +208,10 @@ export function inEffect<T>(work: () => Promise<T>): Promise<T> {
 }
 
 /**
- * Answers a probe about the agents of this process, for a web server of your own. `/health` is 503
- * while a step hangs or a check fails. `/ready` is also 503 until all checks have passed, and while
- * no agent is run. `/ready?active=only` is also 503 while this process owns no agent.
+ * Returns the response to a probe about this process's agents, for use in your own web server.
+ * `/health` is 503 while a step hangs or a check fails. `/ready` is also 503 until all checks have
+ * passed, and while no agent is running. `/ready?active=only` is also 503 while this process owns
+ * no agent.
  */
 export function probe(path: string): Response {
   const agents = [...running].map((vitals) => vitals.status());
@@ -215,7 +224,7 @@ export function probe(path: string): Response {
   return isWell === undefined ? Response.json([], { status: 404 }) : Response.json(agents, { status: isWell ? 200 : 503 });
 }
 
-/** A server of probes. It keeps no process alive. */
+/** A probe server. It does not keep the process alive. */
 export interface Probes {
   /** The port on which it listens. */
   port: number;
@@ -223,7 +232,9 @@ export interface Probes {
   close(): void;
 }
 
-/** Answers the requests of `probe` on a port: without `host` on all addresses of the machine, as Kubernetes needs. */
+/**
+ * Serves `probe` on a port. Without `host` it listens on all addresses, which Kubernetes requires.
+ */
 export async function serveProbes(port: number, host?: string): Promise<Probes> {
   if (!builtin) throw new Error("this runtime has no node:http; answer with probe(path) in a server of your own");
   const server = builtin("node:http").createServer(async (request, response) => {

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Ownership of agents and locks, which lasts while this process renews it.
+// Leases on agents and locks, which last while this process renews them.
 
 import { random } from "./bytes.js";
 import type { Hawser } from "./client.js";
@@ -13,27 +13,27 @@ import { json } from "./state.js";
 import { type End, type Moment, now, since, Times } from "./times.js";
 import type { Version } from "./version.js";
 
-/** How to own something. */
+/** Options for acquiring a claim or a lock. */
 export interface HoldOptions {
-  /** ms after the last sign of life until somebody else may take over; 3000. */
+  /** The time in ms after the last renewal until another process may take over. Default: 3000. */
   ttl?: number;
-  /** ms to wait for the ownership; without end by default. */
+  /** The maximum wait for ownership, in ms. Default: no limit. */
   timeout?: number;
-  /** Ends the wait. */
+  /** Cancels the wait. */
   signal?: AbortSignal;
-  /** @internal Gets each hold before it waits. */
+  /** @internal Called with each hold before it starts to wait. */
   attend?: (held: Hold) => void;
 }
 
-/** How to own an agent. */
+/** Options for `Agent.claim`. */
 export interface ClaimOptions extends HoldOptions {
-  /** Who has a higher one gets the agent before others that wait; 0. */
+  /** A waiter with a higher priority gets the agent first. Default: 0. */
   priority?: number;
 }
 
-/** How to hold a lock. */
+/** Options for `Hawser.lock`. */
 export interface LockOptions extends HoldOptions {
-  /** How many may hold it at once, the same for all; 1. */
+  /** The number of concurrent holders. All holders must pass the same value. Default: 1. */
   capacity?: number;
 }
 
@@ -41,46 +41,52 @@ export interface LockOptions extends HoldOptions {
 export interface Lock {
   /** Aborts when the lock is lost. After work without an `await`, call `check`. */
   signal: AbortSignal;
-  /** Proves the ownership to others: a later holder has a higher one. */
+  /** The fencing token. A later holder has a higher one. */
   fence: string;
   /** Throws if the lock may belong to another process by now. */
   check(): void;
-  /** Gives up the lock unless this is called again within `ms`; without `ms` there is no limit. */
+  /**
+   * Releases the lock unless `progress` is called again within `ms`. Without `ms` there is no
+   * limit.
+   */
   progress(ms?: number): void;
 }
 
-const sure = 0.9; // the part of the TTL that is counted on, for clocks of other speeds
+const sure = 0.9; // the fraction of the TTL that is relied on, to allow for clock drift
 export const longPoll = 20_000;
 const mostRenewed = 4096; // leases in one request
 const mostReports = 1024;
-const unhealthyAfter = 3; // reports with a problem in a row, after which the leader counts an instance as unhealthy
-const queued = 60_000; // ms that a blocked process keeps its place in a queue: it must not hang with what it is granted
-const silent = 5000; // ms after which a wait without a timeout looks whether it waits for this process
-const mostLate = 3; // grants that come too late, after which a wait whose time is over ends
+const unhealthyAfter = 3; // consecutive reports with a problem after which the leader marks an instance unhealthy
+const queued = 60_000; // ms that a blocked process keeps its place in a queue; bounded, so that a hung process does not keep a grant
+const silent = 5000; // ms after which a wait without a timeout checks for a self-deadlock
+const mostLate = 3; // late grants after which a wait that has timed out gives up
 
 /** The reason for the end of a hold that this process has released. */
 export const givenBack = "it was given back";
 
-/** What this process owns: an agent or a lock. */
+/** A claim on an agent, or a lock, that this process holds or waits for. */
 export class Hold {
   readonly name: string;
   readonly ttl: number;
   lease = "";
-  /** Proves the ownership to others: a later owner has a higher one. */
+  /** The fencing token. A later owner has a higher one. */
   fence = "";
   /** The newest version of the agent when it was granted. */
   version: Version | undefined;
   /** The agent's newest number when it was granted, for `Hawser-Seen`. */
   seen: string | null = null;
-  /** What the work waits for, for those who look at its health. */
+  /** What the work is waiting for, for health reports. */
   waitsFor = "";
-  /** Returns how an agent does, for `hawser agent health`. */
+  /** Returns the agent's health report, for `hawser agent health`. */
   report: (() => object) | undefined;
-  /** The progress of the steps that run under it. */
+  /** Detects hangs of the steps that run under this hold. */
   pulse = new Pulse(Number.POSITIVE_INFINITY);
   /** When a renewal was last sent. */
   asked = now();
-  /** Tells the renewer the report, if it says that the work waits. */
+  /**
+   * Sends the current report to the renewer. It is set while the last report shows the work as
+   * waiting.
+   */
   retell: (() => void) | undefined;
   readonly times: Times;
   readonly #lost = new AbortController();
@@ -102,19 +108,25 @@ export class Hold {
     return Number(BigInt.asUintN(32, BigInt(this.fence)));
   }
 
-  /** ms for which the ownership is sure. */
+  /** The remaining time in ms for which ownership is guaranteed. */
   get left(): number {
     return this.times.end ? 0 : sure * this.ttl - since(this.times.get("confirmed"));
   }
 
-  /** Has it renewed for at most so many ms from now, or for as long as this process lives. */
+  /**
+   * Limits renewal to `ms` from now. Without `ms`, the lease is renewed for as long as this process
+   * lives.
+   */
   readonly progress = (ms = Number.POSITIVE_INFINITY): void => {
     const [steady, wall] = now();
     this.times.set("due", [steady + ms, wall + ms]);
     this.retell?.(); // or the renewer would report a wait during the work that follows
   };
 
-  /** Notes that it is over if its time is, if the work shows no progress, or if the other thread says so. */
+  /**
+   * Marks the hold as lost if its lease has expired, the work has stalled, or the other thread has
+   * ended it.
+   */
   judge(): void {
     if (since(this.times.get("due")) >= 0) this.times.finish("stalled");
     if (this.left <= 0) this.times.finish("expired");
@@ -129,26 +141,26 @@ export class Hold {
     return `no renewal was confirmed for ${sure * this.ttl} ms${hint}`;
   }
 
-  /** Throws if this process cannot be sure any more that it is the owner. */
+  /** Throws if ownership is no longer guaranteed. */
   readonly check = (): void => {
     this.judge();
     this.signal.throwIfAborted();
   };
 
-  /** Notes that the ownership is over. */
+  /** Marks the hold as lost, and aborts its signal. */
   lose(reason: string): void {
     this.times.finish("ended");
     const detail = `${this.name} is not owned by this process any more: ${reason}`;
     this.#lost.abort(new HawserError({ code: "ownership_lost", retry: "never", detail }));
   }
 
-  /** Notes that a renewal was confirmed which was sent at that moment. */
+  /** Records that the renewal sent at `sent` was confirmed. */
   renewed(sent: Moment): void {
     if (sent[0] >= this.times.get("confirmed")[0]) this.times.set("confirmed", sent); // the other thread may have a newer one
   }
 }
 
-/** Owns something while `work` runs. */
+/** Holds a claim or a lock while `work` runs. */
 export async function hold<T>(
   db: Hawser,
   kind: "claims" | "locks",
@@ -166,7 +178,10 @@ export async function hold<T>(
   }
 }
 
-/** Returns the claim that `hawser agent run` holds for this process, which would wait for it for ever. */
+/**
+ * Returns the claim that `hawser agent run` holds for this process. Acquiring it again would wait
+ * forever.
+ */
 async function borrow(db: Hawser, name: string, options: HoldOptions): Promise<Hold | undefined> {
   const { holders } = (await db.call("GET", `claims/${name}`)).json() as { holders: { fence: string; ending: boolean }[] };
   const holder = holders.find(({ fence, ending }) => fence === db.given(name) && !ending);
@@ -174,7 +189,7 @@ async function borrow(db: Hawser, name: string, options: HoldOptions): Promise<H
   const held = new Hold(name, options.ttl ?? 3000);
   options.attend?.(held);
   held.fence = holder.fence;
-  held.renewed([Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]); // the command ends this process with its claim
+  held.renewed([Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]); // the command stops this process when the claim ends
   try {
     const answer = await db.call("GET", `agents/${name}`);
     held.version = (answer.json() as { version?: Version }).version;
@@ -204,7 +219,7 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
         const answer = await db.call("POST", path, call);
         const grant = answer.json() as { granted: boolean; fence: string; version?: Version };
         if (grant.granted && held.left <= 0) {
-          // The next process may own it by now.
+          // The grant came too late: another process may be the owner by now.
           if (++late < mostLate || rest > 0) continue;
           const detail = `each grant of ${name} came after its TTL of ${held.ttl} ms; set a longer one`;
           throw new HawserError({ code: "busy", retry: "never", detail });
@@ -233,7 +248,7 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
 
 /** Warns if this process holds what it waits for. */
 async function warnOfItself(db: Hawser, path: string, name: string, signal: AbortSignal | undefined): Promise<void> {
-  const answer = await db.call("GET", path, { signal }).catch(() => undefined); // the wait goes on without the warning
+  const answer = await db.call("GET", path, { signal }).catch(() => undefined); // on failure, keep waiting without a warning
   const { holders } = (answer?.json() ?? { holders: [] }) as { holders: { instance: string }[] };
   if (holders.some((holder) => holder.instance === db.instance)) {
     console.warn(`hawserdb: waiting for ${name}, which this process holds itself; within its own callback the wait never ends`);
@@ -251,7 +266,9 @@ async function open(db: Hawser, name: string, ttl: number): Promise<Hold> {
   return held;
 }
 
-/** Gives back what is owned, or stops waiting. If no node answers, the lease ends with its TTL. */
+/**
+ * Releases a hold, or stops waiting for it. If no node responds, the lease expires after its TTL.
+ */
 async function release(db: Hawser, held: Hold): Promise<void> {
   held.lose(givenBack); // before the next process can get it
   if (!held.lease) return;
@@ -262,16 +279,21 @@ async function release(db: Hawser, held: Hold): Promise<void> {
 
 let clients = 0;
 
-/** Renews what a client holds, while there is something. The main thread and the renewer each have one. */
+/**
+ * Renews a client's leases while it has any. The main thread and the renewer thread each have one.
+ */
 export class Keeper {
   readonly #transport: Transport;
   readonly #late: number;
   readonly #client = clients++;
-  readonly #holds = new Map<Hold, string | undefined>(); // with the report that the renewer has
+  readonly #holds = new Map<Hold, string | undefined>(); // the value is the report last sent to the renewer
   #running = false;
   #wake = () => {};
 
-  /** With `late` it is the renewer's: it renews only when that part of a TTL has passed without a renewal. */
+  /**
+   * The renewer thread passes `late`, and renews only after that fraction of the TTL has passed
+   * without a renewal.
+   */
   constructor(transport: Transport, late = 0) {
     this.#transport = transport;
     this.#late = late;
@@ -280,7 +302,7 @@ export class Keeper {
   add(held: Hold): void {
     this.#holds.set(held, undefined);
     this.report(held);
-    this.#wake(); // it may have less time than the others
+    this.#wake(); // the new lease may expire before the others
     if (!this.#running) void this.#run();
   }
 
@@ -289,7 +311,7 @@ export class Keeper {
     if (this.#holds.size === 0) this.#wake();
   }
 
-  /** Returns the report on an agent's health, and tells the renewer what has changed. */
+  /** Returns an agent's health report, and sends it to the renewer if it has changed. */
   report(held: Hold): object | undefined {
     const report = held.report?.();
     const text = JSON.stringify(report ?? null);
@@ -320,13 +342,13 @@ export class Keeper {
     this.#running = false;
   }
 
-  /** Returns the ms until the next renewal, or until the hold is over. */
+  /** Returns the time in ms until the next renewal, or until the hold ends. */
   #rest(held: Hold): number {
     const next = Math.max(held.ttl / 6 - since(held.asked), this.#late * held.ttl - since(held.times.get("confirmed")));
     return Math.min(next, held.left, -since(held.times.get("due")));
   }
 
-  /** Waits, but no longer than until something else is held. */
+  /** Sleeps for `ms`, or until a hold is added or the last one is removed. */
   #pause(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, ms);
@@ -350,7 +372,7 @@ export class Keeper {
     await this.#transport.call("POST", "renew", call).catch(() => {}); // the lease ends without the reason
   }
 
-  /** Renews leases in one request, which ends in time to notice that one is over. */
+  /** Renews leases in one request, whose timeout is short enough to notice an expiry in time. */
   async #renew(holds: Hold[]): Promise<void> {
     const limit = Math.max(Math.min(...holds.map((held) => Math.min(held.left, held.ttl / 3))), 10);
     const sent = now();
@@ -360,7 +382,7 @@ export class Keeper {
       return report ? [{ lease: held.lease, ...judged(report) }] : [];
     });
     const body = JSON.stringify({ leases: holds.map((held) => held.lease), reports: reports.slice(0, mostReports) });
-    const signal = AbortSignal.timeout(Math.ceil(1.5 * limit)); // unlike other calls, it gets no more time after a block
+    const signal = AbortSignal.timeout(Math.ceil(1.5 * limit)); // unlike other calls, it gets no extra time after the event loop was blocked
     const call = { body, headers: { "Content-Type": json }, timeout: limit, attempt: limit / 2, signal };
     try {
       const { lost } = (await this.#transport.call("POST", "renew", call)).json() as {
@@ -372,6 +394,6 @@ export class Keeper {
         if (reason === undefined) held.renewed(sent);
         else held.lose(reason);
       }
-    } catch {} // the next one may succeed
+    } catch {} // the next renewal may succeed
   }
 }

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Calls over HTTP, and their repetitions at other nodes.
+// The HTTP transport, with retries and failover between nodes.
 
 import { type Bytes, random } from "./bytes.js";
 import { HawserError, invalid, type Problem } from "./errors.js";
@@ -11,46 +11,49 @@ import { piece, send } from "./send.js";
 import { parse } from "./state.js";
 
 export const defaultUrl = "http://127.0.0.1:7480";
-const firstAttempt = 2000; // ms for the first attempt where there are other nodes to go to
-const leastAttempt = 100; // ms, so that the last one does not end before it has begun
-const bytesPerMs = 10_000; // a slow node, for the time that a large state may stand still
-const slices = 4; // of a time limit; a blocked event loop uses up one
+const firstAttempt = 2000; // timeout in ms of the first attempt, if there are other nodes
+const leastAttempt = 100; // minimum timeout in ms, so that the last attempt has a chance
+const bytesPerMs = 10_000; // throughput of a slow node, from which the extra time for a large state is computed
+const slices = 4; // slices per timeout; a blocked event loop uses up only one
 const firstPause = 50;
 const lastPause = 1000;
 
-/** What a request to the HTTP API has. */
+/** Options for a request to the HTTP API. */
 export interface Call {
-  /** Parameters after the path. */
+  /** Query parameters. */
   query?: Record<string, string | number | string[] | undefined>;
   /** Headers, such as `Hawser-Fence`. */
   headers?: Record<string, string>;
-  /** Bytes or JSON. */
+  /** The request body: bytes or JSON. */
   body?: Uint8Array<ArrayBuffer> | string;
-  /** ms that the node itself may wait. */
+  /** The time in ms that the node may wait before it responds. */
   wait?: number;
-  /** Says that the call has an Idempotency-Key: a lost answer is then an unknown outcome. */
+  /**
+   * Whether the call has an Idempotency-Key. If so, a lost response is reported as an unknown
+   * outcome.
+   */
   write?: boolean;
-  /** ms for the call with its repetitions, also while a state moves. */
+  /** The timeout of the call in ms, including retries and the transfer of a state. */
   timeout?: number;
-  /** ms after which another node is asked; 2000. */
+  /** The time in ms after which another node is tried. Default: 2000. */
   attempt?: number;
-  /** Ends the call. */
+  /** Cancels the call. */
   signal?: AbortSignal | undefined;
-  /** Leaves the body for `Answer.stream`, which ends if nothing comes for so many ms. */
+  /** Streams the body through `Answer.stream`, with this idle timeout in ms. */
   silence?: number;
 }
 
-/** What a node answered. */
+/** A node's response. */
 export interface Answer {
-  /** The status of HTTP. */
+  /** The HTTP status code. */
   status: number;
   /** The headers, such as `Hawser-Seen`. */
   headers: Pick<Headers, "get">;
-  /** The body as it is. */
+  /** The raw body. */
   body: Uint8Array<ArrayBuffer>;
-  /** The body as it comes, for a call with `silence`. */
+  /** The streamed body, for a call with `silence`. */
   stream?: AsyncIterable<Uint8Array>;
-  /** Returns the body as JSON. */
+  /** Parses the body as JSON. */
   json(): unknown;
 }
 
@@ -68,12 +71,12 @@ export const sleep = (ms: number, signal?: AbortSignal): Promise<void> =>
     if (signal?.aborted) stop();
   });
 
-/** What another thread needs to call the same nodes with the same proof. */
+/** The settings that another thread needs to call the same nodes with the same credentials. */
 export interface Settings extends ProofSettings {
   urls: string;
 }
 
-/** Calls nodes, and repeats what may be repeated until the time is over. */
+/** Sends requests to nodes, and retries retryable errors until the timeout. */
 export class Transport {
   readonly #given: string;
   readonly #urls: string[];
@@ -92,7 +95,7 @@ export class Transport {
     this.#proof = proof;
   }
 
-  /** Returns the transport of another thread again. Each of its calls needs a `timeout`. */
+  /** Recreates the transport of another thread. Each of its calls needs a `timeout`. */
   static of({ urls, sources, texts }: Settings): Transport {
     return new Transport(urls, 0, new Proof(sources, () => undefined, texts));
   }
@@ -101,7 +104,7 @@ export class Transport {
     return { urls: this.#given, ...this.#proof.settings() };
   }
 
-  /** Returns a node's answer, or throws the error that it gave. */
+  /** Returns a node's response, or throws the node's error. */
   async call(method: string, path: string, call: Call = {}): Promise<Answer> {
     const segments = path.split("/");
     if (segments.includes(".") || segments.includes("..")) {
@@ -123,7 +126,7 @@ export class Transport {
       const { place } = this.#nextNode(notBefore);
       const url = this.#urls[place] as string;
       const first = call.attempt ?? firstAttempt;
-      let limit = Math.max(end - performance.now(), call.wait ? call.wait + first : least); // a wait is repeated whole
+      let limit = Math.max(end - performance.now(), call.wait ? call.wait + first : least); // a retried long poll gets its full wait
       if (this.#urls.length > 1) {
         const round = Math.floor((attempt - 1) / this.#urls.length);
         limit = Math.min(limit, first * 2 ** round + extra);
@@ -138,7 +141,8 @@ export class Transport {
       }
       const { answer, error, reached, delay } = await exchange(url, method, target, headers, call, patience, this.#proof);
       end += patience.blocked;
-      // An attempt that breaks costs something, or a call could go on for ever.
+      // Charge every attempt part of the timeout, or transfers that keep breaking could be retried
+      // forever.
       if (call.timeout === undefined) end += Math.max(patience.lasted - timeout / 4, 0);
       if (answer) return answer;
       if (error.retry === "never") throw error;
@@ -210,7 +214,7 @@ type Exchange =
   | { answer: Answer; error?: never; reached: true; delay?: never }
   | { answer?: never; error: HawserError; reached: boolean; delay?: number };
 
-/** Sends one request. `reached` says whether a node may have got it. */
+/** Sends one request. `reached` reports whether a node may have received it. */
 async function exchange(
   url: string,
   method: string,
@@ -250,7 +254,10 @@ async function exchange(
   }
 }
 
-/** Asks a node for how many ms a request has stood still there. Undefined: the node does not tell. */
+/**
+ * Asks a node for how many ms a request has been idle there. Returns undefined if the node does not
+ * report it.
+ */
 async function stillAt(url: string, id: string, proof: Proof, signal: AbortSignal): Promise<number | undefined> {
   try {
     const request = { method: "GET", url: `${url}/v1/progress/${id}`, headers: proof.headers(), body: undefined };
@@ -262,24 +269,25 @@ async function stillAt(url: string, id: string, proof: Proof, signal: AbortSigna
 }
 
 /**
- * Aborts what stands still for some ms, and with another signal. After a block the event loop runs
- * timers before it reads answers, so the time is counted in slices, and a late slice counts as one.
+ * Aborts a request that is idle for too long, or when an outer signal aborts. After the event loop
+ * was blocked, it runs timers before it reads responses. The timeout is therefore counted in
+ * slices, and a late slice counts as only one.
  */
 class Patience {
   readonly limit: number;
-  /** ms that did not count, because the event loop was blocked. */
+  /** The time in ms that was not counted because the event loop was blocked. */
   blocked = 0;
-  /** ms from the beginning to the newest movement of a state. */
+  /** The time in ms from the start to the latest progress of a transfer. */
   lasted = 0;
   /**
-   * Returns for how many ms the request has stood still. It is called when half the time is over: buffers on
-   * the way hide whether a request moves, and so does a node that works on a large state.
+   * Returns for how many ms the request has been idle. It is called at half the timeout, because
+   * network buffers, or a node that processes a large state, can hide progress.
    */
   ask: ((signal: AbortSignal) => Promise<number | undefined>) | undefined;
   #asking: AbortController | undefined;
   readonly #began = performance.now();
-  #last: number; // when the time is over, if the event loop is not blocked
-  #latest: number; // no movement gives time beyond this moment
+  #last: number; // the deadline, if the event loop is not blocked
+  #latest: number; // progress never extends the deadline beyond this time
   readonly #controller = new AbortController();
   readonly #outer: AbortSignal | undefined;
   readonly #stop = () => {
@@ -302,7 +310,7 @@ class Patience {
     return this.#controller.signal;
   }
 
-  /** Begins the time anew, from so many ms ago. */
+  /** Restarts the timeout as of `ago` ms in the past. */
   moved(ago = 0): void {
     const now = performance.now();
     const last = Math.min(now - ago + this.limit, this.#latest);
@@ -340,7 +348,7 @@ class Patience {
     this.#outer?.removeEventListener("abort", this.#stop);
   }
 
-  /** Yields what comes, and waits so many ms for each part. */
+  /** Yields the chunks of a stream, waiting up to `ms` for each. */
   async *each(parts: AsyncIterable<Uint8Array>, ms: number): AsyncGenerator<Uint8Array> {
     const wait = () => {
       if (!this.signal.aborted) this.#count(ms / slices, slices);
@@ -363,7 +371,7 @@ function answerOf({ status, headers }: Pick<Answer, "status" | "headers">, body:
   return { status, headers, body, json, ...(stream && { stream }) };
 }
 
-/** Tells what a node has done from an error, and from the page of a proxy. */
+/** Reports whether a response is a node's result, as opposed to an error or a proxy's page. */
 function isResult({ status, headers }: Pick<Answer, "status" | "headers">): boolean {
   if (status === 204 || status === 304) return true;
   const type = headers.get("Content-Type") ?? "";
@@ -381,7 +389,7 @@ function delayOf({ status, headers }: Answer): number {
   return status === 503 && headers.get("Hawser-Error") !== null && delay <= lastPause ? 0 : delay;
 }
 
-/** Returns the error in an answer. One without a code was written by something before the node. */
+/** Returns the error in a response. A response without an error code came from a proxy. */
 function errorOf(answer: Answer): HawserError {
   try {
     const problem = answer.json() as Problem | null;
@@ -395,13 +403,13 @@ function errorOf(answer: Answer): HawserError {
 const refusals = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "EHOSTUNREACH", "ENETUNREACH", "UND_ERR_CONNECT_TIMEOUT"];
 const losses = ["ECONNRESET", "EPIPE", "ETIMEDOUT", "UND_ERR_SOCKET", "UND_ERR_HEADERS_TIMEOUT", "UND_ERR_BODY_TIMEOUT"];
 
-/** Reports whether there was no connection, so that nothing was sent. Browsers do not tell. */
+/** Reports whether the connection failed, so that nothing was sent. Browsers do not expose this. */
 function isRefusal(cause: unknown): boolean {
   const { message } = ((cause as Error).cause as Error) ?? {};
   return refusals.includes(codeOf(cause)) || /client error \(Connect\)/.test(message); // Deno has no codes
 }
 
-/** Reports whether a call of somebody's failed in the network. */
+/** Reports whether an error from any library is a network failure. */
 export function isNetworkError(error: unknown): boolean {
   return [...refusals, ...losses].includes(codeOf(error)) || (error instanceof TypeError && /^fetch failed/i.test(error.message));
 }

@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// A queue for any number of workers. A job is an agent, and the worker that does it holds the lock of the same name.
+// A job queue for any number of workers. Each job is an agent, and its worker holds the lock of the
+// same name.
 
 import { Agenda } from "./agenda.js";
 import type { Agent } from "./agent.js";
@@ -13,42 +14,48 @@ import { nameOf } from "./lines.js";
 import { decodeRow, encodeRow } from "./rows.js";
 import { retryAfterMs } from "./transient.js";
 
-const pause = 1000; // ms after an error of the cluster
+const pause = 1000; // ms to wait after a cluster error
 const longestBackoff = 300_000;
-const recheck = 30_000; // ms until a worker looks at a locked job again, if no event comes first
+const recheck = 30_000; // ms until a worker checks a locked job again, if no event comes first
 const remembered = 10_000;
 
-/** Work that waits in a queue. */
+/** A job in a queue. */
 export interface Job<T> {
-  /** The same in all attempts. */
+  /** The id of the job, which is the same in all attempts. */
   id: string;
-  /** How often a worker has begun it. */
+  /** The number of times that a worker has started the job. */
   attempt: number;
-  /** ms since 1970, before which no worker begins it. */
+  /** The earliest start time, in ms since the Unix epoch. */
   due: number;
-  /** What was added. */
+  /** The value passed to `add`. */
   payload: T;
 }
 
-/** How workers share a queue. */
+/** Options for a queue. */
 export interface JobsOptions {
-  /** ms after a worker's last sign of life until another worker gets its jobs; 10,000. */
+  /**
+   * The time in ms after a worker's last renewal until another worker gets its jobs. Default:
+   * 10,000.
+   */
   ttl?: number | undefined;
-  /** How many jobs `follow` handles at once; 100. */
+  /** The number of jobs that `follow` handles concurrently. Default: 100. */
   concurrency?: number | undefined;
   /** @internal How many due jobs `follow` keeps in memory, and how many later ones. */
   remembered?: number | undefined;
-  /** Gets the errors after which a job is tried again. */
+  /** Called with each error that causes a retry. */
   onError: (error: unknown) => void;
 }
 
-/** Jobs below a prefix. Each job is done at least once, by one worker at a time, in no particular order. */
+/**
+ * A queue of jobs below a prefix. Each job runs at least once, on one worker at a time, in no
+ * particular order.
+ */
 export class Jobs<T> {
   readonly #hawser: Hawser;
   readonly #prefix: string;
   readonly #options: JobsOptions;
 
-  /** Names a queue. It throws a `RangeError` if `concurrency` is less than 1. */
+  /** Creates a handle to a queue. It throws a `RangeError` if `concurrency` is less than 1. */
   constructor(hawser: Hawser, prefix: string, options: JobsOptions) {
     if (!((options.concurrency ?? 1) >= 1)) throw new RangeError(`concurrency is ${options.concurrency}; set it to 1 or more`);
     this.#hawser = hawser;
@@ -56,7 +63,10 @@ export class Jobs<T> {
     this.#options = options;
   }
 
-  /** Adds a job that is due in `delay` ms, and returns its id. While a job with the same `key` exists, it returns that one's. */
+  /**
+   * Adds a job that is due in `delay` ms, and returns its id. If a job with the same `key` exists,
+   * it returns that job's id.
+   */
   async add(payload: T, { key, delay = 0 }: { key?: string | undefined; delay?: number } = {}): Promise<string> {
     const id = random(16);
     const agent = this.#hawser.agent(nameOf(this.#prefix, key ? `${key}.key` : id));
@@ -72,14 +82,15 @@ export class Jobs<T> {
     }
   }
 
-  /** Reports whether something could be the name of a job in this queue. */
+  /** Reports whether `name` could be the name of a job in this queue. */
   covers(name: unknown): boolean {
     return typeof name === "string" && name.startsWith(`${this.#prefix}/`);
   }
 
   /**
-   * Does the job that `follow` has named, unless it is locked, not due or gone. If `work` returns a number, the job is due
-   * again in so many ms. If `work` throws, the job is due again after a pause that doubles from 1 s to 5 min.
+   * Runs a job that `follow` has offered, unless it is locked, not due or deleted. If `work`
+   * returns a number, the job is due again after that many ms. If `work` throws, the job is retried
+   * with exponential backoff from 1 s to 5 min.
    */
   async take(name: string, work: (job: Job<T>) => Promise<number | undefined>): Promise<void> {
     if (!this.covers(name)) throw new TypeError(`${JSON.stringify(name)} is no job of this queue`);
@@ -103,9 +114,10 @@ export class Jobs<T> {
   }
 
   /**
-   * Calls `offer` for each job that is due and not locked, until the signal aborts. `offer` has `take` called, in any
-   * process. `follow` outlasts outages of the cluster, and returns when all calls of `offer` have ended. It keeps at
-   * most 20,000 jobs in memory, and finds the others by listing the queue again.
+   * Calls `offer` for each job that is due and not locked, until the signal aborts. `offer` must
+   * cause a call of `take`, in any process. `follow` survives cluster outages, and returns when all
+   * calls of `offer` have finished. It keeps at most 20,000 jobs in memory, and finds the others by
+   * listing the queue again.
    */
   async follow(offer: (name: string, job: Job<T>) => Promise<void>, signal: AbortSignal): Promise<void> {
     const visits = new Map<string, Promise<void>>();
@@ -154,7 +166,10 @@ export class Jobs<T> {
     }
   }
 
-  /** Offers a job if it can be taken. Returns the ms until the next look at it, or `undefined` if it is gone. */
+  /**
+   * Offers a job if it is available. Returns the ms until its next check, or `undefined` if it is
+   * deleted.
+   */
   async #visit(name: string, offer: (name: string, job: Job<T>) => Promise<void>, signal: AbortSignal) {
     try {
       const job = await load<T>(this.#hawser.agent(name));
@@ -165,7 +180,7 @@ export class Jobs<T> {
       await offer(name, job);
       return pause;
     } catch (error) {
-      await this.#pause(error, signal); // here, so that no event shortens it
+      await this.#pause(error, signal); // wait here, so that no event shortens the delay
       return 0;
     }
   }

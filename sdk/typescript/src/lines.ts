@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Lists that grow, as lines of JSON in the state of an agent. Python has the same format.
+// Growing lists, stored as JSON Lines in an agent's state. Python uses the same format.
 
 import { createHash } from "node:crypto";
 import { Remembered, savable, segmentOf, textOfId } from "./adapter.js";
@@ -12,7 +12,10 @@ import { hasCode } from "./errors.js";
 const contentType = "application/jsonl";
 const mostName = 512; // bytes of an agent's name
 
-/** Returns the name of an agent with one segment for each id. A hash stands for an id that does not fit into a name. */
+/**
+ * Returns an agent name with one segment per id. An id that does not fit into a name is replaced by
+ * its hash.
+ */
 export function nameOf(prefix: string, ...ids: string[]): string {
   return ids.reduce((name, given) => {
     if (!given) throw new TypeError("an id of a session cannot be empty");
@@ -25,19 +28,21 @@ export function nameOf(prefix: string, ...ids: string[]): string {
   }, prefix);
 }
 
-/** The new lines; `undefined` leaves them, and `null` deletes the agent. */
+/**
+ * The result of an edit: the new lines, `undefined` for no change, or `null` to delete the agent.
+ */
 export type Edited = readonly string[] | undefined | null;
 
-/** The lines of an agent. What others add meanwhile is kept. */
+/** The lines of an agent. Lines that other writers add concurrently are preserved. */
 export class Lines extends Remembered {
   readonly #hawser: Hawser;
   #agent: Agent;
   readonly #beginsEmpty: boolean;
-  #lines: readonly string[] = []; // of the version that the handle is at
+  #lines: readonly string[] = []; // the lines of the handle's version
 
   /**
-   * With `beginsEmpty`, a new agent gets a first version without lines. If its answer is lost, that
-   * save may still happen after somebody deletes the agent, and does no harm.
+   * With `beginsEmpty`, a new agent gets an empty first version. If the response to that save is
+   * lost, the save may still be applied after the agent is deleted, and is then harmless.
    */
   constructor(hawser: Hawser, name: string, { beginsEmpty = false } = {}) {
     super();
@@ -70,8 +75,8 @@ export class Lines extends Remembered {
   }
 
   /**
-   * Saves what `edit` makes of the lines. It is called again if another
-   * process was first. `labels` returns those of the version that follows from its last call.
+   * Saves the lines that `edit` returns, and calls `edit` again after a conflict. `labels` returns
+   * the labels for the result of the last call of `edit`.
    */
   change(
     edit: (lines: readonly string[]) => Edited | Promise<Edited>,
@@ -106,14 +111,17 @@ export class Lines extends Remembered {
     });
   }
 
-  /** Returns whether a version has these labels, and what other labels it has. */
+  /**
+   * Returns all labels of the newest version that has the given labels, or `undefined` if there is
+   * none.
+   */
   async labelsOf(labels: Record<string, string>): Promise<Record<string, string> | undefined> {
     if (this.#agent.head === 0) return undefined;
     for await (const version of this.#agent.versions({ labels, limit: 1 })) return version.labels;
     return undefined;
   }
 
-  /** Deletes the agent, with all that its versions say. */
+  /** Deletes the agent and all of its versions. */
   delete(): Promise<void> {
     return this.change(() => null);
   }

@@ -7,7 +7,7 @@ import { HawserError, hasCode } from "./errors.js";
 import { decode, encode, json } from "./state.js";
 import { labelHeader, type VersionRef } from "./version.js";
 
-/** What a message is in the HTTP API. */
+/** A message in the HTTP API's format. */
 interface Found {
   id?: string;
   number: number;
@@ -21,17 +21,20 @@ interface Found {
 
 /** A message that waits in an agent's inbox until a save consumes it. */
 export class Message {
-  /** Its place in the inbox. */
+  /** The message's position in the inbox. */
   readonly number: number;
-  /** The same in all places where the message is named. */
+  /** The id that identifies the message everywhere. */
   readonly id: string;
-  /** What was sent. */
+  /** The raw payload. */
   readonly payload: Uint8Array;
-  /** The version that was saved with it; missing for messages of other programs. */
+  /**
+   * The sender's version that was saved with the message. It is missing if the message was not sent
+   * with a save.
+   */
   declare readonly from?: VersionRef;
   /** The process that sent it. */
   readonly instance: string;
-  /** What it was sent with. */
+  /** The labels that the message was sent with. */
   readonly labels: Record<string, string>;
   /** When it was sent, in RFC 3339. */
   readonly sent_at: string;
@@ -47,18 +50,18 @@ export class Message {
     this.sent_at = found.sent_at;
   }
 
-  /** Returns what was sent as a value of JSON. */
+  /** Parses the payload as JSON. */
   json<T = unknown>(): T {
     return decode(this.payload, json) as T;
   }
 }
 
-/** Returns bytes that a node gives as text where they are that. */
+/** Decodes a payload, which a node sends as text if it is valid UTF-8 and as base64 otherwise. */
 export function payloadOf(text: string | undefined, base64: string | undefined): Bytes {
   return text === undefined ? fromBase64(base64 ?? "") : new TextEncoder().encode(text);
 }
 
-/** Returns bytes as JSON takes them. */
+/** Encodes a payload for a JSON body, as text or base64. */
 export function partOf(payload: Uint8Array): { payload: string } | { payload_base64: string } {
   try {
     return { payload: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(payload) };
@@ -67,10 +70,11 @@ export function partOf(payload: Uint8Array): { payload: string } | { payload_bas
   }
 }
 
-// Errors after which the next number of a session may be used up, or the session over.
+// Errors after which the session's next sequence number may be used up, or the session may have
+// expired.
 const inDoubt = ["outcome_unknown", "request_expired", "request_mismatch"];
 
-/** Sends messages in order, each once, whatever is repeated. */
+/** Sends messages in order and exactly once, despite retries. */
 export class Sender {
   readonly #db: Hawser;
   #session = "";
@@ -81,7 +85,7 @@ export class Sender {
     this.#db = db;
   }
 
-  /** Sends a message after those before it, and returns its number in the inbox. */
+  /** Sends a message after all earlier ones, and returns its number in the inbox. */
   async send(agent: string, payload: unknown, labels: Record<string, string> | undefined): Promise<number> {
     const { data } = encode(payload);
     const headers = { ...labelHeader(labels), "Hawser-Instance": this.#db.instance };
@@ -91,14 +95,14 @@ export class Sender {
         return await this.#next(agent, data, headers);
       } catch (error) {
         if (!hasCode(error, "request_expired") || !isOld) throw error;
-        return this.#next(agent, data, headers); // a session ends when nobody has used it for a day
+        return this.#next(agent, data, headers); // a session expires after a day without use
       }
     });
     this.#last = sent.catch(() => {});
     return sent;
   }
 
-  /** Sends a message as the next one of the session. One that is refused takes no number. */
+  /** Sends the session's next message. A rejected message does not use up a sequence number. */
   async #next(agent: string, body: Bytes, headers: Record<string, string>): Promise<number> {
     this.#session ||= random(16);
     const query = { session: this.#session, sequence: this.#sequence + 1 };

@@ -1,26 +1,26 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What proves who calls, and the contexts that say where clusters are.
+// Client credentials, and the contexts that store how to reach a cluster.
 
 import { invalid } from "./errors.js";
 import { builtin, variable } from "./runtime.js";
 import type { Tls } from "./send.js";
 import { checkPath, decode, parseToken, setting } from "./setting.js";
 
-const lookEvery = 1000; // ms after which a file is looked at again
+const lookEvery = 1000; // ms after which a file is read again
 const maxTokenFile = 16 << 10; // characters
 
 type Say = (name: string) => string | undefined;
 
-/** A text in a file, which is read again when it has changed. */
+/** The contents of a file, reloaded periodically. */
 class Watched {
   readonly #file: string;
   readonly #parse: (text: string) => string;
   #text: string;
   #looked = performance.now();
 
-  /** `text` is what another thread has read, when the file may be gone. */
+  /** `text` is the contents as another thread read them, because the file may no longer exist. */
   constructor(file: string, parse: (text: string) => string, text?: string) {
     const home = variable("HOME");
     this.#file = home && file.startsWith("~/") ? home + file.slice(1) : file;
@@ -28,7 +28,7 @@ class Watched {
     this.#text = text ?? parse(read(this.#file));
   }
 
-  /** Returns what the file has now, or last had while somebody replaces it. */
+  /** Returns the current contents, or the last valid contents while the file is being replaced. */
   now(): string {
     if (performance.now() - this.#looked >= lookEvery) {
       this.#looked = performance.now();
@@ -59,13 +59,15 @@ function tokenIn(text: string, file: string): string {
 
 type Sources = Partial<Record<"token" | "tokenFile" | "tlsCa" | "tlsClientCert" | "tlsClientKey", string | undefined>>;
 
-/** What another thread needs for the same proof: where it comes from, and what the files had last. */
+/**
+ * The sources of the credentials and the last contents of their files, for use in another thread.
+ */
 export interface ProofSettings {
   sources: Sources;
   texts: Record<string, string>;
 }
 
-/** A token or a certificate, and the certificates to trust. */
+/** A token or a client certificate, and the CA certificates to trust. */
 export class Proof {
   readonly #token: () => string | undefined;
   readonly #files: Partial<Record<keyof Tls, Watched>> = {};
@@ -103,13 +105,13 @@ export class Proof {
     };
   }
 
-  /** Returns the headers that prove who calls. */
+  /** Returns the authorization headers. */
   headers(): Record<string, string> {
     const token = this.#token();
     return token ? { Authorization: `Bearer ${token}` } : {};
   }
 
-  /** Returns what https needs beside the defaults: the same object until a file changes. */
+  /** Returns the TLS options for a URL, if any. It returns the same object until a file changes. */
   tls(url: string): Tls | undefined {
     const files = Object.entries(this.#files);
     if (files.length === 0 || !url.startsWith("https:")) return undefined;
@@ -120,9 +122,9 @@ export class Proof {
 }
 
 /**
- * Returns what tells a variable, with what a context says. One that is named comes before the
- * variables. The one in use comes after them, and only if nothing else says where the cluster is: a
- * token never goes to a cluster that it was not meant for.
+ * Returns a function that looks up a setting in the environment and in a context. A context
+ * selected by name overrides the environment. The current context is only a fallback, and applies
+ * only if nothing else specifies the cluster, so that a token is never sent to the wrong cluster.
  */
 export function environment(given: string | undefined, isPlaced: boolean): Say {
   const named = given || setting("HAWSER_CONTEXT");
@@ -134,7 +136,7 @@ export function environment(given: string | undefined, isPlaced: boolean): Say {
   if (!said) throw invalid(`context ${JSON.stringify(name)}: ${path} has none of that name; "hawser context list" shows them`);
   if (!said.url) throw invalid(`context ${JSON.stringify(name)} has no addresses for HTTP; add it again with --url`);
   return (variableName) => {
-    if (named && variableName === "HAWSER_TOKEN" && said.token_file) return undefined; // it would win over the file
+    if (named && variableName === "HAWSER_TOKEN" && said.token_file) return undefined; // the variable would override the context's token file
     const own = setting(variableName);
     const other = said[variableName.replace("HAWSER_", "").toLowerCase()];
     return named ? other || own : own || other;
@@ -159,7 +161,10 @@ function contexts(): [path: string, file: { use?: string; contexts?: Record<stri
   }
 }
 
-/** Parses JSON as editors save it. It takes a byte order mark, and refuses another encoding and a repeated key. */
+/**
+ * Parses JSON as editors save it. It accepts a byte order mark, and rejects other encodings and
+ * duplicate keys.
+ */
 function parse(data: Uint8Array): object {
   let text: string;
   try {
@@ -174,7 +179,7 @@ function parse(data: Uint8Array): object {
     // The parser's message may quote the text.
     throw new Error(`the text is not valid JSON${/ at position \d+/.exec(String(cause))?.[0] ?? ""}`);
   }
-  const open: Set<string>[] = []; // the keys of the objects around a place
+  const open: Set<string>[] = []; // the keys seen in each enclosing object
   for (const [token, key, colon] of text.matchAll(/("(?:[^"\\]|\\.)*")(\s*:)?|[{}]/g)) {
     if (token === "{") open.push(new Set());
     if (token === "}") open.pop();

@@ -1,31 +1,34 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Tells a hang from long honest work, by the rule of docs/agents.md.
+// Distinguishes a hang from long-running work, by the rule in docs/agents.md. A silence is a period
+// without progress.
 
 import { now } from "./times.js";
 
-/** The times of the rule, in ms. Tests shorten them. */
+/** The thresholds of the rule, in ms. Tests shorten them. */
 export const rule = {
-  /** The shortest silence that is a hang. */
+  /** The shortest silence that counts as a hang. */
   quiet: 20_000,
-  /** What a step may need to find out that an outage lasts. */
+  /**
+   * The threshold for a retried step, which may need this long to find that an outage continues.
+   */
   tried: 60_000,
-  /** The shortest hang while a takeover could do harm. */
+  /** The threshold while a takeover could do harm. */
   patient: 600_000,
-  /** What a step may need to notice the loss of its claim. */
+  /** The time that a step gets to notice the loss of its claim. */
   stuck: 5000,
 };
-const habit = 4; // a hang is so many times the longest silence that has ended well
+const habit = 4; // a hang is this multiple of the longest silence that ended normally
 const mostDoublings = 10;
-const unproven = 3; // steps of a new owner that are judged with patience
+const unproven = 3; // the number of a new owner's steps that get the long threshold
 
-/** Since when a step is silent, and when that is a hang, by the steady clock. */
+/** The start of a silence and the time when it becomes a hang, on the monotonic clock. */
 export type Silence = readonly [since: number, due: number];
 
 /**
- * Returns the problem of a step that hangs, or "". `byHabit` says that the program has set no limit.
- * Supervisors then look for the words "seems to hang".
+ * Describes the hang of a step, or returns "". `byHabit` means that the program has set no limit.
+ * Supervisors then match the words "seems to hang".
  */
 export function hang(silence: Silence | undefined, byHabit = false): string {
   const [at] = now();
@@ -33,28 +36,34 @@ export function hang(silence: Silence | undefined, byHabit = false): string {
   return `a step shows no progress for ${Math.round((at - silence[0]) / 1000)}s${byHabit ? " and seems to hang" : ""}`;
 }
 
-/** Returns a report as a node takes it. So the renewer notices a hang of a blocked event loop. */
+/**
+ * Converts a report to its wire form, adding any hang as its problem. This lets the renewer report
+ * a blocked event loop.
+ */
 export function judged({ silence, byHabit, ...report }: { silence?: Silence; byHabit?: boolean }): object {
   const problem = hang(silence, byHabit);
   return problem ? { ...report, problem } : report;
 }
 
-/** The progress of the steps of one agent in this process. */
+/** Tracks the progress of one agent's steps in this process. */
 export class Pulse {
   /** Undefined while no progress is expected. */
   silence: Silence | undefined;
-  /** Called when the time of a hang has moved by more than a second. */
+  /** Called when the hang deadline has moved by more than a second. */
   changed = () => {};
-  /** A silence that ends after the loss of the claim has not ended well. */
+  /** A silence that ends after the claim was lost does not count as having ended normally. */
   isOwner = () => true;
   readonly #limit: number | undefined;
-  /** The longest silences that have ended well. One during an effect does not raise the limit outside of effects. */
+  /**
+   * The longest silences that ended normally. A silence during an effect does not raise the limit
+   * outside effects.
+   */
   readonly #longest = { step: 0, effect: 0 };
   /** Where the current silence began. */
   #place: "step" | "effect" = "step";
   #patience = rule.patient;
   #unproven = 1;
-  /** Ownerships of this process since its last whole step. */
+  /** The number of claims by this process since its last completed step. */
   #fruitless = 0;
   #least = rule.quiet;
   #announced = 0;
@@ -62,12 +71,18 @@ export class Pulse {
   #isStepping = false;
   readonly #during = { wait: 0, effect: 0 };
 
-  /** With `limit` each silence may take so many ms. Without it the limit follows the agent's habit. */
+  /**
+   * `limit` is the maximum silence in ms. Without it, the limit adapts to the agent's earlier
+   * silences.
+   */
   constructor(limit?: number) {
     this.#limit = limit;
   }
 
-  /** Begins an ownership. Each one that has ended without a save, or here without a whole step, doubles the patience. */
+  /**
+   * Starts a claim. Each earlier claim that ended without a save, or in this process without a
+   * completed step, doubles the long threshold.
+   */
   own(epoch: number, savedUnder: number): void {
     this.#patience = rule.patient * 2 ** Math.min(Math.max(epoch - savedUnder - 1, this.#fruitless), mostDoublings);
     this.#fruitless++;
@@ -95,7 +110,7 @@ export class Pulse {
     }
   }
 
-  /** Ends a silence well. The next one may take the ms that are announced. */
+  /** Records progress. The next silence may last at least `announced` ms. */
   progress(announced = 0): void {
     const [at] = now();
     const longest = this.#longest;
@@ -117,7 +132,10 @@ export class Pulse {
     return this.#during.effect > 0;
   }
 
-  /** Notes progress that the package has seen. What the step has announced stays. */
+  /**
+   * Records progress that the package has observed, and keeps the limit that the step has
+   * announced.
+   */
   touch(): void {
     this.progress(this.#announced);
   }

@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Questions between agents. Each is asked once, whichever process runs the step that asks.
+// Questions between agents. Each question is sent once, even if another process repeats the step
+// that asks.
 
 import type { Owned, ReceiveOptions } from "./agent.js";
 import { hex, join, sha256 } from "./bytes.js";
@@ -13,15 +14,15 @@ import { finished, labelHeader } from "./version.js";
 export const answerTo = "hawser.answer-to"; // the label of a question: the agent that waits for the answer
 export const answers = "hawser.answers"; // the label of an answer: the id of the question
 
-const look = 5000; // ms after which a question looks whether there is still somebody to answer
-const mostConsumed = 100; // messages by one save
+const look = 5000; // ms between checks that the recipient can still answer
+const mostConsumed = 100; // messages per save
 
 /**
- * What an agent asks between two of its saves.
+ * The questions that an agent asks between two saves.
  *
- * The id of a question follows from the version on which the step rests, from the question, and
- * from how many equal ones were answered since. So a process that repeats the step finds the
- * question of the one that died. All languages use the same labels, not the same ids.
+ * A question's id is derived from the step's base version, the question, and the number of
+ * identical questions answered since that version. A process that repeats the step therefore finds
+ * the question of the process that died. All languages use the same labels, but not the same ids.
  */
 export class Questions {
   readonly #own: Owned;
@@ -30,13 +31,13 @@ export class Questions {
   readonly #sessions = new Set<string>();
   readonly #seen = new Set<number>();
 
-  /** `found` gives the agent a version, if it has none. */
+  /** `found` saves the agent's first version, if it has none. */
   constructor(own: Owned, found: () => Promise<void> = async () => {}) {
     this.#own = own;
     this.#found = found;
   }
 
-  /** Returns the answer, undefined when the time is over. */
+  /** Returns the answer, or undefined after the timeout. */
   async ask(agent: string, question: unknown, options: ReceiveOptions): Promise<Message | undefined> {
     const own = this.#own;
     const to = own.db.nameOf(agent);
@@ -79,16 +80,18 @@ export class Questions {
     }
   }
 
-  /** Throws if the agent is done and nobody runs it. */
+  /** Throws if the agent is done and no process runs it. */
   async #checkAnswerer(to: string): Promise<void> {
     const { db } = this.#own;
-    const newest = await db.agent(to).newest(); // one that does not exist may have an owner
+    const newest = await db.agent(to).newest(); // an agent without a version may still have an owner
     if (!newest || newest.origin || !(finished in newest.labels)) return;
     const claim = (await db.call("GET", `claims/${to}`)).json() as { holders: unknown[]; waiters: unknown[] };
     if (claim.holders.length + claim.waiters.length === 0) throw absent(to, "the agent is done, and nobody runs it");
   }
 
-  /** Returns what a save consumes: also the answers, and those that came too late. */
+  /**
+   * Returns the messages for a save to consume: `consumed` plus the answers, including late ones.
+   */
   settle(consumed: number[]): number[] {
     const late = [...this.#seen].filter((number) => !consumed.includes(number)).sort((a, b) => a - b);
     return [...consumed, ...late.slice(0, Math.max(mostConsumed - consumed.length, 0))];
@@ -102,7 +105,7 @@ export class Questions {
     this.#sessions.clear();
     const call = { query: { namespace: undefined }, timeout: 1000 };
     const end = (session: string) => this.#own.db.call("DELETE", `sessions/${session}`, call);
-    await Promise.allSettled(sessions.map(end)); // one that remains ends after a day
+    await Promise.allSettled(sessions.map(end)); // a session that stays open expires after a day
   }
 }
 
@@ -110,7 +113,10 @@ async function digest(text: string, data: Uint8Array = new Uint8Array()): Promis
   return hex(await sha256(join([new TextEncoder().encode(text), data])));
 }
 
-/** Returns the error of a question that nobody answers now. Agents of a crew do not start at once. */
+/**
+ * Returns the error for a question whose recipient is not running. It is retryable, because agents
+ * start at different times.
+ */
 function absent(agent: string, why: string): HawserError {
   return new HawserError({ code: "not_found", retry: "backoff", detail: `ask ${agent}: ${why}` });
 }

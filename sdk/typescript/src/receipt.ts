@@ -1,29 +1,31 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What a process knows of its effects beyond the journal, until the journal knows it too.
+// Receipts hold the local state of effects until the journal has recorded it.
 
-/** ms that a call waits for the function of another call of the same effect. */
+/** The time in ms that a call waits for a concurrent call of the same effect. */
 const patience = 30_000;
 const mostReceipts = 10_000;
 const mostCharacters = 64 << 20;
-/** Counted for a result without a JSON form, which may hold anything. */
+/** The size assumed for a result without a JSON form, whose real size is unknown. */
 const valueCharacters = 1 << 20;
 
-/** What a receipt knows. Later stages cost more to lose. */
+/** The stages of a receipt. Later stages are more costly to lose. */
 const stages = [
   "nothing",
   "not kept", // the effect is recorded without its result
-  "not called", // the effect may be begun, and its function has not run
-  "not recorded", // the function has run, and the journal may not know
+  "not called", // the effect may have been begun, and its function has not run
+  "not recorded", // the function has run, and the journal may lack the outcome
 ] as const;
 
-/** One effect. */
+/** The local state of one effect. */
 export interface Receipt {
   stage: (typeof stages)[number];
-  /** Began the effect. */
+  /** The idempotency key of the request that began the effect. */
   nonce: string;
-  /** Why it did not happen, or the result as JSON, or the result itself if it has no such form. */
+  /**
+   * The reason for the failure, or the result as JSON, or the result itself if it has no JSON form.
+   */
   outcome?: { failed?: string; text?: string; value?: unknown };
 }
 
@@ -36,7 +38,10 @@ export class Receipts {
   readonly #running = new Map<string, { receipt: Receipt; ended: Promise<unknown> }>();
   #characters = 0;
 
-  /** Lends the receipt of an effect. Waits for a call that records the effect, and for some time for one that runs it. */
+  /**
+   * Calls `work` with an effect's receipt. It first waits for a concurrent call: without limit
+   * while that call records the outcome, and with a timeout while it runs.
+   */
   async use<T>(effect: string, work: (receipt: Receipt) => Promise<T>): Promise<T> {
     const end = performance.now() + patience;
     for (let other = this.#running.get(effect); other; other = this.#running.get(effect)) {
@@ -60,7 +65,10 @@ export class Receipts {
     return receipt;
   }
 
-  /** Keeps a receipt. At the bounds the oldest of the lowest stage goes; its policy then decides, as after a crash. */
+  /**
+   * Stores a receipt. At the limits, the oldest receipt of the lowest stage is evicted, and its
+   * effect's `onUnknown` policy applies as after a crash.
+   */
   #keep(effect: string, receipt: Receipt): void {
     const other = this.#take(effect);
     const better = other && rank(other) > rank(receipt) ? other : receipt;
@@ -72,7 +80,7 @@ export class Receipts {
   }
 }
 
-/** Waits for a promise, but only for some ms. */
+/** Waits for a promise for at most `ms`. */
 function within(promise: Promise<unknown>, ms: number): Promise<unknown> {
   let timer: ReturnType<typeof setTimeout>;
   const over = new Promise((resolve) => {

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /**
- * Lists, rows and jobs for the packages that keep the state of agent frameworks. Programs do not need them.
+ * Lists, rows and jobs for the framework adapters. Applications do not need them.
  *
  * @module
  */

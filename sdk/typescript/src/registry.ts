@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Services whose instances all work at once. Records, loads and the choice by key are those of Go's client/registry.
+// The service registry. Records, loads and selection by key are compatible with Go's
+// client/registry.
 
 import { Owned } from "./agent.js";
 import { sha256 } from "./bytes.js";
@@ -17,54 +18,62 @@ const mostAddress = 1 << 10;
 const mostLabels = 16 << 10;
 const mostShed = 10;
 const mostProblem = 64;
-const every = 1000; // ms between two reports of an instance, and two lists of a caller
-const silent = 10_000; // ms after which a check that has not returned has failed
-const patience = 250; // ms that a call waits for a newer list than the one that it has
+const every = 1000; // ms between an instance's reports, and between a caller's refreshes
+const silent = 10_000; // ms after which a check times out
+const patience = 250; // ms that a call waits for a refresh before it uses the cached list
 const day = 24 * 3600 * 1000;
 const firstShun = 1000;
 const lastShun = 30_000;
-const mostTries = 3; // instances within one attempt
+const mostTries = 3; // instances tried per attempt
 const hedge = { first: 2000, least: 1000, factor: 4, times: 20 };
 
 /** A registered instance of a service. */
 export interface Instance {
   /** The `instance` of its client. */
   name: string;
-  /** Where it can be called. */
+  /** The address at which to call the instance. */
   address: string;
-  /** What it registered with. */
+  /** The labels that the instance registered with. */
   labels: Record<string, string>;
-  /** How busy it said it was. */
+  /** The load that the instance last reported. */
   load: number;
   /** `healthy`, `degrading`, `unhealthy` or `unknown`. */
   health: string;
-  /** @internal Tells it from other instances and from its other registrations. */
+  /** @internal Identifies this registration of the instance. */
   id: string;
-  /** @internal How often it was told to do half as much. */
+  /** @internal The number of times that the instance was asked to halve its load. */
   shed: number;
 }
 
-/** What an instance tells beside its address. */
+/** Options for `Hawser.register`. */
 export interface RegisterOptions {
-  /** Such as a zone or a version. */
+  /** Labels, such as a zone or a version. */
   labels?: Record<string, string>;
-  /** Says once a second how busy the instance is. */
+  /** Returns the instance's load. It is called once per second. */
   load?: () => number;
-  /** Called once a second. While it throws or returns false, callers go to other instances. */
+  /**
+   * A health check, called once per second. While it throws or returns false, callers use other
+   * instances.
+   */
   check?: () => unknown;
-  /** ms after which a dead instance leaves the list; 3000. */
+  /** The time in ms after which a dead instance is removed from the list. Default: 3000. */
   ttl?: number;
-  /** Told when the instance is not registered, and why: `console.warn` for example. */
+  /**
+   * Called with the reason when the instance is not registered. Pass `console.warn`, for example.
+   */
   log?: (message: string) => void;
 }
 
-/** An instance that stays registered, also after an outage. */
+/** The registration of an instance. It is restored after an outage. */
 export interface Registration {
-  /** Takes the instance off the list. */
+  /** Deregisters the instance. */
   close(): Promise<void>;
 }
 
-/** Returns after the first attempt to register, or throws what no further attempt would mend. */
+/**
+ * Registers an instance, and returns after the first attempt. It throws only errors that a retry
+ * would not fix.
+ */
 export async function register(db: Hawser, service: string, address: string, options: RegisterOptions): Promise<Registration> {
   const { labels = {}, ttl = 3000 } = options;
   const size = (texts: string[]) => new TextEncoder().encode(texts.join("")).length;
@@ -88,7 +97,7 @@ export async function register(db: Hawser, service: string, address: string, opt
     held.report = reporter(db, name, options);
     await own.save({ address, labels, shed: shedOf(variable("HAWSER_SHED")) }, { schema });
     tried?.();
-    sweep(db, prefix).catch(() => {}); // the next instance does it
+    sweep(db, prefix).catch(() => {}); // on failure, the next instance sweeps
     const end = AbortSignal.any([signal, held.signal]);
     while (!end.aborted) await sleep(day, end).catch(() => {});
     held.check();
@@ -97,7 +106,7 @@ export async function register(db: Hawser, service: string, address: string, opt
   const running = (async () => {
     while (!signal.aborted) {
       try {
-        await hold(db, "claims", name, { ttl, timeout: ttl + 2000, signal }, {}, serve); // a killed namesake has it for a TTL
+        await hold(db, "claims", name, { ttl, timeout: ttl + 2000, signal }, {}, serve); // a killed instance of the same name holds the claim for one TTL
       } catch (error) {
         const isOver = hasCode(error, "ownership_lost", "fenced", "busy");
         if (tried && !isOver && !(error instanceof HawserError && error.retry !== "never")) return tried(error);
@@ -124,7 +133,10 @@ export async function register(db: Hawser, service: string, address: string, opt
   };
 }
 
-/** Returns the reports of an instance. A report begins the next measurement, and waits for none. */
+/**
+ * Returns a function that builds an instance's report. Each report starts the next measurement
+ * without waiting for it.
+ */
 function reporter(db: Hawser, agent: string, { load, check }: RegisterOptions): () => object {
   let measured = {};
   let began = Number.NEGATIVE_INFINITY;
@@ -157,7 +169,7 @@ async function sweep(db: Hawser, prefix: string): Promise<void> {
   }
 }
 
-/** Escapes a name exactly as Go's url.PathEscape does: Go finds a record by that. */
+/** Escapes a name exactly like Go's url.PathEscape, which the Go client uses to find a record. */
 function segmentOf(name: string): string {
   return encodeURIComponent(name)
     .replace(/[!'()*]/g, (c) => `%${c.charCodeAt(0).toString(16).toUpperCase()}`)
@@ -170,7 +182,7 @@ type Holding = { name: string; holders: { fence: string; ending: boolean; health
 type Report = { agent: string; role: string; state: string; metrics?: { load?: number } };
 type Outcome<T> = { instance: Instance; began: number } & ({ result: T } | { error: unknown });
 
-/** Calls the healthy instances of a service. It needs no close. */
+/** A client that calls the healthy instances of a service. It does not need to be closed. */
 export class Service {
   /** The name of the service. */
   readonly name: string;
@@ -190,7 +202,10 @@ export class Service {
     this.#policy = policy;
   }
 
-  /** Returns the registered instances, by name. While the cluster is away, the last list stays. */
+  /**
+   * Returns the registered instances, sorted by name. While the cluster is unavailable, it returns
+   * the cached list.
+   */
   async instances(): Promise<Instance[]> {
     if (!this.#looking && (performance.now() >= this.#looked + every || this.#known.length === 0)) {
       this.#looked = performance.now();
@@ -214,7 +229,10 @@ export class Service {
     return this.#policy.call((signal) => this.#attempt(work, options.key, signal), options);
   }
 
-  /** Asks up to three instances: the next when one has failed, or is slow and the call may happen twice. */
+  /**
+   * Tries up to three instances. It moves to the next one after a failure, or hedges if an
+   * idempotent call is slow.
+   */
   async #attempt<T>(
     work: (i: Instance, s: AbortSignal) => Promise<T> | T,
     key: string | undefined,
@@ -228,7 +246,7 @@ export class Service {
     const word = /^[\w/][\w./:,@+-]*$/.test(this.name) ? this.name : `'${this.name.replaceAll("'", "'\\''")}'`;
     const detail = `service ${this.name} has no registered instance; see: hawser agent claims ${this.name.startsWith("-") ? "-- " : ""}${word}`;
     let failure: unknown = Object.assign(new Error(detail), { transient: true });
-    let slowBefore = Number.NEGATIVE_INFINITY; // who was asked before this moment and has not answered has failed
+    let slowBefore = Number.NEGATIVE_INFINITY; // a call that started before this time and has not returned counts as failed
     try {
       for (let tries = 0; ; ) {
         if (left.length > 0 && tries++ < mostTries) {
@@ -268,7 +286,7 @@ export class Service {
     }
   }
 
-  /** Returns the ms after which a second instance is asked too. */
+  /** Returns the delay in ms before a hedged request to another instance. */
   #patience(): number {
     if (!this.#policy.options.idempotent) return Number.POSITIVE_INFINITY;
     return this.#times.length > 0 ? Math.max(hedge.least, hedge.factor * Math.max(...this.#times)) : hedge.first;
@@ -295,7 +313,7 @@ export class Service {
     else if (until <= performance.now()) this.#shunned.set(id, { until: performance.now() + pause, pause });
   }
 
-  /** Reads who owns an agent of the service, with their records and reports. */
+  /** Refreshes the list of instances from the service's claims, records and health reports. */
   async #look(): Promise<void> {
     const prefix = `${this.name}/`;
     const { instances } = (await this.#db.call("GET", "health", { query: { prefix } })).json() as { instances: Report[] };
@@ -335,7 +353,7 @@ export class Service {
   }
 }
 
-/** Returns the first result, `undefined` after some ms. */
+/** Returns the result of the first promise to settle, or `undefined` after `ms`. */
 async function within<T>(ms: number, promises: Promise<T>[], signal?: AbortSignal): Promise<T | undefined> {
   const over = new AbortController();
   try {
@@ -346,7 +364,9 @@ async function within<T>(ms: number, promises: Promise<T>[], signal?: AbortSigna
   }
 }
 
-/** Returns the weight of rendezvous hashing. An instance that was told to do less counts for fewer keys. */
+/**
+ * Returns an instance's weight for rendezvous hashing. An instance that sheds load gets fewer keys.
+ */
 async function weightOf(key: string, { name, shed }: Instance): Promise<bigint> {
   const sum = await sha256(new TextEncoder().encode(`${name}\0${key}`));
   const weight = new DataView(sum.buffer, sum.byteOffset).getBigUint64(0, true);

@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The program of the renewer: it renews the leases that the main thread is too busy to renew.
+// The entry point of the renewer thread, which renews the leases that the main thread is too busy
+// to renew.
 
 import { parentPort, workerData } from "node:worker_threads";
 import { Hold, Keeper } from "./hold.js";
@@ -9,7 +10,7 @@ import { Transport } from "./http.js";
 import type { Told } from "./renewer.js";
 import { follow, type Moment, Times } from "./times.js";
 
-const late = 1 / 4; // the part of the TTL without a confirmed renewal after which the renewer steps in
+const late = 1 / 4; // the fraction of the TTL without a confirmed renewal after which the renewer steps in
 
 const clients = new Map<number, { keeper: Keeper; holds: Map<string, Hold> }>();
 

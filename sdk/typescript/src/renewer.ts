@@ -3,15 +3,15 @@
 
 // Starts the renewer: a worker thread that renews leases while the event loop is blocked.
 //
-// The main thread renews its leases itself whenever it can. So a renewer that is absent costs only
-// the cover during a block.
+// The main thread renews its own leases whenever it can. Without a renewer, leases are at risk only
+// while the event loop is blocked.
 
 import type { Worker } from "node:worker_threads";
 import type { Settings } from "./http.js";
 import { builtin, variable } from "./runtime.js";
 import { now } from "./times.js";
 
-/** What the renewer is told of a lease: when the lease opens, and when its report changes. */
+/** The message that is sent to the renewer when a lease is created and when its report changes. */
 export interface Told {
   lease: string;
   ttl: number;
@@ -22,14 +22,14 @@ export interface Told {
   settings: Settings;
 }
 
-const program = "./renewer-thread.js"; // not written into the URL, where bundlers would copy it without its imports
+const program = "./renewer-thread.js"; // kept out of `new URL`, where bundlers would copy the file without its imports
 
 let worker: Worker | undefined;
 
-/** Why there is no renewer, and will be none. */
+/** The reason why the renewer is permanently unavailable, or "". */
 export let absent = "";
 
-/** Tells the renewer of this thread about a lease. The first call starts it. */
+/** Sends a lease to this thread's renewer. The first call starts the renewer. */
 export function tell(told: Told): void {
   if (absent) return;
   try {
@@ -51,15 +51,15 @@ function start(): Worker {
   const file = import.meta.url ? new URL(program, import.meta.url) : undefined;
   if (file && !mayRead(file)) throw new Error("Deno needs --allow-read for the package");
   if (!file || !builtin?.("node:fs").existsSync(file)) throw new Error("the package is bundled; mark hawserdb as external");
-  // What the program preloads must not run a second time.
+  // Modules that the program preloads must not run a second time.
   const env = { ...process.env, NODE_OPTIONS: "" };
   const started = new threads.Worker(file, { execArgv: [], env, workerData: now() });
   started.on("error", giveUp);
-  started.unref(); // a program that is done exits
+  started.unref(); // do not keep the process alive
   return started;
 }
 
-/** Reports whether a file can be read without a question at the terminal. */
+/** Reports whether a file can be read without a permission prompt. */
 function mayRead(path: URL): boolean {
   const { Deno } = globalThis as { Deno?: { permissions: { querySync(permission: object): { state: string } } } };
   return !Deno || Deno.permissions.querySync({ name: "read", path }).state === "granted";

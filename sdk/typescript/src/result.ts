@@ -1,8 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Results of effects as JSON. A result that plain JSON cannot hold is kept with a list of its types
-// beside it, in the form of the Python package: each entry has a path and a kind, inner values first.
+// Encodes the results of effects as JSON. A result that plain JSON cannot represent is stored with
+// a list of its types, in the Python package's format: each entry has a path and a kind, inner
+// values first.
 
 import { base64, fromBase64 } from "./bytes.js";
 import { parse, stringify } from "./state.js";
@@ -14,7 +15,10 @@ interface Packed {
   hawser_result_types: Types;
 }
 
-/** Returns a result as JSON, `undefined` if it has no such form. The call was made, so nothing is thrown. */
+/**
+ * Encodes a result as JSON, or returns `undefined` if it cannot. It never throws, because the call
+ * has already happened.
+ */
 export function encodeResult(result: unknown): string | undefined {
   if (result === undefined) return "";
   try {
@@ -28,12 +32,12 @@ export function encodeResult(result: unknown): string | undefined {
   }
 }
 
-/** Returns the result that encodeResult has made JSON of. A kind that only Python knows stays JSON. */
+/** Reverses `encodeResult`. A value of a Python-only kind stays plain JSON. */
 export function decodeResult(text: string): unknown {
   return text ? unpack(parse(text)) : undefined;
 }
 
-/** Returns the result that parsed JSON stands for. */
+/** Restores the types of a result from parsed JSON. */
 export function unpack(value: unknown): unknown {
   if (!isPacked(value)) return value;
   for (const [path, kind] of value.hawser_result_types) {
@@ -55,7 +59,10 @@ function isPacked(value: unknown): value is Packed {
   return typeof value === "object" && value !== null && Object.keys(value).sort().join() === "hawser_result,hawser_result_types";
 }
 
-/** Returns what JSON can hold of a value, and adds its types. `above` are the values that contain it. */
+/**
+ * Returns the JSON form of a value, and appends its types. `above` holds the enclosing values, to
+ * detect cycles.
+ */
 function write(value: unknown, path: Path, types: Types, above: Set<unknown>): unknown {
   if (above.has(value)) throw new TypeError("the value contains itself");
   const [data, kind] = split(value);
@@ -73,7 +80,7 @@ function write(value: unknown, path: Path, types: Types, above: Set<unknown>): u
   return written;
 }
 
-/** Returns a simpler value that stands for a value, and its kind. */
+/** Returns a JSON-compatible representation of a value, and its kind. */
 function split(value: unknown): [data: unknown, kind?: string] {
   if (typeof value === "string" && !value.isWellFormed()) return [JSON.stringify(value).slice(1, -1), "str"];
   if (typeof value === "number" && !Number.isFinite(value)) return [String(value), "float"];

@@ -1,34 +1,34 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Rules that say which versions are kept.
+// Retention rules, which select the versions to keep.
 
 import { invalid } from "./errors.js";
 
 /** The rules of `hawser retention set`. A version stays if any rule keeps it. */
 export interface RetentionOptions {
-  /** Keeps so many of the newest versions. */
+  /** The number of newest versions to keep. */
   keepLast?: number;
-  /** Keeps the versions of the last so many ms. */
+  /** Keeps the versions that are younger than this age in ms. */
   keepWithin?: number;
-  /** Keeps a version for each of so many hours. */
+  /** The number of hours for which to keep one version each. */
   keepHourly?: number;
-  /** Keeps a version for each of so many days. */
+  /** The number of days for which to keep one version each. */
   keepDaily?: number;
-  /** Keeps a version for each of so many weeks. */
+  /** The number of weeks for which to keep one version each. */
   keepWeekly?: number;
-  /** Keeps all versions. It excludes the rules above. */
+  /** Keeps all versions. It cannot be combined with the rules above. */
   keepAll?: boolean;
-  /** Deletes agents that nobody has changed for so many ms. */
+  /** Deletes agents that have not changed for this time in ms. */
   expireAfter?: number;
-  /** Changes nothing. */
+  /** Counts the versions that would be removed, and changes nothing. */
   dryRun?: boolean;
 }
 
-/** Returns rules as a node takes them. */
+/** Validates rules, and returns them as a request body. */
 export function rulesOf(options: RetentionOptions): string {
   const { keepLast, keepWithin, keepHourly, keepDaily, keepWeekly, keepAll, expireAfter, dryRun: _, ...unknown } = options;
-  const [misspelt] = Object.keys(unknown); // a rule that is ignored would remove versions
+  const [misspelt] = Object.keys(unknown); // ignoring a misspelled rule would remove versions
   if (misspelt) throw invalid(`${misspelt} is no rule of retention`);
   for (const [name, value] of Object.entries({ keepLast, keepWithin, keepHourly, keepDaily, keepWeekly, expireAfter })) {
     if (value === undefined || (Number.isSafeInteger(value) && value >= 0)) continue;

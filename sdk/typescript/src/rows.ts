@@ -8,7 +8,7 @@ import { Recent, textOfSegment } from "./adapter.js";
 import type { Hawser } from "./client.js";
 import { Lines, nameOf } from "./lines.js";
 
-const together = 100; // states of one request
+const together = 100; // states per request
 
 /**
  * Returns a value as one line of JSON. Dates, bytes and bigints become strings that begin with "~D", "~B"
@@ -24,7 +24,7 @@ export function encodeRow(row: unknown): string {
   });
 }
 
-/** Returns the value that `encodeRow` made a line of. */
+/** Reverses `encodeRow`. */
 export function decodeRow<T>(line: string): T {
   return JSON.parse(line, (_, value) => {
     if (typeof value !== "string" || !value.startsWith("~")) return value;
@@ -34,7 +34,7 @@ export function decodeRow<T>(line: string): T {
   });
 }
 
-/** The agent of an id, in a list. */
+/** An entry in the result of `Rows.list`. */
 export interface RowsOf {
   /** The name of the agent. */
   name: string;
@@ -77,7 +77,10 @@ export class Rows<T> {
     return lines?.map(decodeRow<T>) ?? [];
   }
 
-  /** Replaces the rows of an id by what `edit` returns, atomically. `edit` is called again if another process was first. */
+  /**
+   * Atomically replaces the rows of an id with the result of `edit`. `edit` is called again after a
+   * conflict.
+   */
   change(id: string, edit: (rows: T[]) => T[] | Promise<T[]>): Promise<void> {
     let rows: T[];
     return this.#lines.get(this.nameOf(id)).change(

@@ -26,24 +26,30 @@ export { isTransient };
 
 /** The type of `done`. */
 export interface Done {
-  /** Says that the agent is done. */
+  /** Marks the agent as done. */
   readonly done: true;
 }
 
-/** What a step returns that was the agent's last. */
+/** The value that a step returns to finish the agent. */
 export const done: Done = { done: true }; // a unique symbol would lose its type in async functions
 
 /** One step of an agent: it changes `turn.state`, and returns `done` after the last one. */
 // biome-ignore lint/suspicious/noConfusingVoidType: a step that returns nothing is followed by another one
 export type Step<S> = (turn: Turn<S>) => Promise<Done | void> | Done | void;
 
-/** How to run an agent. */
+/** Options for `Hawser.run`. */
 export interface RunOptions<S> extends HealthOptions {
-  /** The state of an agent that has none. */
+  /** The initial state of a new agent. */
   start: S;
-  /** Checks a state that was loaded, such as the `parse` of a schema. What it refuses cannot be used. */
+  /**
+   * Validates a loaded state, for example with a schema's `parse`. A state for which it throws is
+   * unusable.
+   */
   parse?: (state: unknown) => S;
-  /** Gets a restored state, and throws or returns false if it cannot be used. The agent then goes back to one that can. */
+  /**
+   * Validates a restored state. If it throws or returns false, the agent rolls back to the newest
+   * version that passes.
+   */
   check?: (state: NoInfer<S>) => unknown;
   /**
    * Votes in transactions (`Hawser.transact`), between steps and while a step waits. It changes a copy of the state
@@ -51,25 +57,32 @@ export interface RunOptions<S> extends HealthOptions {
    */
   // biome-ignore lint/suspicious/noConfusingVoidType: a function that changes the state returns nothing
   prepare?: (state: NoInfer<S>, request: TxnRequest) => Promise<NoInfer<S> | void> | NoInfer<S> | void;
-  /** The form of the states that the steps make, such as `research/2`. A state of another one is refused. */
+  /**
+   * The format of the states that the steps produce, such as `research/2`. A state with another
+   * schema is rejected unless `migrations` converts it.
+   */
   schema?: string;
-  /** Functions that convert states of older forms, by their schemas. */
+  /** Functions that convert states from older formats, keyed by the old schema. */
   migrations?: Record<string, (state: unknown) => unknown>;
-  /** ms after the last sign of life of a process until another one takes over; 3000. */
+  /**
+   * The time in ms after a process's last renewal until another process takes over. Default: 3000.
+   */
   ttl?: number;
-  /** Has an agent that is done stay done: later calls return its state without a step. */
+  /**
+   * If true, a finished agent stays finished: later calls return its state without running a step.
+   */
   once?: boolean;
   /**
-   * ms for which a step may show no progress until another process takes over. By default the
-   * limit follows the agent's habit, and is at least 10 minutes during an effect. Saves, messages,
-   * the start and end of an effect, and `turn.progress()` are progress.
+   * The time in ms that a step may show no progress before another process takes over. By default
+   * the limit adapts to the agent's earlier steps, and is at least 10 minutes during an effect.
+   * Saves, messages, the start and end of an effect, and `turn.progress()` count as progress.
    */
   stepLimit?: number;
   /**
-   * Reports whether a step that failed with an error may succeed later. It is then repeated, after
-   * pauses of at most 3 s, or as long as the service requests with `Retry-After`.
-   * By default these are errors of networks, timeouts, answers of HTTP that
-   * say so, errors with `transient: true`, and a message to an agent that has not started yet.
+   * Reports whether a step that failed with an error may succeed later. Such a step is retried with
+   * a backoff of at most 3 s, or after the service's `Retry-After`. The default accepts network
+   * errors, timeouts, retryable HTTP statuses, errors with `transient: true`, and a message to an
+   * agent that has not started yet.
    */
   isTransient?: (error: unknown) => boolean;
   /**
@@ -78,11 +91,11 @@ export interface RunOptions<S> extends HealthOptions {
    */
   waitForResolution?: boolean;
   /**
-   * Gets a message when `run` waits or retries. Without it only takeovers and waits for a resolution are logged, with
-   * `console.warn`.
+   * Called with a message when `run` waits or retries. Without it, only takeovers and waits for a
+   * resolution are logged, with `console.warn`.
    */
   log?: (message: string) => void;
-  /** Ends the run after the step that is running, or that waits for a message. */
+  /** Stops the run after the current step, and interrupts a wait for a message. */
   signal?: AbortSignal;
 }
 
@@ -90,17 +103,17 @@ const firstPause = 50;
 const lastPause = 3000;
 const pollEvery = 1000; // ms between two polls of an unknown effect
 const prepareTime = 30_000; // a prepare that hangs must not keep the steps from the state
-const mostReason = 80; // characters of an error for those who look at the health
+const mostReason = 80; // characters of an error in a health report
 
-/** This process may not own the agent any more. */
+/** This process may no longer own the agent. */
 class Moved extends Error {}
 
 /** The claim must be released, so that an effect that began under it can be resolved. */
 class Reclaim extends Error {}
 
-/** What a step works with. Use it until the step returns. */
+/** The context of one step. It is valid until the step returns. */
 export class Turn<S> {
-  /** The agent under the claim of this process. */
+  /** The agent, under this process's claim. */
   readonly agent: Owned;
   /** Aborts when the agent belongs to another process. Pass it to whatever the step calls. */
   readonly signal: AbortSignal;
@@ -133,7 +146,10 @@ export class Turn<S> {
     this.progress();
   }
 
-  /** What the step changes. It is saved when the step returns; if the step fails, it never was. */
+  /**
+   * The state that the step changes. It is saved when the step returns, and unsaved changes are
+   * discarded if the step fails.
+   */
   get state(): S {
     this.voter?.read(this.#state);
     return this.#state;
@@ -145,7 +161,7 @@ export class Turn<S> {
     this.#state = state;
   }
 
-  /** Says that the step gets on, and may take `ms` until it does so again; by default `stepLimit`. */
+  /** Reports progress, and allows `ms` until the next report. The default is `stepLimit`. */
   progress(ms?: number): void {
     if (this.hasFailed) return;
     this.#announced = ms ?? 0;
@@ -153,7 +169,10 @@ export class Turn<S> {
     this.agent.hold.progress(ms ?? this.#limit);
   }
 
-  /** Throws if the agent may run elsewhere by now. Long steps without other calls use it. */
+  /**
+   * Throws if another process may own the agent by now. Call it in long steps that make no other
+   * calls.
+   */
   check(): void {
     this.agent.check();
   }
@@ -188,11 +207,11 @@ export class Turn<S> {
   }
 
   /**
-   * Waits for the agent's next message; `undefined` when the time is over. The save after this step
-   * consumes it. If the step fails, it gets the message again.
+   * Waits for the agent's next message. The save after this step consumes it. If the step fails,
+   * its retry receives the message again.
    */
   receive(options?: { signal?: AbortSignal }): Promise<Message>;
-  /** Waits for some time only. */
+  /** Waits for the next message, and returns `undefined` after `timeout`. */
   receive(options: ReceiveOptions): Promise<Message | undefined>;
   async receive(options: ReceiveOptions = {}): Promise<Message | undefined> {
     const message = await this.#aside(() => this.#wait("a message", () => this.agent.receive(options)));
@@ -201,19 +220,21 @@ export class Turn<S> {
   }
 
   /**
-   * Asks another agent, and waits for its answer; `undefined` when the time is over. The question is
-   * sent once, however often the step is done again, here or by another process: it then waits for
-   * the same answer. An answer that comes too late is dropped. If nobody is there to answer, the step
-   * is done again after a pause.
+   * Asks another agent, and waits for the answer. The question is sent once: a retry of the step,
+   * in any process, waits for the same answer. A late answer is dropped. If the other agent is not
+   * running, the step is retried after a delay.
    */
   ask(agent: string, question: unknown, options?: { signal?: AbortSignal }): Promise<Message>;
-  /** Waits for some time only. */
+  /** Asks another agent, and returns `undefined` after `timeout`. */
   ask(agent: string, question: unknown, options: ReceiveOptions): Promise<Message | undefined>;
   async ask(agent: string, question: unknown, options: ReceiveOptions = {}): Promise<Message | undefined> {
     return this.#wait("an answer", () => this.#questions.ask(agent, question, options));
   }
 
-  /** Answers a question that `receive` has returned, with the save after this step. Other messages get no answer. */
+  /**
+   * Answers a question from `receive`. The answer is sent with the save after this step. For a
+   * message that is not a question, it does nothing.
+   */
   answer(question: Message, payload: unknown): void {
     const asker = question.labels[answerTo];
     if (asker !== undefined) this.#sent.push([asker, encode(payload).data, { [answers]: question.id }]);
@@ -234,14 +255,17 @@ export class Turn<S> {
   }
 
   /**
-   * Begins a transaction in which this agent may take part: see `Hawser.transact`. A committed transaction stays
-   * if the step fails: let `prepare` note it in the state.
+   * Starts a transaction in which this agent may take part: see `Hawser.transact`. A committed
+   * transaction is not undone if the step fails, so record it in the state in `prepare`.
    */
   async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>> {
     return this.#aside(() => this.#wait("a transaction", () => this.agent.db.transact(payloads, options)), false);
   }
 
-  /** Lets transactions in during some work, whose result may be the operand of a `+=`. */
+  /**
+   * Allows transactions while `work` runs. `isOperand` means that the result may be the operand of
+   * a `+=`.
+   */
   async #aside<T>(work: () => Promise<T> | T, isOperand = true): Promise<T> {
     this.voter?.open(this.state, isOperand);
     try {
@@ -251,13 +275,16 @@ export class Turn<S> {
     }
   }
 
-  /** @internal Waits for a decision that is due, and has the state be the step's again. */
+  /**
+   * @internal Waits for a pending transaction's decision, and returns control of the state to the
+   *   step.
+   */
   async resume(): Promise<void> {
     const { voter } = this;
     if (voter) await this.#wait("a transaction", () => voter.resume(this));
   }
 
-  /** Expects no progress while the step waits. */
+  /** Suspends hang detection while the step waits. */
   async #wait<T>(what: string, work: () => Promise<T>): Promise<T> {
     const { hold } = this.agent;
     hold.progress();
@@ -271,20 +298,26 @@ export class Turn<S> {
   }
 
   /**
-   * Sends another agent a message with the save after this step: both happen or neither. If the other
-   * agent has not started yet, the save waits for it.
+   * Sends a message to another agent, atomically with the save after this step. If the other agent
+   * has not started yet, the save waits for it.
    */
   send(agent: string, payload: unknown): void {
     this.#sent.push([agent, encode(payload).data]);
   }
 
-  /** Saves the state in the middle of the step. If the step fails later, it is done again from here. */
+  /**
+   * Saves the state in the middle of the step. If the step fails later, its retry starts from this
+   * state.
+   */
   async save(): Promise<void> {
     if (this.voter) await this.resume();
     await this.#wait("", () => this.#save(this));
   }
 
-  /** @internal Has a save carry what was consumed and sent. If the save fails, the next one carries it. */
+  /**
+   * @internal Passes the consumed and sent messages to `save`. If `save` fails, they are kept for
+   *   the next save.
+   */
   async carry(save: (messages: Required<Pick<Saving, "consume" | "send">>) => Promise<void>): Promise<void> {
     const consumed = this.#consumed.splice(0);
     const sent = this.#sent.splice(0);
@@ -305,7 +338,7 @@ export class Runner<S> {
   readonly #step: Step<S>;
   readonly #options: RunOptions<S>;
   readonly #vitals: Vitals;
-  /** What the agent was when it was saved last. */
+  /** The last saved state. */
   #saved: Encoded;
   #pause = firstPause;
   #steps = 0;
@@ -318,7 +351,7 @@ export class Runner<S> {
 
   constructor(agent: Agent, step: Step<S>, options: RunOptions<S>) {
     for (const name of ["check", "prepare"] as const) {
-      // Such a check would refuse every version, but only after a restart.
+      // A check that is not a function would reject every version, but only after a restart.
       if (options[name] && typeof options[name] !== "function") throw new TypeError(`${name} takes one function`);
     }
     this.#agent = agent;
@@ -328,12 +361,12 @@ export class Runner<S> {
     this.#saved = encode(options.start);
   }
 
-  /** Does steps, or waits while another process does them, until the agent is done. */
+  /** Runs steps, or stands by while another process runs them, until the agent is done. */
   run(): Promise<S> {
     return this.#vitals.running(() => this.#run());
   }
 
-  /** Has a claim report how the agent does, also while it waits. */
+  /** Attaches health reporting to a claim, including while it waits. */
   readonly #attend = (held: Hold): void => {
     this.#vitals.attend(held);
     held.report = () => {
@@ -360,7 +393,7 @@ export class Runner<S> {
     }
   }
 
-  /** Notes the cluster's generation, and returns the number of the agent's newest version. */
+  /** Records the cluster's generation, and returns the number of the agent's newest version. */
   async #begin(): Promise<number> {
     try {
       const answer = await this.#agent.db.call("GET", `agents/${this.#agent.name}`);
@@ -372,7 +405,10 @@ export class Runner<S> {
     }
   }
 
-  /** Refuses to start the agent from the beginning in a cluster that has replaced its cluster on this machine. */
+  /**
+   * Throws if the local cluster was replaced, so that the agent does not silently restart from its
+   * initial state.
+   */
   #checkCluster({ db, hold, name }: Owned): void {
     const generation = hold.seen?.split(".")[0];
     if (generation && this.#generation && generation !== this.#generation && !hold.version && db.isLocal) {
@@ -382,7 +418,10 @@ export class Runner<S> {
     this.#generation = generation;
   }
 
-  /** Does steps for as long as this process owns the agent. `before` was the newest version when it came. */
+  /**
+   * Runs steps while this process owns the agent. `before` is the newest version at the start of
+   * `run`.
+   */
   async #work(own: Owned, before: number): Promise<S> {
     this.#checkCluster(own);
     if (this.#options.signal) own.stop = AbortSignal.any([own.signal, this.#options.signal]);
@@ -397,17 +436,17 @@ export class Runner<S> {
     for (;;) {
       await this.#betweenSteps(own, async () => {});
       this.#options.signal?.throwIfAborted();
-      let founding: Promise<void> | undefined; // one for all questions of the step
+      let founding: Promise<void> | undefined; // shared by all questions of the step
       const found = () => (founding ??= this.#found(own));
       const turn = new Turn(own, this.#state(), (turn) => this.#save(own, turn), this.#options.stepLimit, found);
       turn.voter = this.#voter;
       let isLast: boolean;
       try {
         isLast = (await pulse.stepping(this.#trouble !== "", () => this.#step(turn))) === done;
-        await turn.resume(); // after a wait that the step has left behind
+        await turn.resume(); // the step may have left a wait pending
       } catch (error) {
         turn.voter = undefined;
-        this.#check(own); // what fails after the loss of the claim may fail because of it
+        this.#check(own); // the loss of the claim may have caused the error
         turn.hasFailed = true;
         own.hold.progress(); // stepLimit does not apply to the pause
         const unknown = this.#options.waitForResolution ? unknownEffect(error) : undefined;
@@ -417,7 +456,7 @@ export class Runner<S> {
       } finally {
         turn.voter = undefined;
         own.hold.progress();
-        own.again(); // what no save has consumed comes again
+        own.again(); // redeliver the messages that no save has consumed
       }
       await this.#save(own, turn, isLast);
       pulse.saved();
@@ -425,7 +464,7 @@ export class Runner<S> {
     }
   }
 
-  /** Begins to vote, if the program does. */
+  /** Starts a voter, if the program has a `prepare` function. */
   async #vote(own: Owned): Promise<Voter | undefined> {
     const { prepare, schema } = this.#options;
     if (!prepare) return undefined;
@@ -446,7 +485,7 @@ export class Runner<S> {
     });
   }
 
-  /** Rests, and lets transactions change the saved state. */
+  /** Runs a pause between steps, during which transactions may change the saved state. */
   async #betweenSteps(own: Owned, rest: () => Promise<void>): Promise<void> {
     if (!this.#voter) return rest();
     own.hold.progress();
@@ -458,7 +497,7 @@ export class Runner<S> {
     }
   }
 
-  /** Returns the newest state that can be used. If that is not the newest, it becomes it. */
+  /** Returns the newest usable state, and rolls back to it if it is not the newest version. */
   async #restore(own: Owned, newest: Version): Promise<Encoded> {
     const unusable = (error: unknown) => {
       if (!hasCode(error, "corrupt", "invalid", "version_gone")) throw error;
@@ -471,7 +510,7 @@ export class Runner<S> {
       const older = await this.#load(own, version).catch(unusable);
       if (older instanceof Error) continue;
       this.#log(`it goes back from version ${newest.version} to ${version.version}: ${scrub(found.message)}`);
-      await own.pin(newest.version); // for people to look at
+      await own.pin(newest.version); // keep the rejected version for inspection
       await own.rollback(version.version);
       return older;
     }
@@ -479,7 +518,7 @@ export class Runner<S> {
     throw new HawserError({ code: "corrupt", retry: "never", detail }, { cause: found });
   }
 
-  /** Returns a state that decodes as what the steps expect. */
+  /** Loads, migrates and validates a version. */
   async #load(own: Owned, { version, schema }: Version): Promise<Encoded> {
     const { schema: wanted, migrations = {}, start } = this.#options;
     const { data, type } = await own.read(version === own.head ? {} : { version });
@@ -495,14 +534,14 @@ export class Runner<S> {
     return this.#verify(state);
   }
 
-  /** Returns a state that decodes, and that the program's check accepts. */
+  /** Returns the state if it decodes and passes the program's check, and throws otherwise. */
   async #verify(encoded: Encoded): Promise<Encoded> {
     const state = this.#decode(encoded);
     try {
       if ((await this.#options.check?.(state)) !== false) return encoded;
     } catch (cause) {
       if (!isTransient(cause)) throw invalid(`the check refuses the state: ${cause}`, cause);
-      const detail = `the check of the state could not finish: ${cause}`; // which says nothing about the state
+      const detail = `the check of the state could not finish: ${cause}`; // the state itself may be valid
       throw new HawserError({ code: "unavailable", retry: "backoff", detail }, { cause });
     }
     throw invalid("the check refuses the state");
@@ -523,20 +562,23 @@ export class Runner<S> {
     }
   }
 
-  /** Reports whether the agent was done by a step since this process began to wait, or ever. */
+  /**
+   * Reports whether the agent has finished since this process began to wait or, with `once`, at any
+   * time.
+   */
   #isFinished({ labels, origin, version }: Version, before: number): boolean {
     return finished in labels && !origin && (this.#options.once || version > before);
   }
 
   /**
-   * Saves the start as the first version, if there is none. An agent without a version ends with its
-   * process, and answers to it would be dropped.
+   * Saves the initial state as the first version, if there is none. An agent without a version
+   * disappears with its process, and answers to it would be dropped.
    */
   async #found(own: Owned): Promise<void> {
     if (!own.head) await this.#write(own, { ...this.#saved, send: [] });
   }
 
-  /** Saves what a step has made of the state. The turn keeps its messages if that fails. */
+  /** Saves the step's state. The turn keeps its messages if the save fails. */
   async #save(own: Owned, turn: Turn<S>, isLast = false): Promise<void> {
     const state = encode(turn.state);
     await turn.carry((messages) => this.#write(own, { ...state, ...messages, labels: isLast ? { [finished]: "true" } : {} }));
@@ -547,7 +589,7 @@ export class Runner<S> {
     this.#trouble = "";
   }
 
-  /** Saves for as long as that takes, or until the claim is lost. */
+  /** Saves, and retries transient errors until the claim is lost. */
   async #write(own: Owned, saving: Saving & Required<Pick<Saving, "send">>): Promise<void> {
     for (;;) {
       try {
@@ -561,7 +603,7 @@ export class Runner<S> {
           const others = saving.send.filter(([to, , labels]) => !(labels && answers in labels && to === error.agent));
           const isAnswer = others.length < saving.send.length;
           saving.send = others;
-          if (isAnswer) continue; // its asker is gone
+          if (isAnswer) continue; // the agent that asked no longer exists
         }
         const mayPass = isAbsent(error) ? this.#isTransient(error) : error instanceof HawserError && error.retry !== "never";
         if (!mayPass && !hasCode(error, "txn_locked")) throw error;
@@ -578,7 +620,10 @@ export class Runner<S> {
     }
   }
 
-  /** Tells a program that has cancelled its work from a timeout: its signal gives the same error again. */
+  /**
+   * Distinguishes cancellation by the program from a timeout: an aborted signal throws the same
+   * error object again.
+   */
   #isCancelled(error: unknown): boolean {
     const before = this.#aborted;
     this.#aborted = causes(error).findLast((cause) => cause.name === "AbortError");
@@ -589,7 +634,9 @@ export class Runner<S> {
     return (this.#options.isTransient ?? isTransient)(error);
   }
 
-  /** Waits before the next attempt, longer each time that no step was done, and at least as long as a service requests. */
+  /**
+   * Waits before a retry, with exponential backoff, and at least as long as the service requests.
+   */
   async #rest(error: unknown, own?: Owned): Promise<void> {
     // The health report reaches signals and the webhook.
     const reason = scrub(error instanceof Error ? String(error.message || error.name) : String(error));
@@ -605,7 +652,7 @@ export class Runner<S> {
     return pause * (0.5 + Math.random() / 2);
   }
 
-  /** Waits. A stop or the loss of the claim ends the wait with an error. */
+  /** Sleeps, and throws if the run is stopped or the claim is lost. */
   async #sleep(ms: number, own?: Owned): Promise<void> {
     try {
       await sleep(ms, own?.stop ?? this.#options.signal);

@@ -1,13 +1,13 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What differs between Node.js, Deno, Bun and workers.
+// The differences between Node.js, Deno, Bun and workers.
 
 type Process = Pick<typeof process, "env" | "versions" | "getBuiltinModule">;
 
 const found = (globalThis as { process?: Partial<Process> }).process;
 
-/** Returns a variable of the environment. Deno may refuse to tell. */
+/** Returns an environment variable, or undefined if it is empty or Deno denies access. */
 export function variable(name: string): string | undefined {
   try {
     return found?.env?.[name] || undefined;
@@ -28,5 +28,8 @@ export function variables(): [string, string | undefined][] {
 /** Whether this is Node.js itself, whose fetch is a library named undici. */
 export const isNode = Boolean(found?.versions?.undici);
 
-/** Node's own modules, undefined where there are none. An import would keep the package out of browsers. */
+/**
+ * Loads a built-in Node.js module; undefined in runtimes without them. A static import would break
+ * in browsers.
+ */
 export const builtin: Process["getBuiltinModule"] | undefined = found?.getBuiltinModule?.bind(found);

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// One request over HTTP, by what the runtime has for it.
+// Sends one HTTP request, with node:http or fetch.
 
 import { type Bytes, join } from "./bytes.js";
 import { builtin, isNode } from "./runtime.js";
@@ -11,18 +11,18 @@ export interface Request {
   url: string;
   headers: Record<string, string>;
   body: Bytes | string | undefined;
-  /** For https, whom to trust and what proves who calls. */
+  /** The CA and client certificates for HTTPS. */
   tls?: Tls | undefined;
-  /** Ends the request, and the reply. */
+  /** Cancels the request and the response. */
   signal: AbortSignal;
-  /** Is called when a piece of a long body has left, where the runtime tells that. */
+  /** Called after each chunk of a large body is sent, if the runtime reports that. */
   moved?: () => void;
 }
 
-/** Bytes that are sent at a time; a longer body is a long one. */
+/** The chunk size in bytes. A body above this size counts as large. */
 export const piece = 64 * 1024;
 
-/** What the files for https have. Each object has connections of its own. */
+/** The contents of the TLS files. Each object has its own connection pool. */
 export interface Tls {
   ca?: string;
   cert?: string;
@@ -32,13 +32,13 @@ export interface Tls {
 export interface Reply {
   status: number;
   headers: Pick<Headers, "get">;
-  /** Returns the whole body, and tells `came` the size of each part. */
+  /** Returns the whole body, and calls `onChunk` with the size of each chunk. */
   bytes(came?: (size: number) => void): Promise<Bytes>;
-  /** Yields the body as it comes. */
+  /** Yields the body's chunks as they arrive. */
   chunks(): AsyncIterable<Uint8Array>;
 }
 
-/** Sends a request, and returns the reply when its headers are there. */
+/** Sends a request, and returns the response once its headers have arrived. */
 export function send(request: Request): Promise<Reply> {
   if (isNode || request.tls) byHttp ??= overHttp();
   return (byHttp ?? byFetch)(request);
@@ -63,7 +63,10 @@ async function byFetch({ method, url, headers, body, signal }: Request): Promise
   return { status: response.status, headers: response.headers, bytes, chunks };
 }
 
-/** Returns how to use Node's http module, which takes half the CPU time of its fetch, and certificates. */
+/**
+ * Returns a sender that uses node:http, which needs half the CPU time of Node's fetch and supports
+ * certificates.
+ */
 function overHttp(): typeof byHttp {
   const http = builtin?.("node:http");
   const https = builtin?.("node:https");
@@ -104,7 +107,7 @@ function overHttp(): typeof byHttp {
         const next = all.subarray(from, from + piece);
         if (from + piece >= all.length) return void request.end(next);
         request.write(next, (error) => {
-          if (error) return; // the request tells of it
+          if (error) return; // the request emits the error
           moved?.();
           write(from + piece);
         });

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Saves that happen together: several agents, and the messages that they take and send.
+// Atomic batches: saves of several agents, with the messages that they consume and send.
 
 import type { Agent, LoadOptions } from "./agent.js";
 import { type Bytes, hex, join, random, sha256 } from "./bytes.js";
@@ -15,17 +15,17 @@ import type { Version, VersionRef } from "./version.js";
 /** A message to another agent. */
 export type Sending = [agent: string, payload: Bytes, labels?: Record<string, string>];
 
-/** What is saved of an agent, and what happens in the same moment. */
+/** One agent's part of a batch. */
 export interface Saving extends Encoded {
   labels?: Record<string, string> | undefined;
   schema?: string | undefined;
-  /** Numbers of messages that leave the inbox. */
+  /** The numbers of the messages to remove from the inbox. */
   consume?: number[];
   /** Messages to other agents. */
   send?: Sending[];
 }
 
-/** Saves all or nothing. */
+/** Saves all agents atomically. */
 export async function saveAll(db: Hawser, savings: [Agent, Saving][]): Promise<Version[]> {
   const parts = savings.flatMap(([agent, { data, type, labels, schema, consume, send }]) => {
     const head = {
@@ -50,8 +50,8 @@ export async function saveAll(db: Hawser, savings: [Agent, Saving][]): Promise<V
 }
 
 /**
- * Returns states, `undefined` for what is not there. Versions of one agent take least time together,
- * the oldest first: then only what differs is sent.
+ * Loads states, with `undefined` for a missing one. List the versions of one agent together, oldest
+ * first, so that the node can send deltas.
  */
 export async function loadAll(db: Hawser, wanted: VersionRef[]): Promise<unknown[]> {
   if (wanted.length === 0) return [];
@@ -71,15 +71,16 @@ export async function loadAll(db: Hawser, wanted: VersionRef[]): Promise<unknown
       state = delta ? apply(state, sent) : sent;
       if (hex(await sha256(state)) === found.sha256) states.push(isJson(found.content_type) ? decodeJson(state) : state);
       else if (!delta) throw corrupt(found.version, found.agent);
-      // Nobody has compared it before. Of whole states the node looks for a sound copy.
+      // The node does not verify deltas. For a whole state, it searches for an intact copy.
       else states.push(...(await loadAll(db, [{ agent: found.agent, version: found.version }])));
     } else if (problem.code === "not_found" || problem.code === "version_gone") {
       states.push(undefined);
     } else if (problem.retry === "never" || states.length === 0 || wanted.slice(states.length).some(({ version }) => !version)) {
-      // Asked for again, newest versions would be those of another moment.
+      // A second request would read the newest versions at a different point in time.
       throw new HawserError(problem);
     } else {
-      // The rest alone: if that is refused, the call waits and asks other nodes.
+      // Request only the remaining states. If that request is rejected, the transport backs off and
+      // tries other nodes.
       return [...states, ...(await loadAll(db, wanted.slice(states.length)))];
     }
   }
@@ -98,25 +99,25 @@ export class Transaction {
   }
 
   /**
-   * Returns the state of an agent, or `default` if there is none. What you change in it is saved. A
-   * second call returns the same object.
+   * Returns an agent's state, or `default` if it has none. Changes to the returned object are
+   * saved. A second call returns the same object.
    */
   async load<T = unknown>(name: string, options: Pick<LoadOptions<T>, "default"> = {}): Promise<T> {
     await this.#open(name);
     if (!this.#states.has(name)) {
-      if (options.default === undefined) await this.#db.agent(name).load(); // which says that there is none
+      if (options.default === undefined) await this.#db.agent(name).load(); // throws not_found
       this.#states.set(name, options.default);
     }
     return this.#states.get(name) as T;
   }
 
-  /** Has another state of an agent saved at the end. */
+  /** Replaces the state that is saved for an agent at the end of the transaction. */
   async save(name: string, state: unknown): Promise<void> {
-    await this.#open(name); // what is written over has to be known
+    await this.#open(name); // the save needs the current version as its precondition
     this.#states.set(name, state);
   }
 
-  /** Loads an agent when it is first named. */
+  /** Loads an agent on first use. */
   #open(name: string): Promise<Agent> {
     let opened = this.#agents.get(name);
     if (!opened) {
@@ -136,7 +137,10 @@ export class Transaction {
     return agent;
   }
 
-  /** @internal Saves all that was named, if nobody else has saved any of it since. */
+  /**
+   * @internal Saves all states, unless another writer has saved one of the agents since it was
+   *   loaded.
+   */
   async commit(): Promise<void> {
     const savings: [Agent, Saving][] = [];
     for (const [name, agent] of this.#agents) {

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// States as bytes: JSON for values, bytes as they are.
+// Encodes states: values as JSON, and bytes unchanged.
 
 import { type Bytes, random } from "./bytes.js";
 import { invalid } from "./errors.js";
@@ -16,7 +16,10 @@ export interface Encoded {
   type: string;
 }
 
-/** Returns a state as bytes. What would come back changed is refused, by its path. */
+/**
+ * Encodes a state. It rejects a value that JSON cannot represent, with the value's path in the
+ * error.
+ */
 export function encode(state: unknown): Encoded {
   if (state instanceof ArrayBuffer) return { data: new Uint8Array(state).slice(), type: octets };
   if (ArrayBuffer.isView(state)) {
@@ -25,7 +28,7 @@ export function encode(state: unknown): Encoded {
   return { data: new TextEncoder().encode(stringify(state, "state")), type: json };
 }
 
-/** Returns the state that encode made bytes of. The caller may change it, and `data` stays as it is. */
+/** Reverses `encode`. The result shares no memory with `data`. */
 export function decode(data: Uint8Array, type: string): unknown {
   return isJson(type) ? decodeJson(data) : data.slice();
 }
@@ -35,7 +38,7 @@ export function isJson(type: string): boolean {
   return type.split(";")[0]?.trim() === json;
 }
 
-/** Returns the value that encode made bytes of. */
+/** Parses a JSON state. */
 export function decodeJson(data: Uint8Array): unknown {
   try {
     return parse(new TextDecoder("utf-8", { fatal: true }).decode(data));
@@ -44,9 +47,9 @@ export function decodeJson(data: Uint8Array): unknown {
   }
 }
 
-// Integers that a number cannot hold are bigints here and plain integers in JSON. For the
-// platform's JSON functions they are strings that begin with a mark. Some workers have no random
-// numbers while they load modules, so it is made later.
+// Integers that a number cannot hold are bigints here and plain integers in JSON. They pass through
+// the built-in JSON functions as strings with a random prefix. The prefix is created lazily,
+// because some workers have no random numbers while they load modules.
 let made = "";
 function mark(): string {
   made ||= `hawser-${random(16)}:`;
@@ -116,7 +119,7 @@ const hints: Record<string, string> = {
 
 const tokens = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?/g;
 
-/** Returns the value of JSON. Integers that a number cannot hold are bigints. */
+/** Parses JSON. Integers that a number cannot hold become bigints. */
 export function parse(text: string): unknown {
   if (!/\d{16}/.test(text)) return JSON.parse(text);
   let integers = false;

@@ -10,16 +10,16 @@ import { createInterface } from "node:readline";
 import { Hawser } from "./client.js";
 import { HawserError } from "./errors.js";
 
-const httpOffset = 60; // HTTP is so much above the port for Go clients
-const step = 10; // between the ports of two nodes
+const httpOffset = 60; // offset of the HTTP port from the port for Go clients
+const step = 10; // offset between the ports of two nodes
 
-/** A client of nodes that end with `stop`. */
+/** A client of a test cluster, which runs until `stop`. */
 export class Server extends Hawser {
-  /** Where the nodes are. */
+  /** The comma-separated addresses of the nodes. */
   readonly url: string;
-  /** The processes of the nodes, for tests that kill one. */
+  /** The process ids of the nodes, for tests that kill one. */
   readonly pids: readonly number[];
-  /** Ends the nodes and removes their data. */
+  /** Stops the nodes and removes their data. */
   readonly stop: () => Promise<void>;
 
   /** @internal */
@@ -30,7 +30,7 @@ export class Server extends Hawser {
     this.stop = stop;
   }
 
-  /** Kills the node that leads. Of three nodes the other two continue. */
+  /** Kills the leader. In a cluster of three nodes, the other two continue. */
   async killLeader(): Promise<void> {
     const { members } = (await this.call("GET", "cluster", { query: { namespace: undefined } })).json() as {
       members: { leader: boolean; http_address: string }[];
@@ -41,8 +41,7 @@ export class Server extends Hawser {
 }
 
 /**
- * Starts a cluster on free ports of this machine, by the program `hawser` in `$HAWSER_BINARY` or
- * in `PATH`.
+ * Starts a cluster on free local ports, with the `hawser` binary from `$HAWSER_BINARY` or `PATH`.
  */
 export async function startServer(options: { nodes?: number } = {}): Promise<Server> {
   const nodes = options.nodes ?? 1;
@@ -89,17 +88,17 @@ export async function startServer(options: { nodes?: number } = {}): Promise<Ser
   }
 }
 
-/** Reads what "hawser dev" prints, up to the line that says that all nodes are ready, or its end. */
+/** Reads the output of "hawser dev" until all nodes are ready or the output ends. */
 async function ready(output: NodeJS.ReadableStream, pids: number[]): Promise<void> {
   for await (const line of createInterface({ input: output })) {
     const words = line.trim().split(/\s+/);
     if (words.length === 5 && words[2]?.startsWith("http://")) pids.push(Number(words[3]));
     if (line.startsWith("Ready")) break;
   }
-  output.resume(); // it goes on to print
+  output.resume(); // drain further output
 }
 
-/** @internal Returns a port after which all that some nodes need are free now. */
+/** @internal Returns a base port for which all ports of `nodes` nodes are currently free. */
 export async function freeBase(nodes: number): Promise<number> {
   search: for (;;) {
     const base = 20_000 + 100 * Math.floor(120 * Math.random());

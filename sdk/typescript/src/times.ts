@@ -1,31 +1,43 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The times of a lease, in memory that the main thread and the renewer share. Neither waits for the other.
+// The timestamps of a lease, in lock-free memory that the main thread and the renewer share.
 
-/** A moment by both clocks: one stands still while a machine sleeps, the other one can be set. */
+/**
+ * A time on both clocks. The monotonic clock stops while a machine sleeps, and the wall clock can
+ * be set.
+ */
 export type Moment = readonly [steady: number, wall: number];
 
 let offset = 0;
 
 export const now = (): Moment => [performance.now() + offset, Date.now()];
 
-/** Returns the ms that have passed since a moment, by the clock that counts more. */
+/** Returns the ms elapsed since a time, by whichever clock shows more. */
 export const since = ([steady, wall]: Moment): number => Math.max(performance.now() + offset - steady, Date.now() - wall);
 
-/** Sets this thread's steady clock by a recent moment of another thread. In Deno and Bun each begins at 0. */
+/**
+ * Aligns this thread's monotonic clock with a recent time from another thread. In Deno and Bun,
+ * each thread starts at 0.
+ */
 export function follow([steady, wall]: Moment): void {
   offset = steady + (Date.now() - wall) - performance.now();
 }
 
-/** Why a lease is over: no renewal was confirmed, the work shows no progress, or somebody ended it. */
+/**
+ * Why a lease ended: no renewal was confirmed, the work stalled, or the lease was released or
+ * revoked.
+ */
 const ends = [undefined, "expired", "stalled", "ended"] as const;
 export type End = NonNullable<(typeof ends)[number]>;
 
 const place = { confirmed: 0, due: 2, end: 4 };
 const size = 5 * BigInt64Array.BYTES_PER_ELEMENT;
 
-/** The times of one lease. A moment that is read during a write counts as the earlier of the two. */
+/**
+ * The timestamps of one lease. A timestamp that is read during a write counts as the earlier of its
+ * two values.
+ */
 export class Times {
   readonly memory: ArrayBufferLike;
   readonly #words: BigInt64Array;
@@ -47,12 +59,12 @@ export class Times {
     }
   }
 
-  /** Why the lease is over, if it is. */
+  /** Why the lease ended, or undefined. */
   get end(): End | undefined {
     return ends[Number(Atomics.load(this.#words, place.end))];
   }
 
-  /** Notes why the lease is over, unless a thread has done so. */
+  /** Records why the lease ended, unless a thread already has. */
   finish(end: End): void {
     Atomics.compareExchange(this.#words, place.end, 0n, BigInt(ends.indexOf(end)));
   }

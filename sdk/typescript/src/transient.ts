@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Tells the errors that pass by themselves, in the forms of common libraries.
+// Recognizes transient errors from common libraries.
 
 import { HawserError, hasCode } from "./errors.js";
 import { isNetworkError } from "./http.js";
@@ -33,7 +33,7 @@ const retryDelay = /retryDelay\W{1,12}?(-?[\d.]+)s/; // Google's RetryInfo
 const mostCauses = 20;
 const maxText = 20_000; // characters of an error message that are searched
 
-/** What the errors of libraries have. */
+/** The fields that the errors of common libraries have. */
 export interface Failure {
   $metadata?: { httpStatusCode?: number };
   $response?: { headers?: unknown };
@@ -56,12 +56,12 @@ export interface Failure {
   transient?: unknown;
 }
 
-/** Reports whether a step that failed so may succeed later, also when a library has wrapped the reason. */
+/** Reports whether an error, or an error that it wraps, is transient. */
 export function isTransient(error: unknown): boolean {
   return verdict(error) ?? false;
 }
 
-/** Returns whether an error is transient, `undefined` if nothing in it tells. */
+/** Returns whether an error is transient, or `undefined` if it is not recognized. */
 export function verdict(error: unknown): boolean | undefined {
   let found: false | undefined;
   for (const cause of causes(error)) {
@@ -111,7 +111,7 @@ function textOf(error: Failure): string {
   }
 }
 
-/** Returns an error and what it wraps. */
+/** Returns an error and the chain of its causes. */
 export function causes(error: unknown): Failure[] {
   const chain: Failure[] = [];
   try {
@@ -163,7 +163,7 @@ function isGrpc(error: Failure): boolean {
   return typeof error.code === "number" && error.code <= 16 && typeof error.details === "string";
 }
 
-/** Reports whether a message was for an agent that does not exist. Agents of a crew do not start at once. */
+/** Reports whether a message's recipient does not exist. The recipient may not have started yet. */
 export function isAbsent(error: unknown): error is HawserError & { agent: string } {
   return hasCode(error, "not_found") && error.agent !== undefined;
 }

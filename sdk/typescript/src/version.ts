@@ -1,53 +1,56 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-/** Names a version of an agent. */
+/** Identifies a version of an agent. */
 export interface VersionRef {
-  /** That of the client if it is missing. */
+  /** The namespace. Default: the client's namespace. */
   namespace?: string;
   /** The name of the agent. */
   agent: string;
-  /** The number, from 1. */
+  /** The version number, starting at 1. */
   version: number;
 }
 
-/** One saved state of an agent, without the state itself. */
+/** The metadata of one saved state of an agent. */
 export interface Version extends VersionRef {
-  /** Bytes of the state. */
+  /** The size of the state, in bytes. */
   size: number;
-  /** Bytes that the cluster stored for it: what changed. */
+  /** The number of bytes that the cluster stored for this version's changes. */
   stored_size: number;
-  /** That of the state, as hex digits. */
+  /** The SHA-256 of the state, in hex. */
   sha256: string;
-  /** The version that it followed, 0 for none. */
+  /** The previous version, or 0 for none. */
   parent: number;
   /** When it was saved, in RFC 3339. */
   created_at: string;
-  /** What it was saved with. */
+  /** The labels that it was saved with. */
   labels: Record<string, string>;
   /** The process that saved it. */
   instance: string;
-  /** `application/json` for values. */
+  /** The content type: `application/json` for values. */
   content_type: string;
-  /** What wrote the state. */
+  /** The schema that it was saved with. */
   schema: string;
-  /** Whether retention leaves it alone. */
+  /** Whether it is exempt from retention. */
   pinned: boolean;
-  /** Whether the state can be loaded: `gone` was removed, `bad` does not have its SHA-256. */
+  /**
+   * Whether the state can be loaded. `gone` means removed, and `bad` means that its SHA-256 does
+   * not match.
+   */
   state: "live" | "gone" | "bad";
-  /** The version whose content a fork or a rollback repeats. */
+  /** The version that a fork or a rollback copied. */
   origin?: VersionRef;
-  /** The transaction that made it. */
+  /** The transaction that created it. */
   txn?: string;
-  /** @internal The ownership under which it was saved. */
+  /** @internal The epoch of the claim under which it was saved. */
   epoch?: number;
 }
 
-/** An agent in a list. */
+/** The metadata of an agent. */
 export interface AgentInfo {
-  /** Where its name is unique. */
+  /** The agent's namespace. */
   namespace: string;
-  /** Its name. */
+  /** The agent's name. */
   agent: string;
   /** The last number that was used. A delete uses a number too, so `version.version` can be lower. */
   head: number;
@@ -63,33 +66,33 @@ export interface AgentInfo {
   version?: Version;
 }
 
-/** One difference between two states of JSON. */
+/** One difference between two JSON states. */
 export interface Change {
   /** What happened to the value. */
   change: "added" | "removed" | "changed";
-  /** Where it is, as a JSON Pointer such as `/notes/ropes`. */
+  /** The location, as a JSON Pointer such as `/notes/ropes`. */
   path: string;
-  /** What was there, as JSON, shortened. */
+  /** The old value, as truncated JSON. */
   old?: string;
-  /** What is there now. */
+  /** The new value. */
   new?: string;
 }
 
-/** What differs between two versions. */
+/** The differences between two versions. */
 export interface Diff {
-  /** The older one. */
+  /** The older version. */
   from: Version;
-  /** The newer one. */
+  /** The newer version. */
   to: Version;
-  /** The differences between states of JSON. */
+  /** The differences between JSON states. */
   changes: Change[];
-  /** The differences between other states, by offsets of bytes. */
+  /** The differences between other states, as byte ranges. */
   ranges: { old_start: number; old_end: number; new_start: number; new_end: number }[];
-  /** Whether more may differ. */
+  /** Whether differences may have been omitted. */
   truncated: boolean;
 }
 
-export const finished = "hawser.finished"; // the label by which all languages know an agent's last version
+export const finished = "hawser.finished"; // the label that marks an agent's final version, in all languages
 
 /** Returns labels as a header. */
 export function labelHeader(labels: Record<string, string> = {}): Record<string, string> {
@@ -102,5 +105,8 @@ export function labelQuery(labels: Record<string, string> = {}): string[] {
   return Object.entries(labels).map((label) => label.join("="));
 }
 
-/** The label of a version that a transaction made: the newest version that none made. */
+/**
+ * A label on versions that a transaction created. Its value is the newest version that no
+ * transaction created.
+ */
 export const lastSave = "hawser.last-save";

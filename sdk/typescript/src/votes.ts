@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Transactions in which the owners of agents vote: how a program begins one, and how a run takes part.
+// Voted transactions: starting one, and taking part in one from `run`.
 
 import type { Owned } from "./agent.js";
 import { type Bytes, fromBase64, random } from "./bytes.js";
@@ -18,27 +18,27 @@ import { type AgentInfo, labelHeader, lastSave } from "./version.js";
 
 const mostTimeout = 600_000;
 const slack = 5000;
-const inStep = "it is in the middle of a step"; // begins the no of a Go agent that is only busy
+const inStep = "it is in the middle of a step"; // prefix of the reason with which a busy Go agent votes no
 const mostReason = 256; // bytes
-const firstLook = 5; // ms between two looks for a decision
+const firstLook = 5; // ms between the first polls for a decision
 const lastLook = 250;
 
-/** What a transaction asks of one agent. */
+/** A transaction's request to one agent. */
 export interface TxnRequest {
   /** The id of the transaction. */
   id: string;
-  /** What the initiator gave this agent. */
+  /** The payload that the initiator sent to this agent. */
   payload: Uint8Array;
-  /** Returns the payload as a value of JSON. */
+  /** Parses the payload as JSON. */
   json<T = unknown>(): T;
 }
 
-/** Thrown by `prepare` to abort a transaction. Whoever began the transaction gets the message. */
+/** Thrown by `prepare` to abort a transaction. The initiator receives the message. */
 export class VoteNo extends Error {}
 
-/** How to begin a transaction. */
+/** Options for `Hawser.transact`. */
 export interface TransactOptions {
-  /** ms after which a missing vote aborts the transaction; 10,000. */
+  /** The time in ms after which a missing vote aborts the transaction. Default: 10,000. */
   timeout?: number;
 }
 
@@ -63,7 +63,8 @@ export async function transact(
   const id = random(16);
   const body = JSON.stringify({ id, deadline: new Date(Date.parse(machine_time) + timeout), participants });
   try {
-    // A repetition at another node joins the same transaction. None of them falls on the deadline.
+    // A retry at another node joins the same transaction. The attempt timeout keeps retries from
+    // coinciding with the deadline.
     const decided = (
       await db.call("POST", "transactions", { body, timeout: timeout + slack, attempt: 0.4 * timeout })
     ).json() as Txn;
@@ -71,7 +72,7 @@ export async function transact(
   } catch (error) {
     if (!(error instanceof HawserError)) throw error;
     const { code, detail } = error;
-    if (code === "not_found") throw new HawserError({ code, retry: "backoff", detail }); // a crew does not start at once
+    if (code === "not_found") throw new HawserError({ code, retry: "backoff", detail }); // the agent may not have started yet
     if (code === "txn_aborted") throw await aborted(db, id, detail);
     if (error.retry === "never" && code !== "request_expired") throw error;
     const unknown = `transaction ${id} may have committed; the states of its agents tell: ${detail}`;
@@ -79,7 +80,10 @@ export async function transact(
   }
 }
 
-/** Returns the error of an aborted transaction. It is transient unless somebody was against it. */
+/**
+ * Returns the error for an aborted transaction. It is transient unless a participant rejected the
+ * transaction.
+ */
 async function aborted(db: Hawser, id: string, detail: string): Promise<HawserError> {
   const txn = await show(db, id).catch(() => undefined);
   const against = txn?.participants.find(({ vote, reason }) => vote === "no" && !reason?.startsWith(inStep));
@@ -89,7 +93,7 @@ async function aborted(db: Hawser, id: string, detail: string): Promise<HawserEr
   return new HawserError({ code: "txn_aborted", retry: "backoff", detail: `${detail}. ${hint}` });
 }
 
-/** Returns a transaction, `undefined` if it is over and forgotten. */
+/** Returns a transaction, or `undefined` if the cluster no longer has it. */
 async function show(db: Hawser, id: string): Promise<Txn | undefined> {
   try {
     return (await db.call("GET", `transactions/${id}`)).json() as Txn;
@@ -99,9 +103,9 @@ async function show(db: Hawser, id: string): Promise<Txn | undefined> {
   }
 }
 
-/** What a voter needs of its run. */
+/** The parts of a run that a voter uses. */
 export interface Voting {
-  /** Returns what the program's `prepare` makes of a state. */
+  /** Applies the program's `prepare` to a state. */
   change(state: Encoded, request: TxnRequest): Promise<Encoded>;
   decode(state: Encoded): unknown;
   log(message: string): void;
@@ -109,27 +113,27 @@ export interface Voting {
 }
 
 /**
- * Votes for an agent during one ownership.
+ * Votes for an agent during one claim.
  *
- * The state belongs to the steps, except between `open` and `resume`. The voter sees only bytes: the
- * saved state, and a copy of the state of a step that waits. A vote carries nothing of that step, so
- * the step stays atomic with its messages.
+ * The steps own the state, except between `open` and `resume`. The voter sees only encoded states:
+ * the saved state, and a copy of a waiting step's state. A vote contains none of that step's
+ * changes, so the step stays atomic with its messages.
  */
 export class Voter {
   /** The state of the newest version. */
   saved: Encoded;
   readonly #own: Owned;
   readonly #run: Voting;
-  /** The state of the step that waits, with what transactions have made of it. */
+  /** The waiting step's state, with the changes of transactions applied. */
   #unsaved: Encoded;
-  /** That state when the step began to wait. */
+  /** The step's state at the start of its wait. */
   #before: Encoded | undefined;
-  /** The wait returns what a step may add to a value that it has read before. */
+  /** Whether the step may combine the wait's result with a value that it read before the wait. */
   #isOperand = false;
   /** The state before and after such a wait, until the step reads it. */
   #unread: [Encoded, Encoded] | undefined;
   #isOpen = false;
-  /** A transaction waits for the states, or has them. */
+  /** Whether a transaction holds the states or is waiting for them. */
   #isWanted = false;
   #failure: unknown;
   #waiting: (() => void)[] = [];
@@ -141,7 +145,7 @@ export class Voter {
     void this.#attend();
   }
 
-  /** Lets transactions in while a step with this state waits. */
+  /** Allows transactions while a step with this state waits. */
   open(state: unknown, isOperand = false): void {
     if (!this.#before) this.#before = this.#unsaved = encode(state);
     this.#isOperand = isOperand;
@@ -149,7 +153,7 @@ export class Voter {
     this.#notify();
   }
 
-  /** Waits for the transaction that wants the states, and lets no other one in. */
+  /** Waits for the pending transaction, and then blocks further ones. */
   async #close(): Promise<void> {
     await this.#await(() => {
       if (!this.#isWanted) this.#isOpen = false;
@@ -157,10 +161,10 @@ export class Voter {
     });
   }
 
-  /** Closes, and gives a step the state that transactions have made of its own. */
+  /** Blocks transactions, and applies their changes to the step's state. */
   async resume(step: { state: unknown }): Promise<void> {
     do await this.#close();
-    while (this.#isOpen); // by another wait of the step
+    while (this.#isOpen); // another wait of the step reopened it
     const { state } = step;
     if (this.#before && !isSame(this.#unsaved, this.#before)) {
       const detail = "the step changed its state while it waited, and so did a transaction";
@@ -185,7 +189,7 @@ export class Voter {
     if (this.#unread) throw overwritten();
   }
 
-  /** Lets transactions in while no step runs, and returns the saved state. */
+  /** Allows transactions while no step runs, and returns the saved state. */
   async betweenSteps(rest: () => Promise<void>): Promise<Encoded> {
     await this.#close();
     this.#unread = undefined;
@@ -235,7 +239,10 @@ export class Voter {
     }
   }
 
-  /** Returns what transactions want of the agent, and acknowledges what an earlier owner left open. */
+  /**
+   * Returns the agent's pending vote request, and acknowledges decided transactions, such as an
+   * earlier owner's.
+   */
   async #duties(wait: number): Promise<Duties> {
     const { db, name, signal } = this.#own;
     const duties = (await db.call("GET", `votes/${name}`, { query: { wait_ms: wait }, wait, signal })).json() as Duties;
@@ -246,11 +253,11 @@ export class Voter {
     return duties;
   }
 
-  /** Waits for the states, and keeps them from the vote to the decision. */
+  /** Waits for the states, and holds them from the vote until the decision. */
   async #takeTurn(): Promise<void> {
     this.#isWanted = true;
     await this.#await(() => this.#isOpen);
-    const { turn, head, payload: text, payload_base64 = "" } = await this.#duties(0); // the step may have outlasted it
+    const { turn, head, payload: text, payload_base64 = "" } = await this.#duties(0); // the transaction may have ended during the step
     if (head > this.#own.head) return this.#own.hold.lose(overtaken(head));
     if (!turn) return;
     const payload = text === undefined ? fromBase64(payload_base64) : new TextEncoder().encode(text);
@@ -286,11 +293,11 @@ export class Voter {
       await this.#cast("PUT", txn, { ...headers, ...labelHeader({ [lastSave]: String(own.lastSave) }) }, data);
     } catch (error) {
       if (!hasCode(error, "invalid")) throw error;
-      await this.#cast("PUT", txn, headers, data); // a node of an earlier release takes no label
+      await this.#cast("PUT", txn, headers, data); // a node of an earlier release rejects the label
     }
   }
 
-  /** Sends a vote until a node has taken it, or says that it comes too late. */
+  /** Sends a vote, and retries until a node accepts it or rejects it as too late. */
   async #cast(method: string, txn: string, headers: Record<string, string>, body: Bytes | string): Promise<void> {
     const own = this.#own;
     const write = method === "PUT";
@@ -307,7 +314,10 @@ export class Voter {
     }
   }
 
-  /** Waits for the decision, and moves the handle to the version that a commit has made. */
+  /**
+   * Waits for the decision. After a commit, it moves the handle to the new version and returns
+   * true.
+   */
   async #settle(txn: string): Promise<boolean> {
     const own = this.#own;
     for (let pause = firstLook; ; pause = Math.min(2 * pause, lastLook)) {
@@ -329,12 +339,12 @@ export class Voter {
   }
 }
 
-/** Says why an owner begins anew. */
+/** Returns the reason why an owner must reload the agent. */
 export const overtaken = (version?: number) => `version ${version}, for which an earlier owner voted, has to be loaded first`;
 
 const isSame = ({ data: a }: Encoded, { data: b }: Encoded) => a.length === b.length && a.every((byte, i) => byte === b[i]);
 
-/** Returns a text as a node takes it. */
+/** Truncates a reason and removes control characters, so that a node accepts it. */
 function reasonOf(text: string): string {
   const { read } = new TextEncoder().encodeInto(text.toWellFormed(), new Uint8Array(mostReason));
   return (
@@ -346,7 +356,10 @@ function reasonOf(text: string): string {
   );
 }
 
-/** Returns `next`, made of the containers of `old`: `turn.state.log.push(await turn.receive())` holds one of them. */
+/**
+ * Returns `next`, reusing the arrays and objects of `old`, because `turn.state.log.push(await
+ * turn.receive())` holds a reference to one.
+ */
 function patch(old: unknown, next: unknown): unknown {
   if (Array.isArray(old) && Array.isArray(next)) {
     for (const [i, item] of next.entries()) if (i >= old.length || !isSame(encode(old[i]), encode(item))) old[i] = item;

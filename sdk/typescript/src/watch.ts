@@ -1,55 +1,58 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What happens in the cluster, as it happens: server-sent events.
+// Watches cluster events, using server-sent events.
 
 import type { Hawser } from "./client.js";
 import { HawserError, type Problem } from "./errors.js";
 import { sleep } from "./http.js";
 import { parse } from "./state.js";
 
-const silence = 15_000; // ms after which a node that says nothing is left; it speaks more often
-const pause = 50; // ms until the next connection
+const silence = 15_000; // idle timeout in ms; a node sends heartbeats more often
+const pause = 50; // ms before reconnecting
 
-/** Something that happened to an agent or a lock. */
+/** An event of an agent or a lock. */
 export interface HawserEvent {
   /** What happened, such as `VERSION_SAVED` or `CLAIM_GRANTED`. */
   kind: string;
-  /** Where the name is unique. */
+  /** The namespace of `name`. */
   namespace: string;
   /** The agent, lock or cut. */
   name: string;
-  /** The version or message, or the first of several. */
+  /** The version or message number, or the first of a range. */
   number?: number;
-  /** The last of several. */
+  /** The last number of a range. */
   last?: number;
-  /** By the cluster's clock, in RFC 3339. */
+  /** The time of the event on the cluster's clock, in RFC 3339. */
   time: string;
-  /** The process that did it. */
+  /** The process that caused the event. */
   instance?: string;
   /** Why it happened. */
   reason?: string;
-  /** The effect. */
+  /** The id of the effect. */
   effect?: string;
-  /** What the owner of an agent has become. */
+  /** The new health of the agent's owner. */
   health?: string;
-  /** For `watch({ after })`: what comes after this event. */
+  /** Pass it to `watch({ after })` to resume after this event. */
   cursor: string;
 }
 
-/** What to watch. */
+/** Options for `Hawser.watch`. */
 export interface WatchOptions {
-  /** Only agents and locks below this; all by default. */
+  /** Watches only the agents and locks below this prefix. Default: all. */
   prefix?: string;
   /** Only these kinds of events, such as `VERSION_SAVED`. */
   kinds?: string[];
-  /** The cursor of an event, after which to begin; now by default. */
+  /** The cursor of the event after which to start. Default: now. */
   after?: string;
   /** Ends the watch. */
   signal?: AbortSignal;
 }
 
-/** Events for `for await`. They continue at another node where one has failed, and none is missed. */
+/**
+ * A stream of events for `for await`. If a node fails, the watch resumes at another node without
+ * missing events.
+ */
 export class Watch implements AsyncIterableIterator<HawserEvent> {
   readonly #db: Hawser;
   readonly #query: Record<string, string | undefined>;
@@ -68,12 +71,12 @@ export class Watch implements AsyncIterableIterator<HawserEvent> {
     signal?.addEventListener("abort", () => this.close(), { signal: this.#end.signal });
   }
 
-  /** @internal Connects, and returns when no event can be missed any more. */
+  /** @internal Connects, and returns once no later event can be missed. */
   async open(): Promise<this> {
     try {
       await this.#read();
     } catch (error) {
-      this.close(); // nobody else can, and the caller's signal would keep the watch
+      this.close(); // the caller never gets the watch, and its signal would keep the watch alive
       throw error;
     }
     return this;
@@ -96,7 +99,7 @@ export class Watch implements AsyncIterableIterator<HawserEvent> {
     return { value: undefined, done: true };
   }
 
-  /** Ends the watch. Who waits for an event gets the end. */
+  /** Ends the watch. Pending calls of `next` finish with `done`. */
   close(): void {
     this.#end.abort();
   }
@@ -106,7 +109,7 @@ export class Watch implements AsyncIterableIterator<HawserEvent> {
     return this;
   }
 
-  /** Reads what belongs together, and connects again as often as that needs. */
+  /** Reads one batch of events, and reconnects as needed. */
   async #read(): Promise<void> {
     const { signal } = this.#end;
     const unlessClosed = (error: unknown) => {
@@ -134,7 +137,7 @@ export class Watch implements AsyncIterableIterator<HawserEvent> {
     return this.#parse(answer.stream ?? []);
   }
 
-  /** Yields events up to one with an id. They belong together, and there a watch can continue. */
+  /** Yields batches of events. Each batch ends at an event id, from which a watch can resume. */
   async *#parse(stream: AsyncIterable<Uint8Array> | []): AsyncGenerator<HawserEvent[]> {
     const decoder = new TextDecoder();
     let text = "";
