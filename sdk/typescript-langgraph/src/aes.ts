@@ -1,26 +1,28 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// AES in the mode EAX, which LangGraph uses in Python. Node.js has the parts of it: CTR, and CBC for
-// the checksum (CMAC, RFC 4493).
+// AES in EAX mode, which LangGraph uses in Python. It is built from Node.js's CTR mode, and from
+// CBC for the MAC (CMAC, RFC 4493).
 
 import { createCipheriv, randomBytes, timingSafeEqual } from "node:crypto";
 
-const block = 16; // bytes; also those of a nonce and of a tag
+const block = 16; // bytes; also the size of a nonce and of a tag
 
-/** Encrypts values. Other ciphers than `aes` can be used too. */
+/** Encrypts values. Implement it to use a cipher other than `aes`. */
 export interface Cipher {
-  /** Stands beside each value, so that its reader knows how it was encrypted. */
+  /**
+   * The cipher's name, which is stored with each value so that readers know how it was encrypted.
+   */
   readonly name: string;
-  /** Returns what `decrypt` needs. Equal data need not give equal bytes. */
+  /** Encrypts data. The result need not be deterministic. */
   encrypt(data: Uint8Array): Uint8Array;
-  /** Returns the data, or throws if somebody has changed the bytes. */
+  /** Decrypts data, and throws if it was tampered with. */
   decrypt(bytes: Uint8Array): Uint8Array;
 }
 
 /**
- * Returns the cipher of LangGraph's `EncryptedSerializer.from_pycryptodome_aes()`. The key has 16, 24
- * or 32 bytes; without one it is that of `$LANGGRAPH_AES_KEY`.
+ * Returns the cipher of LangGraph's `EncryptedSerializer.from_pycryptodome_aes()`. The key has 16,
+ * 24 or 32 bytes, and defaults to `$LANGGRAPH_AES_KEY`.
  */
 export function aes(key: Uint8Array | string = process.env.LANGGRAPH_AES_KEY ?? ""): Cipher {
   const secret = Buffer.from(key as string);
@@ -36,7 +38,7 @@ export function aes(key: Uint8Array | string = process.env.LANGGRAPH_AES_KEY ?? 
   const whole = double(run("cbc", zeros, zeros));
   const padded = double(whole);
 
-  /** Returns the checksum of a part of the message: 0 is the nonce, 1 the header, 2 the ciphertext. */
+  /** Returns the MAC of a part of the message: 0 is the nonce, 1 the header, 2 the ciphertext. */
   const sum = (part: number, data: Uint8Array): Buffer => {
     const size = block + data.length;
     const all = Buffer.alloc(Math.ceil(size / block) * block);
@@ -74,7 +76,7 @@ function xor(a: Uint8Array, b: Uint8Array): Buffer {
   return Buffer.from(a.map((byte, i) => byte ^ (b[i] as number)));
 }
 
-/** Returns twice a number of 128 bits, in the field that CMAC counts in. */
+/** Doubles a 128-bit value in CMAC's finite field. */
 function double(bytes: Uint8Array): Buffer {
   const carry = (bytes[0] as number) >> 7;
   const twice = Buffer.from(bytes.map((byte, i) => (byte << 1) | ((bytes[i + 1] ?? 0) >> 7)));

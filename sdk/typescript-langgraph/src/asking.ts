@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Threads that wait for the answer of a person.
+// Labels for threads that wait for a person's answer.
 
 import { INTERRUPT, type PendingWrite, RESUME } from "@langchain/langgraph-checkpoint";
 import { refused } from "./labels.js";
@@ -9,13 +9,15 @@ import type { Record } from "./record.js";
 
 const longest = 100; // characters of a question in a label
 
-/** The label by which the cluster knows an agent that asks a person. Its value is the question. */
+/** The label that marks an agent as waiting for a person. Its value is the question. */
 export const asksLabel = "hawser.asks";
 
-/** The label of a version in which the cluster has put an answer. */
+/** The label of a version in which the cluster has stored an answer. */
 export const answeredLabel = "answered";
 
-/** Returns a checkpoint after more writes: an interrupt asks, and an answer ends that. */
+/**
+ * Updates a checkpoint's question after new writes: an interrupt sets it, and a resume clears it.
+ */
 export function withQuestion(record: Record, writes: PendingWrite[], isSecret: boolean): Record {
   const interrupt = writes.find(([channel]) => channel === INTERRUPT);
   const before = record.labels[asksLabel];
@@ -25,12 +27,12 @@ export function withQuestion(record: Record, writes: PendingWrite[], isSecret: b
   return question === before ? record : { ...record, labels: labelled(record.labels, question) };
 }
 
-/** Returns labels with a question, or without one. */
+/** Returns the labels with the question set, or removed for `undefined`. */
 export function labelled({ [asksLabel]: _, ...labels }: Record["labels"], question: string | undefined): Record["labels"] {
   return question === undefined ? labels : { ...labels, [asksLabel]: question };
 }
 
-/** Returns what the first interrupt asks, as far as a line can say it. */
+/** Returns the first line of the first interrupt's question, truncated to fit a label. */
 function lineOf(interrupts: unknown): string {
   const value = (interrupts as { value?: unknown }[] | undefined)?.[0]?.value;
   const text = typeof value === "string" ? value : textOf(value);

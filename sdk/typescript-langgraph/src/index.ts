@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /**
- * Keeps the checkpoints and the memory of LangGraph in Hawser.
+ * A checkpointer and a store for LangGraph, backed by Hawser.
  *
  * @module
  */

@@ -1,8 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Reads the JSON of LangGraph's serializer. LangGraph's own reader goes through each message several
-// times, and takes some 20 times as long. What is neither data nor a message is left to it.
+// A fast reader for the JSON of LangGraph's serializer. LangGraph's own reader makes several passes
+// over each message, and is about 20 times slower. Values other than plain data and messages are
+// left to it.
 
 import * as messages from "@langchain/core/messages";
 
@@ -12,15 +13,19 @@ const classes = new Map(
   Object.entries(messages).filter((entry): entry is [string, Class] => /^[A-Z]\w*Message(Chunk)?$/.test(entry[0])),
 );
 
-// An object that stands for something else has "lc". In texts the quotes have backslashes before them.
+// Serialized objects have the key "lc". The pattern cannot match inside strings, where quotes are
+// escaped.
 const message = `1,"type":"constructor","id":\\["langchain_core","messages","(?:${[...classes.keys()].join("|")})"\\],"kwargs":{`;
 const others = new RegExp(`"lc":(?!${message}|2,"type":"undefined"})|"__lc_escaped__"`);
 
-const longest = 200; // characters that the expression looks at together
-const worthIt = 4096; // bytes of a value that is remembered
-let looked = new WeakRef<Uint8Array>(new Uint8Array()); // the last value in which it has found nothing
+const longest = 200; // the longest span of characters that the pattern examines
+const worthIt = 4096; // minimum size in bytes of a value that is cached
+let looked = new WeakRef<Uint8Array>(new Uint8Array()); // the last value without a match
 
-/** Reports whether a value has only data and messages. What it has in common with the last one is not looked at. */
+/**
+ * Reports whether a value contains only plain data and messages. It skips a prefix shared with the
+ * last such value.
+ */
 function isSimple(data: Uint8Array): boolean {
   const last = looked.deref() ?? new Uint8Array();
   const end = Math.min(data.length, last.length) - 1; // a list that grew has a comma there
@@ -31,12 +36,12 @@ function isSimple(data: Uint8Array): boolean {
   return true;
 }
 
-/** Returns what reads a value, or `undefined` if LangGraph has to do it. */
+/** Returns a function that decodes a value, or `undefined` if LangGraph must decode it. */
 export function reader(data: Uint8Array): (() => unknown) | undefined {
   return isSimple(data) ? () => revive(JSON.parse(new TextDecoder().decode(data))) : undefined;
 }
 
-/** Turns what stands for messages and for `undefined` into these. Messages have no `undefined` in them. */
+/** Restores serialized messages and `undefined` values. Messages never contain `undefined`. */
 function revive(value: unknown, isInMessage = false): unknown {
   if (typeof value !== "object" || value === null) return value;
   const object = value as { [key: string]: unknown };
@@ -76,7 +81,7 @@ function fieldsOf(name: string): Set<string> {
   return found;
 }
 
-/** Returns the name of a field that has another one in JSON. */
+/** Converts a JSON key to its field name. */
 function camelCase(key: string): string {
   const words = key.trim().toLowerCase();
   return words.replace(/[-_\s]+([a-z0-9])/g, (_, next) => next.toUpperCase());

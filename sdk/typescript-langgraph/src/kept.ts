@@ -1,6 +1,6 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What lines and shelves have in common.
+// Limits shared by the checkpointer and the store.
 
-export const mostConflicts = 100; // with other processes, for one change
+export const mostConflicts = 100; // attempts per change when other processes conflict

@@ -1,18 +1,18 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The labels of a checkpoint's versions, by which lists choose checkpoints without reading them.
-// Python makes the same labels.
+// The labels of a checkpoint's versions, which let lists filter checkpoints without loading them.
+// Python creates the same labels.
 
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { Record } from "./record.js";
 
 const longest = 128; // characters; a label has up to 512 bytes
-const metadataLabel = "metadata"; // has a digest of each text and whole number in the metadata
-const mostDigests = 42; // which fit into a label
+const metadataLabel = "metadata"; // contains a digest of each string and integer in the metadata
+const mostDigests = 42; // the number that fits into a label
 
-/** Matches control characters and halves of characters, which no label can hold. */
+/** Matches control characters and lone surrogates, which a label cannot contain. */
 export const refused = /[\p{Cc}\p{Cs}]/gu;
 
 /** Metadata, or a filter of it. */
@@ -32,7 +32,7 @@ export function labelOf(value: unknown): string {
   return text.length <= longest && text.search(refused) < 0 ? text : createHash("sha256").update(text).digest("hex");
 }
 
-/** The metadata that a checkpoint must have. */
+/** A filter on checkpoint metadata. */
 export class Filter {
   readonly #wanted: [string, unknown][];
   readonly #digests: string[];
@@ -48,7 +48,10 @@ export class Filter {
     return this.#wanted.every(([key, value]) => isDeepStrictEqual(metadata[key], value));
   }
 
-  /** Reports whether the checkpoint with these labels matches. `undefined` means that only its metadata can tell. */
+  /**
+   * Reports whether the checkpoint with these labels matches, or returns `undefined` if its
+   * metadata must be loaded to decide.
+   */
   judge(labels: Record["labels"]): boolean | undefined {
     const has = labels[metadataLabel];
     if (has === undefined) return undefined;
@@ -57,7 +60,10 @@ export class Filter {
   }
 }
 
-/** Returns 66 bits that stand for a key with a text or a whole number, and nothing for other values. */
+/**
+ * Returns a 66-bit digest of an entry whose value is a string, integer or boolean, and "" for other
+ * values.
+ */
 function digestOf([key, value]: [string, unknown]): string {
   const isNumber = typeof value === "boolean" || Number.isSafeInteger(value);
   if (!isNumber && typeof value !== "string") return "";

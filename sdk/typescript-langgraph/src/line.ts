@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The agent that holds the checkpoints of one place, and the turns of those who change it.
+// The agent that stores the checkpoints of one thread or subgraph, and the queue of changes to it.
 
 import { type Agent, type ClaimOptions, hasCode, type Version } from "hawserdb";
 import { checkOwner, patiently, Remembered } from "hawserdb/adapter";
@@ -12,12 +12,12 @@ import type { Place } from "./place.js";
 import { contentType, pack, type Record, type Unpacked, unpack } from "./record.js";
 import { withMark } from "./running.js";
 
-const kept = 4; // records that a line remembers
+const kept = 4; // records that are cached per thread
 const mostRemoved = 512; // versions in one call
 
 /**
- * Returns a changed record, or what it got to change nothing. It may be called again when another
- * process was faster. `undefined` stands for a record that is not there.
+ * Returns the changed record, or its argument to change nothing. It may be called again after a
+ * conflict with another process. `undefined` means that the record does not exist.
  */
 export type Apply = (record: Record | undefined, line: Line) => Promise<Record | undefined>;
 
@@ -29,28 +29,31 @@ interface Change {
 }
 
 /**
- * The records of one place.
+ * The records of one thread or subgraph.
  *
- * Each change of a record makes a version, labelled with the record's id. So the newest version with
- * an id is that record, whichever was changed in between. Changes of one record take effect in the
- * order in which they were asked for; those that wait together are saved together.
+ * Each change of a record creates a version, labelled with the record's id. The newest version with
+ * an id therefore holds that record, even if other records were changed since. Changes of one
+ * record apply in call order, and queued changes are saved together.
  *
- * Retention always keeps the newest version. So after a change of any other record the line saves the
- * newest checkpoint again.
+ * Retention always keeps the newest version. After a change of any other record, the newest
+ * checkpoint is therefore saved again.
  */
 export class Line extends Remembered {
   place: Place;
-  /** The line of the thread, if this is that of a subgraph. The owner of the thread owns its subgraphs. */
+  /** For a subgraph, the parent thread. The owner of a thread also owns its subgraphs. */
   root: Line | undefined;
-  /** The greatest id of a checkpoint, empty for none. */
+  /** The greatest checkpoint id, or "" for none. */
   newest = "";
-  /** The greatest id that a deleted thread had. What is written for it comes too late. */
+  /**
+   * The greatest id that the thread had when it was deleted. Later writes for ids up to it are
+   * dropped.
+   */
   deleted = "";
-  readonly #free: Agent; // the handle of those who own nothing
+  readonly #free: Agent; // the handle for writes without a claim
   #agent: Agent;
-  #last = ""; // the greatest id of a record: writes may come before their checkpoint
-  #isKnown = false; // whether all this is that of the newest version
-  #isCovered = false; // whether this line has saved another record after the newest checkpoint
+  #last = ""; // the greatest record id: writes may arrive before their checkpoint
+  #isKnown = false; // whether the cached fields match the newest version
+  #isCovered = false; // whether this object has saved another record after the newest checkpoint
   readonly #records = new Map<string, Record>();
   readonly #changes: Change[] = [];
 
@@ -60,25 +63,25 @@ export class Line extends Remembered {
     this.#free = this.#agent = agent;
   }
 
-  /** Whether this line writes as the owner of its agent. */
+  /** Whether this object writes as the owner of its agent. */
   get isOwned(): boolean {
     return this.#agent !== this.#free;
   }
 
-  /** Changes a record. Returns when that is saved. */
+  /** Changes a record, and returns once the change is saved. */
   async change(id: string, apply: Apply): Promise<void> {
     const change: Change = { id, apply, isDone: false };
     this.#changes.push(change);
     await this.inTurn(async () => {
       if (change.isDone) return;
       if (this.#isKnown && id > this.#last) {
-        await new Promise((resolve) => setTimeout(resolve)); // LangGraph asks for a checkpoint and its first writes together
+        await new Promise((resolve) => setTimeout(resolve)); // LangGraph saves a checkpoint and its first writes together
       }
       const group = this.#changes.filter((other) => other.id === id);
       for (const other of group) this.#changes.splice(this.#changes.indexOf(other), 1);
       try {
         await this.#saveTogether(group);
-        if (this.#changes.length === 0) await this.#raiseNewest(); // else the last of them does it
+        if (this.#changes.length === 0) await this.#raiseNewest(); // otherwise the last queued change does it
       } catch (error) {
         this.#isKnown = false;
         for (const other of group) other.error ??= error;
@@ -88,7 +91,7 @@ export class Line extends Remembered {
     if (change.error) throw change.error;
   }
 
-  /** Makes changes of one record on top of what is there, until no other process was faster. */
+  /** Applies changes to one record and saves it, retrying after conflicts. */
   async #saveTogether(group: Change[]): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       const isDeleted = this.deleted !== "" && this.#agent.head === 0; // the thread may have been undeleted since
@@ -114,14 +117,14 @@ export class Line extends Remembered {
     }
   }
 
-  /** Saves the newest checkpoint again if this line has saved another record after it. */
+  /** Saves the newest checkpoint again if this object has saved another record after it. */
   async #raiseNewest(): Promise<void> {
     const record = this.#isCovered && (await this.find(this.newest));
     try {
       if (record) await this.#save(record);
     } catch (error) {
       if (!hasCode(error, "conflict")) throw error;
-      this.#isKnown = this.#isCovered = false; // the process that was faster does it
+      this.#isKnown = this.#isCovered = false; // the process that won the conflict does it
     }
   }
 
@@ -129,7 +132,8 @@ export class Line extends Remembered {
     const last = greater(this.#last, record.id);
     const newest = record.checkpoint ? greater(this.newest, record.id) : this.newest;
     const state = pack({ place: this.place, record, newest, last });
-    // The newest version says whether the thread asks, also if it is that of an old checkpoint, for which a write came late.
+    // The newest version must carry the thread's question, even if it holds an old checkpoint that
+    // got a late write.
     const current = record.id >= newest ? record : await this.find(newest);
     const labels = { [idLabel]: record.id, ...labelled(record.labels, current?.labels[asksLabel]) };
     await this.#agent.save(state, { contentType, labels });
@@ -140,7 +144,7 @@ export class Line extends Remembered {
     this.size = state.length;
   }
 
-  /** Learns what other processes have saved. */
+  /** Loads changes by other processes. */
   async #refresh(): Promise<void> {
     try {
       const state = await patiently(this.#agent, (agent) =>
@@ -165,7 +169,10 @@ export class Line extends Remembered {
     this.#isCovered = false;
   }
 
-  /** Unpacks a state. The mark of a run is dropped if the state was copied from another thread, where that run works. */
+  /**
+   * Unpacks a state. If the state was copied from another thread, it drops the running mark, which
+   * belongs to that thread's run.
+   */
   #unpack(state: Uint8Array): Unpacked {
     const found = unpack(state);
     this.place = this.place.resolve(found.place);
@@ -184,7 +191,7 @@ export class Line extends Remembered {
     this.newest = newest;
   }
 
-  /** Returns a record, as of the version that is known. It is for those whose turn it is. */
+  /** Returns a record as of the cached version. Call it only from a queued operation. */
   async find(id: string): Promise<Record | undefined> {
     if (!id || id > this.#last) return undefined;
     const known = this.#records.get(id);
@@ -201,11 +208,11 @@ export class Line extends Remembered {
     }
   }
 
-  /** Returns the newest form of a checkpoint, by default of the newest one. */
+  /** Returns the current record of a checkpoint, or of the newest checkpoint if `id` is empty. */
   async read(id: string): Promise<Record | undefined> {
     return this.inTurn(async () => {
       await this.#refresh();
-      if (id !== this.newest) this.#records.delete(id); // it may have been removed, which makes no version
+      if (id !== this.newest) this.#records.delete(id); // it may have been removed, which creates no version
       if (!id) await this.#checkNewest();
       const record = await this.find(id || this.newest);
       return record?.checkpoint && record;
@@ -232,19 +239,22 @@ export class Line extends Remembered {
       try {
         await this.#asOwner(() => this.#agent.delete());
       } catch (error) {
-        if (!hasCode(error, "conflict", "not_found")) throw error; // else somebody was faster
+        if (!hasCode(error, "conflict", "not_found")) throw error; // another process changed it first: retry
       }
     }
   }
 
-  /** Removes the records of which a version is gone. A thread that has none left is deleted. */
+  /**
+   * Removes each record that has a version for which `isGone` is true. A thread with no records
+   * left is deleted.
+   */
   async remove(isGone: (version: Version) => boolean): Promise<void> {
     await this.inTurn(() => this.#asOwner(() => this.#remove(isGone)));
   }
 
   /**
-   * Does work that writes. An agent that was owned before takes writes of owners only, and nobody else
-   * may own it now.
+   * Runs `work`, which writes. An agent that was ever claimed accepts writes only from its owner,
+   * so this claims it if needed, and fails if another process owns it.
    */
   async #asOwner(work: () => Promise<void>): Promise<void> {
     try {
@@ -289,7 +299,7 @@ export class Line extends Remembered {
     await this.remove(({ labels }) => (labels[idLabel] as string) < this.newest);
   }
 
-  /** Makes the newest of some checkpoints that of the place, by a new version of it. */
+  /** Makes the newest of the remaining checkpoints current, by saving it again. */
   async #goBack(left: string[]): Promise<void> {
     const ids = [...new Set(left)].sort();
     const last = ids.at(-1) as string;

@@ -6,9 +6,9 @@
 import { type Agent, type Hawser, hasCode, type Version } from "hawserdb";
 import { type Unpacked, unpack } from "./record.js";
 
-export const idLabel = "checkpoint"; // the label of a version that says which record it is
-const ahead = 32; // records
-export const batch = 16; // requests at once
+export const idLabel = "checkpoint"; // the label that holds the id of a version's record
+const ahead = 32; // records in the reordering window
+export const batch = 16; // concurrent requests
 
 /** The newest version of a record. */
 export interface Found {
@@ -31,14 +31,14 @@ export async function* recordsOf(agent: Agent, id?: string): AsyncGenerator<Vers
 }
 
 /**
- * Yields the records of an agent, or only one. The greatest id comes first.
+ * Yields an agent's records, or only the record `id`, in descending order of id.
  *
- * Who needs a few gets them without a look at all versions. These are in the order of their ids, but
- * for some that came late: so many are looked at ahead.
+ * It streams, so that a short list does not scan all versions. Versions are in id order except for
+ * late writes, which a lookahead window reorders.
  */
 export async function* newestFirst(agent: Agent, id?: string): AsyncGenerator<Found, undefined> {
   const seen = new Set<string>();
-  const found: Found[] = []; // the greatest id stands last
+  const found: Found[] = []; // in ascending order of id
   for await (const { version, labels } of recordsOf(agent, id)) {
     const id = labels[idLabel] as string;
     if (seen.has(id)) continue;
@@ -51,7 +51,7 @@ export async function* newestFirst(agent: Agent, id?: string): AsyncGenerator<Fo
   return undefined;
 }
 
-/** Yields the records of several agents. The greatest id comes first. */
+/** Merges the records of several agents, in descending order of id. */
 export async function* merge(lists: AsyncGenerator<Found, undefined>[]): AsyncGenerator<Found, undefined> {
   const heads: { list: AsyncGenerator<Found, undefined>; next: Found | undefined }[] = [];
   for (let i = 0; i < lists.length; i += batch) {
@@ -67,9 +67,12 @@ export async function* merge(lists: AsyncGenerator<Found, undefined>[]): AsyncGe
   }
 }
 
-/** Returns the contents of versions, with the names of their agents. Those that were removed meanwhile are left out. */
+/**
+ * Loads and unpacks versions, with the names of their agents. It omits versions that were removed
+ * meanwhile.
+ */
 export async function unpacked(hawser: Hawser, wanted: Found[]): Promise<(Unpacked & { agent: string })[]> {
-  const oldestFirst = wanted.toSorted((a, b) => a.version - b.version); // each is made from the one before
+  const oldestFirst = wanted.toSorted((a, b) => a.version - b.version); // each is sent as a delta against the previous one
   const states = await hawser.loadAll(oldestFirst.map(({ agent, version }) => ({ agent: agent.name, version })));
   return wanted.flatMap((one) => {
     const state = states[oldestFirst.indexOf(one)] as Uint8Array | undefined;

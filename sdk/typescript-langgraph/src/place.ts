@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Where checkpoints belong, in the words of LangGraph and of Hawser. Python has the same names.
+// Maps LangGraph's threads and subgraphs to agent names. Python uses the same names.
 
 import { createHash } from "node:crypto";
 import type { RunnableConfig } from "@langchain/core/runnables";
@@ -11,10 +11,10 @@ import { isSavedAs, savable, segmentOf, textOfId, textOfSegment } from "hawserdb
 const longest = 200; // bytes of one segment: an agent's name may have 512
 const hashed = "sha256-";
 
-/** A thread, and the graph or subgraph in it. */
+/** A thread, and a graph or subgraph in it. */
 export class Place {
   readonly thread: string;
-  /** Empty for the graph itself. */
+  /** The checkpoint namespace, which is empty for the root graph. */
   readonly ns: string;
 
   constructor(thread: string, ns = "") {
@@ -22,17 +22,20 @@ export class Place {
     this.ns = ns;
   }
 
-  /** Returns a config that names a checkpoint of the place. */
+  /** Returns a config that identifies a checkpoint at this location. */
   config(id: string): RunnableConfig & { configurable: Record<string, unknown> } {
     return { configurable: { thread_id: this.thread, checkpoint_ns: this.ns, checkpoint_id: id } };
   }
 
-  /** Returns the name of the agent that holds the place. */
+  /** Returns the name of the agent that stores this location. */
   agent(hawser: Hawser, prefix: string): Promise<string> {
     return savable(hawser, this.path(prefix));
   }
 
-  /** Returns the name that spells the place. The names of a thread's subgraphs are below it. */
+  /**
+   * Returns the canonical agent name of this location. The names of a thread's subgraphs are below
+   * it.
+   */
   path(prefix: string): string {
     return [prefix, ...[this.thread, this.ns].filter(Boolean).map(short)].join("/");
   }
@@ -43,8 +46,8 @@ export class Place {
   }
 
   /**
-   * Replaces each hash in this place with the id from `hint`, if that id has the hash. A state may have
-   * been copied from another agent, so the ids in it are only a hint.
+   * Replaces each hash in this location with the id from `hint`, if that id has the hash. A state
+   * may have been copied from another agent, so the ids in it are only a hint.
    */
   resolve(hint: Place): Place {
     const resolve = (text: string, other: string) => (text.startsWith(hashed) && short(other) === text ? other : text);
@@ -59,8 +62,8 @@ export class Place {
 }
 
 /**
- * Returns the place that an agent stores, or `undefined` if no thread id maps to the agent's name.
- * A hashed id is returned as its hash, which maps to the same agent.
+ * Returns the location that an agent stores, or `undefined` if no thread id maps to the agent's
+ * name. A hashed id is returned as its hash, which maps to the same agent.
  */
 export function placeAt(prefix: string, name: string): Place | undefined {
   const segments = name.slice(prefix.length + 1).split("/");
@@ -69,7 +72,7 @@ export function placeAt(prefix: string, name: string): Place | undefined {
   return thread && isSavedAs(place.path(prefix), name) ? place : undefined;
 }
 
-/** Returns the place that a config is about. */
+/** Returns the location that a config refers to. */
 export function placeOf(config: RunnableConfig): Place {
   const { thread_id: thread, checkpoint_ns: ns } = config.configurable ?? {};
   if (thread === undefined || thread === null || thread === "") {
@@ -78,25 +81,28 @@ export function placeOf(config: RunnableConfig): Place {
   return new Place(textOfId(thread), ns || "");
 }
 
-/** Returns ids as texts. It refuses an empty id, and a single one, whose letters would be taken as ids. */
+/**
+ * Converts ids to strings. It rejects an empty id, and a bare string, whose characters would be
+ * taken as ids.
+ */
 export function many(ids: unknown[], what: string): string[] {
   if (typeof ids === "string") throw new TypeError(`${what} is a list of ids: write [${JSON.stringify(ids)}]`);
   return Array.from(ids, (id) => idOf(id, `an id in ${what}`));
 }
 
-/** Returns an id as text, and refuses an empty one. */
+/** Converts an id to a string, and rejects an empty one. */
 export function idOf(id: unknown, what: string): string {
   if (id === undefined || id === null || id === "") throw new TypeError(`${what} is ${JSON.stringify(id)}: name one`);
   return textOfId(id);
 }
 
-/** Returns a text as a segment, or its hash if it cannot be one. */
+/** Encodes a string as a name segment, or hashes it if it is too long or malformed. */
 export function short(text: string): string {
   const name = text.isWellFormed() && segmentOf(text);
   if (name !== false && name.length <= longest) return name;
   const hash = createHash("sha256");
   for (const character of text) {
-    const code = character.charCodeAt(0); // half of a character has the three bytes that Python gives it
+    const code = character.charCodeAt(0); // encode a lone surrogate as three bytes, as Python does
     hash.update(character.isWellFormed() ? character : Uint8Array.of(0xed, 0x80 | ((code >> 6) & 63), 0x80 | (code & 63)));
   }
   return hashed + hash.digest("hex");

@@ -1,35 +1,41 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// How a checkpoint is stored: as one state, which says what it consists of and has it one after the
-// other. Python has the same format.
+// The storage format of a checkpoint: one state, with a header that lists the parts, followed by
+// the parts. Python uses the same format.
 
 import { compareWritesSortKeys } from "@langchain/langgraph-checkpoint";
 import { Place } from "./place.js";
 
 export const contentType = "application/vnd.langgraph.checkpoint";
 
-/** A value as bytes. */
+/** A serialized value. */
 export interface Value {
-  /** The serializer's name for how to read them. */
+  /** The serializer's type tag. */
   kind: string;
-  /** One piece, or several that are encrypted each for itself. */
+  /** One piece, or several that are encrypted separately. */
   pieces: Uint8Array[];
-  /** What was encrypted, if this process knows it. */
+  /** The plaintext pieces, if this process knows them. */
   plain?: Uint8Array[];
 }
 
 /** What a task wrote to a channel. The next checkpoint applies it. */
 export interface Write {
   task: string;
-  /** Its place among the writes of the task; below 0 for errors, interrupts and the like. */
+  /**
+   * The position among the task's writes. It is negative for errors, interrupts and other special
+   * writes.
+   */
   index: number;
   channel: string;
   path: string;
   value: Value;
 }
 
-/** How a delta channel that a checkpoint has no value for came about: a value, and the writes since. */
+/**
+ * The history of a delta channel that has no value in a checkpoint: a base value, and the writes
+ * since.
+ */
 export interface History {
   seed?: Value | undefined;
   writes: Write[];
@@ -38,30 +44,39 @@ export interface History {
 /** A checkpoint and the writes of the tasks that followed it. */
 export interface Record {
   id: string;
-  /** Empty for none. */
+  /** The id of the parent checkpoint, or "" for none. */
   parent: string;
-  /** All of it but the values of the channels. It is missing if writes came before their checkpoint. */
+  /**
+   * The checkpoint without its channel values. It is missing if writes arrived before their
+   * checkpoint.
+   */
   checkpoint?: Value | undefined;
   metadata?: Value | undefined;
   channels: Map<string, { version: string | number; value: Value }>;
   writes: Write[];
   histories: Map<string, History>;
-  /** What lists of versions show, beside the id. */
+  /** The labels of the record's versions, in addition to the id. */
   labels: { [label: string]: string };
 }
 
-/** What a state holds. */
+/** The contents of a state. */
 export interface Unpacked {
-  /** Where the state was first saved. After a fork or a restore it is another place than that of the agent. */
+  /**
+   * Where the state was first saved. After a fork or a restore, it differs from the agent's
+   * location.
+   */
   place: Place;
   record: Record;
-  /** The greatest id of a checkpoint of the place. */
+  /** The greatest checkpoint id at this location. */
   newest: string;
   /** The greatest id of any record. */
   last: string;
 }
 
-/** Returns a record with more writes. What a task wrote stays; its errors and interrupts are replaced. */
+/**
+ * Adds writes to a record. A task's existing writes are kept, but its errors and interrupts are
+ * replaced.
+ */
 export function withWrites(record: Record, writes: Write[]): Record {
   const every = new Map(record.writes.map((write) => [JSON.stringify([write.task, write.index]), write]));
   let isChanged = false;
@@ -84,7 +99,9 @@ function isSame(a: Write, b: Write): boolean {
 
 type Part = (string | number | number[])[];
 
-/** Returns the state that holds a record. What rarely changes keeps its order, so that two states differ in little. */
+/**
+ * Encodes a record as a state. Parts have a stable order, so that deltas between states are small.
+ */
 export function pack({ place, record, newest, last }: Unpacked): Uint8Array {
   const parts: Part[] = [];
   const data: Uint8Array[] = [];
@@ -111,7 +128,7 @@ export function pack({ place, record, newest, last }: Unpacked): Uint8Array {
   return Buffer.concat([Buffer.from(`${JSON.stringify(head)}\n`), ...data]);
 }
 
-/** Returns what pack made a state of. */
+/** Reverses `pack`. */
 export function unpack(state: Uint8Array): Unpacked {
   let at = state.indexOf(10) + 1;
   const head = JSON.parse(new TextDecoder().decode(state.subarray(0, at)));

@@ -1,25 +1,25 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Runs that are under way. LangGraph.js does not tell a checkpointer when a run ends. So a run marks each
-// checkpoint that has work left, and the mark counts for a limited time.
+// Tracks runs in progress. LangGraph.js does not notify a checkpointer when a run ends. A run
+// therefore marks each checkpoint that has work left, and the mark expires after a timeout.
 
 import { type Checkpoint, ERROR, INTERRUPT, RESUME, TASKS } from "@langchain/langgraph-checkpoint";
 import type { Line } from "./line.js";
 import type { Record } from "./record.js";
 
-const longestStep = 30_000; // ms for which a mark counts
-const pause = 100; // ms between two looks at a run that is under way
+const longestStep = 30_000; // ms until a mark expires
+const pause = 100; // ms between polls of a run in progress
 const mostLooks = 40;
-const mark = "running"; // the label, with the time at which it was set
+const mark = "running"; // the label; its value is the time when it was set
 const marked = new WeakMap<AbortSignal, string>(); // the newest checkpoint of each run
 
-/** Reports whether a run works on a checkpoint. */
+/** Reports whether a run is working on a checkpoint. */
 export function isUnderWay(record: Record | undefined): boolean {
   return Date.now() - Number(record?.labels[mark]) < longestStep;
 }
 
-/** Waits up to 4 s for the end of the run that is under way. */
+/** Waits up to 4 s for the run in progress to end. */
 export async function runEnded(line: Line): Promise<void> {
   for (let look = 0; look < mostLooks && isUnderWay(await line.read("")); look++) {
     await new Promise((resolve) => setTimeout(resolve, pause));
@@ -32,24 +32,27 @@ export function hasWork({ channel_values: values }: Checkpoint): boolean {
   return hasSends || Object.keys(values).some((name) => name === "__start__" || name.startsWith("branch:to:"));
 }
 
-/** Returns a record with the mark, or without it. */
+/** Returns a record with the running mark set or removed. */
 export function withMark(record: Record, isRunning: boolean): Record {
   const { [mark]: since, ...labels } = record.labels;
   if (isRunning) return { ...record, labels: { ...labels, [mark]: String(Date.now()) } };
   return since === undefined ? record : { ...record, labels };
 }
 
-/** Reports what writes say of their run: a question or an error stops it, and an answer starts it again. */
+/**
+ * Reports whether a run continues after these writes. An interrupt or an error stops it, a resume
+ * restarts it, and other writes return `undefined`.
+ */
 export function goesOnAfter(writes: { channel: string }[]): boolean | undefined {
   if (writes.some(({ channel }) => channel === ERROR || channel === INTERRUPT)) return false;
   return (writes.length > 0 && writes.every(({ channel }) => channel === RESUME)) || undefined;
 }
 
-/** Takes the mark from the newest checkpoint of a run when the run is aborted. */
+/** Removes the mark from a run's newest checkpoint when the run is aborted. */
 export function unmarkOnAbort(signal: AbortSignal, line: Line, id: string): void {
   const unmark = () => {
     const unmarked = line.change(marked.get(signal) as string, async (record) => record && withMark(record, false));
-    unmarked.catch(() => {}); // then the mark ends with its time
+    unmarked.catch(() => {}); // on failure, the mark expires
   };
   if (!marked.has(signal)) signal.addEventListener("abort", unmark, { once: true });
   marked.set(signal, id);

@@ -32,12 +32,15 @@ import { type History, type Record, unpack, type Value, type Write, withWrites }
 import { goesOnAfter, hasWork, isUnderWay, runEnded, unmarkOnAbort, withMark } from "./running.js";
 import { load, readerOf, seal } from "./values.js";
 
-// In the config of a run: whether it began at the newest checkpoint, and not at one that it was given.
-// It is missing where there was none.
+// A key in a run's config: whether the run started at the newest checkpoint, as opposed to an
+// explicit one. It is missing if there was no checkpoint.
 const followsKey = "__hawser_follows";
 const replaysKey = "__pregel_replay_state"; // in the config of a subgraph whose thread continues from an old checkpoint
 
-/** Another run works on the thread, or has gone on with it since this one read it. Nothing of this step was saved. */
+/**
+ * Thrown if another run is working on the thread, or has advanced it since this run read it.
+ * Nothing of this step was saved.
+ */
 export class ConcurrentRun extends Error {
   /** The name of the class. */
   override readonly name = "ConcurrentRun";
@@ -48,7 +51,9 @@ export class ConcurrentRun extends Error {
   }
 }
 
-/** A run or an update was to continue from a checkpoint that is not there. Nothing was saved. */
+/**
+ * Thrown if a run or an update continues from a checkpoint that does not exist. Nothing was saved.
+ */
 export class CheckpointGone extends Error {
   /** The name of the class. */
   override readonly name = "CheckpointGone";
@@ -61,32 +66,32 @@ export class CheckpointGone extends Error {
   }
 }
 
-/** How to keep checkpoints. */
+/** Options for `HawserSaver`. */
 export interface HawserSaverOptions {
-  /** The cluster; that of `$HAWSER_URL`, or the node on this machine. */
+  /** The client. Default: a client of `$HAWSER_URL`, or of the node on this machine. */
   hawser?: Hawser;
-  /** What the names of agents begin with; `langgraph`. */
+  /** The prefix of agent names. Default: `langgraph`. */
   prefix?: string;
   /**
-   * With `"one"` a run is refused with `ConcurrentRun` while another one is under way on its
-   * thread. With `"any"`, the default, both go on, as with other checkpointers, and the thread
+   * With `"one"`, a run fails with `ConcurrentRun` while another run is in progress on its thread.
+   * With `"any"`, the default, both runs proceed, as with other checkpointers, and the thread
    * continues from the newest checkpoint.
    */
   writers?: "any" | "one";
-  /** Makes bytes of values; LangGraph's own by default. */
+  /** The serializer. Default: LangGraph's own. */
   serde?: SerializerProtocol;
-  /** Encrypts the values, such as `aes()`. Nodes then see names, sizes and times only. */
+  /** A cipher for the values, such as `aes()`. Nodes then see only names, sizes and times. */
   cipher?: Cipher;
 }
 
 /**
- * Keeps the checkpoints of LangGraph in Hawser.
+ * A LangGraph checkpointer backed by Hawser.
  *
- * A thread is an agent, `langgraph/<thread_id>`, and each checkpoint a version of it. The cluster
- * keeps only what changed.
+ * Each thread is an agent, `langgraph/<thread_id>`, and each checkpoint is a version of it. The
+ * cluster stores only the changes.
  */
 export class HawserSaver extends BaseCheckpointSaver {
-  /** The cluster. */
+  /** The client of the cluster. */
   readonly hawser: Hawser;
   readonly #prefix: string;
   readonly #hasOneWriter: boolean;
@@ -105,7 +110,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     this.#lines = new Recent((name) => new Line(hawser.agent(name), placeAt(prefix, name) ?? new Place("")));
   }
 
-  /** Whether nodes must not see what a thread says. */
+  /** Whether a thread's contents must be hidden from nodes. */
   get #isSecret(): boolean {
     return this.#cipher !== undefined || !(this.serde instanceof JsonPlusSerializer);
   }
@@ -118,21 +123,21 @@ export class HawserSaver extends BaseCheckpointSaver {
     return line;
   }
 
-  /** Returns the checkpoint that a config names, by default the newest one of its thread. */
+  /** Returns the checkpoint that a config identifies, by default the newest one of its thread. */
   override async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     if (config.configurable?.thread_id === undefined) return undefined;
     const place = placeOf(config);
     const id = getCheckpointId(config);
     const line = await this.#line(place);
     const record = await line.read(id);
-    if (!record && "control" in config && id && line.newest) throw new CheckpointGone(place, id); // only a run has a control
+    if (!record && "control" in config && id && line.newest) throw new CheckpointGone(place, id); // only a run's config has "control"
     if (!record) return undefined;
     const found = await this.#tuple(place, record);
     if (this.#hasOneWriter) found.config.configurable = { ...found.config.configurable, [followsKey]: !id };
     return found;
   }
 
-  /** Returns a record as LangGraph wants it. In lists, values are read when somebody looks at them. */
+  /** Converts a record to a checkpoint tuple. In lists, values are decoded on first access. */
   async #tuple(place: Place, record: Record, isListed = false): Promise<CheckpointTuple> {
     const checkpoint = (await this.#load(record.checkpoint)) as Checkpoint;
     checkpoint.channel_values = {};
@@ -151,7 +156,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     };
   }
 
-  /** Gives a checkpoint of an old format the tasks that stood in the writes before it. */
+  /** Migrates a checkpoint of an old format, whose tasks are in its parent's writes. */
   async #addTasks(checkpoint: Checkpoint, place: Place, parent: string): Promise<void> {
     const before = await (await this.#line(place)).read(parent);
     const writes = before?.writes.filter(({ channel }) => channel === TASKS) ?? [];
@@ -174,7 +179,10 @@ export class HawserSaver extends BaseCheckpointSaver {
     return value && load(this.serde, this.#cipher, value);
   }
 
-  /** Makes bytes of a value now, because the graph may change it later. Who needs them hears of errors. */
+  /**
+   * Serializes a value immediately, because the graph may mutate it later. Errors surface when the
+   * result is awaited.
+   */
   #dump(value: unknown): Promise<Value> {
     const dumped = this.serde.dumpsTyped(value).then(([kind, data]) => ({ kind, pieces: [data] }));
     dumped.catch(() => {});
@@ -186,7 +194,10 @@ export class HawserSaver extends BaseCheckpointSaver {
     return this.#cipher ? seal(this.#cipher, value, before) : value;
   }
 
-  /** Saves a checkpoint that follows the one in the config, and returns a config that names it. */
+  /**
+   * Saves a checkpoint as a child of the one in the config, and returns a config that identifies
+   * it.
+   */
   override async put(
     config: RunnableConfig,
     checkpoint: Checkpoint,
@@ -196,10 +207,10 @@ export class HawserSaver extends BaseCheckpointSaver {
     const place = placeOf(config);
     const parent = getCheckpointId(config);
     const { channel_values: values, ...rest } = checkpoint;
-    const isCopy = metadata.source === "fork"; // of another checkpoint than its parent
+    const isCopy = metadata.source === "fork"; // a copy of a checkpoint other than its parent
     const follows = !isCopy && !config.configurable?.[replaysKey] && (config.configurable?.[followsKey] ?? true);
     const runId = config.metadata?.run_id ?? config.configurable?.run_id;
-    const dumped = [this.#dump(rest), this.#dump(metadata)] as const; // names and versions of channels are no secret
+    const dumped = [this.#dump(rest), this.#dump(metadata)] as const; // channel names and versions are not secret
     const fresh = new Map<string, Promise<Value>>();
     for (const name of Object.keys(newVersions)) if (Object.hasOwn(values, name)) fresh.set(name, this.#dump(values[name]));
 
@@ -242,20 +253,20 @@ export class HawserSaver extends BaseCheckpointSaver {
       return withMark(made, isMarked && !config.signal?.aborted && goesOnAfter(made.writes) !== false);
     });
     await saved.catch(async (error) => {
-      if (error instanceof ConcurrentRun) await runEnded(line); // a caller that runs the graph again at once would be refused again
+      if (error instanceof ConcurrentRun) await runEnded(line); // otherwise an immediate retry would be rejected again
       throw error;
     });
     return place.config(checkpoint.id);
   }
 
-  /** Refuses new input that would take the thread from a run that is under way. */
+  /** Rejects new input while another run is in progress on the thread. */
   async #admitInput(line: Line): Promise<void> {
     if (this.#hasOneWriter && !line.isOwned && isUnderWay(await line.find(line.newest))) {
       throw new ConcurrentRun(line.place.thread, "has a run that is under way");
     }
   }
 
-  /** Saves what a task wrote after the checkpoint in the config. */
+  /** Saves a task's writes for the checkpoint in the config. */
   override async putWrites(config: RunnableConfig, writes: PendingWrite[], taskId: string, taskPath = ""): Promise<void> {
     const place = placeOf(config);
     const id = getCheckpointId(config);
@@ -266,7 +277,7 @@ export class HawserSaver extends BaseCheckpointSaver {
 
     const line = await this.#line(place);
     await line.change(id, async (record) => {
-      if (!record && id <= line.deleted) return undefined; // it would bring a deleted thread back
+      if (!record && id <= line.deleted) return undefined; // it would recreate a deleted thread
       // The input of a delta channel is written before its checkpoint.
       if (isUnderWay(record) && taskId === uuid5("__input__", id)) await this.#admitInput(line);
       const values = await Promise.all(dumped);
@@ -277,13 +288,13 @@ export class HawserSaver extends BaseCheckpointSaver {
       if (place.ns) return after;
       const goesOn = this.#hasOneWriter ? goesOnAfter(added) : undefined;
       const marked = goesOn === undefined ? after : withMark(after, goesOn);
-      return withQuestion(marked, writes, this.#isSecret); // the questions of subgraphs stand here too
+      return withQuestion(marked, writes, this.#isSecret); // the interrupts of subgraphs are written here too
     });
   }
 
   /**
-   * Yields the checkpoints of a thread, or of all, newest first. `filter` has the metadata that they
-   * must have, and `before` names a later checkpoint.
+   * Yields the checkpoints of a thread, or of all threads, newest first. `filter` selects by
+   * metadata, and `before` selects those older than a checkpoint.
    */
   override async *list(config: RunnableConfig, options: CheckpointListOptions = {}): AsyncGenerator<CheckpointTuple> {
     const wanted = new Filter(options.filter);
@@ -311,7 +322,7 @@ export class HawserSaver extends BaseCheckpointSaver {
         if (rest === 0) return;
       }
     }
-    // A subgraph with a memory looks for what it knew at an old checkpoint of its thread.
+    // A subgraph with its own memory is looking up its state at an old checkpoint of its thread.
     if (end && rest === 1 && options.limit === 1 && config.configurable?.[replaysKey]) {
       const line = await this.#line(placeOf(config));
       if (await line.hasLostItsStart()) throw new CheckpointGone(line.place, `before ${end}`);
@@ -319,8 +330,9 @@ export class HawserSaver extends BaseCheckpointSaver {
   }
 
   /**
-   * Yields the ids of the threads whose newest checkpoint has the metadata in `filter`. A filter of texts and
-   * whole numbers reads no checkpoint, except for threads that are encrypted or were last saved by an earlier release.
+   * Yields the ids of the threads whose newest checkpoint has the metadata in `filter`. A filter of
+   * strings and integers loads no checkpoint, except for threads that are encrypted or were last
+   * saved by an earlier release.
    */
   async *threads({ filter }: { filter?: { [key: string]: unknown } } = {}): AsyncGenerator<string> {
     const wanted = new Filter(filter);
@@ -337,7 +349,10 @@ export class HawserSaver extends BaseCheckpointSaver {
     }
   }
 
-  /** Yields the agents that hold what a config is about. Only a config without a thread_id is about all threads. */
+  /**
+   * Yields the names of the agents that a config selects. Only a config without a thread_id selects
+   * all threads.
+   */
   async *#names({ configurable = {} }: RunnableConfig): AsyncGenerator<string> {
     const { thread_id: thread, checkpoint_ns: ns } = configurable;
     if (thread === null || thread === "") return;
@@ -355,7 +370,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     }
   }
 
-  /** Returns the places of agents by name, without the agents that no thread id maps to. */
+  /** Returns the locations of agents by name, omitting the agents that no thread id maps to. */
   async #places(names: AsyncIterable<string>): Promise<Map<string, Place>> {
     const places = new Map<string, Place>();
     for await (const name of names) {
@@ -371,9 +386,10 @@ export class HawserSaver extends BaseCheckpointSaver {
   }
 
   /**
-   * Yields the threads whose questions people have answered in the console: those that wait, then each
-   * as it is answered, until the signal ends it. The graph finds the answer in the thread. Have one
-   * process go on with them: `for await (const config of saver.answered()) await graph.invoke(null, config)`.
+   * Yields the threads whose questions were answered in the console: first those already answered,
+   * then each new one, until the signal aborts. The graph finds the answer in the thread. Resume
+   * them from one process: `for await (const config of saver.answered()) await graph.invoke(null,
+   * config)`.
    */
   async *answered({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<RunnableConfig> {
     const events = await this.hawser.watch({ prefix: this.#prefix, kinds: ["VERSION_SAVED"], ...(signal && { signal }) });
@@ -399,14 +415,14 @@ export class HawserSaver extends BaseCheckpointSaver {
     }
   }
 
-  /** Deletes all checkpoints of a thread, with those of its subgraphs. An empty id is refused. */
+  /** Deletes all checkpoints of a thread and its subgraphs. It rejects an empty id. */
   override async deleteThread(threadId: string): Promise<void> {
     for await (const name of this.#agentsOf(threadId)) await this.#lines.get(name).delete();
   }
 
   /**
-   * Deletes the checkpoints that some runs have made. It looks for them in all threads. A run is known
-   * by the `run_id` in the `metadata` of its config.
+   * Deletes the checkpoints of the given runs, searching all threads. A run is identified by the
+   * `run_id` in its config's `metadata`.
    */
   async deleteForRuns(runIds: string[]): Promise<void> {
     const runs = many(runIds, "runIds").map(labelOf);
@@ -427,7 +443,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     }
   }
 
-  /** Copies all checkpoints of a thread, with those of its subgraphs, to another one. */
+  /** Copies all checkpoints of a thread and its subgraphs to another thread. */
   async copyThread(sourceThreadId: string, targetThreadId: string): Promise<void> {
     const target = idOf(targetThreadId, "the id of the target");
     for (const [name, source] of await this.#places(this.#agentsOf(sourceThreadId))) {
@@ -436,7 +452,7 @@ export class HawserSaver extends BaseCheckpointSaver {
       for (let i = 0; i < all.length; i += batch) {
         for (const { place, record } of await unpacked(this.hawser, all.slice(i, i + batch))) {
           const line = await this.#line(new Place(target, source.resolve(place).ns));
-          // A checkpoint that the target has already only gets the writes that it lacks.
+          // If the target already has the checkpoint, add only the missing writes.
           await line.change(record.id, async (there) =>
             withWrites(there?.checkpoint ? there : withMark(record, false), [...record.writes, ...(there?.writes ?? [])]),
           );
@@ -445,7 +461,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     }
   }
 
-  /** Returns how delta channels came about: their last full value, and the writes since. */
+  /** Returns the history of delta channels: the last full value of each, and the writes since. */
   override async getDeltaChannelHistory(options: {
     config: RunnableConfig;
     channels: string[];
@@ -462,16 +478,16 @@ export class HawserSaver extends BaseCheckpointSaver {
   }
 
   /**
-   * Owns a thread while `work` runs: the next worker waits until it ends. When this process dies or
-   * stands still for `ttl` ms, the next one gets the thread, and what this one still writes is
-   * refused. `signal` aborts then. From then on the thread and its subgraphs take writes of owners only.
+   * Owns a thread while `work` runs, so that other workers wait. If this process dies or stalls for
+   * `ttl` ms, the next worker gets the thread, `signal` aborts, and this process's writes are
+   * rejected. Once a thread has been owned, it and its subgraphs accept writes only from an owner.
    */
   async own<T>(threadId: string, work: (signal: AbortSignal) => Promise<T>, options?: ClaimOptions): Promise<T> {
     return (await this.#line(new Place(idOf(threadId, "the id of the thread")))).own(work, options);
   }
 }
 
-/** Gives an object a property whose value is read when it is first needed. */
+/** Defines a property whose value is computed on first access. */
 function readLater(object: { [name: string]: unknown }, name: string, read: () => unknown): void {
   const set = (value: unknown) => {
     Object.defineProperty(object, name, { value, enumerable: true, configurable: true, writable: true });
@@ -481,22 +497,25 @@ function readLater(object: { [name: string]: unknown }, name: string, read: () =
 }
 
 /**
- * Returns a record for writes that come before their checkpoint. It has the values of the newest
- * checkpoint, so that it differs in little from the states before and after it.
+ * Returns a placeholder record for writes that arrive before their checkpoint. It has the newest
+ * checkpoint's values, to keep the deltas to the neighboring states small.
  */
 function early(id: string, newest: Record | undefined): Record {
   const { channels = new Map(), histories = new Map(), metadata } = newest ?? {};
   return { id, parent: "", metadata, channels, writes: [], histories, labels: {} };
 }
 
-/** Reports whether a checkpoint is whole without its parent: its run has read the parent, and it has all values. */
+/**
+ * Reports whether a checkpoint is complete without its parent: its run has read the parent, and it
+ * has all values.
+ */
 function standsAlone(checkpoint: Checkpoint, metadata: CheckpointMetadata, newVersions: ChannelVersions): boolean {
   const names = Object.keys(checkpoint.channel_versions);
   const deltas = names.filter((name) => metadata.counters_since_delta_snapshot?.[name]);
   return names.some((name) => !(name in newVersions)) && deltas.every((name) => name in checkpoint.channel_values);
 }
 
-/** Returns how the delta channels came about for which a checkpoint has no value. */
+/** Returns the histories of the delta channels that have no value in a checkpoint. */
 function historiesOf(
   before: Record | undefined,
   channels: Record["channels"],
@@ -507,7 +526,7 @@ function historiesOf(
     if (!before || channels.has(name)) continue;
     const seed = before.channels.get(name)?.value;
     const past: History | undefined = seed ? { seed, writes: [] } : before.histories.get(name);
-    if (!past && before.parent) continue; // written by something that did not keep it
+    if (!past && before.parent) continue; // the parent's writer stored no history
     const writes = before.writes.filter(({ channel }) => channel === name);
     histories.set(name, { seed: past?.seed, writes: [...(past?.writes ?? []), ...writes] });
   }

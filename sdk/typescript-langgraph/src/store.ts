@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The memory that threads share. Python has the same format.
+// The long-term memory that threads share. Python uses the same format.
 
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
@@ -24,8 +24,8 @@ import { mostConflicts } from "./kept.js";
 const batch = 100; // namespaces that are read together
 const longest = 512; // bytes of an agent's name
 const longestStem = 400; // bytes of a name before a hash
-const hashed = "%-"; // begins the last segment of a name that cannot spell its namespace; segmentOf makes it of no text
-const pathLabels = Array.from({ length: 8 }, (_, i) => `namespace-${i}`); // which spell such a namespace
+const hashed = "%-"; // prefix of a hashed last segment; segmentOf never produces it
+const pathLabels = Array.from({ length: 8 }, (_, i) => `namespace-${i}`); // these labels store a hashed namespace
 const warned = new Set<string>();
 
 /** An item as it is stored, under its key. */
@@ -38,14 +38,14 @@ interface Stored {
 /** The items of one namespace: the state of one agent. */
 class Shelf extends Remembered {
   readonly #agent: Agent;
-  #items = new Map<string, Stored>(); // of the version that the handle is at
+  #items = new Map<string, Stored>(); // the items of the handle's version
 
   constructor(agent: Agent) {
     super();
     this.#agent = agent;
   }
 
-  /** Returns all items by their keys. They are not to be changed. */
+  /** Returns all items by key. The caller must not modify them. */
   read(): Promise<ReadonlyMap<string, Stored>> {
     return this.inTurn(() => this.#refresh());
   }
@@ -61,7 +61,7 @@ class Shelf extends Remembered {
     return this.#items;
   }
 
-  /** Sets and removes items, whoever else does so meanwhile. */
+  /** Sets and removes items, retrying after conflicts with other writers. */
   write(values: ReadonlyMap<string, unknown>, labels: { [label: string]: string }): Promise<void> {
     return this.inTurn(async () => {
       for (let attempt = 1; ; attempt++) {
@@ -69,7 +69,7 @@ class Shelf extends Remembered {
         const now = time();
         for (const [key, value] of values) {
           const created = items.get(key)?.created_at ?? now;
-          items.delete(key); // the newest stand last, so that a delta is short
+          items.delete(key); // append the newest items, to keep deltas small
           if (value !== null && value !== undefined) items.set(key, { value, created_at: created, updated_at: now });
         }
         try {
@@ -85,23 +85,23 @@ class Shelf extends Remembered {
   }
 }
 
-/** Where to keep the memory. */
+/** Options for `HawserStore`. */
 export interface HawserStoreOptions {
-  /** The cluster; that of `$HAWSER_URL`, or the node on this machine. */
+  /** The client. Default: a client of `$HAWSER_URL`, or of the node on this machine. */
   hawser?: Hawser;
-  /** What the names of agents begin with; `langgraph-store`. */
+  /** The prefix of agent names. Default: `langgraph-store`. */
   prefix?: string;
 }
 
 /**
- * Keeps the memory of LangGraph in Hawser. Python reads and writes the same items.
+ * A LangGraph store backed by Hawser. Python reads and writes the same items.
  *
- * A namespace is an agent: the items of `["users", "42"]` are the state of
- * `langgraph-store/users/42`, as JSON. It is for up to some 10,000 items in a namespace. There is no
- * search by meaning: a `query` or an `index` has no effect, and causes a warning.
+ * Each namespace is an agent: the items of `["users", "42"]` are the JSON state of
+ * `langgraph-store/users/42`. It suits up to about 10,000 items per namespace. Semantic search is
+ * not supported: a `query` or an `index` is ignored with a warning.
  */
 export class HawserStore extends BaseStore {
-  /** The cluster. */
+  /** The client of the cluster. */
   readonly hawser: Hawser;
   readonly #prefix: string;
   readonly #shelves: Recent<Shelf>;
@@ -125,7 +125,7 @@ export class HawserStore extends BaseStore {
     return `${this.#stem(namespace.slice(0, -1))}/${hashed}${createHash("sha256").update(pathOf(namespace)).digest("hex")}`;
   }
 
-  /** Returns a name for as many parts of a namespace as leave room for a hash. */
+  /** Returns the name for the longest prefix of a namespace that leaves space for a hash. */
   #stem(namespace: string[]): string {
     let name = this.#prefix;
     for (const segment of segmentsOf(namespace)) {
@@ -135,7 +135,7 @@ export class HawserStore extends BaseStore {
     return name;
   }
 
-  /** Does what LangGraph asks for: first all that reads, then all that writes, one save for each namespace. */
+  /** Runs a batch of operations: first all reads, then all writes, with one save per namespace. */
   override async batch<Op extends Operation[]>(operations: Op): Promise<OperationResults<Op>> {
     const puts = new Map<string, Map<string, unknown>>();
     const results = operations.map(async (operation) => {
@@ -201,7 +201,7 @@ export class HawserStore extends BaseStore {
     return found.slice(offset, offset + limit).map((item) => itemOf(...item));
   }
 
-  /** Returns the namespaces that match, cut to a depth. */
+  /** Returns the matching namespaces, truncated to `maxDepth`. */
   async #list({ matchConditions = [], maxDepth, limit = 100, offset = 0 }: ListNamespacesOperation): Promise<string[][]> {
     for (const { path } of matchConditions) segmentsOf(path);
     const found = new Map<string, string[]>();
@@ -215,13 +215,16 @@ export class HawserStore extends BaseStore {
   }
 }
 
-/** Warns of something once in a process. */
+/** Emits a warning once per process. */
 function warn(what: string): void {
   if (!warned.has(what)) process.emitWarning(`HawserStore has no search by meaning: ${what}`);
   warned.add(what);
 }
 
-/** Returns the parts of a namespace as segments of a name. An empty part would name the namespace above it. */
+/**
+ * Encodes a namespace as name segments. It rejects an empty part, which would name the parent
+ * namespace.
+ */
 function segmentsOf(namespace: string[]): string[] {
   if (!Array.isArray(namespace) || !namespace.every((part) => typeof part === "string" && part)) {
     throw new InvalidNamespaceError(`a namespace is a list of texts that are not empty, not ${JSON.stringify(namespace)}`);
@@ -239,7 +242,9 @@ function namespaceOf(path: string): string[] {
 
 let last = 0; // microseconds
 
-/** Returns the time, as Python writes it. What this process writes later has a later one. */
+/**
+ * Returns the current time in Python's format. The result strictly increases within this process.
+ */
 function time(): string {
   last = Math.max(1000 * Date.now(), last + 1);
   const micros = String(last % 1000).padStart(3, "0");
@@ -252,8 +257,8 @@ function itemOf(namespace: string[], key: string, { value, created_at, updated_a
 }
 
 /**
- * Returns a value as it comes back from JSON: NaN is null, and half of a character U+FFFD. It shares
- * nothing with the one that was given.
+ * Returns a deep copy of a value as it would come back from JSON: NaN becomes null, and a lone
+ * surrogate U+FFFD.
  */
 function plain(value: unknown): unknown {
   if (typeof value === "string") return value.toWellFormed();
@@ -261,13 +266,13 @@ function plain(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if ("toJSON" in value && typeof value.toJSON === "function") return plain(value.toJSON(""));
   if (Array.isArray(value)) return value.map(plain);
-  if (Object.prototype.toString.call(value) !== "[object Object]") return value; // it is refused, by its path
+  if (Object.prototype.toString.call(value) !== "[object Object]") return value; // the save rejects it, and reports its path
   return Object.fromEntries(
     Object.entries(value).flatMap(([key, item]) => (item === undefined ? [] : [[key.toWellFormed(), plain(item)]])),
   );
 }
 
-/** Reports whether a namespace begins or ends as it should. `*` stands for any part. */
+/** Reports whether a namespace matches a prefix or suffix condition. `*` matches any part. */
 function fits({ matchType, path }: MatchCondition, namespace: string[]): boolean {
   const part = matchType === "prefix" ? namespace.slice(0, path.length) : namespace.slice(-path.length);
   return path.length <= namespace.length && path.every((wanted, i) => wanted === "*" || wanted === part[i]);
@@ -284,7 +289,7 @@ const operators: { [name: string]: (value: unknown, other: unknown) => boolean }
   $nin: (value, others) => !(Array.isArray(others) && others.some((other) => isDeepStrictEqual(value, other))),
 };
 
-/** Reports whether a value is as a filter wants it: equal, in the parts that it names, or compared by operators. */
+/** Reports whether a value matches a filter, by equality of the named fields or by operators. */
 function matches(value: unknown, wanted: unknown): boolean {
   if (typeof wanted !== "object" || wanted === null || Array.isArray(wanted)) return isDeepStrictEqual(value, wanted);
   return Object.entries(wanted).every(([key, other]) => {

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Values as bytes, and encrypted so that two versions of a value still differ in little. Python has
-// the same format.
+// Serializes and encrypts values so that deltas between versions stay small. Python uses the same
+// format.
 
 import { createHash } from "node:crypto";
 import { JsonPlusSerializer, type SerializerProtocol } from "@langchain/langgraph-checkpoint";
@@ -10,21 +10,21 @@ import type { Cipher } from "./aes.js";
 import { reader } from "./json.js";
 import type { Value } from "./record.js";
 
-// An encrypted value is cut into pieces. One that was there before keeps its ciphertext; a new one
+// An encrypted value is split into pieces. An unchanged piece keeps its ciphertext, and a new piece
 // gets a new nonce.
 const first = 64;
 const others = 1024;
-const least = 16; // bytes of a piece that is looked for
+const least = 16; // minimum size in bytes of a piece that is searched for
 
 type Piece = [data: Uint8Array, ciphertext: Uint8Array];
 
 const hash = (data: Uint8Array): Buffer => createHash("sha256").update(data).digest();
 
-/** Returns an encrypted value. `before` is what it was, if that is known. */
+/** Encrypts a value. `before` is its previous version, if known. */
 export function seal(cipher: Cipher, { kind, pieces: [data = Buffer.alloc(0)] }: Value, before?: Value): Value {
   const known = before?.kind.endsWith(`+${cipher.name}`) ? decrypted(cipher, before) : [];
   const pieces = cut(Buffer.from(data.buffer, data.byteOffset, data.length), known, cipher);
-  const whole = cipher.encrypt(hash(data)); // so that nobody drops or moves a piece
+  const whole = cipher.encrypt(hash(data)); // detects dropped or reordered pieces
   return {
     kind: `${kind}+${cipher.name}`,
     pieces: [whole, ...pieces.map(([, ciphertext]) => ciphertext)],
@@ -32,7 +32,7 @@ export function seal(cipher: Cipher, { kind, pieces: [data = Buffer.alloc(0)] }:
   };
 }
 
-/** Returns the value that seal encrypted. */
+/** Reverses `seal`. */
 function open(cipher: Cipher | undefined, value: Value): Value {
   const at = value.kind.lastIndexOf("+");
   if (at < 0) return value;
@@ -47,13 +47,16 @@ function open(cipher: Cipher | undefined, value: Value): Value {
   return { kind: value.kind.slice(0, at), pieces: [data] };
 }
 
-/** Returns what a value stands for. */
+/** Decrypts and deserializes a value. */
 export async function load(serde: SerializerProtocol, cipher: Cipher | undefined, value: Value): Promise<unknown> {
   const read = readerOf(serde, cipher, value);
   return read ? read() : loadTyped(serde, open(cipher, value));
 }
 
-/** Returns what reads a value, `undefined` if LangGraph's own serializer has to do it. */
+/**
+ * Returns a function that decodes a value, or `undefined` if LangGraph's own serializer must decode
+ * it.
+ */
 export function readerOf(serde: SerializerProtocol, cipher: Cipher | undefined, value: Value): (() => unknown) | undefined {
   if (!/^json\b/.test(value.kind) || Object.getPrototypeOf(serde) !== JsonPlusSerializer.prototype) return undefined;
   return reader(dataOf(open(cipher, value)));
@@ -79,7 +82,7 @@ function decrypted(cipher: Cipher, value: Value): Piece[] {
   return value.plain.map((data, i) => [data, ciphertexts[i] as Uint8Array]);
 }
 
-/** Cuts data into pieces, with the ciphertext of those that are known. */
+/** Splits data into pieces, reusing the ciphertext of known pieces. */
 function cut(data: Buffer, known: Piece[], cipher: Cipher): Piece[] {
   const pieces: Piece[] = [];
   for (let at = 0, next = 0; at < data.length; ) {
@@ -99,7 +102,10 @@ function cut(data: Buffer, known: Piece[], cipher: Cipher): Piece[] {
   return pieces;
 }
 
-/** Returns where known pieces go on, and with which. Of those far away only some are looked for. */
+/**
+ * Returns the offset and index of the next known piece in `data`. Distant pieces are tried at
+ * doubling intervals.
+ */
 function find(data: Buffer, at: number, known: Piece[], from: number): { begin: number; next: number } {
   for (let step = 0; from + step < known.length; step = 2 * step || 1) {
     let next = from + step;

@@ -1,8 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Mastra's in-memory stores hold its rules for filters, pages and merges. A document is the part of their database
-// that one agent keeps. A change loads a document, has such a store work on it, and saves it if no other process was first.
+// Mastra's in-memory stores implement its rules for filters, pages and merges. A document is the
+// part of their database that one agent stores. A change loads a document, runs an in-memory store
+// on it, and saves it, retrying after a conflict.
 
 import { InMemoryDB } from "@mastra/core/storage";
 import { Rows, type RowsOf } from "hawserdb/records";
@@ -60,11 +61,14 @@ export class Documents extends Rows<Row> {
 }
 
 /**
- * Finds documents by something in them. An entry is added before its document is saved, and removed afterwards.
- * So a crash can leave an entry too many, which readers ignore.
+ * A secondary index of documents. An entry is added before its document is saved, and removed
+ * afterwards. A crash can therefore leave a stale entry, which readers ignore.
  */
 export class Index extends Rows<string> {
-  /** Notes that a document has these keys. `beforeAdd` is called for each key that the index lacks for the document. */
+  /**
+   * Adds a document under these keys. `beforeAdd` is called for each key that the index lacks for
+   * the document.
+   */
   async add(keys: Iterable<string>, document: string, beforeAdd?: (key: string) => Promise<void>): Promise<void> {
     await inGroups(keys, (key) =>
       this.change(key, async (found) => {
@@ -75,7 +79,7 @@ export class Index extends Rows<string> {
     );
   }
 
-  /** Notes that a document has lost these keys. */
+  /** Removes a document from these keys. */
   async remove(keys: Iterable<string>, document: string): Promise<void> {
     await inGroups(keys, (key) => this.change(key, (found) => found.filter((other) => other !== document)));
   }

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /**
- * Keeps the memory and the workflow runs of Mastra in Hawser.
+ * A Mastra store for memory and workflow runs, backed by Hawser.
  *
  * @module
  */
@@ -13,13 +13,13 @@ import { optionsOf } from "hawserdb/adapter";
 import { HawserMemory } from "./memory.js";
 import { HawserWorkflows } from "./workflows.js";
 
-/** Where a store keeps its data. */
+/** Options for `HawserStore`. */
 export interface HawserStoreOptions {
-  /** The cluster; that of the environment by default. */
+  /** The client. Default: a client configured by the environment. */
   hawser?: Hawser;
-  /** The prefix of all agents; `mastra`. */
+  /** The prefix of agent names. Default: `mastra`. */
   prefix?: string;
-  /** The name of the store in Mastra; `hawser`. */
+  /** The store's id in Mastra. Default: `hawser`. */
   id?: string;
 }
 

@@ -36,7 +36,7 @@ export class HawserMemory extends Observations {
     this.#byResource = new Index(hawser, `${prefix}/index/resources`);
   }
 
-  /** Changes a thread atomically, and keeps the indexes. */
+  /** Changes a thread atomically, and updates the indexes. */
   async #change<T>(id: string, work: Work<T>): Promise<T> {
     const { result, before, after } = await this.#threads.update(id, async (db) => {
       const before = keysOf(db);
@@ -60,7 +60,7 @@ export class HawserMemory extends Observations {
   /** Returns these threads, and the threads that have these messages. */
   async #load(threads: string[], messages: string[] = []): Promise<InMemoryDB> {
     const ids = [...new Set([...threads, ...(await this.#byMessage.find(messages))])].filter(Boolean);
-    if (ids.length === 1) return this.#threads.load(ids[0] as string); // which asks only whether the thread has changed
+    if (ids.length === 1) return this.#threads.load(ids[0] as string); // skips the transfer if the thread is unchanged
     return this.#threads.loadAll(ids);
   }
 
@@ -131,12 +131,12 @@ export class HawserMemory extends Observations {
     const stray = args.messages.find((message) => !message.threadId || !message.id);
     if (stray) throw new TypeError(`message ${JSON.stringify(stray.id)} needs an id and a threadId`);
     const checked = new InMemoryDB();
-    const saved = await over(checked).saveMessages(args); // so that a refused message changes no thread
+    const saved = await over(checked).saveMessages(args); // validate first, so that a rejected message changes no thread
     await this.#put([...checked.messages.values()]);
     return saved;
   }
 
-  /** Saves messages in their threads. If another thread has one of them, it loses the message afterwards. */
+  /** Saves messages in their threads, and then removes them from any other thread that has them. */
   async #put(messages: StorageMessageType[]): Promise<void> {
     for (const [threadId, rows] of Map.groupBy(messages, (message) => message.thread_id)) {
       const ids = rows.map(({ id }) => id);
@@ -157,7 +157,7 @@ export class HawserMemory extends Observations {
         const before = new Map(Array.from(db.messages, ([id, row]) => [id, { ...row }]));
         const messages = await store.updateMessages(args);
         const leaving = [...db.messages.values()].filter((row) => row.thread_id !== threadId);
-        for (const { id } of leaving) db.messages.set(id, before.get(id) as StorageMessageType); // until its new thread has it
+        for (const { id } of leaving) db.messages.set(id, before.get(id) as StorageMessageType); // keep it until its new thread has it
         return [messages, leaving] as const;
       });
       updated.push(...messages);

@@ -9,7 +9,7 @@ import { Documents, Index } from "./documents.js";
 type Owner = { threadId: string | null; resourceId: string };
 type Method = (...args: unknown[]) => Promise<unknown>;
 
-// The methods of observational memory, by how their first arguments name the records.
+// The methods of observational memory, grouped by how their first arguments identify the records.
 const byOwner = [
   "getObservationalMemory",
   "getObservationalMemoryHistory",
@@ -70,7 +70,7 @@ export abstract class Observations extends MemoryStorage {
   async #call(owner: string | undefined, method: keyof MemoryStorage, args: unknown[]): Promise<unknown> {
     const call = (db: InMemoryDB) => (new InMemoryMemory({ db })[method] as Method)(...args);
     if (!owner) return call(new InMemoryDB());
-    const seen = new Set<string>(); // also by attempts that another process has overtaken
+    const seen = new Set<string>(); // includes the ids of attempts that ended in a conflict
     const { result, after } = await this.#records.update(owner, async (db) => {
       const before = idsOf(db);
       const result = await call(db);

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /**
- * The store of the Claude Agent SDK for the transcripts of its sessions.
+ * A session store for the Claude Agent SDK.
  *
  * @module
  */
@@ -18,24 +18,27 @@ import { Hawser, type Version } from "hawserdb";
 import { optionsOf, Recent, textOfSegment } from "hawserdb/adapter";
 import { Lines, nameOf } from "hawserdb/records";
 
-const summaryLabel = "claude.summary-"; // with a number: the labels with the summary of a session, in JSON
+const summaryLabel = "claude.summary-"; // prefix of the numbered labels that hold a session's summary, as JSON
 const part = 512; // bytes of a label
 const mostParts = 8; // a longer summary is left out, and the SDK reads the transcript
 
-/** Where to keep transcripts. */
+/** Options for `HawserSessionStore`. */
 export interface HawserSessionStoreOptions {
-  /** The cluster; that of `$HAWSER_URL`, or the node on this machine. */
+  /** The client. Default: a client of `$HAWSER_URL`, or of the node on this machine. */
   hawser?: Hawser;
-  /** What the names of agents begin with; `claude`. */
+  /** The prefix of agent names. Default: `claude`. */
   prefix?: string;
-  /** Replaces the project key, which the SDK makes from the working folder, so that a session continues in any folder. */
+  /**
+   * Overrides the project key, which the SDK derives from the working directory, so that a session
+   * can resume in any directory.
+   */
   project?: string;
 }
 
 /**
- * A store whose transcripts are agents of Hawser, `claude/<projectKey>/<sessionId>`.
+ * A store that saves each transcript as a Hawser agent, `claude/<projectKey>/<sessionId>`.
  *
- * Entries that come again are recognised by their uuid.
+ * Entries are deduplicated by their uuid.
  */
 export class HawserSessionStore implements SessionStore {
   readonly #hawser: Hawser;
@@ -43,7 +46,7 @@ export class HawserSessionStore implements SessionStore {
   readonly #project: string | undefined;
   readonly #open: Recent<Transcript>;
 
-  /** Names a place for transcripts. */
+  /** Creates a store. */
   constructor(options: HawserSessionStoreOptions = {}) {
     const { hawser = new Hawser(), prefix = "claude", project } = optionsOf(options);
     this.#hawser = hawser;
@@ -67,7 +70,10 @@ export class HawserSessionStore implements SessionStore {
     return this.#open.get(this.#nameOf(key));
   }
 
-  /** Yields the transcripts below a name: what follows it in theirs, and the newest version. */
+  /**
+   * Yields the transcripts below a name, each with its remaining name segments and its newest
+   * version.
+   */
   async *#below(name: string): AsyncGenerator<{ rest: string[]; version: Version }> {
     for await (const { agent, version } of this.#hawser.agents({ prefix: name })) {
       const rest = agent.slice(name.length + 1);
@@ -75,12 +81,12 @@ export class HawserSessionStore implements SessionStore {
     }
   }
 
-  /** Adds entries to a transcript: all or none. */
+  /** Appends entries to a transcript atomically. */
   async append(key: SessionKey, entries: SessionStoreEntry[]): Promise<void> {
     if (entries.length > 0) await this.#transcript(key).append(key, entries);
   }
 
-  /** Returns a transcript, `null` if there is none. */
+  /** Returns a transcript, or `null` if it does not exist. */
   async load(key: SessionKey): Promise<SessionStoreEntry[] | null> {
     const lines = await this.#transcript(key).read();
     if (!lines && !this.#project && !key.subpath) {
@@ -99,7 +105,7 @@ export class HawserSessionStore implements SessionStore {
     return sessions;
   }
 
-  /** Returns the summaries of a project's sessions, without reading these. */
+  /** Returns the summaries of a project's sessions, without loading the transcripts. */
   async listSessionSummaries(projectKey: string): Promise<SessionSummaryEntry[]> {
     const summaries: SessionSummaryEntry[] = [];
     for await (const { rest, version } of this.#below(this.#name(projectKey))) {
@@ -111,7 +117,10 @@ export class HawserSessionStore implements SessionStore {
     return summaries;
   }
 
-  /** Deletes a transcript with all of its versions; that of a session with those of its subagents. */
+  /**
+   * Deletes a transcript and all of its versions. Deleting a session also deletes its subagents'
+   * transcripts.
+   */
   async delete(key: SessionKey): Promise<void> {
     if (key.subpath === "") return; // it names no subagent, and must not mean all of them
     const name = this.#nameOf(key);
@@ -136,13 +145,13 @@ function entryOf(line: string, sessionId: string): SessionStoreEntry {
   return "sessionId" in entry ? { ...entry, sessionId } : entry;
 }
 
-/** The transcript of a session or a subagent, and what follows from it. */
+/** The transcript of a session or a subagent, with cached ids and summary. */
 class Transcript extends Lines {
-  #of: readonly string[] | undefined; // the lines that the rest is about
+  #of: readonly string[] | undefined; // the transcript from which #ids and #summary were computed
   #ids = new Set<string>();
   #summary: SessionSummaryEntry | undefined;
 
-  /** Adds the entries that are not there. */
+  /** Appends the entries that the transcript does not already have. */
   async append(key: SessionKey, entries: SessionStoreEntry[]): Promise<void> {
     const add = (lines: readonly string[]): readonly string[] | undefined => {
       if (lines !== this.#of) {
@@ -161,7 +170,7 @@ class Transcript extends Lines {
     await this.change(add, () => (this.#summary ? labelsOf(this.#summary.data) : {}));
   }
 
-  /** Notes entries, and returns those that are new. */
+  /** Adds entries to the cached ids and summary, and returns the new ones. */
   #take(key: SessionKey, entries: SessionStoreEntry[]): SessionStoreEntry[] {
     const added = entries.filter(({ uuid }) => {
       if (uuid !== undefined && this.#ids.has(uuid)) return false;
@@ -173,7 +182,8 @@ class Transcript extends Lines {
   }
 }
 
-// Both SDKs keep the same in a summary. Python's names of it are stored.
+// The Python and TypeScript SDKs have the same summary fields. They are stored under Python's
+// names.
 
 /** Returns the labels that hold a summary. */
 function labelsOf(data: SessionSummaryEntry["data"]): Record<string, string> {

@@ -22,52 +22,52 @@ import { Hawser } from "hawserdb";
 import { optionsOf } from "hawserdb/adapter";
 import { Lines, nameOf } from "hawserdb/records";
 
-// Labels of the version that a transaction has made, by which a repetition is recognised.
+// Labels on the version that a transaction created, used to recognize a retry.
 const operationLabel = "openai.operation";
 const changeLabel = "openai.change";
 
-/** Where to keep a session. */
+/** Options for `HawserSession`. */
 export interface HawserSessionOptions {
-  /** The cluster; that of `$HAWSER_URL`, or the node on this machine. */
+  /** The client. Default: a client of `$HAWSER_URL`, or of the node on this machine. */
   hawser?: Hawser;
-  /** What the name of the agent begins with; `sessions`. */
+  /** The prefix of the agent's name. Default: `sessions`. */
   prefix?: string;
 }
 
 /**
- * A session whose history is an agent of Hawser, `sessions/<sessionId>`.
+ * A session whose history is stored as a Hawser agent, `sessions/<sessionId>`.
  *
- * Several processes may use a session at once: what each adds is kept.
+ * Several processes may use a session at once without losing each other's items.
  */
 export class HawserSession implements SessionHistoryTransactionAwareSession, SessionHistoryRewriteAwareSession {
   readonly #id: string;
   readonly #lines: Lines;
 
-  /** Names a session, which need not exist. */
+  /** Creates a handle to a session, which need not exist. */
   constructor(sessionId: string, options: HawserSessionOptions = {}) {
     const { hawser = new Hawser(), prefix = "sessions" } = optionsOf(options);
     this.#id = sessionId;
     this.#lines = new Lines(hawser, nameOf(prefix, sessionId), { beginsEmpty: true });
   }
 
-  /** Returns the id that the session was made with. */
+  /** Returns the session's id. */
   async getSessionId(): Promise<string> {
     return this.#id;
   }
 
-  /** Returns the history, or the newest items of it, the oldest first. */
+  /** Returns the history, or its newest `limit` items, oldest first. */
   async getItems(limit?: number): Promise<AgentInputItem[]> {
     const lines = (await this.#lines.read()) ?? [];
     return lines.slice(Math.max(lines.length - Math.max(limit ?? lines.length, 0), 0)).map(decode);
   }
 
-  /** Adds items to the history: all or none. */
+  /** Appends items to the history atomically. */
   async addItems(items: AgentInputItem[]): Promise<void> {
     const added = items.map(encode);
     if (added.length > 0) await this.#lines.change((lines) => [...lines, ...added]);
   }
 
-  /** Removes the newest item, and returns it; `undefined` if there is none. */
+  /** Removes and returns the newest item, or returns `undefined` if there is none. */
   async popItem(): Promise<AgentInputItem | undefined> {
     let popped: string | undefined;
     await this.#lines.change((lines) => {
@@ -82,7 +82,7 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
     await this.#lines.delete();
   }
 
-  /** Replaces the history by a shorter one. The versions before stay. */
+  /** Replaces the history with a compacted one. Earlier versions are kept. */
   async replaceHistoryWithCompaction(items: AgentInputItem[]): Promise<void> {
     const kept = items.map(encode);
     await this.#lines.change(() => kept);
@@ -94,7 +94,10 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
     await this.#lines.change((lines) => applySessionHistoryMutations(lines.map(decode), mutations).map(encode));
   }
 
-  /** Changes the end of the history once, however often and in whichever process it is called for an operation. */
+  /**
+   * Changes the end of the history exactly once per operation id, even if the call is repeated in
+   * another process.
+   */
   async applyHistoryTransaction({ operationId, transaction }: SessionHistoryTransactionArgs): Promise<void> {
     if (typeof operationId !== "string" || !operationId.trim()) throw new UserError("a transaction needs an operationId");
     const operation = { [operationLabel]: hash(operationId) };
@@ -120,16 +123,16 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
 
 const decode = (line: string): AgentInputItem => JSON.parse(line);
 
-/** Returns an item as a line. Bytes become base64, which the SDK takes as well. */
+/** Encodes an item as a line. Bytes become base64, which the SDK also accepts. */
 function encode(item: AgentInputItem): string {
   if (typeof item !== "object" || item === null) throw new TypeError(`an item of a session is an object, not ${item}`);
   return JSON.stringify(item, function (this: Record<string, unknown>, key, value) {
-    const given = this[key]; // `value` is what the toJSON of a Buffer has made
+    const given = this[key]; // `value` is already the result of a Buffer's toJSON
     return given instanceof Uint8Array ? Buffer.from(given).toString("base64") : value;
   });
 }
 
-/** Returns a line with its keys in order, to compare it. */
+/** Returns a line with sorted keys, for comparison. */
 function sorted(line: string): string {
   return JSON.stringify(JSON.parse(line), (_, value) => {
     const isObject = typeof value === "object" && value !== null && !Array.isArray(value);

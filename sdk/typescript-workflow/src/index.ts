@@ -17,17 +17,26 @@ import { createQueue, type Message, offer } from "./queue.js";
 import { createStorage } from "./storage.js";
 import { createStreams } from "./streams.js";
 
-/** Where a World keeps its data, and how it works. */
+/** Options for `createWorld`. */
 export interface WorldOptions {
-  /** The cluster; that of the environment by default. */
+  /** The client. Default: a client configured by the environment. */
   hawser?: Hawser;
-  /** The prefix of all agents, one for each application; `$HAWSER_WORKFLOW_PREFIX`, or `workflow`. */
+  /**
+   * The prefix of agent names. Use one per application. Default: `$HAWSER_WORKFLOW_PREFIX`, or
+   * `workflow`.
+   */
   prefix?: string;
-  /** The address of the server that runs the workflows; `$WORKFLOW_LOCAL_BASE_URL`, or this process's own server. */
+  /**
+   * The address of the server that runs the workflows. Default: `$WORKFLOW_LOCAL_BASE_URL`, or this
+   * process's own server.
+   */
   baseUrl?: string;
-  /** How many messages this process handles at once; 100. */
+  /** The number of messages that this process handles concurrently. Default: 100. */
   concurrency?: number;
-  /** ms after a worker's last sign of life until another worker gets its messages; 10,000. */
+  /**
+   * The time in ms after a worker's last renewal until another worker gets its messages. Default:
+   * 10,000.
+   */
   ttl?: number;
 }
 
@@ -40,7 +49,7 @@ export function createWorld(options: WorldOptions = {}): World & Required<Pick<W
     ...limits
   } = optionsOf(options);
   const closed = new AbortController();
-  setMaxListeners(0, closed.signal); // one for each message
+  setMaxListeners(0, closed.signal); // each message adds a listener
   const onError = (error: unknown) => console.error(`@hawserdb/workflow will retry after: ${error}`);
   const jobs = new Jobs<Message>(hawser, `${prefix}/queue`, { ...limits, onError });
   const { runs, steps, events, hooks } = createStorage(hawser, prefix);

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The rules of a run's event log. The run, its steps, hooks and waits are what its events add up to.
+// The rules of a run's event log. The run, its steps, hooks and waits are derived from its events.
 
 import {
   EntityConflictError,
@@ -30,15 +30,15 @@ import {
 
 const creations = ["step_created", "hook_created", "hook_conflict", "wait_created", "attr_set"];
 
-/** What the events of a run add up to. */
+/** The state derived from a run's events. */
 export class Log {
   run: WorkflowRun | undefined;
   readonly steps = new Map<string, Step>();
   /** The hooks that can be resumed. */
   readonly hooks = new Map<string, Hook>();
-  /** The waits that are not over. */
+  /** The pending waits. */
   readonly waits = new Set<string>();
-  /** The correlation ids of all that was ever created. */
+  /** The correlation ids of all entities ever created. */
   readonly created = new Set<string>();
   /** The id of the event for each `resumeId`. */
   readonly resumes = new Map<string, string>();
@@ -147,7 +147,10 @@ export class Log {
   }
 }
 
-/** Returns the first events of a run. The first message of a run may overtake `run_created`, and then brings the input along. */
+/**
+ * Returns the first events of a run. A run's first message may arrive before `run_created`, and
+ * then carries the input.
+ */
 function begin(runId: string, request: AnyEventRequest): AnyEventRequest[] {
   if (request.eventType === "run_started" && request.eventData?.workflowName && request.eventData.input !== undefined) {
     return [...begin(runId, { ...request, eventType: "run_created" } as AnyEventRequest), { ...request, eventData: undefined }];

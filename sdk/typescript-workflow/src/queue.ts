@@ -1,8 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// A message is a job. A worker tells its own server which job is due, and the server's handler takes the job.
-// So the process that runs a step holds its lock, and a request from elsewhere cannot make up a message.
+// Each message is a job. A worker notifies its own server of a due job, and the server's handler
+// takes the job. The process that runs a step therefore holds its lock, and an outside request
+// cannot forge a message.
 
 import { request as http } from "node:http";
 import { request as https } from "node:https";
@@ -12,7 +13,7 @@ import { getWorkflowPort } from "@workflow/utils/get-port";
 import type { MessageId, Queue, QueuePayload, ValidQueueName } from "@workflow/world";
 import type { Jobs } from "hawserdb/records";
 
-/** What the queue keeps. */
+/** A queued message. */
 export interface Message {
   queueName: ValidQueueName;
   message: QueuePayload;
@@ -41,7 +42,10 @@ export function createQueue(jobs: Jobs<Message>): Queue {
   };
 }
 
-/** Has the server take a job, and waits until it is done. `fetch` would give up on a step after five minutes. */
+/**
+ * Asks the server to run a job, and waits until it finishes. It avoids `fetch`, which would time
+ * out after five minutes.
+ */
 export async function offer(baseUrl: string | undefined, job: string, { queueName, message }: Message, signal: AbortSignal) {
   const url = createWorkflowUrl(baseUrl ?? (await ownUrl()), { type: "flow" });
   await new Promise<void>((resolve, reject) => {

@@ -33,7 +33,10 @@ class Run extends Lines {
   #log = new Log();
   #added: readonly string[] = [];
 
-  /** Returns what lines add up to, until the next call. It decodes only the lines that the last call did not have. */
+  /**
+   * Returns the log for `lines`, valid until the next call. It decodes only the lines added since
+   * the last call.
+   */
   logOf(runId: string, lines: readonly string[]): Log {
     if (this.#added.at(-1) !== lines[this.#added.length - 1]) [this.#log, this.#added] = [new Log(), []];
     for (const line of lines.slice(this.#added.length)) this.#log.add(decodeEvent(runId, line));
@@ -96,8 +99,9 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
   const hookOf = (holder?: Holder) => holder && look(holder.runId, (log) => log.hooks.get(holder.hookId));
 
   /**
-   * Reserves a token before its hook is created, or returns the run that holds it. A holder loses the token when
-   * its hook or its run has ended. Neither can be undone, so no two hooks that can be resumed share a token.
+   * Reserves a token before its hook is created, or returns the run that holds it. A holder loses
+   * the token when its hook or its run ends. Neither can be undone, so no two resumable hooks share
+   * a token.
    */
   async function reserve(wanted: Holder): Promise<string | undefined> {
     let rival: string | undefined;
@@ -115,13 +119,13 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
     const runId = id || newRunId();
     let rival: string | undefined;
     if (request.eventType === "hook_created") {
-      await look(runId, (log) => log.accept(runId, request)); // a hook that is refused reserves nothing
+      await look(runId, (log) => log.accept(runId, request)); // a rejected hook reserves nothing
       rival = await reserve({ runId, hookId: request.correlationId, token: request.eventData.token });
     }
     const { result, freed } = await runOf(runId).append(runId, request, params, rival);
     const release = ({ token, hookId }: Hook) =>
       tokens.change(token, (holders) => holders.filter((holder) => holder.runId !== runId || holder.hookId !== hookId));
-    await Promise.allSettled(freed.map(release)); // a token that stays is free all the same
+    await Promise.allSettled(freed.map(release)); // a token counts as free even if this fails
     return result;
   }
 

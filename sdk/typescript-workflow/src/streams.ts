@@ -16,7 +16,9 @@ type Page = (Uint8Array | null)[];
 const isFull = (page: Page) =>
   page.at(-1) !== null && page.reduce((size, chunk) => size + 16 + (chunk?.length ?? 0), 0) >= 32 << 10;
 
-/** Returns the prefix of a stream's pages. A hash stands for a name that leaves no room for the index of a page. */
+/**
+ * Returns the prefix of a stream's pages. A name that leaves no space for a page index is hashed.
+ */
 function pagesOf(prefix: string, name: string): string {
   const plain = nameOf(prefix, name);
   return Buffer.byteLength(plain) <= 490 ? plain : `${prefix}/%-${createHash("sha256").update(plain).digest("hex").slice(0, 32)}`;
@@ -25,7 +27,7 @@ function pagesOf(prefix: string, name: string): string {
 class Stream extends Remembered {
   readonly #hawser: Hawser;
   readonly prefix: string;
-  #last: number | undefined; // a page that was the last one
+  #last: number | undefined; // the last known final page
 
   constructor(hawser: Hawser, prefix: string) {
     super();
@@ -57,7 +59,10 @@ class Stream extends Remembered {
     };
   }
 
-  /** Appends chunks, all or none, unless the stream is closed. `begin` is called before the first chunk is saved. */
+  /**
+   * Appends chunks atomically, unless the stream is closed. `begin` is called before the first
+   * chunk is saved.
+   */
   append(chunks: Page, begin: () => Promise<void>): Promise<void> {
     return this.inTurn(async () => {
       this.#last ??= await this.pageOf();
