@@ -1,8 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What a person can do with a version. Each action first says what it will do, and which command
-// does the same.
+// The actions on a version. Each action first shows what it will do, and the equivalent command.
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -22,7 +21,7 @@ interface Props {
   claim: Holding | undefined;
 }
 
-/** Offers what the role of the person allows. The node decides again when it is asked. */
+/** Shows the actions that the user's role allows. The node still authorizes each request. */
 export function Actions({ place, version, head, next, claim }: Props) {
   const namespace = place.query.ns;
   const name = version.agent;
@@ -133,15 +132,15 @@ export function Actions({ place, version, head, next, claim }: Props) {
 
 interface ActionProps {
   title: string;
-  /** The commands that do the same. */
+  /** The equivalent commands. */
   lines: readonly string[];
   isReady?: boolean;
   run: () => Promise<unknown>;
-  /** What will happen. */
+  /** A description of the action's consequences. */
   children: ComponentChildren;
 }
 
-/** A button that opens a preview, in which another one does it. */
+/** A button that opens a confirmation dialog for an action. */
 export function Action({ title, lines, isReady = true, run, children }: ActionProps) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [isOpen, setOpen] = useState(false);
@@ -155,7 +154,7 @@ export function Action({ title, lines, isReady = true, run, children }: ActionPr
     setRunning(true);
     try {
       await run();
-      dialog.current?.close(); // which gives the focus back
+      dialog.current?.close(); // restores the focus
       setError(undefined);
     } catch (cause) {
       setError(cause as Error);

@@ -4,17 +4,20 @@
 // Calls to the node that has served the page, by its HTTP API (docs/http.md). Addresses are relative
 // to the page, so that a reverse proxy can serve the console below any path.
 
-const patience = 30_000; // ms for an answer
+const patience = 30_000; // request timeout in ms
 
-/** Names the token of this tab. Other paths of a reverse proxy may lead to other clusters. */
+/**
+ * Returns the storage key of this tab's token. It includes the path, because a reverse proxy's
+ * other paths may lead to other clusters.
+ */
 const kept = () => `hawser-token ${location.pathname}`;
 
-/** An answer that is an error, or none. */
+/** An error response, or a failure to get a response. */
 export class Problem extends Error {
   constructor(
-    /** The status of HTTP, 0 for no answer. */
+    /** The HTTP status, or 0 if there was no response. */
     readonly status: number,
-    /** What happened, such as "not_found". */
+    /** The error code, such as "not_found". */
     readonly code: string,
     detail: string,
   ) {
@@ -22,17 +25,17 @@ export class Problem extends Error {
   }
 }
 
-/** How to call. */
+/** Options for a request. */
 export interface Call {
   method?: string;
   query?: Record<string, string | number | boolean | undefined>;
   headers?: Record<string, string>;
-  /** What is sent as JSON. */
+  /** The request body, sent as JSON. */
   body?: unknown;
   signal?: AbortSignal;
 }
 
-/** Keeps a token until the tab is closed; "" forgets it. */
+/** Stores a token until the tab is closed. An empty token signs out. */
 export function signIn(token: string): void {
   if (token) sessionStorage.setItem(kept(), token);
   else sessionStorage.removeItem(kept());
@@ -45,7 +48,10 @@ export function hasToken(): boolean {
 
 let self = "console";
 
-/** Has the node note who makes changes. Only plain text fits into a header. */
+/**
+ * Sets the instance name that the node records for changes. A header can contain only printable
+ * ASCII.
+ */
 export function introduce(identity: string): void {
   self = /^[\x21-\x7e]{1,100}$/.test(identity) ? `${identity}@console` : "console";
 }
@@ -55,7 +61,7 @@ export function path(route: string, name: string): string {
   return `${route}/${name.split("/").map(encodeURIComponent).join("/")}`;
 }
 
-/** Returns the answer of the node, or throws a Problem. */
+/** Returns the node's response, or throws a Problem. */
 export async function request(route: string, call: Call = {}): Promise<Response> {
   // A browser would resolve such a segment, and send the token to another path.
   if (/\/\.\.?(\/|$)/.test(route)) throw new Problem(400, "invalid", 'A name cannot have the segment "." or "..".');
@@ -88,31 +94,35 @@ export async function request(route: string, call: Call = {}): Promise<Response>
   );
 }
 
-/** Tells what stands around the screens of something that concerns all of them. */
+/** Dispatches a global event to the app shell. */
 function tell(what: string, detail: boolean): void {
   dispatchEvent(new CustomEvent(what, { detail }));
 }
 
-/** Returns an answer that is JSON. */
+/** Sends a request, and parses its JSON response. */
 export async function ask<T>(route: string, call: Call = {}): Promise<T> {
   const limit = AbortSignal.timeout(patience);
   const answer = await request(route, { ...call, signal: call.signal ? AbortSignal.any([call.signal, limit]) : limit });
   return answer.status === 204 ? (undefined as T) : ((await answer.json()) as T);
 }
 
-/** Reports whether the person may do something to an agent, or without one to the cluster. A refused attempt would be noted. */
+/**
+ * Reports whether the user may perform an action on an agent or, without a name, on the cluster.
+ * Asking first avoids an audit entry for a denied attempt.
+ */
 export async function may(action: string, signal: AbortSignal, namespace?: string, name?: string): Promise<boolean> {
   const query = { namespace, action, name };
   const right = await ask<{ allowed: boolean; enforced: boolean }>("access/explain", { query, signal });
   return right.allowed || !right.enforced;
 }
 
-/** Reports whether an error says that the role of the person does not allow something. */
+/** Reports whether an error means that the user's role does not allow a request. */
 export function isForbidden(error: Error | undefined): boolean {
   return error instanceof Problem && error.status === 403;
 }
 
-// What the API answers with, as far as the console shows it. openapi.json describes all of it.
+// The API's response types, with only the fields that the console uses. openapi.json has the full
+// schemas.
 
 export interface Member {
   id: string;

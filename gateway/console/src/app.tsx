@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What stands around every screen: navigation, and who is signed in.
+// The app shell: navigation and sign-in.
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ask, type Cluster, hasToken, introduce, type Member, Problem, signIn } from "./api";
@@ -11,15 +11,15 @@ import { type Screen, screens } from "./screens";
 import { command } from "./text";
 import { useLoad } from "./use";
 
-/** Who the node takes the person for. */
+/** The user, as the node identifies them. */
 interface Caller {
-  /** The name that was proved, "" for none. */
+  /** The authenticated identity, or "" for none. */
   identity: string;
-  /** Whether callers need a role for what they do. */
+  /** Whether access control is enforced. */
   enforced: boolean;
 }
 
-/** What stands around every screen, and changes rarely. */
+/** Data for the app shell, which changes rarely. */
 interface Around {
   nodes: Member[];
   namespaces: string[];
@@ -31,7 +31,7 @@ export function App() {
   const [caller, setCaller] = useState<Caller | Error>();
   const [attempt, setAttempt] = useState(0);
   useEffect(() => {
-    // What the call is does not matter: the answer says who calls.
+    // The action does not matter: every response includes the caller's identity.
     ask<Caller>("access/explain", { query: { action: "agents" } }).then(
       (known) => {
         introduce(known.identity);
@@ -88,7 +88,7 @@ export function App() {
   );
 }
 
-/** A screen begins anew when it is about something else. */
+/** Returns a key that remounts a screen when its subject changes. */
 function key({ screen, name, query }: Place): string {
   return JSON.stringify([screen, name, query.ns]);
 }
@@ -97,7 +97,7 @@ function isRefused(error: Error): boolean {
   return error instanceof Problem && error.status === 401;
 }
 
-/** Leads to the same place at another node while this one does not answer. */
+/** Links to the same page on other nodes while this node is unreachable. */
 function Elsewhere({ nodes }: { nodes: readonly Member[] }) {
   const [isNeeded, setNeeded] = useState(false);
   useEffect(() => {
@@ -106,7 +106,8 @@ function Elsewhere({ nodes }: { nodes: readonly Member[] }) {
     return () => removeEventListener("hawser-unreachable", hear);
   }, []);
   const others = nodes.filter((node) => node.http_address && node.http_address !== location.host);
-  // Below a path the page came through a reverse proxy, and the nodes' own addresses are not for browsers.
+  // A page below a path was served by a reverse proxy, so the browser should not use the nodes' own
+  // addresses.
   if (!isNeeded || others.length === 0 || location.pathname !== "/") return null;
   return (
     <p class="failure" role="alert">
@@ -173,14 +174,14 @@ function Header({ place, caller, namespaces }: HeaderProps) {
   );
 }
 
-let isFirst = true; // screen since the page was loaded
+let isFirst = true; // whether this is the first screen since the page was loaded
 
-/** Says where one has come to, to the browser and to screen readers. */
+/** Renders a screen, and announces it through the page title and the focus. */
 function Shown({ screen, place }: { screen: Screen; place: Place }) {
   const top = useRef<HTMLDivElement>(null);
   useEffect(() => {
     document.title = `${place.name || screen.title} · Hawser`;
-    // The link that led here has gone with its screen, and the focus with it.
+    // The focused link was removed with the previous screen.
     if (!isFirst) top.current?.focus({ preventScroll: true });
     isFirst = false;
     scrollTo(0, 0);
@@ -203,7 +204,7 @@ function Missing() {
   );
 }
 
-/** Asks for a token. A certificate needs no question: the browser shows it by itself. */
+/** Asks for a token. The browser presents a client certificate by itself. */
 function SignIn({ again }: { again: () => void }) {
   const [token, setToken] = useState("");
   const [error, setError] = useState<Error>();

@@ -9,8 +9,8 @@ import { Name } from "./parts";
 import { bytes, digits, duration } from "./text";
 import { useLoad } from "./use";
 
-const shortest = 3_600_000; // ms that a chart spans; it grows to the day that nodes keep
-const [width, height] = [288, 48]; // of a chart, which is stretched to its place
+const shortest = 3_600_000; // minimum span of a chart in ms; it grows to the one day that nodes keep
+const [width, height] = [288, 48]; // a chart's view box, which is stretched to fit
 
 interface Point {
   time: string;
@@ -26,7 +26,10 @@ interface Trend {
   missing: string[];
 }
 
-/** Shows three charts to those who may read the whole cluster. A node of an older release has none. */
+/**
+ * Shows three charts if the user may read the whole cluster. Nodes of older releases do not provide
+ * the data.
+ */
 export function Charts({ members }: { members: readonly Member[] }) {
   const { data, error } = useLoad(
     async (signal) => ((await may("trend", signal)) ? ask<Trend>("cluster/trend", { signal }) : undefined),
@@ -79,14 +82,17 @@ function disk({ used_bytes: used, free_bytes: free }: Point): string {
 interface ChartProps {
   trend: Trend;
   title: string;
-  /** The day in a few words. */
+  /** A short summary of the day. */
   sum: string;
   of: (point: Point) => number;
-  /** One step in a few words, for who points at it. */
+  /** Returns a short description of the point under the pointer. */
   tell: (point: Point) => string;
 }
 
-/** Draws a bar for each step, from zero. The newest step is at the right edge, whatever the browser's clock says. */
+/**
+ * Draws one bar per step, starting at zero. The newest step is at the right edge, regardless of the
+ * browser's clock.
+ */
 function Chart({ trend: { points, step_ms: step }, title, sum, of, tell }: ChartProps) {
   const [pointed, setPointed] = useState<Point>();
   const end = Date.parse(points.at(-1)?.time ?? "") + step;

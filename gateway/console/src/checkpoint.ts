@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Reads the checkpoints of LangGraph. Their first line says which values follow, and how long each
-// is: sdk/python/src/hawserdb/langgraph/record.py.
+// Reads LangGraph checkpoints. Their first line lists the values that follow, with their lengths:
+// see sdk/python/src/hawserdb/langgraph/record.py.
 
 import { Problem, path, request } from "./api";
 import { conversationIn, type Turn } from "./conversation";
@@ -18,10 +18,12 @@ interface Head {
   parts?: unknown[];
 }
 
-/** Returns bytes of a state, from the first one to before end. */
+/** Returns the bytes of a state in the range [first, end). */
 type Get = (first: number, end: number) => Promise<Uint8Array>;
 
-/** A value of a checkpoint: what it is, such as ["channel", "messages", 3], and where it stands. */
+/**
+ * A value in a checkpoint: its description, such as ["channel", "messages", 3], and its position.
+ */
 interface Part {
   about: unknown[];
   kind: string;
@@ -49,7 +51,7 @@ async function read({ kind, at, length }: Part, state: Uint8Array, get: Get): Pr
   return kind === "json" ? parse(readText(bytes) ?? "") : unpack(bytes);
 }
 
-/** Returns the messages of a checkpoint. State may be only its beginning: get reads the rest. */
+/** Returns the messages of a checkpoint. `state` may be only a prefix; `get` loads the rest. */
 export async function turnsOf(state: Uint8Array, header: string, get: Get): Promise<Turn[] | undefined> {
   const messages = partsOf((parse(header) ?? {}) as Head, state.indexOf(10) + 1).find(
     ({ about }) => about[0] === "channel" && about[1] === "messages",
@@ -57,7 +59,7 @@ export async function turnsOf(state: Uint8Array, header: string, get: Get): Prom
   return messages && conversationIn(await read(messages, state, get));
 }
 
-/** Something that a graph asks by interrupt(). */
+/** A question that a graph asks with interrupt(). */
 export interface Interrupt {
   id: string;
   value: unknown;
@@ -65,7 +67,7 @@ export interface Interrupt {
 
 /** A thread that waits for an answer. */
 export interface Thread {
-  /** As LangGraph names it. */
+  /** LangGraph's thread id. */
   id: string;
   isPython: boolean;
   /** Undefined if they are encrypted. */
@@ -87,7 +89,7 @@ async function threadId(agent: string, stored: string): Promise<string> {
   }
 }
 
-/** Loads what a thread asks, undefined if the agent is no thread of LangGraph. */
+/** Loads a thread's questions, or returns undefined if the agent is not a LangGraph thread. */
 export async function loadThread(namespace: string | undefined, agent: string, signal: AbortSignal): Promise<Thread | undefined> {
   const open = async (label?: string) => {
     const answer = await request(path("state", agent), {
@@ -118,7 +120,7 @@ export async function loadThread(namespace: string | undefined, agent: string, s
     asking.map((part) =>
       read(part, found.state, found.get).catch((error: Error) => {
         if (error instanceof Problem) throw error;
-        return undefined; // it is not as LangGraph would have written it
+        return undefined; // the value is malformed
       }),
     ),
   );

@@ -1,11 +1,11 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Finds the messages in states of many frameworks, and brings them to one form.
+// Finds the messages in the states of various frameworks, and converts them to a common form.
 
 /** One message of a conversation. */
 export interface Turn {
-  /** "Person", "Agent", "Tool", "Instructions", or what the state says. */
+  /** "Person", "Agent", "Tool", "Instructions", or the role in the state. */
   who: string;
   pieces: Piece[];
 }
@@ -20,8 +20,8 @@ export interface Piece {
 
 type Fields = Record<string, unknown>;
 
-const deepest = 4; // levels at which messages are looked for
-const widest = 200; // values of one level
+const deepest = 4; // levels that are searched for messages
+const widest = 200; // values searched per level
 
 /** Returns the longest list of messages in a value, undefined if there is none. */
 export function conversationIn(value: unknown): Turn[] | undefined {
@@ -31,7 +31,8 @@ export function conversationIn(value: unknown): Turn[] | undefined {
     for (const candidate of level) {
       if (!Array.isArray(candidate) || candidate.length <= (best?.length ?? 0)) continue;
       const turns = candidate.map(turnOf).filter((turn) => turn !== undefined);
-      // Transcripts have lines that are no messages; lists of other things have few that look like some.
+      // Require a majority: transcripts have some lines that are not messages, and other lists have
+      // few items that resemble messages.
       if (2 * turns.length > candidate.length && turns.some(({ who }) => speakers.has(who))) best = turns;
     }
     if (best) return best;
@@ -68,10 +69,10 @@ const roles: Record<string, string> = {
 
 const speakers = new Set(Object.values(roles));
 
-/** Returns a message, undefined for what is none. */
+/** Converts a value to a message, or returns undefined if it is not one. */
 function turnOf(value: unknown): Turn | undefined {
   if (!isFields(value)) return undefined;
-  // LangChain for JavaScript, Claude's transcripts, and LangChain's older form have the message within.
+  // LangChain for JavaScript, Claude's transcripts, and LangChain's older format nest the message.
   const inner = [value.kwargs, value.message, value.data].find(isFields) ?? value;
   const content = inner.content ?? inner.parts;
   const id = Array.isArray(value.id) ? value.id.at(-1) : undefined;
@@ -87,7 +88,7 @@ function turnOf(value: unknown): Turn | undefined {
   ].find((name) => typeof name === "string" && name !== "message" && name !== "constructor") as string | undefined;
   if (!role) return undefined;
   const pieces = piecesOf(content);
-  if (!pieces.some(({ kind }) => kind === "call")) pieces.push(...piecesOf(inner.tool_calls)); // some have them twice
+  if (!pieces.some(({ kind }) => kind === "call")) pieces.push(...piecesOf(inner.tool_calls)); // some formats have the calls in both places
   if (content === undefined && pieces.length === 0) pieces.push(...piecesOf([inner]));
   const isKnown = Object.hasOwn(roles, role);
   if (!isKnown && (content === undefined || pieces.length === 0)) return undefined;
@@ -128,7 +129,10 @@ function pieceOf(part: Fields): Piece[] {
   return [{ kind: "text", name: "", text: plain(text ?? part) }];
 }
 
-/** Returns a text, "" for all else: what a state holds need not be what its name says. */
+/**
+ * Returns a string unchanged, and "" for any other value, because a state's fields may have any
+ * type.
+ */
 function word(value: unknown): string {
   return typeof value === "string" ? value : "";
 }
@@ -144,8 +148,9 @@ function plain(value: unknown): string {
 }
 
 /**
- * Returns which messages a conversation has that it did not have before. Mostly it grew at its end,
- * and may have lost its beginning; where it was changed, equal messages count as old ones.
+ * Returns, for each message, whether it is new. Usually a conversation grows at its end, and may
+ * lose its beginning. After any other change, a message counts as old if an equal one existed
+ * before.
  */
 export function newTurns(before: readonly Turn[], now: readonly Turn[]): boolean[] {
   const [old, current] = [before, now].map((turns) => turns.map((turn) => JSON.stringify(turn))) as [string[], string[]];

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What forms have in common that settle something.
+// Shared parts of the forms that resolve a waiting item.
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
@@ -10,7 +10,7 @@ import { Commands, Failure } from "./parts";
 import { here } from "./route";
 import type { Deed } from "./waiting";
 
-/** Says what a deed leads to, and does it. */
+/** Shows an operation's consequences, and a button that performs it. */
 export function Do({ deed, isReady, done }: { deed: Deed; isReady: boolean; done: (deed: Deed) => void }) {
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState<Error>();
@@ -51,7 +51,7 @@ export function Fields({ children }: { children: ComponentChildren }) {
   );
 }
 
-/** A line that a person enters. */
+/** A labelled text input. */
 export function Line({ label, value, set }: { label: string; value: string; set: (value: string) => void }) {
   return (
     <label>

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What people and programs did on purpose, beside what happened by itself.
+// Adds the actions of users and programs, from the audit log, to the cluster's history.
 
 import { ask, may } from "./api";
 import { load as loadMoments, type Moment, type Past, type Span } from "./moments";
@@ -10,11 +10,13 @@ import { who } from "./text";
 
 const mostPages = 5;
 
-/** An entry of the audit trail. */
+/** An entry of the audit log. */
 export interface Entry {
   sequence: number;
   time: string;
-  /** A name that was proved, and where the call came from: nowhere for what the cluster did by itself. */
+  /**
+   * The authenticated identity and the caller's address. The cluster's own actions have no address.
+   */
   identity?: string;
   address?: string;
   instance?: string;
@@ -25,9 +27,9 @@ export interface Entry {
   refused?: string;
 }
 
-let isShown: Promise<boolean> | undefined; // the audit trail, which is for administrators
+let isShown: Promise<boolean> | undefined; // whether the user may read the audit log, which is for administrators
 
-/** Loads what happened in a span and, for those who may know, what somebody did. */
+/** Loads the history of a time span, with audit entries if the user may read them. */
 export async function load(span: Span, signal: AbortSignal): Promise<Past> {
   const [past, deeds] = await Promise.all([loadMoments(span, signal), loadDeeds(span, signal)]);
   const moments = [...past.moments, ...deeds.moments].sort(
@@ -52,7 +54,7 @@ async function loadDeeds({ namespace, agent, from, to }: Span, signal: AbortSign
   return { moments: entries.filter(({ address, refused }) => address && !refused).map(tell), isCut };
 }
 
-/** What was done to an agent, as a sentence without its subject. */
+/** Describes an action on an agent, as a sentence without its subject. */
 const sentences: Record<string, (agent: string, detail: string) => string> = {
   "roll back": (agent, detail) => `rolled ${agent} back ${detail.replace(", by force", "")}`,
   "delete agent": (agent, detail) => `deleted ${agent} ${detail}`,
@@ -65,7 +67,7 @@ const sentences: Record<string, (agent: string, detail: string) => string> = {
   "resolve transaction": (agent, detail) => `acknowledged a transaction for ${agent}: ${detail}`,
 };
 
-/** Returns an entry as a moment. */
+/** Converts an audit entry to a moment. */
 export function tell({ sequence, time, identity, instance = "", action, namespace, name = "", detail = "" }: Entry): Moment {
   const person = identity && !instance.startsWith(`${identity}@`) ? identity : who(instance);
   const subject = namespace && namespace !== "default" ? `${namespace}/${name}` : name;

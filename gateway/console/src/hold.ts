@@ -1,12 +1,15 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// A busy agent's screen follows its newest version until somebody begins to read.
+// A busy agent's screen follows its newest version until the user starts to read.
 
 import type { RefObject } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 
-/** Calls hold when the person scrolls, or clicks or selects within a box. Links do not count: they lead elsewhere. */
+/**
+ * Calls `hold` when the user scrolls, or clicks or selects inside `box`. Clicks on links are
+ * ignored, because they navigate away.
+ */
 export function useHold(box: RefObject<HTMLElement | null>, hold: () => void): void {
   const current = useRef(hold);
   current.current = hold;
@@ -15,7 +18,8 @@ export function useHold(box: RefObject<HTMLElement | null>, hold: () => void): v
     const listening = { signal: end.signal, capture: true };
     const page = document.documentElement.style;
     const scrolled = () => {
-      // A shorter version must not pull the page up. Then only the person scrolls: see also .following in style.css.
+      // Keep a shorter version from scrolling the page up, so that only the user scrolls. See also
+      // .following in style.css.
       page.minHeight = `${scrollY + innerHeight}px`;
       if (scrollY > 0) current.current();
     };
@@ -28,7 +32,7 @@ export function useHold(box: RefObject<HTMLElement | null>, hold: () => void): v
     };
     addEventListener("scroll", scrolled, listening);
     addEventListener("pointerdown", touched, listening);
-    addEventListener("click", touched, listening); // also by a key
+    addEventListener("click", touched, listening); // covers the keyboard
     document.addEventListener("selectionchange", selected, listening);
     return () => {
       end.abort();

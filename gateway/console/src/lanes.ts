@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Puts what happened to an agent beside its versions.
+// Lays out an agent's events alongside its versions.
 
 import type { Effect, Version } from "./api";
 
@@ -13,7 +13,10 @@ export interface Span {
   text: string;
 }
 
-/** Returns who saved which versions. A new claim begins a new span, also of the same process. */
+/**
+ * Groups versions by the process that saved them. A new claim starts a new span, even for the same
+ * process.
+ */
 export function owners(versions: readonly Version[]): Span[] {
   const spans: Span[] = [];
   versions.forEach((version, i) => {
@@ -26,8 +29,8 @@ export function owners(versions: readonly Version[]): Span[] {
 }
 
 /**
- * Returns the column in which an effect is shown: that of the first version that was saved when it
- * had ended, and the one after all versions if there is none yet.
+ * Returns an effect's column: that of the first version saved after the effect ended, or the column
+ * after all versions if there is none yet.
  */
 export function columnOf(effect: Effect, versions: readonly Version[]): number {
   if (effect.finished_at === undefined) return versions.length;
@@ -36,7 +39,7 @@ export function columnOf(effect: Effect, versions: readonly Version[]): number {
   return column < 0 ? versions.length : column;
 }
 
-/** Returns the columns before which the agent rested much longer than it mostly does, with for how long. */
+/** Returns the columns that follow an unusually long pause, with the pause's length in ms. */
 export function pauses(versions: readonly Version[]): Map<number, number> {
   const gaps = versions.slice(1).map((version, i) => Date.parse(version.created_at) - Date.parse(versions[i]?.created_at ?? ""));
   const usual = [...gaps].sort((a, b) => a - b)[Math.floor(gaps.length / 2)] ?? 0;
@@ -47,7 +50,7 @@ export function pauses(versions: readonly Version[]): Map<number, number> {
   return found;
 }
 
-/** Returns the height of a version's bar, from 0 to 1. Ten times the size is always as much more. */
+/** Returns the height of a version's bar, from 0 to 1, on a logarithmic scale. */
 export function barHeight(size: number, versions: readonly Version[]): number {
   const sizes = versions.map((version) => Math.log10(version.size + 10));
   const [least, most] = [Math.min(...sizes) - 0.5, Math.max(...sizes)];

@@ -1,15 +1,14 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What happens in the cluster, as it happens: server-sent events, read by fetch, because
-// EventSource cannot show a token.
+// Follows the cluster's server-sent events. It uses fetch, because EventSource cannot send a token.
 
 import { Problem, request } from "./api";
 
-const silence = 15_000; // ms after which a node that says nothing is asked anew; it speaks more often
-const pause = 1000; // ms until the next connection
+const silence = 15_000; // idle timeout in ms; a node sends heartbeats more often
+const pause = 1000; // ms before reconnecting
 
-/** Something that happened. */
+/** A cluster event. */
 export interface LiveEvent {
   kind: string;
   revision: number;
@@ -28,7 +27,7 @@ export interface LiveEvent {
   health?: string;
 }
 
-/** What to follow. */
+/** A filter for events. */
 export interface Interest {
   namespace: string | undefined;
   prefix?: string;
@@ -36,11 +35,11 @@ export interface Interest {
 }
 
 /**
- * Calls take with what happens, until the returned function is called. It calls missed where events
- * may be missing, also once at the beginning: then whatever is shown has to be read again.
+ * Calls `take` with new events until the returned function is called. It calls `missed` at the
+ * start and whenever events may have been lost; the caller must then reload its data.
  *
- * While the tab is hidden there is no connection, since a browser has six for all tabs. What
- * happened meanwhile comes when it is shown again.
+ * A hidden tab disconnects, because a browser has only six connections for all tabs. It catches up
+ * when it becomes visible again.
  */
 export function follow(interest: Interest, take: (events: LiveEvent[]) => void, missed: () => void): () => void {
   const end = new AbortController();
@@ -80,7 +79,7 @@ export function follow(interest: Interest, take: (events: LiveEvent[]) => void, 
   return () => end.abort();
 }
 
-/** Waits until the tab is shown. */
+/** Waits until the tab is visible. */
 export async function shown(signal: AbortSignal): Promise<void> {
   while (document.hidden && !signal.aborted) {
     await new Promise<void>((resolve) => {
@@ -119,7 +118,7 @@ async function read(
   }
 }
 
-/** Puts the text of a stream together again. Events up to one with an id belong together. */
+/** Parses a stream of server-sent events into batches. Each batch ends at an event id. */
 export class Batches {
   #text = "";
   #events: LiveEvent[] = [];

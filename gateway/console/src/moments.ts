@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The history of the cluster: loading it, and bringing it into a form that people can take in.
+// Loads and summarizes the cluster's history. A moment is one entry of the history.
 
 import { ask, type Cluster, type Member } from "./api";
 import { newest } from "./newest";
@@ -9,12 +9,12 @@ import { href, type Query } from "./route";
 import { capital, count, upright } from "./text";
 
 const mostPages = 10;
-const named = 20; // agents of an incident in a post-mortem
-/** How many milliseconds before and after a moment belong to it. */
+const named = 20; // agents named per incident in a post-mortem
+/** The context shown before and after a moment, in ms. */
 export const close = 5 * 60_000;
-const together = 10_000; // ms between moments that are one incident
+const together = 10_000; // maximum ms between the moments of one incident
 
-/** Something that happened by itself. */
+/** An entry of the history. */
 export interface Moment {
   sequence: number;
   time: string;
@@ -25,20 +25,20 @@ export interface Moment {
   namespace?: string;
   agent?: string;
   instance?: string;
-  /** Who took over at once, or is on the other side of it. */
+  /** The other party, such as the process that took over at once. */
   other?: string;
   reason?: string;
-  /** When it began, if it has a length. */
+  /** The start time, if the moment has a duration. */
   since?: string;
   count: number;
-  /** Somebody did it on purpose. */
+  /** Whether it is an action from the audit log. */
   isDeed?: boolean;
 }
 
-/** Which part of the history is wanted. */
+/** A query for a part of the history. */
 export interface Span {
   namespace: string | undefined;
-  /** An agent, or with a slash at its end all below it; "" for everything. */
+  /** An agent, a prefix that ends in a slash, or "" for everything. */
   agent: string;
   /** Times in milliseconds. */
   from: number;
@@ -48,15 +48,15 @@ export interface Span {
 /** A part of the history. */
 export interface Past {
   moments: Moment[];
-  /** There is more than fits, and the oldest moments are missing. */
+  /** Whether the oldest moments were omitted because there are too many. */
   isCut: boolean;
 }
 
-/** Loads what happened by itself in a span. */
+/** Loads the history of a time span, without audit entries. */
 export async function load({ namespace, agent, from, to }: Span, signal: AbortSignal): Promise<Past> {
   const members = ask<Cluster>("cluster", { signal }).then(
     (cluster) => cluster.members,
-    () => [], // without names the ids say it
+    () => [], // without names, ids are shown
   );
   const query = {
     namespace: agent ? namespace : undefined,
@@ -85,14 +85,19 @@ export function matching(moments: readonly Moment[], find: string): Moment[] {
 
 const begun = new Set(["NODE_STARTED", "NODE_SILENT", "CONDITION_BEGAN"]);
 
-/** Puts what was noticed late at the time at which it began, as the other screens have it. */
+/**
+ * Sorts moments, and moves those that were detected late to their start time, as the other screens
+ * do.
+ */
 function order(moments: readonly Moment[]): Moment[] {
   return moments
     .map((moment) => (begun.has(moment.kind) && moment.since ? { ...moment, time: moment.since } : moment))
     .sort((a, b) => Date.parse(a.time) - Date.parse(b.time));
 }
 
-/** Calls nodes by their names, as the other screens do. Only an id tells nodes apart that had the same name. */
+/**
+ * Replaces node ids with names, as the other screens do. Nodes that share a name keep their ids.
+ */
 export function nameNodes(moments: readonly Moment[], members: readonly Pick<Member, "id" | "name">[]): Moment[] {
   const isOnly = (name: string) => members.filter((member) => member.name === name).length === 1;
   const names = new Map(members.filter(({ name }) => name && isOnly(name)).map(({ id, name }) => [id, name]));
@@ -103,7 +108,7 @@ export function nameNodes(moments: readonly Moment[], members: readonly Pick<Mem
   });
 }
 
-/** Returns when a clock last showed a time of day such as "03:12". */
+/** Returns the most recent occurrence of a time of day such as "03:12". */
 export function lastTime(timeOfDay: string, now: number): number {
   const [hours = 0, minutes = 0] = timeOfDay.split(":").map(Number);
   const time = new Date(now);
@@ -112,13 +117,16 @@ export function lastTime(timeOfDay: string, now: number): number {
   return time.getTime();
 }
 
-/** Returns the address of a moment among those around it, with some of its query set. */
+/** Returns the address of the history around a moment, with extra query parameters. */
 export function around({ time, sequence }: Moment, name = "", query: Query = {}): string {
   const at = (distance: number) => new Date(Date.parse(time) + distance).toISOString();
   return href("history", name, { from: at(-close), to: at(close), at: String(sequence), ...query });
 }
 
-/** Returns moments that are alike and follow each other closely as one, such as all agents of a process that died. */
+/**
+ * Groups similar consecutive moments into incidents, such as the loss of all agents of a process
+ * that died.
+ */
 export function incidents(moments: readonly Moment[]): Moment[][] {
   const found: Moment[][] = [];
   for (const moment of moments) {
@@ -136,7 +144,7 @@ export function incidents(moments: readonly Moment[]): Moment[][] {
   return found;
 }
 
-/** Returns how agents came to stand still: somebody lost them, and nobody has taken them over. */
+/** Returns the lost claims of the agents that no process has taken over. */
 export function orphans(moments: readonly Moment[]): Moment[] {
   const lost = new Map<string, Moment>();
   for (const moment of moments) {
@@ -147,7 +155,7 @@ export function orphans(moments: readonly Moment[]): Moment[] {
   return [...lost.values()];
 }
 
-/** Says in a sentence what happened. */
+/** Summarizes moments in one sentence. */
 export function sumUp(moments: readonly Moment[]): string {
   const of = (kind: string) => moments.filter((moment) => moment.kind === kind);
   const agents = new Set(of("CLAIM_LOST").map(({ namespace, agent }) => `${namespace}/${agent}`)).size;
@@ -168,14 +176,14 @@ function some(n: number, one: string, many?: string): string {
   return n === 0 ? "" : count(n, one, many);
 }
 
-/** One line of the axis. */
+/** One row of the time axis. */
 export interface Lane {
   name: string;
   isAgent: boolean;
   marks: Mark[];
 }
 
-/** What happened in a short time on a lane. */
+/** The moments of one time slot in a lane. */
 export interface Mark {
   /** Where it begins and how long it is, from 0 to 1. */
   at: number;
@@ -183,7 +191,7 @@ export interface Mark {
   moments: Moment[];
 }
 
-const slots = 160; // marks of a lane at most
+const slots = 160; // maximum marks per lane
 const agentLanes = 8;
 
 /** Returns the axis: a lane for each node, for the agents with most moments, and for all other agents. */
@@ -224,14 +232,17 @@ function marks(moments: readonly Moment[], from: number, to: number): Mark[] {
   return [...found.values()];
 }
 
-/** Returns a text as Markdown that shows it as it is, in one line. */
+/** Escapes a string for Markdown, as one line. */
 function plain(text: string): string {
   return upright(text)
     .replace(/[\\`*_[\]<>|~&#]/g, "\\$&")
     .replace(/[\s\p{Cc}]+/gu, " ");
 }
 
-/** Returns a section of a post-mortem. Names and reasons are strangers' text: Markdown shows them as they are. */
+/**
+ * Returns a section of a post-mortem in Markdown. Names and reasons are untrusted, so they are
+ * escaped.
+ */
 export function markdown(moments: readonly Moment[], from: number, to: number): string {
   const time = (at: string | number) => new Date(at).toISOString().slice(0, 19).replace("T", " ");
   const rows = incidents(moments).map((alike) => {

@@ -118,7 +118,10 @@ class Reader {
     return Object.fromEntries(entries);
   }
 
-  /** An object of Python: its module, its class, and what it is made of. Here it is what it is made of. */
+  /**
+   * Reads an extension value. A Python object is encoded as its module, its class and its data;
+   * only the data is returned.
+   */
   #extension(length: number, depth: number): unknown {
     const code = this.#number(1);
     const value = new Reader(this.#take(length)).value(depth + 1);

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What each namespace stores, so that the one that fills the disk can be seen from any other.
+// The storage used by each namespace, so that one that fills the disk is visible from any other.
 
 import { useState } from "preact/hooks";
 import { ask } from "./api";
@@ -10,14 +10,14 @@ import { href } from "./route";
 import { bytes, digits } from "./text";
 import { useLoad } from "./use";
 
-const shown = 4; // at first
+const shown = 4; // namespaces shown initially
 const mostPages = 10;
 
 interface Size {
   namespace: string;
   agents: number;
   stored_size: number;
-  /** What deleted agents still hold. */
+  /** The bytes that deleted agents still use. */
   deleted_size: number;
 }
 
@@ -52,7 +52,10 @@ export function Larger({ current = "default" }: { current: string | undefined })
   );
 }
 
-/** Lists the namespaces that the person may read whole, the largest first. It shows nothing if there is only the current one. */
+/**
+ * Lists the namespaces that the user may read in full, largest first. It shows nothing if there is
+ * only the current one.
+ */
 export function Namespaces({ current = "default" }: { current: string | undefined }) {
   const sizes = useLoad(load, [], 30_000).data ?? [];
   const [isWhole, setWhole] = useState(false);

@@ -1,14 +1,17 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The newest entries of a list that nodes give only from the oldest on.
+// Finds the newest entries of a list that nodes can page only from oldest to newest.
 
 /** Returns up to limit entries after a sequence, the oldest first, and whether more follow. */
 export type Pager<T> = (after: number | undefined, limit: number) => Promise<{ entries: T[]; more: boolean }>;
 
 const pageSize = 1000;
 
-/** Returns all entries if they fit into so many pages. Else it returns the newest entries, and says that it has cut. */
+/**
+ * Returns all entries if they fit into `pages` pages. Otherwise it returns the newest entries, and
+ * sets `isCut`.
+ */
 export async function newest<T extends { sequence: number }>(
   page: Pager<T>,
   pages: number,
@@ -36,7 +39,7 @@ export async function newest<T extends { sequence: number }>(
     if (await follows(middle)) low = middle;
     else high = middle;
   }
-  const start = Math.max(0, high - (pages - 1) * pageSize); // a page is left for what happens meanwhile
+  const start = Math.max(0, high - (pages - 1) * pageSize); // reserve one page for entries added meanwhile
   const latest = await from(start);
   // Sequences have gaps, so the first reading may still hold some of the newest entries.
   const overlaps = start <= (entries.at(-1)?.sequence ?? 0);

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What looks odd about agents. It is a hint, and needs nobody.
+// The anomalies of agents. They are hints, and require no action.
 
 import { type Anomalies, ask } from "./api";
 import { AgentLink, Name } from "./parts";
@@ -10,13 +10,13 @@ import { useLoad } from "./use";
 
 const listed = 20;
 
-/** Loads all that is odd about one agent, or the odd metrics of all agents. */
+/** Loads all anomalies of one agent, or the anomalous metrics of all agents. */
 export function useOdd(namespace: string | undefined, agent?: string) {
   const query = { namespace, agent, only_metrics: agent ? undefined : "true" };
   return useLoad((signal) => ask<Anomalies>("anomalies", { query, signal }), [namespace, agent], 10_000);
 }
 
-/** Lists what is odd, with the names of the agents or without. */
+/** Lists anomalies, optionally with the agents' names. */
 export function Odd({ found, withNames = false }: { found: Anomalies | undefined; withNames?: boolean }) {
   if (!found?.anomalies.length) return null;
   return (

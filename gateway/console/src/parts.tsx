@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Parts that several screens use. Whatever they get is shown as text, never as markup.
+// Components that several screens use. They render all input as text, never as markup.
 
 import { type ComponentChildren, Fragment } from "preact";
 import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
@@ -10,12 +10,12 @@ import { change, go, here, href, type Query } from "./route";
 import { clock, command, duration, upright } from "./text";
 import { useLoad, useNow } from "./use";
 
-/** A name or other text of strangers. Its direction does not change the text around it. */
+/** A name or other untrusted text. Its writing direction does not affect the surrounding text. */
 export function Name({ children }: { children: string }) {
   return <bdi>{upright(children)}</bdi>;
 }
 
-/** The name of an agent, which leads to it. The segments before the last one are pale. */
+/** A link to an agent. All segments of the name except the last are dimmed. */
 export function AgentLink({ name }: { name: string }) {
   const cut = name.lastIndexOf("/") + 1;
   return (
@@ -28,7 +28,7 @@ export function AgentLink({ name }: { name: string }) {
   );
 }
 
-/** The way from all agents to a prefix. */
+/** Breadcrumbs from the list of all agents to a prefix. */
 export function Way({ name }: { name: string }) {
   const segments = name.split("/").filter(Boolean);
   return (
@@ -49,7 +49,7 @@ export function Way({ name }: { name: string }) {
   );
 }
 
-/** How long ago something was; the exact time for who points at it. */
+/** A relative time, with the exact time as a tooltip. */
 export function Ago({ at }: { at: string }) {
   const now = useNow();
   const age = now - Date.parse(at);
@@ -70,7 +70,7 @@ export function Lasting({ since }: { since: string }) {
   );
 }
 
-/** A field whose text goes into the address as "find", together with other changes of the query. */
+/** A search field that sets the query parameter "find", along with the changes in `also`. */
 export function Find({ also = {} }: { also?: Query }) {
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
   useEffect(() => () => clearTimeout(timer.current), []);
@@ -94,7 +94,7 @@ export function Commands({ lines }: { lines: readonly string[] }) {
   const copy = async () => {
     if (navigator.clipboard) await navigator.clipboard.writeText(text);
     else {
-      // A page without TLS at another address has no such clipboard.
+      // The clipboard API is unavailable on a remote page without TLS.
       getSelection()?.selectAllChildren(shown.current as Node);
       document.execCommand("copy");
     }
@@ -111,26 +111,26 @@ export function Commands({ lines }: { lines: readonly string[] }) {
   );
 }
 
-/** Something that needs a person. */
+/** A problem that needs a person's attention. */
 export interface Need {
-  /** Tells it from the others. */
+  /** A unique key. */
   id: string;
   /** What is wrong. */
   cause: ComponentChildren;
-  /** What it leads to. */
+  /** The consequence. */
   follows?: string | undefined;
   /** Commands that help. */
   commands?: readonly string[] | undefined;
-  /** The page of the manual that says more. */
+  /** The URL of the runbook. */
   runbook?: string | undefined;
   since?: string | undefined;
-  /** The place in the console that says more. */
+  /** A link to details in the console. */
   more?: { title: string; address: string };
-  /** Agents cannot save. */
+  /** Whether the problem prevents agents from saving. */
   isCritical?: boolean;
 }
 
-/** What needs a person, each with its cause, its consequence and what helps. */
+/** Lists problems, each with its cause, its consequence and its remedy. */
 export function Needs({ needs }: { needs: readonly Need[] }) {
   return (
     <ul class="needs">
@@ -153,7 +153,7 @@ export function Needs({ needs }: { needs: readonly Need[] }) {
   );
 }
 
-/** Says why there is nothing newer to show. */
+/** Shows the error of the last load, if any. */
 export function Failure({ error }: { error: Error | undefined }) {
   if (!error) return null;
   if (isForbidden(error)) return <Allowed />;
@@ -164,7 +164,10 @@ export function Failure({ error }: { error: Error | undefined }) {
   );
 }
 
-/** Keeps strangers' data in an unforeseen form from taking the rest of the page with it. It tries again when data changes. */
+/**
+ * An error boundary that keeps malformed data from breaking the rest of the page. It renders again
+ * when `data` changes.
+ */
 export function Guard({ children, data }: { children: ComponentChildren; data?: unknown }) {
   const [error, reset] = useErrorBoundary();
   useEffect(() => {
@@ -178,7 +181,7 @@ export function Guard({ children, data }: { children: ComponentChildren; data?: 
   );
 }
 
-/** Stands for what is not there yet, and says why if it cannot be had. */
+/** A loading placeholder, or the error if loading failed. */
 export function Pending({ error }: { error: Error | undefined }) {
   if (error) return <Failure error={error} />;
   return (
@@ -188,12 +191,15 @@ export function Pending({ error }: { error: Error | undefined }) {
   );
 }
 
-/** Tells whether the person may read all agents below a prefix. Lists show only what the person may read. */
+/**
+ * Reports whether the user may read all agents below a prefix. Lists show only what the user may
+ * read.
+ */
 export function useSeesAll(namespace: string | undefined, prefix: string): boolean | undefined {
-  return useLoad((signal) => may("verify", signal, namespace, prefix), [namespace, prefix], 30_000).data; // a call that needs them all
+  return useLoad((signal) => may("verify", signal, namespace, prefix), [namespace, prefix], 30_000).data; // this action requires access to all of them
 }
 
-/** Says why there is nothing newer to show, or else that the role of the person shows only a part. */
+/** Shows a load error or, without one, a notice if the user's role hides some data. */
 export function Shortfall({ error, seesAll }: { error: Error | undefined; seesAll: boolean | undefined }) {
   return !error && seesAll === false ? <Allowed /> : <Failure error={error} />;
 }
@@ -204,7 +210,9 @@ function grantAll(identity: string): string {
   return command("hawser", "access", "grant", ...words);
 }
 
-/** Leads to what the role of the person shows, where this is not part of it. */
+/**
+ * Explains that the user's role does not cover this page, and links to the prefixes that it covers.
+ */
 function Allowed() {
   const known = useLoad(async (signal) => {
     const { identity } = await ask<{ identity: string }>("access/explain", { query: { action: "agents" }, signal });

@@ -1,19 +1,19 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The beginning of a state, and the conversation in it. States can have 256 MB: nothing more is
-// loaded than is asked for.
+// Loads the beginning of a state, and the conversation in it. A state can be 256 MB, so only the
+// requested bytes are loaded.
 
 import { Problem, path, request, type Version } from "./api";
 import { checkpointType, turnsOf } from "./checkpoint";
 import { conversationIn, type Turn } from "./conversation";
 import { parse, readText } from "./read";
 
-/** What is known of a state. */
+/** The loaded part of a state. */
 export interface Preview {
   /** How many of its bytes were loaded. */
   loaded: number;
-  /** What they say, undefined if they are no text. */
+  /** The loaded bytes as text, or undefined if they are binary. */
   text: string | undefined;
   /** The state as a value, if it is JSON or lines of JSON, and was loaded whole. */
   value: unknown;
@@ -21,7 +21,7 @@ export interface Preview {
   turns: Turn[] | undefined;
 }
 
-/** Loads up to so many bytes of a version's state. */
+/** Loads up to `bytes` bytes of a version's state. */
 export async function load(
   namespace: string | undefined,
   version: Version,
@@ -42,7 +42,7 @@ export async function load(
     const text = readText(state.subarray(0, state.indexOf(10) + 1));
     const turns = await turnsOf(state, text ?? "", get).catch((error: Error) => {
       if (error instanceof Problem) throw error;
-      return undefined; // it is not as LangGraph would have written it
+      return undefined; // the checkpoint is malformed
     });
     return { loaded: state.length, text, value: parse(text ?? ""), turns };
   }

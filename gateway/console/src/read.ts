@@ -1,14 +1,14 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Bytes of a state as text and values, and how many are loaded.
+// Decodes the bytes of a state, and limits how many are loaded.
 
-/** How much is loaded at first, and with each wish for more. */
+/** The number of bytes that are loaded initially. */
 export const piece = 256_000;
-/** What is loaded at once at most. */
+/** The maximum number of bytes that are loaded at once. */
 export const most = 16_000_000;
 
-/** Returns bytes as text, undefined if they are none. The last character may be cut in two. */
+/** Decodes UTF-8, or returns undefined for binary data. The last character may be incomplete. */
 export function readText(bytes: Uint8Array): string | undefined {
   try {
     const text = new TextDecoder("utf-8", { fatal: true }).decode(bytes, { stream: true });

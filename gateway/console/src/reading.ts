@@ -1,24 +1,28 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// All that the view of a version needs. It is loaded together, so that one version replaces another at once.
+// Loads all data for the view of a version together, so that one version replaces another in a
+// single render.
 
 import { ask, type Difference, path, type Version } from "./api";
 import { newTurns } from "./conversation";
 import { load as loadPreview, type Preview } from "./preview";
 import { piece } from "./read";
 
-const compared = 8_000_000; // bytes of both states together that are compared without a question
-const ofRun = 4_000_000; // bytes of a run that are loaded without a question: its steps can be read only from the whole
+const compared = 8_000_000; // total bytes of two states that are compared without confirmation
+const ofRun = 4_000_000; // bytes of a run that are loaded without confirmation: its steps need the whole state
 
-/** What the person wants to see. */
+/** The user's selection. */
 export interface Wish {
   version: Version;
   /** The version that it is compared with, 0 for none. */
   before: number;
   /** The view, undefined for the one that suits the state. */
   show: string | undefined;
-  /** The bytes that the person has asked for, 0 for none. Any number has long states compared. */
+  /**
+   * The number of bytes that the user has requested, or 0. Any positive number also confirms
+   * comparing large states.
+   */
   more: number;
 }
 
@@ -26,7 +30,7 @@ export interface Wish {
 export interface Reading extends Wish {
   show: string;
   preview: Preview | undefined;
-  /** Undefined if the states are too long to compare them without a question. */
+  /** Undefined if the states are too large to compare without confirmation. */
   difference?: Difference;
   /** Which messages the version before did not have. */
   fresh?: boolean[];
@@ -37,7 +41,7 @@ export function hasSteps({ agent, labels }: Version): boolean {
   return agent.startsWith("runs/") && "run" in labels;
 }
 
-/** Loads what a wish needs. It takes the state from the last reading if that has it. */
+/** Loads the data for a selection. It reuses the state from `last` if possible. */
 export async function read(namespace: string | undefined, wish: Wish, last: Reading | undefined, signal: AbortSignal) {
   const { version, before, more } = wish;
   const asked = wish.show ?? (hasSteps(version) ? "steps" : undefined);
@@ -57,7 +61,7 @@ export async function read(namespace: string | undefined, wish: Wish, last: Read
     reading.difference = await ask<Difference>(path("diff", version.agent), { query, signal });
   }
   if (reading.show === "conversation" && preview?.turns) {
-    const earlier = await previewOf(namespace, version.agent, before, signal).catch(() => undefined); // then nothing is marked
+    const earlier = await previewOf(namespace, version.agent, before, signal).catch(() => undefined); // on failure, no message is marked as new
     reading.fresh = earlier?.turns ? newTurns(earlier.turns, preview.turns) : [];
   }
   return reading;

@@ -1,11 +1,12 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// All that a screen shows follows from its address, after the #: a copied address leads there again.
+// Hash-based routing. A screen's content depends only on its address, so a copied address shows the
+// same page.
 
 import { useEffect, useState } from "preact/hooks";
 
-/** What stands after the ? of an address. */
+/** The query parameters of an address. */
 export type Query = Record<string, string | undefined>;
 
 /** A place in the console, such as #/agent/crew/writer?at=41. */
@@ -17,7 +18,7 @@ export interface Place {
   readonly query: Query;
 }
 
-/** Reads the part of an address after the #. It takes any text: people edit addresses. */
+/** Parses the fragment of an address. It accepts any text, because users edit addresses. */
 export function parse(hash: string): Place {
   const [path = "", search = ""] = hash.replace(/^#?\/?/, "").split(/\?(.*)/s);
   const [screen = "", ...segments] = path.split("/");
@@ -32,7 +33,7 @@ function decode(segment: string): string {
   }
 }
 
-/** Returns the address of a place. The namespace stays what it is. */
+/** Returns the address of a place, keeping the current namespace. */
 export function href(screen: string, name = "", query: Query = {}): string {
   const path = [screen, ...name.split("/")].filter(Boolean).map(encodeURIComponent).join("/");
   const search = new URLSearchParams();
@@ -45,18 +46,18 @@ export function change(place: Place, query: Query): string {
   return href(place.screen, place.name, { ...place.query, ...query });
 }
 
-/** Returns where the console is. */
+/** Returns the current place. */
 export function here(): Place {
   return parse(location.hash);
 }
 
-/** Goes to an address. With replace, the way back does not lead to the place before. */
+/** Navigates to an address. With `replace`, it replaces the current history entry. */
 export function go(address: string, replace = false): void {
   history[replace ? "replaceState" : "pushState"](null, "", address);
   dispatchEvent(new Event("hashchange"));
 }
 
-/** Returns where the console is, and again whenever that changes. */
+/** Returns the current place, and renders again when it changes. */
 export function usePlace(): Place {
   const [place, setPlace] = useState(here);
   useEffect(() => {

@@ -1,14 +1,14 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Long tables, of which the document has only the rows that are seen.
+// Virtualized tables, which render only the visible rows.
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
-/** What every row has, in pixels. style.css says the same. */
+/** The height of a row in pixels. It must match style.css. */
 const height = 48;
-const spare = 12; // rows above and below what is seen
+const spare = 12; // extra rows above and below the viewport
 
 /** The body of a table. It calls more when the last rows are near. */
 export function Rows<T>({

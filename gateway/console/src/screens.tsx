@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// All screens. A screen gets its place, and shows what that says.
+// The list of screens.
 
 import type { ComponentType } from "preact";
 import type { Place } from "./route";
@@ -13,10 +13,10 @@ import { Waiting } from "./screens/waiting";
 
 /** A screen of the console. */
 export interface Screen {
-  /** The first segment of its address, "" for the one at the beginning. */
+  /** The first segment of the screen's address, or "" for the start screen. */
   id: string;
   title: string;
-  /** The screen that leads to it, if the navigation does not. */
+  /** The parent screen, if this screen is not in the navigation bar. */
   below?: string;
   view: ComponentType<{ place: Place }>;
 }

@@ -29,7 +29,10 @@ export interface Step {
 const textOf = (value: unknown) => (typeof value === "string" ? value : "");
 const numberOf = (value: unknown) => (typeof value === "number" ? value : 0);
 
-/** Returns the steps of a run's state, whatever its form: first the open ones, then the others as they ended. */
+/**
+ * Returns the steps in a run's state, tolerating any shape: first the open steps, then the others
+ * in the order in which they ended.
+ */
 export function stepsOf(run: unknown): Step[] {
   const isCancelled = "cancelled" in Object(run);
   const steps = Object.entries(Object(Object(run).steps)).map(([key, found]): Step => {
@@ -60,7 +63,7 @@ const statuses = new Map([
   ["cancelled", "was cancelled"],
 ]);
 
-/** Shows how a run stands, and its steps. Only the newest version counts down. */
+/** Shows a run's status and its steps. Only the newest version shows a countdown. */
 export function Steps({ run, labels, isNewest }: { run: unknown; labels: Record<string, string>; isNewest: boolean }) {
   const [limit, setLimit] = useState(listed);
   const steps = stepsOf(run);

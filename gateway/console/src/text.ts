@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Numbers, times and commands as people read them.
+// Formats numbers, times and commands for display.
 
 const small = ["no", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten", "eleven", "twelve"];
 
@@ -51,7 +51,10 @@ export function duration(ms: number): string {
   return `${Math.round(s / 86_400)} days`;
 }
 
-/** Returns who stands behind the name of a process. Calls without a name have that of their protocol. */
+/**
+ * Returns a display name for an instance. Anonymous calls are recorded with the name of their
+ * protocol.
+ */
 export function who(instance: string): string {
   if (instance === "console") return "Somebody at the console";
   if (instance.endsWith("@console")) return `${instance.slice(0, -"@console".length)}, from the console,`;
@@ -73,16 +76,16 @@ export function clock(at: string | number, now = Date.now()): string {
 }
 
 /**
- * Returns a text with the characters written out that turn the direction of writing. One that is not
- * closed would also turn what stands after the text, whatever element this is in.
+ * Escapes bidirectional control characters. An unterminated one would also reverse the text that
+ * follows, in any element.
  */
 export function upright(text: string): string {
   return text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (sign) => `\\u${sign.charCodeAt(0).toString(16)}`);
 }
 
 /**
- * Returns a command for a shell. Names are strangers' text, which people paste into a terminal:
- * every word that is not plain is quoted.
+ * Returns a shell command. Names are untrusted, and users paste commands into a terminal, so every
+ * word that is not plain is quoted.
  */
 export function command(...words: string[]): string {
   return words.map(quote).join(" ");
@@ -112,7 +115,7 @@ function printf(text: string): string {
   return `"$(printf '${octal.join("")}')"`;
 }
 
-/** Returns the words of a command that name its namespace and what it is about. */
+/** Returns a command's namespace flag and positional arguments. */
 export function about(namespace: string | undefined, ...names: string[]): string[] {
   const flag = namespace && namespace !== "default" ? ["--namespace", namespace] : [];
   return names.some((name) => name.startsWith("-")) ? [...flag, "--", ...names] : [...flag, ...names];

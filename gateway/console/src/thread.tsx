@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What a thread of LangGraph asks, and the form that answers it.
+// The questions of a LangGraph thread, and the form that answers them.
 
 import { useState } from "preact/hooks";
 import { type Interrupt, loadThread, type Thread } from "./checkpoint";
@@ -96,12 +96,12 @@ function parse(text: string): unknown {
   }
 }
 
-// LangChain's middleware for approvals asks about calls of tools, and wants a decision for each.
+// A tool call for which LangChain's approval middleware needs a decision.
 
 interface Action {
   name: string;
   args: object;
-  /** What the graph takes of decisions. */
+  /** The decisions that the graph accepts. */
   decisions: string[];
 }
 
@@ -111,7 +111,7 @@ const decisions: Record<string, string> = {
   respond: "Answer in the place of the tool",
 };
 
-/** Returns the calls about which a value asks, undefined if it asks something else. */
+/** Returns the tool calls in an approval request, or undefined for any other question. */
 function actionsOf(value: unknown): Action[] | undefined {
   const { action_requests: requests, review_configs: configs } = (value ?? {}) as Record<string, unknown>;
   if (!Array.isArray(requests) || !Array.isArray(configs) || requests.length === 0) return undefined;

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Some versions of an agent beside each other, with who saved them and what else happened.
+// A timeline of an agent's versions, with their owners and related events.
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -30,13 +30,13 @@ interface Props {
   effects: readonly Effect[];
   /** How many messages wait, undefined where the newest version is not among versions. */
   waiting: number | undefined;
-  /** The version that is looked at, and the one that it is compared with. */
+  /** The selected version, and the version that it is compared with. */
   at: number;
   from: number;
   pick: (at: number, from?: number) => void;
 }
 
-/** Shows the lanes. Arrow keys go from version to version, with Shift they stretch what is compared. */
+/** Shows the lanes. Arrow keys select a version, and with Shift they extend the compared range. */
 export function Timeline({ versions, effects, waiting, at, from, pick }: Props) {
   const box = useRef<HTMLDivElement>(null);
   const dragged = useRef(0);
@@ -168,7 +168,10 @@ function Lane({ name, isShown, children }: { name: string; isShown: boolean; chi
   );
 }
 
-/** Says what an agent had from others when it saved a version, "" for nothing. Who sent a message is known if that was an agent. */
+/**
+ * Describes a version's messages and sources, or returns "". A message's sender is known only if it
+ * was an agent.
+ */
 function exchange({ version, moved_messages: hasMoved, derived_from: sources = [] }: Version): string {
   const from = sources.map((source) => `${source.agent}@${source.version}`).join(", ");
   if (!hasMoved) return from && `Version ${version} was made from ${from}`;

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Takes all agents below a name back to what they were at a time.
+// Rolls all agents below a prefix back to a point in time.
 
 import { useState } from "preact/hooks";
 import { Action } from "./actions";
@@ -12,8 +12,8 @@ import { about, capital, clock, command, count, zone } from "./text";
 import { useLoad } from "./use";
 import { versionAt } from "./versions";
 
-const most = 250; // agents, as many as a cut has
-const atOnce = 4; // requests of the six that a browser has
+const most = 250; // agents, the same limit as for a cut
+const atOnce = 4; // concurrent requests, of the browser's six connections
 
 /** An agent that has changed, and the version that it had. */
 interface Step {
@@ -28,7 +28,7 @@ interface Plan {
   steps: Step[];
 }
 
-/** Offers to roll a crew back, to those who may. */
+/** Offers to roll back a group of agents, if the user's role allows it. */
 export function Undo({ place, done }: { place: Place; done: () => void }) {
   const namespace = place.query.ns;
   const [time, setTime] = useState("");
@@ -44,7 +44,7 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
   const planned = useLoad(async (signal) => (at ? plan(namespace, place.name, at, signal) : undefined), [time]);
   if (!allowed?.rollback) return null;
 
-  const steps = planned.data?.at === at ? planned.data.steps : undefined; // the plan for another time counts no more
+  const steps = planned.data?.at === at ? planned.data.steps : undefined; // ignore a plan for a different time
   const ready = steps?.filter(({ was }) => was?.state === "live") ?? [];
   const run = async () => {
     const refused = await each(ready, ({ agent, was }) =>
@@ -104,7 +104,10 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
   );
 }
 
-/** Deletes an agent that should not have begun, unless it has gone on meanwhile. */
+/**
+ * Deletes an agent that was created after the chosen time, unless it has saved since the plan was
+ * made.
+ */
 function Delete({ namespace, step: { agent, later }, done }: { namespace: string | undefined; step: Step; done: () => void }) {
   const run = async () => {
     await ask(path("agents", agent), { method: "DELETE", query: { namespace }, headers: { "If-Match": `"${later}"` } });
@@ -147,7 +150,7 @@ function fate(was: Version | undefined, later: number): string {
   return `to version ${was.version}, undoing ${later}`;
 }
 
-/** Returns which agents have another state than at a time, and which one they had. */
+/** Returns the agents whose state has changed since a time, with their versions at that time. */
 async function plan(namespace: string | undefined, prefix: string, at: number, signal: AbortSignal): Promise<Plan> {
   const changed: Agent[] = [];
   let page = "";
@@ -169,7 +172,7 @@ async function plan(namespace: string | undefined, prefix: string, at: number, s
   return { at, steps: steps.sort((a, b) => a.agent.localeCompare(b.agent)) };
 }
 
-/** Does something with all items, a few at once, and returns what went wrong. */
+/** Runs `act` for all items with limited concurrency, and returns the error messages. */
 async function each<T extends { agent: string }>(items: readonly T[], act: (item: T) => Promise<unknown>): Promise<string[]> {
   const failed: string[] = [];
   const left = [...items];

@@ -1,29 +1,30 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// How screens get what they show.
+// Hooks that load data for screens.
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { isForbidden } from "./api";
 import { follow, type Interest, type LiveEvent, shown } from "./live";
 
-const rest = 500; // ms between two loads that events ask for
-const share = 20; // a load that took a second comes again after so many, whatever it is that is repeated
-const longest = 15_000; // ms; one slow answer, as in an election, does not stop the news. Whatever takes longer is a look at a million agents
+const rest = 500; // minimum ms between reloads that events trigger
+const share = 20; // a periodic load waits this multiple of its own duration
+const longest = 15_000; // ms; caps that wait, so that one slow response, as in an election, does not stop updates. Only a scan of a million agents takes longer
 
-/** What a screen has of something that it loads. */
+/** The state of a load. */
 export interface Loaded<T> {
-  /** The newest answer, undefined before the first one. */
+  /** The newest result, or undefined before the first one. */
   data: T | undefined;
-  /** Why there is no newer one. */
+  /** The error of the last load. */
   error: Error | undefined;
-  /** Loads again. Many calls at once load once. */
+  /** Loads again. Concurrent calls are coalesced. */
   reload: () => void;
 }
 
 /**
- * Loads something when the screen appears, whenever one of needs changes, and every so many
- * milliseconds if that is given: less often if it takes long, so that nobody who looks slows down the node. What was loaded before stays until the new answer is there.
+ * Loads data when the screen mounts, when a value in `needs` changes, and every `every` ms if that
+ * is given. Slow loads repeat less often, so that open consoles do not slow down the node. The old
+ * data stays until the new data arrives.
  */
 export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, needs: readonly unknown[], every = 0): Loaded<T> {
   const [state, setState] = useState<{ data?: T; error?: Error }>({});
@@ -44,7 +45,7 @@ export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, needs: rea
         const data = await load(end.signal);
         if (!end.signal.aborted) setState({ data });
       } catch (error) {
-        isRefused = isForbidden(error as Error); // the audit trail notes each attempt
+        isRefused = isForbidden(error as Error); // do not retry: the audit log records each denied attempt
         if (!end.signal.aborted) setState((before) => ({ ...before, error: error as Error }));
       }
       isLoading = false;
@@ -68,7 +69,10 @@ export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, needs: rea
   return { data: state.data, error: state.error, reload: () => reload.current() };
 }
 
-/** Calls take with events, a few times a second at most, and missed where some may be missing. */
+/**
+ * Calls `take` with batches of events, at most a few times per second, and `missed` when events may
+ * have been lost.
+ */
 export function useEvents(interest: Interest, take: (events: LiveEvent[]) => void, missed: () => void): void {
   const current = useRef({ take, missed });
   current.current = { take, missed };
@@ -96,7 +100,7 @@ export function useEvents(interest: Interest, take: (events: LiveEvent[]) => voi
   }, [interest.namespace, interest.prefix, interest.kinds?.join()]);
 }
 
-/** Returns the time, and again every second. */
+/** Returns the current time, and renders again every second. */
 export function useNow(): number {
   const [now, setNow] = useState(Date.now);
   useEffect(() => {

@@ -1,14 +1,14 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// A value of JSON as a tree. What is closed is not in the document.
+// Shows a JSON value as a tree. Collapsed nodes are not rendered.
 
 import { useState } from "preact/hooks";
 import { Name } from "./parts";
 import { Exact } from "./read";
 import { digits } from "./text";
 
-const shown = 100; // items and characters in hundreds that are shown at first
+const shown = 100; // items shown initially; strings show ten times as many characters
 const open = 2; // levels
 
 /** Shows a value. */

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// One version: what is known of it, what changed, and what its state says.
+// The view of one version: its metadata, its changes and its state.
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -18,14 +18,14 @@ import { useLoad } from "./use";
 import { Value } from "./value";
 
 const turnsShown = 30;
-const turnsBefore = 2; // the new ones
+const turnsBefore = 2; // old messages shown before the new ones
 
 /** A version with what belongs to it. */
 export interface Chosen {
   version: Version;
   /** The version that it is compared with, 0 for none. */
   before: number;
-  /** What the agent did in the world outside before it saved the version. */
+  /** The effects that the agent made before it saved the version. */
   effects: readonly Effect[];
 }
 
@@ -40,11 +40,11 @@ interface Props {
   place: Place;
   chosen: Chosen;
   head: number;
-  /** Whether the next save is shown in the place of this version. */
+  /** Whether the view follows the newest version. */
   isFollowing: boolean;
-  /** Called with what is shown when the person begins to read it. */
+  /** Called with the displayed version when the user starts to read it. */
   hold: (shown: Chosen) => void;
-  /** Returns what can be done with a version. */
+  /** Renders the actions for a version. */
   actions: (version: Version) => ComponentChildren;
 }
 
@@ -65,7 +65,7 @@ export function VersionView({ place, chosen, head, isFollowing, hold, actions }:
     [isFollowing ? 0 : number, from, asked, more],
   );
   const isChosen = (drawn: Drawn | undefined) => drawn?.chosen.version.version === number;
-  // A save does not abort the load before it: else a very busy agent would never be shown.
+  // A new save does not abort the running load, or a very busy agent would never be shown.
   useEffect(() => {
     if (isFollowing && !isChosen(loaded.data) && (loaded.data || loaded.error)) loaded.reload();
   }, [number, loaded.data]);
@@ -111,7 +111,7 @@ interface BodyProps {
   namespace: string | undefined;
   reading: Reading;
   isNewest: boolean;
-  /** Asks for so many bytes. */
+  /** Requests that `bytes` bytes be loaded. */
   more: (bytes: number) => void;
 }
 
@@ -179,7 +179,7 @@ function Facts({ version }: { version: Version }) {
   );
 }
 
-/** Says what the marks of the lane show, to those who cannot point at them. */
+/** Lists the effects as text, for users who cannot hover over the lane's marks. */
 function Effects({ effects }: { effects: readonly Effect[] }) {
   if (effects.length === 0) return null;
   return (
@@ -271,10 +271,10 @@ function Changes({ reading: { version, before, difference: data }, compare }: { 
 
 /** Draws messages. Those that the version before did not have are marked. */
 function Conversation({ reading: { preview, fresh } }: { reading: Reading }) {
-  const [shown, setShown] = useState(0); // as many as were asked for
+  const [shown, setShown] = useState(0); // the number of messages that the user has requested
   const turns = preview?.turns;
   if (!turns) return <p>There are no messages in the part of the state that is loaded. “State” shows it as it is.</p>;
-  // What is new comes first into sight, with a little of what was before.
+  // Start at the new messages, with a few earlier ones for context.
   const first = fresh?.indexOf(true) ?? -1;
   const few = first < 0 ? turnsShown : Math.min(turnsShown, turns.length - first + turnsBefore);
   const hidden = Math.max(0, turns.length - (shown || few));

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What waits for a person, and the commands that settle it.
+// Loads the items that wait for a person, and builds the operations that resolve them.
 
 import { useState } from "preact/hooks";
 import { ask, path } from "./api";
@@ -12,7 +12,7 @@ import { useLoad } from "./use";
 const mostPages = 500; // each takes about a second at most
 const mostFound = 2000;
 
-/** Something that goes on only when a person has done something. */
+/** An item that is blocked until a person acts. */
 export interface Waiting {
   kind: "question" | "message" | "effect" | "transaction" | "quarantine";
   agent: string;
@@ -22,16 +22,19 @@ export interface Waiting {
   number?: number;
   since: string;
   text?: string;
-  /** By which the other side of an effect recognises the call. */
+  /** The effect's idempotency key at the called service. */
   key?: string;
   instance?: string;
 }
 
-/** What is known to wait. */
+/** The waiting items found so far. */
 export interface Known {
-  /** In the order in which it was found, and of one page the oldest first. Nothing moves while somebody answers it. */
+  /**
+   * The items in the order found, oldest first within a page. The order is stable while the user
+   * answers.
+   */
   all: readonly Waiting[];
-  /** The last agent that was looked at, undefined once all were. */
+  /** The last agent scanned, or undefined once the scan is complete. */
   lookedTo: string | undefined;
   /** Whether the search has ended early, because it has found enough. */
   isCut: boolean;
@@ -44,8 +47,8 @@ interface Page {
 }
 
 /**
- * Looks for what waits, again and again, and shows each page as it comes. The result of one search stays until the next
- * search is over. drop takes away at once what the person has settled.
+ * Scans periodically for waiting items, and shows each page as it arrives. One scan's results stay
+ * until the next scan finishes. `drop` immediately removes an item that the user has resolved.
  */
 export function useWaiting(namespace: string | undefined, prefix: string, every: number) {
   const [known, setKnown] = useState<Known>();
@@ -71,7 +74,7 @@ export function useWaiting(namespace: string | undefined, prefix: string, every:
   return { known, error, reload, drop };
 }
 
-/** Returns what is known after one more page of a search that has met some ids so far. */
+/** Adds a page to the known items. `met` holds the ids that this scan has seen so far. */
 function add(before: Known | undefined, page: Page, met: ReadonlySet<string>, isLast: boolean): Known {
   const agents = new Set(page.waiting.map(({ agent }) => agent));
   const kept = (before?.all ?? []).filter((one) => met.has(idOf(one)) || !(isLast || agents.has(one.agent)));
@@ -82,19 +85,19 @@ function add(before: Known | undefined, page: Page, met: ReadonlySet<string>, is
   return { all, lookedTo, isCut: isLast && page.next !== "" };
 }
 
-/** Returns what tells something from all else that waits. */
+/** Returns a unique key for a waiting item. */
 export function idOf({ kind, agent, id, number }: Waiting): string {
   return JSON.stringify([kind, agent, id, number]);
 }
 
-/** Something that a person can do: how it is done here, and in a terminal. */
+/** An operation that a user can perform, as an API call and as equivalent commands. */
 export interface Deed {
-  /** What the button says, and what the console says afterwards. */
+  /** The button's label, and the confirmation text. */
   title: string;
   past: string;
-  /** What it leads to. */
+  /** The consequences. */
   follows: string;
-  /** What may be left to do, with the commands. Mostly nothing is. */
+  /** Any remaining step, shown with the commands. */
   next?: string;
   commands: string[];
   /** Undefined for what only a terminal can do. */
@@ -106,7 +109,7 @@ export function isRun(agent: string): boolean {
   return agent.startsWith("runs/");
 }
 
-/** Returns how to answer what a thread of LangGraph asks. */
+/** Returns the operation that answers a LangGraph thread's question. */
 export function answerThread({ agent, number }: Waiting, thread: Thread, answer: unknown): Deed {
   return {
     title: "Answer",
@@ -118,7 +121,10 @@ export function answerThread({ agent, number }: Waiting, thread: Thread, answer:
   };
 }
 
-/** Returns the call by which a program goes on with a thread. What it is resumed with is left out if the thread has it. */
+/**
+ * Returns the code with which a program resumes a thread. `input` is omitted if the thread already
+ * has the answer.
+ */
 export function resumption({ id, isPython }: Thread, input?: string): string {
   const thread = JSON.stringify(id);
   return isPython
@@ -126,7 +132,7 @@ export function resumption({ id, isPython }: Thread, input?: string): string {
     : `await graph.invoke(${input ? `new Command({ resume: ${input} })` : "null"}, { configurable: { thread_id: ${thread} } })`;
 }
 
-/** Returns how to answer what a durable run asks. */
+/** Returns the operation that answers a durable run's question. */
 export function answerRun(namespace: string | undefined, agent: string, question: string, answer: unknown): Deed {
   const isText = typeof answer === "string";
   const words = [
@@ -146,7 +152,7 @@ export function answerRun(namespace: string | undefined, agent: string, question
   };
 }
 
-/** Returns how to answer a question in the place of an agent. */
+/** Returns the operation that answers a question on behalf of an agent. */
 export function answerMessage(namespace: string | undefined, { agent, number = 0, instance }: Waiting, answer: string): Deed {
   return {
     title: "Answer",
@@ -162,7 +168,7 @@ export function answerMessage(namespace: string | undefined, { agent, number = 0
 /** How an effect ended. */
 export type Outcome = "done" | "failed" | "retry";
 
-/** Returns how to record the outcome of an effect. */
+/** Returns the operation that records an effect's outcome. */
 export function resolveEffect(
   namespace: string | undefined,
   { agent, id = "" }: Waiting,
@@ -194,7 +200,7 @@ export function resolveEffect(
   };
 }
 
-/** Returns how to end a quarantine. */
+/** Returns the operation that ends a quarantine. */
 export function release(namespace: string | undefined, { agent }: Waiting, reason: string): Deed {
   return {
     title: "Release",
@@ -205,7 +211,9 @@ export function release(namespace: string | undefined, { agent }: Waiting, reaso
   };
 }
 
-/** Returns how to acknowledge a decision in the place of an agent that is gone. */
+/**
+ * Returns the operation that acknowledges a decision on behalf of an agent that will not run again.
+ */
 export function acknowledge(namespace: string | undefined, { agent, id = "" }: Waiting, reason: string): Deed {
   return {
     title: "Acknowledge it",

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// One agent in time: its versions, and what differs between any two.
+// The screen of one agent: its versions, and the differences between any two.
 
 import { useEffect, useRef } from "preact/hooks";
 import { Actions } from "../actions";
@@ -20,9 +20,9 @@ import { versionAt } from "../versions";
 import { useWaiting } from "../waiting";
 
 const lately = 3; // moments
-const longest = 80; // characters of a name in large letters
+const longest = 80; // the longest name that is shown in a large font
 const listed = 100; // messages
-const lineLength = 300; // of a message that is shown
+const lineLength = 300; // characters shown per message
 
 interface Shown {
   versions: Version[];
@@ -69,7 +69,7 @@ export function AgentScreen({ place }: { place: Place }) {
     return () => end.abort();
   }, [when, head > 0]);
 
-  // The version that is read stays, also when the newest versions have left it behind, or retention has removed it.
+  // Keep the selected version on screen, even if it leaves the timeline or retention removes it.
   const held = useRef<Chosen>(undefined);
   const firstHead = useRef(0);
   firstHead.current ||= head;
@@ -94,7 +94,7 @@ export function AgentScreen({ place }: { place: Place }) {
     held.current = read;
     go(change(here(), { at: String(read.version.version) }), true);
   };
-  // What came later would move the versions away from below the pointer.
+  // Wait for all parts: a late one would shift the versions under the pointer.
   const parts = [shown, claim, inbox, odd, ...(versions.length > 0 ? [past] : [])];
   const isWhole = head === 0 || parts.every(({ data, error }) => data || error);
   const pick = (at: number, from?: number) => {
@@ -168,7 +168,7 @@ function Title({ name }: { name: string }) {
   );
 }
 
-/** Tells which messages the agent has not taken yet. */
+/** Lists the messages that the agent has not consumed yet. */
 function Inbox({ messages }: { messages: readonly Message[] }) {
   if (messages.length === 0) return null;
   return (
@@ -190,7 +190,9 @@ function Inbox({ messages }: { messages: readonly Message[] }) {
   );
 }
 
-/** Returns the effects whose marks stand below a version: with the newest one also those that have not ended. */
+/**
+ * Returns the effects in a version's column. The newest version also gets the unfinished effects.
+ */
 function effectsOf(version: Version, versions: readonly Version[], isLive: boolean, effects: readonly Effect[]): Effect[] {
   const column = versions.indexOf(version);
   const isNewest = isLive && column === versions.length - 1;
@@ -230,7 +232,10 @@ function usePast({ name, query }: Place, versions: readonly Version[], end: numb
   );
 }
 
-/** Says what last happened to the agent in the time that is shown: why it stopped, and who took over. */
+/**
+ * Shows the agent's latest events in the displayed period, such as why it stopped and which process
+ * took over.
+ */
 function Lately({ place: { name }, past }: { place: Place; past: Lived }) {
   if (past.moments.length === 0) return null;
   const address = (at?: number) => {
@@ -260,7 +265,7 @@ function Lately({ place: { name }, past }: { place: Place; past: Lived }) {
   );
 }
 
-/** Moves through a long history. */
+/** Controls for navigating a long history. */
 function Travel({ place, head, end, columns }: { place: Place; head: number; end: number; columns: number }) {
   const local = (time: string) => new Date(time).toISOString();
   return (

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// All agents, by their names.
+// The list of all agents, by name.
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Agent, ask, type HealthAnswer, type HealthState, isForbidden } from "../api";
@@ -17,7 +17,7 @@ import { useEvents, useLoad } from "../use";
 const pageSize = 100;
 const groupsShown = 12;
 const sizesShown = 24;
-const mostPages = 100; // of groups: two million agents
+const mostPages = 100; // pages of groups: two million agents
 const kinds = ["VERSION_SAVED", "AGENT_DELETED", "CLAIM_GRANTED", "CLAIM_ENDED", "MESSAGE_SENT", "MESSAGE_CONSUMED"];
 
 interface Listed extends Agent {
@@ -31,20 +31,20 @@ export interface Row {
   head: number;
   savedAt: string;
   owner: string;
-  /** Undefined where nobody has asked. */
+  /** Undefined if the count was not loaded. */
   inbox: number | undefined;
-  /** Those of its newest states, the oldest first. */
+  /** The sizes of the newest states, oldest first. */
   sizes: readonly number[];
   stored: number;
 }
 
-/** The second screen. */
+/** The "Agents" screen. */
 export function Agents({ place }: { place: Place }) {
   const { ns, find, sort } = place.query;
   const [partial, setPartial] = useState<Sums>();
   const loaded = useLoad((signal) => sumUp(ns, place.name, setPartial, signal), [], 5000);
   const seesAll = useSeesAll(ns, place.name);
-  const sums = loaded.data ?? partial; // of many agents some are summed up before the others
+  const sums = loaded.data ?? partial; // with many agents, show partial sums while loading
   const health = useLoad(
     (signal) =>
       ask<HealthAnswer>("health", { query: { namespace: ns, prefix: place.name, state: "unhealthy,degrading" }, signal }),
@@ -92,7 +92,7 @@ export function Agents({ place }: { place: Place }) {
   );
 }
 
-/** Names the agent that fills the disk, if it is one. */
+/** Names the largest agent, if it uses at least half of the storage. */
 function Most({ largest, stored }: { largest: Agent | undefined; stored: number }) {
   if (!largest || 2 * largest.stored_size < stored) return null;
   return (
@@ -120,7 +120,10 @@ interface Sums {
   largest: Agent[];
 }
 
-/** Sums up agents by the next segment of their names, as this node knows them. It shows what it has so far. */
+/**
+ * Sums agents by the next segment of their names, using stale reads. It passes partial sums to
+ * `show`.
+ */
 async function sumUp(
   namespace: string | undefined,
   prefix: string,
@@ -188,7 +191,7 @@ interface ListProps {
   prefix: string;
   find: string | undefined;
   states: Map<string, HealthState>;
-  /** Called when the first agent has come. */
+  /** Called when the first agent appears. */
   begun: () => void;
 }
 
@@ -199,7 +202,7 @@ interface Loading {
   end: AbortController;
 }
 
-/** The table by name. It loads what is looked at, and changes as events say. */
+/** The table sorted by name. It loads pages on scrolling, and applies live events. */
 function List({ namespace, prefix, find, states, begun }: ListProps) {
   const [rows, setRows] = useState<readonly Row[]>([]);
   const [error, setError] = useState<Error>();
@@ -249,7 +252,7 @@ function List({ namespace, prefix, find, states, begun }: ListProps) {
   );
 }
 
-/** Stands in the place of the table where no agent is. */
+/** The placeholder for an empty table. */
 function None({ namespace, prefix, find }: Omit<ListProps, "states" | "begun">) {
   if (find) {
     return (
@@ -279,7 +282,7 @@ function rowOf(agent: Listed): Row {
   };
 }
 
-/** Returns rows as they are after some events. With isWhole, no page is left to load. */
+/** Applies events to rows. `isWhole` means that all pages are loaded. */
 export function update(rows: readonly Row[], events: readonly LiveEvent[], isWhole: boolean, find: string): readonly Row[] {
   const byName = new Map<string, LiveEvent[]>();
   for (const event of events) byName.set(event.name, [...(byName.get(event.name) ?? []), event]);
@@ -303,7 +306,7 @@ export function update(rows: readonly Row[], events: readonly LiveEvent[], isWho
 function step(row: Row | undefined, event: LiveEvent): Row | undefined {
   const number = event.number ?? 0;
   if (event.kind === "VERSION_SAVED") {
-    if (row && number <= row.head) return row; // the list knew it already
+    if (row && number <= row.head) return row; // the row is already up to date
     const before = row ?? { agent: event.name, owner: "", inbox: 0, sizes: [], stored: 0 };
     return { ...before, head: number, savedAt: event.time, sizes: [...before.sizes, event.size ?? 0].slice(-sizesShown) };
   }
@@ -325,7 +328,7 @@ function step(row: Row | undefined, event: LiveEvent): Row | undefined {
 
 interface TableProps {
   rows: readonly Row[];
-  /** What all agents store, if the table is about that. */
+  /** The total stored size, if the table is sorted by size. */
   stored?: number;
   states: Map<string, HealthState>;
   more: () => void;
@@ -377,7 +380,7 @@ function Table({ rows, stored, states, more }: TableProps) {
   );
 }
 
-/** How the state has grown, as a line. */
+/** A sparkline of the state's size. */
 function Growth({ sizes }: { sizes: readonly number[] }) {
   const most = Math.max(...sizes, 1);
   const points = sizes.map((size, i) => `${(i * 60) / Math.max(1, sizes.length - 1)},${18 - (16 * size) / most}`);

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What happened to nodes and agents, on one axis.
+// The history of nodes and agents, on one time axis.
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { isForbidden } from "../api";
@@ -20,7 +20,7 @@ const spans = new Map<string, [string, number]>([
 ]);
 const listed = 200;
 
-/** The screen of what happened. */
+/** The "What happened" screen. */
 export function History({ place }: { place: Place }) {
   const { ns: namespace, last, from, to, only, find = "" } = place.query;
   const [title, length] = spans.get(last ?? "") ?? (spans.get("day") as [string, number]);
@@ -68,7 +68,10 @@ export function History({ place }: { place: Place }) {
   );
 }
 
-/** Has what others need to see the same. It stands above the list, which can be long. */
+/**
+ * Offers the history as Markdown, a link and commands. It is placed above the list, which can be
+ * long.
+ */
 function Handover({ place, moments, from, to }: ListProps) {
   const [isOpen, setOpen] = useState(false);
   return (
@@ -92,7 +95,7 @@ function Handover({ place, moments, from, to }: ListProps) {
   );
 }
 
-/** Returns what selects an agent with all below its name, "" for everything. */
+/** Returns the filter for an agent and all agents below it, or "" for everything. */
 function below({ name }: Place): string {
   return name && `${name}/`;
 }
@@ -113,9 +116,9 @@ interface ChoiceProps {
   isFixed: boolean;
 }
 
-/** Chooses the time. */
+/** The form that selects the time range. */
 function Choice({ place, from, to, isFixed }: ChoiceProps) {
-  // Browsers report a change after each digit, so that nothing may happen before all are typed.
+  // Apply the range only on submit, because browsers report a change after each digit.
   const show = (event: SubmitEvent) => {
     event.preventDefault();
     const form = event.currentTarget as HTMLFormElement;
@@ -168,7 +171,7 @@ interface BoundProps {
 
 function Bound({ title, name, time, isFixed }: BoundProps) {
   const input = useRef<HTMLInputElement>(null);
-  // While the screen is live, what somebody types must not be replaced.
+  // While the screen is live, do not overwrite the user's input.
   useEffect(() => {
     if (input.current && time) input.current.defaultValue = input.current.value = local(time);
   }, [isFixed ? time : time !== undefined, isFixed]);
@@ -179,12 +182,12 @@ function Bound({ title, name, time, isFixed }: BoundProps) {
   );
 }
 
-/** Returns a time as such an input wants it: by the clock of the person. */
+/** Formats a time for a datetime-local input, in the user's time zone. */
 function local(at: number): string {
   return new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 }
 
-/** Returns the address of a moment, which shows the same also later. */
+/** Returns a permanent link to a moment. */
 function momentAddress(place: Place, moment: Moment | undefined, from: number, to: number): string {
   return change(place, {
     from: new Date(from).toISOString(),
@@ -194,9 +197,12 @@ function momentAddress(place: Place, moment: Moment | undefined, from: number, t
   });
 }
 
-/** Shows where in the time something happened. The list below says all of it, so screen readers pass it over. */
+/**
+ * Draws the moments on a time axis. It is hidden from screen readers, because the list below has
+ * the same content.
+ */
 function Axis({ place, moments, from, to }: ListProps) {
-  // A day in which all happened within a minute is drawn from that minute on.
+  // Start the axis near the first moment, so that a short burst in a long range stays readable.
   const first = Date.parse(moments[0]?.since ?? moments[0]?.time ?? "");
   const begin = Math.max(from, first - (to - first) / 20);
   return (
@@ -211,7 +217,7 @@ function Axis({ place, moments, from, to }: ListProps) {
               const [first] = mark.moments as [Moment];
               const isSelected = mark.moments.some(({ sequence }) => String(sequence) === place.query.at);
               return (
-                // biome-ignore lint/a11y/useAnchorContent: the list below tells screen readers the same
+                // biome-ignore lint/a11y/useAnchorContent: the list below has the same content for screen readers
                 <a
                   key={first.sequence}
                   class={`${isCalm(first) ? "calm" : ""} ${isSelected ? "selected" : ""}`}
@@ -303,7 +309,7 @@ function List({ place, moments, from, to }: ListProps) {
   );
 }
 
-/** Leads to what belongs to a moment: what happened to the same agent, or to nodes, in the minutes around it. */
+/** Links to the events of the same agent, or of the nodes, in the minutes around a moment. */
 function Narrow({ place, moment }: { place: Place; moment: Moment }) {
   const { agent, namespace } = moment;
   if (agent === undefined ? place.query.only : place.name === agent) return null;
@@ -315,7 +321,7 @@ function Narrow({ place, moment }: { place: Place; moment: Moment }) {
   );
 }
 
-/** Leads to the agent as it was then. */
+/** Links to the agent's version at that time. */
 function Then({ moment }: { moment: Moment }) {
   if (!moment.agent) return null;
   return (

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// How things are, in a sentence, and what needs a person.
+// The overview: a one-sentence status, and the problems that need attention.
 
 import { Fragment } from "preact";
 import { useEffect } from "preact/hooks";
@@ -16,12 +16,12 @@ import { about, bytes, capital, command, count, digits, inWords, things } from "
 import { useEvents, useLoad } from "../use";
 import { type Known, useWaiting } from "../waiting";
 
-const mostAgents = 20; // that are unhealthy and listed one by one
-const mostNames = 5; // of agents that one process has lost
+const mostAgents = 20; // unhealthy agents that are listed individually
+const mostNames = 5; // agents named per process that lost them
 const day = 86_400_000; // ms
 const stalledReason = "service-unavailable"; // starts a reason of an owner whose wait for a service is a signal
 const noStatusNote = "did not report its status"; // in a node's note about another member
-const lagging = 1000; // entries of the log that a node may be behind without a word
+const lagging = 1000; // log entries that a node may lag and still show as up to date
 
 /** The first screen. */
 export function Now({ place }: { place: Place }) {
@@ -36,7 +36,7 @@ export function Now({ place }: { place: Place }) {
   const odd = useOdd(namespace);
   const seesAll = useSeesAll(namespace, "");
   const past = useLoad(lastDay, [], 30_000);
-  useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // something has happened
+  useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // the history has changed
   useEvents({ namespace, kinds: ["HEALTH_CHANGED"] }, health.reload, health.reload);
   if (!cluster.data) return <Pending error={cluster.error} />;
 
@@ -52,7 +52,7 @@ export function Now({ place }: { place: Place }) {
   const total = troubles.length + (waiting.known?.all.length ?? 0);
   const isWhole = waiting.known?.lookedTo === undefined;
   const isLoaded = waiting.known && health.data && !cluster.error && !health.error && !waiting.error;
-  const isKnown = seesAll && isLoaded && isWhole && isFullyReported(cluster.data); // a role may not show all that needs somebody
+  const isKnown = seesAll && isLoaded && isWhole && isFullyReported(cluster.data); // the user's role may hide some problems
   const owners = Object.values(health.data?.owners ?? {}).reduce((sum, n) => sum + n, 0);
   return (
     <>
@@ -92,7 +92,7 @@ function lastDay(signal: AbortSignal) {
   return loadPast({ namespace: undefined, agent: "", from: Date.now() - day, to: Date.now() }, signal);
 }
 
-/** Names the agents that stand still because a process lost them. */
+/** Returns the agents that are stalled because a process lost them. */
 function abandoned(left: readonly Moment[]): Need[] {
   const byProcess = new Map<string, Moment[]>();
   for (const moment of left) byProcess.set(moment.instance ?? "", [...(byProcess.get(moment.instance ?? "") ?? []), moment]);
@@ -117,7 +117,7 @@ function abandoned(left: readonly Moment[]): Need[] {
   }));
 }
 
-/** What waits for a person has a screen of its own, to which one line leads. */
+/** Returns one entry that links to the screen of waiting items. */
 function waits(known: Known | undefined): Need[] {
   const waiting = known?.all ?? [];
   const [oldest] = waiting.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
@@ -173,7 +173,7 @@ function lag(entries: number): string {
   return entries < lagging ? "up to date" : `${digits(entries)} entries behind`;
 }
 
-/** Says which nodes work, and how many more may fail. */
+/** Describes how many nodes work, and how many more may fail. */
 export function nodesSentence({ members, leader }: Pick<Cluster, "members" | "leader">): string {
   const voters = members.filter((member) => member.role === "voter");
   const alive = voters.filter((member) => member.liveness === "alive").length;
@@ -191,7 +191,7 @@ export function nodesSentence({ members, leader }: Pick<Cluster, "members" | "le
 
 function agentsSentence(agents: number, owners: number): string {
   if (agents === 0) return owners > 0 ? `${capital(count(owners, "agent"))} at work.` : "";
-  // Owners that report no health are not counted, so that none is no answer.
+  // Owners that report no health are not counted, so zero is not shown.
   return `${capital(count(agents, "agent"))}${owners === 0 ? "" : `, ${inWords(owners)} at work`}.`;
 }
 

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What waits for a person, and the forms that settle it.
+// The items that wait for a person, and the forms that resolve them.
 
 import { type ComponentChildren, Fragment } from "preact";
 import { useRef, useState } from "preact/hooks";
@@ -27,10 +27,10 @@ import {
 } from "../waiting";
 
 const listed = 100;
-const opened = 10; // questions, which only their runs tell
+const opened = 10; // questions that are expanded initially; each loads its run's state
 const kinds = ["EFFECT_RESOLVED", "RUNTIME_RECOVERY", "TXN_RESOLVED"];
 
-/** The screen of what waits for a person. */
+/** The "Waits for you" screen. */
 export function Waiting({ place }: { place: Place }) {
   const namespace = place.query.ns;
   const [limit, setLimit] = useState(listed);
@@ -44,7 +44,7 @@ export function Waiting({ place }: { place: Place }) {
   const done = (one: One) => (deed: Deed) => {
     setSettled({ agent: one.agent, deed });
     waiting.drop(one);
-    top.current?.focus(); // the form goes
+    top.current?.focus(); // the focused form is removed
     waiting.reload();
   };
   return (
@@ -95,7 +95,7 @@ export function Waiting({ place }: { place: Place }) {
   );
 }
 
-/** Says what was done, since it has gone from the list, and what may be left to do. */
+/** Confirms an operation, whose item has left the list, and shows any remaining steps. */
 function Settled({ agent, deed }: { agent: string; deed: Deed }) {
   return (
     <div class="settled">
@@ -110,7 +110,7 @@ function Settled({ agent, deed }: { agent: string; deed: Deed }) {
 interface ItemProps {
   namespace: string | undefined;
   one: One;
-  /** Called when it was settled. */
+  /** Called when the item is resolved. */
   done: (deed: Deed) => void;
 }
 
@@ -215,7 +215,7 @@ interface Right {
   enforced: boolean;
 }
 
-/** Shows a form to those whose role allows what it does, and to others which role they lack. */
+/** Shows a form if the user's role allows its action, and otherwise names the missing role. */
 function Allowed(props: { namespace: string | undefined; agent: string; action: string; children: ComponentChildren }) {
   const { namespace, agent, action } = props;
   const right = useLoad((signal) => ask<Right>("access/explain", { query: { namespace, name: agent, action }, signal }), []);
