@@ -18,21 +18,21 @@ const classes = new Map(
 const message = `1,"type":"constructor","id":\\["langchain_core","messages","(?:${[...classes.keys()].join("|")})"\\],"kwargs":{`;
 const others = new RegExp(`"lc":(?!${message}|2,"type":"undefined"})|"__lc_escaped__"`);
 
-const longest = 200; // the longest span of characters that the pattern examines
-const worthIt = 4096; // minimum size in bytes of a value that is cached
-let looked = new WeakRef<Uint8Array>(new Uint8Array()); // the last value without a match
+const maxLength = 200; // the longest span of characters that the pattern examines
+const minCachedSize = 4096; // minimum size in bytes of a value that is cached
+let lastScanned = new WeakRef<Uint8Array>(new Uint8Array()); // the last value without a match
 
 /**
  * Reports whether a value contains only plain data and messages. It skips a prefix shared with the
  * last such value.
  */
 function isSimple(data: Uint8Array): boolean {
-  const last = looked.deref() ?? new Uint8Array();
+  const last = lastScanned.deref() ?? new Uint8Array();
   const end = Math.min(data.length, last.length) - 1; // a list that grew has a comma there
-  const isSame = end > longest && Buffer.compare(data.subarray(0, end), last.subarray(0, end)) === 0;
-  const rest = data.subarray(isSame ? end - longest : 0);
+  const isSame = end > maxLength && Buffer.compare(data.subarray(0, end), last.subarray(0, end)) === 0;
+  const rest = data.subarray(isSame ? end - maxLength : 0);
   if (others.test(Buffer.from(rest.buffer, rest.byteOffset, rest.length).toString("latin1"))) return false;
-  if (data.length >= worthIt && (!isSame || data.length > last.length)) looked = new WeakRef(data);
+  if (data.length >= minCachedSize && (!isSame || data.length > last.length)) lastScanned = new WeakRef(data);
   return true;
 }
 

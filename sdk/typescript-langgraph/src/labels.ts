@@ -8,9 +8,9 @@ import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { Record } from "./record.js";
 
-const longest = 128; // characters; a label has up to 512 bytes
+const maxLength = 128; // characters; a label has up to 512 bytes
 const metadataLabel = "metadata"; // contains a digest of each string and integer in the metadata
-const mostDigests = 42; // the number that fits into a label
+const maxDigests = 42; // the number that fits into a label
 
 /** Matches control characters and lone surrogates, which a label cannot contain. */
 export const refused = /[\p{Cc}\p{Cs}]/gu;
@@ -23,13 +23,13 @@ export function labelsOf(metadata: Metadata, runId: unknown, isSecret: boolean):
   const shown = Object.entries({ step: metadata.step, source: metadata.source, run: runId });
   const labels = Object.fromEntries(shown.flatMap(([key, value]) => (value == null ? [] : [[key, labelOf(value)]])));
   const digests = Object.entries(metadata).map(digestOf).filter(Boolean).sort();
-  return isSecret || digests.length > mostDigests ? labels : { ...labels, [metadataLabel]: digests.join(".") };
+  return isSecret || digests.length > maxDigests ? labels : { ...labels, [metadataLabel]: digests.join(".") };
 }
 
 /** Returns a value as text, or its hash if a label cannot hold it. */
 export function labelOf(value: unknown): string {
   const text = String(value);
-  return text.length <= longest && text.search(refused) < 0 ? text : createHash("sha256").update(text).digest("hex");
+  return text.length <= maxLength && text.search(refused) < 0 ? text : createHash("sha256").update(text).digest("hex");
 }
 
 /** A filter on checkpoint metadata. */
@@ -52,7 +52,7 @@ export class Filter {
    * Reports whether the checkpoint with these labels matches, or returns `undefined` if its
    * metadata must be loaded to decide.
    */
-  judge(labels: Record["labels"]): boolean | undefined {
+  matchLabels(labels: Record["labels"]): boolean | undefined {
     const has = labels[metadataLabel];
     if (has === undefined) return undefined;
     if (!this.#digests.every((digest) => has.includes(digest))) return false;

@@ -5,7 +5,7 @@
 // the parts. Python uses the same format.
 
 import { compareWritesSortKeys } from "@langchain/langgraph-checkpoint";
-import { Place } from "./place.js";
+import { ThreadLocation } from "./location.js";
 
 export const contentType = "application/vnd.langgraph.checkpoint";
 
@@ -65,7 +65,7 @@ export interface Unpacked {
    * Where the state was first saved. After a fork or a restore, it differs from the agent's
    * location.
    */
-  place: Place;
+  place: ThreadLocation;
   record: Record;
   /** The greatest checkpoint id at this location. */
   newest: string;
@@ -154,7 +154,7 @@ export function unpack(state: Uint8Array): Unpacked {
     else if (what === "seed") (record.histories.get(about[0]) as History).seed = value;
     else if (what === "past") record.histories.get(about[0])?.writes.push(writeOf(about.slice(1), value));
   }
-  return { place: new Place(head.thread, head.ns), record, newest, last };
+  return { place: new ThreadLocation(head.thread, head.ns), record, newest, last };
 }
 
 function writeOf([task, index, channel, path]: [string, number, string, string], value: Value): Write {

@@ -5,24 +5,24 @@
 // therefore marks each checkpoint that has work left, and the mark expires after a timeout.
 
 import { type Checkpoint, ERROR, INTERRUPT, RESUME, TASKS } from "@langchain/langgraph-checkpoint";
-import type { Line } from "./line.js";
 import type { Record } from "./record.js";
+import type { ThreadLog } from "./thread-log.js";
 
-const longestStep = 30_000; // ms until a mark expires
-const pause = 100; // ms between polls of a run in progress
-const mostLooks = 40;
+const markTimeout = 30_000; // ms until a mark expires
+const pollInterval = 100; // ms between polls of a run in progress
+const maxPolls = 40;
 const mark = "running"; // the label; its value is the time when it was set
 const marked = new WeakMap<AbortSignal, string>(); // the newest checkpoint of each run
 
 /** Reports whether a run is working on a checkpoint. */
-export function isUnderWay(record: Record | undefined): boolean {
-  return Date.now() - Number(record?.labels[mark]) < longestStep;
+export function isInProgress(record: Record | undefined): boolean {
+  return Date.now() - Number(record?.labels[mark]) < markTimeout;
 }
 
 /** Waits up to 4 s for the run in progress to end. */
-export async function runEnded(line: Line): Promise<void> {
-  for (let look = 0; look < mostLooks && isUnderWay(await line.read("")); look++) {
-    await new Promise((resolve) => setTimeout(resolve, pause));
+export async function runEnded(log: ThreadLog): Promise<void> {
+  for (let poll = 0; poll < maxPolls && isInProgress(await log.read("")); poll++) {
+    await new Promise((resolve) => setTimeout(resolve, pollInterval));
   }
 }
 
@@ -43,15 +43,15 @@ export function withMark(record: Record, isRunning: boolean): Record {
  * Reports whether a run continues after these writes. An interrupt or an error stops it, a resume
  * restarts it, and other writes return `undefined`.
  */
-export function goesOnAfter(writes: { channel: string }[]): boolean | undefined {
+export function continuesAfter(writes: { channel: string }[]): boolean | undefined {
   if (writes.some(({ channel }) => channel === ERROR || channel === INTERRUPT)) return false;
   return (writes.length > 0 && writes.every(({ channel }) => channel === RESUME)) || undefined;
 }
 
 /** Removes the mark from a run's newest checkpoint when the run is aborted. */
-export function unmarkOnAbort(signal: AbortSignal, line: Line, id: string): void {
+export function unmarkOnAbort(signal: AbortSignal, log: ThreadLog, id: string): void {
   const unmark = () => {
-    const unmarked = line.change(marked.get(signal) as string, async (record) => record && withMark(record, false));
+    const unmarked = log.change(marked.get(signal) as string, async (record) => record && withMark(record, false));
     unmarked.catch(() => {}); // on failure, the mark expires
   };
   if (!marked.has(signal)) signal.addEventListener("abort", unmark, { once: true });

@@ -23,13 +23,13 @@ import {
 import { type ClaimOptions, Hawser, hasCode } from "hawserdb";
 import { optionsOf, Recent } from "hawserdb/adapter";
 import type { Cipher } from "./aes.js";
-import { answeredLabel, asksLabel, labelled, withQuestion } from "./asking.js";
 import { Filter, labelOf, labelsOf, type Metadata } from "./labels.js";
-import { Line } from "./line.js";
 import { batch, type Found, merge, newestFirst, unpacked } from "./list.js";
-import { idOf, many, Place, placeAt, placeOf, short } from "./place.js";
+import { idOf, locationAt, locationOf, many, short, ThreadLocation } from "./location.js";
+import { answeredLabel, asksLabel, labelled, withQuestion } from "./questions.js";
 import { type History, type Record, unpack, type Value, type Write, withWrites } from "./record.js";
-import { goesOnAfter, hasWork, isUnderWay, runEnded, unmarkOnAbort, withMark } from "./running.js";
+import { continuesAfter, hasWork, isInProgress, runEnded, unmarkOnAbort, withMark } from "./running.js";
+import { ThreadLog } from "./thread-log.js";
 import { load, readerOf, seal } from "./values.js";
 
 // A key in a run's config: whether the run started at the newest checkpoint, as opposed to an
@@ -59,7 +59,7 @@ export class CheckpointGone extends Error {
   override readonly name = "CheckpointGone";
 
   /** @internal */
-  constructor({ thread, ns }: Place, id: string) {
+  constructor({ thread, ns }: ThreadLocation, id: string) {
     const where = `thread ${JSON.stringify(thread)}${ns && `, subgraph ${JSON.stringify(ns)},`}`;
     const advice = "Retention or prune() may have removed it. Choose a checkpoint of getStateHistory(), or name none";
     super(`${where} has no checkpoint ${id} to continue from. ${advice}`);
@@ -96,7 +96,7 @@ export class HawserSaver extends BaseCheckpointSaver {
   readonly #prefix: string;
   readonly #hasOneWriter: boolean;
   readonly #cipher: Cipher | undefined;
-  readonly #lines: Recent<Line>;
+  readonly #logs: Recent<ThreadLog>;
 
   constructor(options: HawserSaverOptions = {}) {
     super(options.serde);
@@ -107,7 +107,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     this.#prefix = prefix;
     this.#hasOneWriter = writers === "one";
     this.#cipher = cipher;
-    this.#lines = new Recent((name) => new Line(hawser.agent(name), placeAt(prefix, name) ?? new Place("")));
+    this.#logs = new Recent((name) => new ThreadLog(hawser.agent(name), locationAt(prefix, name) ?? new ThreadLocation("")));
   }
 
   /** Whether a thread's contents must be hidden from nodes. */
@@ -115,22 +115,22 @@ export class HawserSaver extends BaseCheckpointSaver {
     return this.#cipher !== undefined || !(this.serde instanceof JsonPlusSerializer);
   }
 
-  async #line(place: Place): Promise<Line> {
-    const root = place.ns ? await this.#line(new Place(place.thread)) : undefined;
-    const line = this.#lines.get(await place.agent(this.hawser, this.#prefix));
-    line.place = place;
-    line.root = root;
-    return line;
+  async #log(place: ThreadLocation): Promise<ThreadLog> {
+    const root = place.ns ? await this.#log(new ThreadLocation(place.thread)) : undefined;
+    const log = this.#logs.get(await place.agent(this.hawser, this.#prefix));
+    log.place = place;
+    log.root = root;
+    return log;
   }
 
   /** Returns the checkpoint that a config identifies, by default the newest one of its thread. */
   override async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     if (config.configurable?.thread_id === undefined) return undefined;
-    const place = placeOf(config);
+    const place = locationOf(config);
     const id = getCheckpointId(config);
-    const line = await this.#line(place);
-    const record = await line.read(id);
-    if (!record && "control" in config && id && line.newest) throw new CheckpointGone(place, id); // only a run's config has "control"
+    const log = await this.#log(place);
+    const record = await log.read(id);
+    if (!record && "control" in config && id && log.newest) throw new CheckpointGone(place, id); // only a run's config has "control"
     if (!record) return undefined;
     const found = await this.#tuple(place, record);
     if (this.#hasOneWriter) found.config.configurable = { ...found.config.configurable, [followsKey]: !id };
@@ -138,12 +138,12 @@ export class HawserSaver extends BaseCheckpointSaver {
   }
 
   /** Converts a record to a checkpoint tuple. In lists, values are decoded on first access. */
-  async #tuple(place: Place, record: Record, isListed = false): Promise<CheckpointTuple> {
+  async #tuple(place: ThreadLocation, record: Record, isListed = false): Promise<CheckpointTuple> {
     const checkpoint = (await this.#load(record.checkpoint)) as Checkpoint;
     checkpoint.channel_values = {};
     for (const [name, { value }] of record.channels) {
       const read = isListed && readerOf(this.serde, this.#cipher, value);
-      if (read) readLater(checkpoint.channel_values, name, read);
+      if (read) defineLazy(checkpoint.channel_values, name, read);
       else checkpoint.channel_values[name] = await this.#load(value);
     }
     if (checkpoint.v < 4 && record.parent) await this.#addTasks(checkpoint, place, record.parent);
@@ -157,15 +157,15 @@ export class HawserSaver extends BaseCheckpointSaver {
   }
 
   /** Migrates a checkpoint of an old format, whose tasks are in its parent's writes. */
-  async #addTasks(checkpoint: Checkpoint, place: Place, parent: string): Promise<void> {
-    const before = await (await this.#line(place)).read(parent);
+  async #addTasks(checkpoint: Checkpoint, place: ThreadLocation, parent: string): Promise<void> {
+    const before = await (await this.#log(place)).read(parent);
     const writes = before?.writes.filter(({ channel }) => channel === TASKS) ?? [];
     const versions = Object.values(checkpoint.channel_versions);
     checkpoint.channel_values[TASKS] = await Promise.all(writes.map(({ value }) => this.#load(value)));
     checkpoint.channel_versions[TASKS] = versions.length > 0 ? maxChannelVersion(...versions) : this.getNextVersion(undefined);
   }
 
-  async #metadata(place: Place, record: Record): Promise<Metadata> {
+  async #metadata(place: ThreadLocation, record: Record): Promise<Metadata> {
     return place.ownMetadata((await this.#load(record.metadata)) as Metadata);
   }
 
@@ -204,7 +204,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     metadata: CheckpointMetadata,
     newVersions: ChannelVersions,
   ): Promise<RunnableConfig> {
-    const place = placeOf(config);
+    const place = locationOf(config);
     const parent = getCheckpointId(config);
     const { channel_values: values, ...rest } = checkpoint;
     const isCopy = metadata.source === "fork"; // a copy of a checkpoint other than its parent
@@ -217,16 +217,16 @@ export class HawserSaver extends BaseCheckpointSaver {
     const labels = labelsOf(metadata, runId, this.#isSecret);
     const isMarked = this.#hasOneWriter && !place.ns && "control" in config && hasWork(checkpoint);
 
-    const line = await this.#line(place);
-    if (isMarked && config.signal) unmarkOnAbort(config.signal, line, checkpoint.id);
-    const saved = line.change(checkpoint.id, async (record) => {
+    const log = await this.#log(place);
+    if (isMarked && config.signal) unmarkOnAbort(config.signal, log, checkpoint.id);
+    const saved = log.change(checkpoint.id, async (record) => {
       const isNew = !record?.checkpoint;
-      if (this.#hasOneWriter && follows && line.newest !== parent && line.newest !== checkpoint.id) {
-        throw new ConcurrentRun(place.thread, `has gone on from checkpoint ${parent || "none"} to ${line.newest || "none"}`);
+      if (this.#hasOneWriter && follows && log.newest !== parent && log.newest !== checkpoint.id) {
+        throw new ConcurrentRun(place.thread, `has gone on from checkpoint ${parent || "none"} to ${log.newest || "none"}`);
       }
-      if (isNew && metadata.source === "input") await this.#admitInput(line);
-      const before = await line.find(parent);
-      if (isNew && parent && !before && line.newest && !standsAlone(checkpoint, metadata, newVersions)) {
+      if (isNew && metadata.source === "input") await this.#admitInput(log);
+      const before = await log.find(parent);
+      if (isNew && parent && !before && log.newest && !isSelfContained(checkpoint, metadata, newVersions)) {
         throw new CheckpointGone(place, parent);
       }
       const channels: Record["channels"] = new Map();
@@ -250,44 +250,44 @@ export class HawserSaver extends BaseCheckpointSaver {
         histories: historiesOf(before, channels, metadata),
         labels: labelled(labels, record?.labels[asksLabel]),
       };
-      return withMark(made, isMarked && !config.signal?.aborted && goesOnAfter(made.writes) !== false);
+      return withMark(made, isMarked && !config.signal?.aborted && continuesAfter(made.writes) !== false);
     });
     await saved.catch(async (error) => {
-      if (error instanceof ConcurrentRun) await runEnded(line); // otherwise an immediate retry would be rejected again
+      if (error instanceof ConcurrentRun) await runEnded(log); // otherwise an immediate retry would be rejected again
       throw error;
     });
     return place.config(checkpoint.id);
   }
 
   /** Rejects new input while another run is in progress on the thread. */
-  async #admitInput(line: Line): Promise<void> {
-    if (this.#hasOneWriter && !line.isOwned && isUnderWay(await line.find(line.newest))) {
-      throw new ConcurrentRun(line.place.thread, "has a run that is under way");
+  async #admitInput(log: ThreadLog): Promise<void> {
+    if (this.#hasOneWriter && !log.isOwned && isInProgress(await log.find(log.newest))) {
+      throw new ConcurrentRun(log.place.thread, "has a run that is under way");
     }
   }
 
   /** Saves a task's writes for the checkpoint in the config. */
   override async putWrites(config: RunnableConfig, writes: PendingWrite[], taskId: string, taskPath = ""): Promise<void> {
-    const place = placeOf(config);
+    const place = locationOf(config);
     const id = getCheckpointId(config);
     if (!id) throw new TypeError('writes need a checkpoint: { configurable: { checkpoint_id: "..." } }');
     if (writes.length === 0) return;
     const dumped = writes.map(async ([, value]) => this.#seal(await this.#dump(value)));
     for (const value of dumped) value.catch(() => {});
 
-    const line = await this.#line(place);
-    await line.change(id, async (record) => {
-      if (!record && id <= line.deleted) return undefined; // it would recreate a deleted thread
+    const log = await this.#log(place);
+    await log.change(id, async (record) => {
+      if (!record && id <= log.deleted) return undefined; // it would recreate a deleted thread
       // The input of a delta channel is written before its checkpoint.
-      if (isUnderWay(record) && taskId === uuid5("__input__", id)) await this.#admitInput(line);
+      if (isInProgress(record) && taskId === uuid5("__input__", id)) await this.#admitInput(log);
       const values = await Promise.all(dumped);
       const added = writes.map(([channel], i): Write => {
         return { task: taskId, index: WRITES_IDX_MAP[channel] ?? i, channel, path: taskPath, value: values[i] as Value };
       });
-      const after = withWrites(record ?? early(id, await line.find(line.newest)), added);
+      const after = withWrites(record ?? early(id, await log.find(log.newest)), added);
       if (place.ns) return after;
-      const goesOn = this.#hasOneWriter ? goesOnAfter(added) : undefined;
-      const marked = goesOn === undefined ? after : withMark(after, goesOn);
+      const continues = this.#hasOneWriter ? continuesAfter(added) : undefined;
+      const marked = continues === undefined ? after : withMark(after, continues);
       return withQuestion(marked, writes, this.#isSecret); // the interrupts of subgraphs are written here too
     });
   }
@@ -301,8 +301,8 @@ export class HawserSaver extends BaseCheckpointSaver {
     const end = options.before && getCheckpointId(options.before);
     let rest = options.limit ?? Number.POSITIVE_INFINITY;
     const lists: AsyncGenerator<Found, undefined>[] = [];
-    const given = new Place(String(config.configurable?.thread_id ?? ""), config.configurable?.checkpoint_ns ?? "");
-    const places = await this.#places(this.#names(config));
+    const given = new ThreadLocation(String(config.configurable?.thread_id ?? ""), config.configurable?.checkpoint_ns ?? "");
+    const places = await this.#locations(this.#names(config));
     for (const name of places.keys()) lists.push(newestFirst(this.hawser.agent(name), getCheckpointId(config)));
     const found = merge(lists);
     for (let isOver = false; !isOver && rest > 0; ) {
@@ -311,11 +311,11 @@ export class HawserSaver extends BaseCheckpointSaver {
         const { value } = await found.next();
         isOver = !value;
         if (!value) break;
-        if ((!end || value.id < end) && wanted.judge(value.labels) !== false) some.push(value);
+        if ((!end || value.id < end) && wanted.matchLabels(value.labels) !== false) some.push(value);
       }
       for (const stored of await unpacked(this.hawser, some)) {
         if (!stored.record.checkpoint) continue;
-        const place = (places.get(stored.agent) as Place).resolve(given).resolve(stored.place);
+        const place = (places.get(stored.agent) as ThreadLocation).resolve(given).resolve(stored.place);
         if (!wanted.matches(await this.#metadata(place, stored.record))) continue;
         yield await this.#tuple(place, stored.record, true);
         rest--;
@@ -324,8 +324,8 @@ export class HawserSaver extends BaseCheckpointSaver {
     }
     // A subgraph with its own memory is looking up its state at an old checkpoint of its thread.
     if (end && rest === 1 && options.limit === 1 && config.configurable?.[replaysKey]) {
-      const line = await this.#line(placeOf(config));
-      if (await line.hasLostItsStart()) throw new CheckpointGone(line.place, `before ${end}`);
+      const log = await this.#log(locationOf(config));
+      if (await log.isTruncated()) throw new CheckpointGone(log.place, `before ${end}`);
     }
   }
 
@@ -337,14 +337,14 @@ export class HawserSaver extends BaseCheckpointSaver {
   async *threads({ filter }: { filter?: { [key: string]: unknown } } = {}): AsyncGenerator<string> {
     const wanted = new Filter(filter);
     for await (const { agent, version } of this.hawser.agents({ prefix: this.#prefix })) {
-      const place = placeAt(this.#prefix, agent);
+      const place = locationAt(this.#prefix, agent);
       if (!version || !place || place.ns) continue;
-      const verdict = filter ? wanted.judge(version.labels) : true;
+      const verdict = filter ? wanted.matchLabels(version.labels) : true;
       if (verdict && !place.isHashed) yield place.thread;
       else if (verdict !== false) {
-        const line = new Line(this.hawser.agent(agent), place);
-        const record = await line.read("");
-        if (record && (verdict || wanted.matches(await this.#metadata(line.place, record)))) yield line.place.thread;
+        const log = new ThreadLog(this.hawser.agent(agent), place);
+        const record = await log.read("");
+        if (record && (verdict || wanted.matches(await this.#metadata(log.place, record)))) yield log.place.thread;
       }
     }
   }
@@ -357,10 +357,10 @@ export class HawserSaver extends BaseCheckpointSaver {
     const { thread_id: thread, checkpoint_ns: ns } = configurable;
     if (thread === null || thread === "") return;
     if (thread !== undefined && ns !== undefined) {
-      yield await placeOf({ configurable }).agent(this.hawser, this.#prefix);
+      yield await locationOf({ configurable }).agent(this.hawser, this.#prefix);
       return;
     }
-    const place = new Place(thread === undefined ? "" : String(thread));
+    const place = new ThreadLocation(thread === undefined ? "" : String(thread));
     const wanted = ns && short(ns);
     for (const prefix of new Set([await place.agent(this.hawser, this.#prefix), place.path(this.#prefix)])) {
       for await (const { agent, version } of this.hawser.agents({ prefix })) {
@@ -371,10 +371,10 @@ export class HawserSaver extends BaseCheckpointSaver {
   }
 
   /** Returns the locations of agents by name, omitting the agents that no thread id maps to. */
-  async #places(names: AsyncIterable<string>): Promise<Map<string, Place>> {
-    const places = new Map<string, Place>();
+  async #locations(names: AsyncIterable<string>): Promise<Map<string, ThreadLocation>> {
+    const places = new Map<string, ThreadLocation>();
     for await (const name of names) {
-      const place = placeAt(this.#prefix, name);
+      const place = locationAt(this.#prefix, name);
       if (place) places.set(name, place);
     }
     return places;
@@ -407,7 +407,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     try {
       const agent = this.hawser.agent(name);
       const { version } = await agent.show();
-      const place = placeAt(this.#prefix, name);
+      const place = locationAt(this.#prefix, name);
       if (!version?.labels[answeredLabel] || !place || place.ns) return;
       yield { configurable: { thread_id: place.resolve(unpack(await agent.load<Uint8Array>()).place).thread } };
     } catch (error) {
@@ -417,7 +417,7 @@ export class HawserSaver extends BaseCheckpointSaver {
 
   /** Deletes all checkpoints of a thread and its subgraphs. It rejects an empty id. */
   override async deleteThread(threadId: string): Promise<void> {
-    for await (const name of this.#agentsOf(threadId)) await this.#lines.get(name).delete();
+    for await (const name of this.#agentsOf(threadId)) await this.#logs.get(name).delete();
   }
 
   /**
@@ -427,8 +427,8 @@ export class HawserSaver extends BaseCheckpointSaver {
   async deleteForRuns(runIds: string[]): Promise<void> {
     const runs = many(runIds, "runIds").map(labelOf);
     if (runs.length === 0) return;
-    for (const [name] of await this.#places(this.#names({}))) {
-      await this.#lines.get(name).remove(({ labels }) => labels.run !== undefined && runs.includes(labels.run));
+    for (const [name] of await this.#locations(this.#names({}))) {
+      await this.#logs.get(name).remove(({ labels }) => labels.run !== undefined && runs.includes(labels.run));
     }
   }
 
@@ -439,21 +439,21 @@ export class HawserSaver extends BaseCheckpointSaver {
     }
     for (const threadId of many(threadIds, "threadIds")) {
       if (strategy === "delete") await this.deleteThread(threadId);
-      else for (const [name] of await this.#places(this.#agentsOf(threadId))) await this.#lines.get(name).keepNewest();
+      else for (const [name] of await this.#locations(this.#agentsOf(threadId))) await this.#logs.get(name).keepNewest();
     }
   }
 
   /** Copies all checkpoints of a thread and its subgraphs to another thread. */
   async copyThread(sourceThreadId: string, targetThreadId: string): Promise<void> {
     const target = idOf(targetThreadId, "the id of the target");
-    for (const [name, source] of await this.#places(this.#agentsOf(sourceThreadId))) {
+    for (const [name, source] of await this.#locations(this.#agentsOf(sourceThreadId))) {
       const all: Found[] = [];
       for await (const found of newestFirst(this.hawser.agent(name))) all.unshift(found);
       for (let i = 0; i < all.length; i += batch) {
         for (const { place, record } of await unpacked(this.hawser, all.slice(i, i + batch))) {
-          const line = await this.#line(new Place(target, source.resolve(place).ns));
+          const log = await this.#log(new ThreadLocation(target, source.resolve(place).ns));
           // If the target already has the checkpoint, add only the missing writes.
-          await line.change(record.id, async (there) =>
+          await log.change(record.id, async (there) =>
             withWrites(there?.checkpoint ? there : withMark(record, false), [...record.writes, ...(there?.writes ?? [])]),
           );
         }
@@ -467,7 +467,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     channels: string[];
   }): Promise<{ [channel: string]: DeltaChannelHistory }> {
     const { config, channels } = options;
-    const record = await (await this.#line(placeOf(config))).read(getCheckpointId(config));
+    const record = await (await this.#log(locationOf(config))).read(getCheckpointId(config));
     const missing = channels.filter((name) => !record?.histories.has(name));
     const found = await super.getDeltaChannelHistory({ config, channels: missing });
     for (const [name, { seed, writes }] of record?.histories ?? []) {
@@ -483,12 +483,12 @@ export class HawserSaver extends BaseCheckpointSaver {
    * rejected. Once a thread has been owned, it and its subgraphs accept writes only from an owner.
    */
   async own<T>(threadId: string, work: (signal: AbortSignal) => Promise<T>, options?: ClaimOptions): Promise<T> {
-    return (await this.#line(new Place(idOf(threadId, "the id of the thread")))).own(work, options);
+    return (await this.#log(new ThreadLocation(idOf(threadId, "the id of the thread")))).own(work, options);
   }
 }
 
 /** Defines a property whose value is computed on first access. */
-function readLater(object: { [name: string]: unknown }, name: string, read: () => unknown): void {
+function defineLazy(object: { [name: string]: unknown }, name: string, read: () => unknown): void {
   const set = (value: unknown) => {
     Object.defineProperty(object, name, { value, enumerable: true, configurable: true, writable: true });
     return value;
@@ -509,7 +509,7 @@ function early(id: string, newest: Record | undefined): Record {
  * Reports whether a checkpoint is complete without its parent: its run has read the parent, and it
  * has all values.
  */
-function standsAlone(checkpoint: Checkpoint, metadata: CheckpointMetadata, newVersions: ChannelVersions): boolean {
+function isSelfContained(checkpoint: Checkpoint, metadata: CheckpointMetadata, newVersions: ChannelVersions): boolean {
   const names = Object.keys(checkpoint.channel_versions);
   const deltas = names.filter((name) => metadata.counters_since_delta_snapshot?.[name]);
   return names.some((name) => !(name in newVersions)) && deltas.every((name) => name in checkpoint.channel_values);

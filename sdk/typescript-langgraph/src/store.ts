@@ -19,11 +19,11 @@ import {
 } from "@langchain/langgraph-checkpoint";
 import { type Agent, Hawser, hasCode } from "hawserdb";
 import { optionsOf, Recent, Remembered, savable, segmentOf, textOfSegment } from "hawserdb/adapter";
-import { mostConflicts } from "./kept.js";
+import { maxConflicts } from "./limits.js";
 
 const batch = 100; // namespaces that are read together
-const longest = 512; // bytes of an agent's name
-const longestStem = 400; // bytes of a name before a hash
+const maxLength = 512; // bytes of an agent's name
+const maxStem = 400; // bytes of a name before a hash
 const hashed = "%-"; // prefix of a hashed last segment; segmentOf never produces it
 const pathLabels = Array.from({ length: 8 }, (_, i) => `namespace-${i}`); // these labels store a hashed namespace
 const warned = new Set<string>();
@@ -36,7 +36,7 @@ interface Stored {
 }
 
 /** The items of one namespace: the state of one agent. */
-class Shelf extends Remembered {
+class NamespaceItems extends Remembered {
   readonly #agent: Agent;
   #items = new Map<string, Stored>(); // the items of the handle's version
 
@@ -78,7 +78,7 @@ class Shelf extends Remembered {
           this.#items = items;
           return;
         } catch (error) {
-          if (!hasCode(error, "conflict", "not_found") || attempt === mostConflicts) throw error;
+          if (!hasCode(error, "conflict", "not_found") || attempt === maxConflicts) throw error;
         }
       }
     });
@@ -104,7 +104,7 @@ export class HawserStore extends BaseStore {
   /** The client of the cluster. */
   readonly hawser: Hawser;
   readonly #prefix: string;
-  readonly #shelves: Recent<Shelf>;
+  readonly #namespaceCache: Recent<NamespaceItems>;
 
   constructor(options: HawserStoreOptions = {}) {
     super();
@@ -112,15 +112,15 @@ export class HawserStore extends BaseStore {
     if (!prefix) throw new TypeError('the prefix is empty: name one, such as "langgraph-store"');
     this.hawser = hawser;
     this.#prefix = prefix;
-    this.#shelves = new Recent((name) => new Shelf(hawser.agent(name)));
+    this.#namespaceCache = new Recent((name) => new NamespaceItems(hawser.agent(name)));
   }
 
   /** Returns the name of a namespace's agent. It ends in a hash if it would be too long. */
   async #name(namespace: string[]): Promise<string> {
     const name = [this.#prefix, ...segmentsOf(namespace)].join("/");
-    if (Buffer.byteLength(name) <= longest) {
+    if (Buffer.byteLength(name) <= maxLength) {
       const saved = await savable(this.hawser, name);
-      if (Buffer.byteLength(saved) <= longest) return saved;
+      if (Buffer.byteLength(saved) <= maxLength) return saved;
     }
     return `${this.#stem(namespace.slice(0, -1))}/${hashed}${createHash("sha256").update(pathOf(namespace)).digest("hex")}`;
   }
@@ -129,7 +129,7 @@ export class HawserStore extends BaseStore {
   #stem(namespace: string[]): string {
     let name = this.#prefix;
     for (const segment of segmentsOf(namespace)) {
-      if (Buffer.byteLength(`${name}/${segment}`) > longestStem) break;
+      if (Buffer.byteLength(`${name}/${segment}`) > maxStem) break;
       name += `/${segment}`;
     }
     return name;
@@ -159,11 +159,11 @@ export class HawserStore extends BaseStore {
     if (parts.length > pathLabels.length) {
       throw new InvalidNamespaceError("the namespace has more than 4,096 bytes when it is percent-encoded: shorten it");
     }
-    await this.#shelves.get(name).write(values, Object.fromEntries(parts.map((part, i) => [pathLabels[i], part])));
+    await this.#namespaceCache.get(name).write(values, Object.fromEntries(parts.map((part, i) => [pathLabels[i], part])));
   }
 
   async #get({ namespace, key }: GetOperation): Promise<Item | null> {
-    const found = (await this.#shelves.get(await this.#name(namespace)).read()).get(String(key).toWellFormed());
+    const found = (await this.#namespaceCache.get(await this.#name(namespace)).read()).get(String(key).toWellFormed());
     return found ? itemOf(namespace, key, found) : null;
   }
 

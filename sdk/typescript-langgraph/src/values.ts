@@ -14,7 +14,7 @@ import type { Value } from "./record.js";
 // gets a new nonce.
 const first = 64;
 const others = 1024;
-const least = 16; // minimum size in bytes of a piece that is searched for
+const minSearchSize = 16; // minimum size in bytes of a piece that is searched for
 
 type Piece = [data: Uint8Array, ciphertext: Uint8Array];
 
@@ -110,7 +110,7 @@ function find(data: Buffer, at: number, known: Piece[], from: number): { begin: 
   for (let step = 0; from + step < known.length; step = 2 * step || 1) {
     let next = from + step;
     const [piece] = known[next] as Piece;
-    let begin = piece.length >= least ? data.indexOf(piece, at) : -1;
+    let begin = piece.length >= minSearchSize ? data.indexOf(piece, at) : -1;
     if (begin < 0) continue;
     for (; next > from; next--) {
       const [before] = known[next - 1] as Piece;

@@ -8,7 +8,7 @@ import type { BaseCheckpointSaver, CheckpointMetadata, CheckpointTuple } from "@
 import { type Server, startServer } from "hawserdb/testing";
 import { awaitUndelete, copies, unchanged } from "../../typescript/dist/test/copies.js";
 import { aes, HawserSaver, HawserStore } from "../src/index.js";
-import { Place } from "../src/place.js";
+import { ThreadLocation } from "../src/location.js";
 import { unpack } from "../src/record.js";
 
 let hawser: Server;
@@ -71,9 +71,9 @@ test.each(Object.entries(copies))("time travel stays in the copy: %s", async (_,
 
 test("hashed ids", async () => {
   await echo(saver).invoke(say("first"), at(long));
-  const name = new Place(long).path(prefix);
+  const name = new ThreadLocation(long).path(prefix);
   for (const thread of ["trial ", `${long}2`]) {
-    await copies.fork(hawser, name, await new Place(thread).agent(hawser, prefix));
+    await copies.fork(hawser, name, await new ThreadLocation(thread).agent(hawser, prefix));
     await unchanged(hawser, name, async () => {
       expect(await threadsIn(saver.list(at(thread)))).toEqual([thread]);
       const [listed = ""] = (await all(saver.threads())).filter((id) => id !== long);

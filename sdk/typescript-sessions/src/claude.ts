@@ -20,7 +20,7 @@ import { Lines, nameOf } from "hawserdb/records";
 
 const summaryLabel = "claude.summary-"; // prefix of the numbered labels that hold a session's summary, as JSON
 const part = 512; // bytes of a label
-const mostParts = 8; // a longer summary is left out, and the SDK reads the transcript
+const maxParts = 8; // a longer summary is left out, and the SDK reads the transcript
 
 /** Options for `HawserSessionStore`. */
 export interface HawserSessionStoreOptions {
@@ -194,12 +194,12 @@ function labelsOf(data: SessionSummaryEntry["data"]): Record<string, string> {
   const json = JSON.stringify(Object.fromEntries(named));
   const text = json.replace(/[^ -~]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
   const parts = text.match(new RegExp(`.{1,${part}}`, "g")) ?? [];
-  return parts.length <= mostParts ? Object.fromEntries(parts.map((text, i) => [summaryLabel + i, text])) : {};
+  return parts.length <= maxParts ? Object.fromEntries(parts.map((text, i) => [summaryLabel + i, text])) : {};
 }
 
 /** Returns the summary that labels hold. */
 function summaryOf(labels: Record<string, string>): SessionSummaryEntry["data"] | undefined {
-  const parts = Array.from({ length: mostParts }, (_, i) => labels[summaryLabel + i] ?? "");
+  const parts = Array.from({ length: maxParts }, (_, i) => labels[summaryLabel + i] ?? "");
   if (!parts[0]) return undefined;
   const named = Object.entries(JSON.parse(parts.join("")) as object);
   return Object.fromEntries(named.map(([key, value]) => [key.replace(/_(.)/g, (_, letter) => letter.toUpperCase()), value]));

@@ -13,8 +13,8 @@ import { HawserError, hasCode } from "./errors.js";
 import { timeFor } from "./http.js";
 
 const plain = /%(20|24|26|2B|2C|3A|3B|3D|40|7C)/g; // " $&+,:;=@|" stay as they are
-const most = 256;
-const mostBytes = 32 << 20; // total size of the cached states
+const maxEntries = 256;
+const maxBytes = 32 << 20; // total size of the cached states
 
 /**
  * Validates and returns an adapter's options. It also accepts a bare client, as Python does, so
@@ -110,13 +110,13 @@ export class Remembered {
   size = 0;
   /** The number of queued or running operations. */
   users = 0;
-  #turn: Promise<unknown> = Promise.resolve();
+  #queue: Promise<unknown> = Promise.resolve();
 
   /** Runs `work` after all earlier operations have finished. */
   protected async inTurn<T>(work: () => Promise<T>): Promise<T> {
     this.users++;
-    const turn = this.#turn.then(work);
-    this.#turn = turn.catch(() => {});
+    const turn = this.#queue.then(work);
+    this.#queue = turn.catch(() => {});
     try {
       return await turn;
     } finally {
@@ -128,7 +128,7 @@ export class Remembered {
 /** An LRU cache with one object per agent. Objects that are in use are never evicted. */
 export class Recent<T extends Remembered> {
   readonly #make: (agent: string) => T;
-  readonly #found = new Map<string, T>(); // least recently used first
+  readonly #entries = new Map<string, T>(); // least recently used first
 
   /** `make` creates the object for an agent name. */
   constructor(make: (agent: string) => T) {
@@ -137,15 +137,15 @@ export class Recent<T extends Remembered> {
 
   /** Returns the object for an agent's name. */
   get(agent: string): T {
-    const found = this.#found.get(agent) ?? this.#make(agent);
-    this.#found.delete(agent);
-    this.#found.set(agent, found);
+    const found = this.#entries.get(agent) ?? this.#make(agent);
+    this.#entries.delete(agent);
+    this.#entries.set(agent, found);
     let size = 0;
-    for (const other of this.#found.values()) size += other.size;
-    for (const [name, other] of this.#found) {
-      if (this.#found.size <= most && size <= mostBytes) break;
+    for (const other of this.#entries.values()) size += other.size;
+    for (const [name, other] of this.#entries) {
+      if (this.#entries.size <= maxEntries && size <= maxBytes) break;
       if (other === found || other.users > 0) continue;
-      this.#found.delete(name);
+      this.#entries.delete(name);
       size -= other.size;
     }
     return found;

@@ -4,14 +4,14 @@
 // Schedules when a worker checks each job. The queue may not fit in memory, so the agenda drops
 // jobs, and signals when the worker must list the queue to find them again.
 
-const longestTimer = 2 ** 31 - 1;
+const maxTimer = 2 ** 31 - 1;
 
-/** @internal Holds up to `max` jobs that are due, and up to `max` jobs that are due later. */
+/** @internal Holds up to `limit` jobs that are due, and up to `limit` jobs that are due later. */
 export class Agenda {
   /** The jobs to check now, oldest first. */
   readonly #due = new Set<string>();
   readonly #later = new Map<string, { at: number; timer: ReturnType<typeof setTimeout> }>();
-  readonly #most: number;
+  readonly #max: number;
   readonly #onDue: () => void;
   /** The time when the first dropped job is due. */
   #missed = Number.POSITIVE_INFINITY;
@@ -20,8 +20,8 @@ export class Agenda {
   #wake = () => {};
 
   /** `onDue` is called when a job may have become due. */
-  constructor(most: number, onDue: () => void) {
-    this.#most = most;
+  constructor(limit: number, onDue: () => void) {
+    this.#max = limit;
     this.#onDue = onDue;
   }
 
@@ -37,7 +37,7 @@ export class Agenda {
     this.#cancel(name);
     if (this.#isClosed) return;
     if (ms !== undefined && ms > 0) this.#postpone(name, ms);
-    else if (ms !== undefined && this.#due.size < this.#most) this.#due.add(name);
+    else if (ms !== undefined && this.#due.size < this.#max) this.#due.add(name);
     else if (ms !== undefined && !this.#due.has(name)) this.#miss(0);
     this.#onDue();
   }
@@ -47,7 +47,7 @@ export class Agenda {
    * the listing, and is kept.
    */
   async found(name: string, at: number): Promise<void> {
-    while (!this.#isClosed && !(at > Date.now()) && this.#due.size >= this.#most) await this.#change(longestTimer);
+    while (!this.#isClosed && !(at > Date.now()) && this.#due.size >= this.#max) await this.#change(maxTimer);
     if (!this.#later.has(name)) this.plan(name, at - Date.now());
   }
 
@@ -88,10 +88,10 @@ export class Agenda {
   #postpone(name: string, ms: number): void {
     const at = Date.now() + ms;
     if (at >= this.#missed) return; // the next listing will find it
-    this.#later.set(name, { at, timer: setTimeout(() => this.plan(name, 0), Math.min(ms, longestTimer)) });
-    if (this.#later.size <= this.#most) return;
+    this.#later.set(name, { at, timer: setTimeout(() => this.plan(name, 0), Math.min(ms, maxTimer)) });
+    if (this.#later.size <= this.#max) return;
     const byTime = [...this.#later].sort(([, a], [, b]) => a.at - b.at);
-    for (const [forgotten, plan] of byTime.slice(Math.ceil(this.#most / 2))) {
+    for (const [forgotten, plan] of byTime.slice(Math.ceil(this.#max / 2))) {
       this.#cancel(forgotten);
       this.#miss(plan.at);
     }
@@ -111,7 +111,7 @@ export class Agenda {
     let timer: ReturnType<typeof setTimeout> | undefined;
     await new Promise<void>((resolve) => {
       this.#wake = resolve;
-      timer = setTimeout(resolve, Math.min(ms, longestTimer));
+      timer = setTimeout(resolve, Math.min(ms, maxTimer));
     });
     clearTimeout(timer);
   }

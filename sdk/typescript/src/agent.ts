@@ -1,6 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
+import { type Saving, type Sending, saveAll } from "./batch.js";
 import { base64, hex, random, sha256 } from "./bytes.js";
 import type { Hawser } from "./client.js";
 import { deltaType, difference } from "./delta.js";
@@ -14,19 +15,18 @@ import {
 } from "./effect.js";
 import { corrupt, HawserError, hasCode, invalid } from "./errors.js";
 import { inEffect } from "./health.js";
-import { type ClaimOptions, type Hold, hold, longPoll } from "./hold.js";
 import { type Answer, type Call, timeFor } from "./http.js";
+import { type ClaimOptions, type Hold, hold, longPoll } from "./lease.js";
 import { Message } from "./message.js";
 import { answers } from "./question.js";
 import type { IfChanged } from "./recorded.js";
-import { type Saving, type Sending, saveAll } from "./several.js";
 import { decode, type Encoded, encode, json } from "./state.js";
 import { type AgentInfo, type Diff, labelHeader, labelQuery, lastSave, type Version } from "./version.js";
 
 // A handle caches the last state if its size in bytes is in this range, and sends deltas to remote
 // nodes.
-const leastDelta = 64 << 10;
-const mostDelta = 16 << 20;
+const minDelta = 64 << 10;
+const maxDelta = 16 << 20;
 
 /** Options for `Agent.save`. */
 export interface SaveOptions {
@@ -77,7 +77,7 @@ export class Agent {
   #head = 0;
   #seen: string | undefined;
   /** A save whose response was lost. The next save finds out whether it was applied. */
-  #lost: { parent: number; sha256: string; what: string } | undefined;
+  #lostSave: { parent: number; sha256: string; what: string } | undefined;
   /** The base state for the next delta, if a delta is worthwhile. */
   #base: Encoded["data"] | undefined;
   /** The number of the last message that receive has returned. */
@@ -108,11 +108,11 @@ export class Agent {
 
   /** @internal Sets the version that the next save is based on. */
   stand(head: number, seen?: string | null, state?: Encoded["data"]): void {
-    const isWorthIt = this.db.sendsDeltas && state && state.length >= leastDelta && state.length <= mostDelta;
+    const isWorthIt = this.db.sendsDeltas && state && state.length >= minDelta && state.length <= maxDelta;
     this.#base = isWorthIt ? state : undefined;
     this.#head = head;
     this.#seen = seen ?? undefined;
-    this.#lost = undefined;
+    this.#lostSave = undefined;
   }
 
   /**
@@ -146,13 +146,13 @@ export class Agent {
     for (;;) {
       try {
         if (hasMessages) return (await saveAll(this.db, [[this, saving]]))[0] as Version;
-        return this.#made(await this.#put(data, headers, overwrite), data);
+        return this.#recordVersion(await this.#put(data, headers, overwrite), data);
       } catch (error) {
         const parent = this.#head;
-        if (hasCode(error, "outcome_unknown")) this.#lost = { parent, sha256: hex(digest), what: what() };
+        if (hasCode(error, "outcome_unknown")) this.#lostSave = { parent, sha256: hex(digest), what: what() };
         if (!hasCode(error, "conflict")) throw error;
-        const lost = this.#lost;
-        this.#lost = undefined;
+        const lost = this.#lostSave;
+        this.#lostSave = undefined;
         const found = error.version;
         const isOwn =
           found && found.parent === lost?.parent && found.sha256 === lost.sha256 && found.instance === this.db.instance;
@@ -224,7 +224,7 @@ export class Agent {
     });
   }
 
-  #made(answer: Answer, state?: Encoded["data"]): Version {
+  #recordVersion(answer: Answer, state?: Encoded["data"]): Version {
     const version = answer.json() as Version;
     this.stand(version.version, answer.headers.get("Hawser-Seen"), state);
     return version;
@@ -306,7 +306,7 @@ export class Agent {
   /** Creates a new version with the state of an older version. */
   async rollback(version: number): Promise<Version> {
     if (this.#head === 0) this.#head = await this.#newestNumber();
-    return this.#made(
+    return this.#recordVersion(
       await this.#change("POST", "rollback", JSON.stringify({ version }), { "Content-Type": json }, this.#condition()),
     );
   }
@@ -318,7 +318,7 @@ export class Agent {
   async fork(name: string, options: { version?: number } = {}): Promise<Agent> {
     const body = JSON.stringify({ from: { agent: this.name, version: options.version ?? 0 } });
     const to = new Agent(this.db, name);
-    to.#made(await to.#change("POST", "fork", body, { "Content-Type": json }, {}));
+    to.#recordVersion(await to.#change("POST", "fork", body, { "Content-Type": json }, {}));
     return to;
   }
 

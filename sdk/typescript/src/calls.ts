@@ -33,12 +33,12 @@ export interface CallPolicyOptions {
   perSecond?: number;
 }
 
-const failures = 5; // consecutive failures that open the breaker
+const breakerThreshold = 5; // consecutive failures that open the breaker
 const openFor = 3000;
-const mostPauses = 3; // maximum delay, as a multiple of the first
-const mostAsked = 60_000; // longest Retry-After that is honored, in ms
-const mostTimer = 2 ** 31 - 1;
-const look = 20; // ms between checks for a free slot
+const maxBackoffFactor = 3; // maximum delay, as a multiple of the first
+const maxRequestedDelay = 60_000; // longest Retry-After that is honored, in ms
+const maxTimer = 2 ** 31 - 1;
+const pollInterval = 20; // ms between checks for a free slot
 
 /**
  * Retries, a circuit breaker, a timeout and rate limits for calls to one target. Reuse one policy
@@ -54,7 +54,7 @@ export class CallPolicy {
   #next = 0;
   #openUntil = 0;
   /** Whether the trial attempt of a half-open breaker is in flight. */
-  #isTrying = false;
+  #isTrialRunning = false;
 
   /** Creates a policy with a closed breaker. */
   constructor(target: string, options: CallPolicyOptions = {}) {
@@ -81,22 +81,22 @@ export class CallPolicy {
     let last: unknown;
     for (let made = 1; ; made++) {
       const isTrial = await this.#enter(made - 1, last, signal);
-      let isWell: boolean | undefined; // stays undefined for a cancelled attempt
+      let isHealthy: boolean | undefined; // stays undefined for a cancelled attempt
       try {
         const result = await this.#attempt(work, signal);
-        isWell = true;
+        isHealthy = true;
         return result;
       } catch (error) {
         signal?.throwIfAborted();
         last = error;
-        isWell = isPermanent(error);
-        if (isWell) throw error;
+        isHealthy = isPermanent(error);
+        if (isHealthy) throw error;
       } finally {
-        this.#leave(isTrial, isWell);
+        this.#leave(isTrial, isHealthy);
       }
       if (made >= this.options.attempts || !this.mayRepeat(last)) throw this.#failure(made, last);
-      const backoff = this.options.pause * Math.min(made, mostPauses) * (0.5 + Math.random());
-      await sleep(Math.max(backoff, Math.min(retryAfterMs(last), mostAsked)), signal);
+      const backoff = this.options.pause * Math.min(made, maxBackoffFactor) * (0.5 + Math.random());
+      await sleep(Math.max(backoff, Math.min(retryAfterMs(last), maxRequestedDelay)), signal);
     }
   }
 
@@ -110,7 +110,7 @@ export class CallPolicy {
     const { timeout } = this.options;
     const late = new AbortController();
     const reason = () => new DOMException(`no answer within the policy's timeout of ${timeout} ms`, "TimeoutError");
-    const timer = setTimeout(() => late.abort(reason()), Math.min(timeout, mostTimer));
+    const timer = setTimeout(() => late.abort(reason()), Math.min(timeout, maxTimer));
     const signal = outer ? AbortSignal.any([outer, late.signal]) : late.signal;
     try {
       return await unlessAborted(
@@ -133,23 +133,23 @@ export class CallPolicy {
     for (;;) {
       signal?.throwIfAborted();
       const now = performance.now();
-      const isOpen = this.#failures >= failures;
-      if (isOpen && (now < this.#openUntil || this.#isTrying)) throw this.#failure(made, last, "the breaker is open");
+      const isOpen = this.#failures >= breakerThreshold;
+      if (isOpen && (now < this.#openUntil || this.#isTrialRunning)) throw this.#failure(made, last, "the breaker is open");
       if (this.#running < this.options.concurrent && now >= this.#next) {
         this.#running++;
         this.#next = now + 1000 / this.options.perSecond;
-        this.#isTrying ||= isOpen;
+        this.#isTrialRunning ||= isOpen;
         return isOpen;
       }
-      await sleep(now < this.#next ? this.#next - now : look, signal);
+      await sleep(now < this.#next ? this.#next - now : pollInterval, signal);
     }
   }
 
-  #leave(isTrial: boolean, isWell: boolean | undefined): void {
+  #leave(isTrial: boolean, isHealthy: boolean | undefined): void {
     this.#running--;
-    if (isTrial) this.#isTrying = false;
-    if (isWell === undefined) return;
-    this.#failures = isWell ? 0 : this.#failures + 1;
+    if (isTrial) this.#isTrialRunning = false;
+    if (isHealthy === undefined) return;
+    this.#failures = isHealthy ? 0 : this.#failures + 1;
     this.#openUntil = performance.now() + openFor;
   }
 }

@@ -2,19 +2,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { Agent, type ReceiveOptions } from "./agent.js";
+import { loadAll, saveAll, Transaction } from "./batch.js";
 import { random } from "./bytes.js";
 import { CallPolicy, type CallPolicyOptions } from "./calls.js";
-import { hold, Keeper, type Lock, type LockOptions } from "./hold.js";
+import { Credentials, environment } from "./credentials.js";
 import { type Answer, type Call, defaultUrl, Transport } from "./http.js";
+import { hold, LeaseKeeper, type Lock, type LockOptions } from "./lease.js";
 import { type Message, Sender } from "./message.js";
-import { environment, Proof } from "./proof.js";
 import { Questions } from "./question.js";
 import { type RegisterOptions, type Registration, register, Service } from "./registry.js";
 import { type RetentionOptions, rulesOf } from "./retention.js";
 import { Runner, type RunOptions, type Step } from "./run.js";
 import { variable } from "./runtime.js";
 import { parseAddresses } from "./setting.js";
-import { loadAll, saveAll, Transaction } from "./several.js";
 import { encode, json } from "./state.js";
 import type { AgentInfo, Version, VersionRef } from "./version.js";
 import { type TransactOptions, transact } from "./votes.js";
@@ -65,7 +65,7 @@ export class Hawser {
   /** The namespace of the client's agents. */
   readonly namespace: string;
   /** @internal */
-  readonly keeper: Keeper;
+  readonly keeper: LeaseKeeper;
   /** @internal */
   readonly sender = new Sender(this);
   /** @internal Whether large states are saved as deltas. */
@@ -78,17 +78,17 @@ export class Hawser {
   /** Creates a client from options or a URL. It connects on first use. */
   constructor(given: HawserOptions | string = {}) {
     const options = typeof given === "string" ? { url: given } : given;
-    const said = environment(options.context, Boolean(options.url));
-    this.namespace = options.namespace || said("HAWSER_NAMESPACE") || "default";
+    const lookup = environment(options.context, Boolean(options.url));
+    this.namespace = options.namespace || lookup("HAWSER_NAMESPACE") || "default";
     this.#instance = options.instance || variable("HAWSER_INSTANCE");
     this.#transport = new Transport(
-      parseAddresses(options.url || said("HAWSER_URL") || defaultUrl),
+      parseAddresses(options.url || lookup("HAWSER_URL") || defaultUrl),
       options.timeout ?? 10_000,
-      new Proof(options, said),
+      new Credentials(options, lookup),
     );
     this.isLocal = this.#transport.isLocal;
     this.sendsDeltas = !this.isLocal;
-    this.keeper = new Keeper(this.#transport);
+    this.keeper = new LeaseKeeper(this.#transport);
   }
 
   /** The name that identifies this process to other processes. */

@@ -8,9 +8,9 @@ import { type Bytes, join } from "./bytes.js";
 export const deltaType = "application/vnd.hawser.delta";
 const anchor = 16; // length in bytes of the match that resynchronizes after a change
 const firstReach = 16; // bytes from a change to the first anchor; each further anchor is four times as far
-const mostInserted = 1 << 20;
-const mostCopies = 1000;
-const mostLooks = 1 << 20; // candidate anchor positions to compare; this many take 0.3 s
+const maxInserted = 1 << 20;
+const maxCopies = 1000;
+const maxProbes = 1 << 20; // candidate anchor positions to compare; this many take 0.3 s
 
 /**
  * Returns a delta that turns `base` into `state`, or undefined if they differ too much. It detects
@@ -21,11 +21,11 @@ export function difference(base: Bytes, state: Bytes): Bytes | undefined {
   const literals: Bytes[] = [];
   let inserted = 0;
   let at = 0; // where in base the last copy ended
-  const looks = { left: mostLooks };
+  const probes = { left: maxProbes };
   for (let done = 0, copies = 1; done < state.length; copies++) {
-    const { start, insert, same } = nextCopy(base, at, state, done, looks);
+    const { start, insert, same } = nextCopy(base, at, state, done, probes);
     inserted += insert;
-    if (inserted > Math.min(state.length / 2, mostInserted) || copies > mostCopies || looks.left < 0) return undefined;
+    if (inserted > Math.min(state.length / 2, maxInserted) || copies > maxCopies || probes.left < 0) return undefined;
     literals.push(state.subarray(done, done + insert));
     operations.push(...uvarint(insert));
     if (same > 0) operations.push(...uvarint(start >= at ? 2 * (start - at) : 2 * (at - start) - 1), ...uvarint(same));
@@ -75,42 +75,46 @@ export function apply(base: Bytes, delta: Bytes): Bytes {
 }
 
 /** Returns where in base the next copy begins, how much to insert before it, and its length. */
-function nextCopy(base: Bytes, at: number, state: Bytes, done: number, looks: { left: number }) {
-  const same = alike(base, at, state, done);
+function nextCopy(base: Bytes, at: number, state: Bytes, done: number, probes: { left: number }) {
+  const same = commonPrefix(base, at, state, done);
   if (same > 0) return { start: at, insert: 0, same };
   for (let reach = firstReach; at + reach + anchor <= base.length; reach *= 4) {
-    const found = find(state, base.subarray(at + reach, at + reach + anchor), done, done + 2 * reach, looks);
+    const found = find(state, base.subarray(at + reach, at + reach + anchor), done, done + 2 * reach, probes);
     if (found < 0) continue;
-    const before = alikeBefore(base, at, at + reach, state, done, found);
-    return { start: at + reach - before, insert: found - before - done, same: before + alike(base, at + reach, state, found) };
+    const before = commonSuffix(base, at, at + reach, state, done, found);
+    return {
+      start: at + reach - before,
+      insert: found - before - done,
+      same: before + commonPrefix(base, at + reach, state, found),
+    };
   }
   // Near the end of base: what follows the change may be shorter than an anchor.
-  const rest = alikeBefore(base, at, base.length, state, done, state.length);
+  const rest = commonSuffix(base, at, base.length, state, done, state.length);
   return { start: base.length - rest, insert: state.length - done - rest, same: rest };
 }
 
 /** Returns the first index of `wanted` between `from` and `to`, or -1. */
-function find(state: Bytes, wanted: Bytes, from: number, to: number, looks: { left: number }): number {
+function find(state: Bytes, wanted: Bytes, from: number, to: number, probes: { left: number }): number {
   for (let i = state.indexOf(wanted[0] as number, from); i >= 0 && i <= to; i = state.indexOf(wanted[0] as number, i + 1)) {
-    if (looks.left-- < 0) return -1;
-    if (i + wanted.length <= state.length && alike(wanted, 0, state, i) === wanted.length) return i;
+    if (probes.left-- < 0) return -1;
+    if (i + wanted.length <= state.length && commonPrefix(wanted, 0, state, i) === wanted.length) return i;
   }
   return -1;
 }
 
 /** Returns the length of the common prefix of a[i:] and b[j:]. */
-function alike(a: Bytes, i: number, b: Bytes, j: number): number {
-  const most = Math.min(a.length - i, b.length - j);
+function commonPrefix(a: Bytes, i: number, b: Bytes, j: number): number {
+  const max = Math.min(a.length - i, b.length - j);
   let same = 0;
-  while (same < most && a[i + same] === b[j + same]) same++;
+  while (same < max && a[i + same] === b[j + same]) same++;
   return same;
 }
 
 /** Returns the length of the common suffix of a[i:aEnd] and b[j:bEnd]. */
-function alikeBefore(a: Bytes, i: number, aEnd: number, b: Bytes, j: number, bEnd: number): number {
-  const most = Math.min(aEnd - i, bEnd - j);
+function commonSuffix(a: Bytes, i: number, aEnd: number, b: Bytes, j: number, bEnd: number): number {
+  const max = Math.min(aEnd - i, bEnd - j);
   let same = 0;
-  while (same < most && a[aEnd - same - 1] === b[bEnd - same - 1]) same++;
+  while (same < max && a[aEnd - same - 1] === b[bEnd - same - 1]) same++;
   return same;
 }
 

@@ -14,9 +14,9 @@ import { decodeResult, encodeResult, unpack } from "./result.js";
 import { decodeJson, stringify } from "./state.js";
 
 /** How long to retry recording an outcome while the cluster is unavailable, in ms. */
-const recordTime = 300_000;
-const mostResult = 1_000_000;
-const mostReason = 256;
+const recordTimeout = 300_000;
+const maxResult = 1_000_000;
+const maxReason = 256;
 /** Recorded in place of a result. */
 const notKept = "hawser: this effect has happened, and its result is not kept";
 /** The receipts of each client. */
@@ -210,7 +210,7 @@ class Attempt {
   /** Records an outcome, and retries while the cluster is unavailable. */
   async #record(outcome: Receipt["outcome"]): Promise<void> {
     Object.assign(this.#receipt, { stage: "not recorded", outcome });
-    const end = performance.now() + recordTime;
+    const end = performance.now() + recordTimeout;
     for (;;) {
       try {
         return await this.#finish();
@@ -231,7 +231,7 @@ class Attempt {
         headers: this.#headers(),
         body,
       });
-    if (failed || (text !== undefined && text.length <= mostResult)) {
+    if (failed || (text !== undefined && text.length <= maxResult)) {
       try {
         await put(text ?? "");
         this.#receipt.stage = "nothing";
@@ -260,6 +260,6 @@ function isStream(value: unknown): boolean {
  */
 function reasonOf(error: Error): string {
   const text = error.message.replace(/\p{C}/gu, " ");
-  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(mostReason));
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(maxReason));
   return text.slice(0, read).trim() || "it did not happen";
 }

@@ -6,9 +6,9 @@
 import type { AsyncLocalStorage } from "node:async_hooks";
 import type { AddressInfo } from "node:net";
 import type { Agent } from "./agent.js";
-import { type Hold, hold } from "./hold.js";
+import { HangDetector, hang, rule } from "./hang.js";
 import { sleep } from "./http.js";
-import { hang, Pulse, rule } from "./pulse.js";
+import { type Hold, hold } from "./lease.js";
 import { builtin } from "./runtime.js";
 import { scrub } from "./scrub.js";
 
@@ -43,16 +43,16 @@ export interface HealthOptions {
   failover?: boolean;
 }
 
-const failures = 3; // consecutive failed runs after which a check fails
-const most = { metrics: 16, name: 64, problem: 256 }; // limits of a report; string lengths are in bytes
+const failureThreshold = 3; // consecutive failed runs after which a check fails
+const limits = { metrics: 16, name: 64, problem: 256 }; // limits of a report; string lengths are in bytes
 
 /** Truncates a string to at most `bytes` bytes of UTF-8. */
-function cut(text: string, bytes: number): string {
+function truncate(text: string, bytes: number): string {
   return new TextDecoder().decode(new TextEncoder().encode(text).subarray(0, bytes), { stream: true });
 }
 
 /** Runs one check periodically. */
-class Watch {
+class CheckRunner {
   metrics: [string, number][] = [];
   hasPassed = false;
   readonly check: Required<Check>;
@@ -70,7 +70,7 @@ class Watch {
 
   /** Why the check fails, or "". A check that has never passed fails at once. */
   get problem(): string {
-    return this.#failures >= (this.hasPassed ? failures : 1) ? `${this.#name}: ${this.#error}` : "";
+    return this.#failures >= (this.hasPassed ? failureThreshold : 1) ? `${this.#name}: ${this.#error}` : "";
   }
 
   async run(stop: AbortSignal): Promise<void> {
@@ -94,7 +94,7 @@ class Watch {
       const found = await this.check.run(signal);
       const values: [string, unknown][] = found?.constructor === Object ? Object.entries(found) : [["", found]];
       this.metrics = values.flatMap(([key, value]) =>
-        Number.isFinite(value) ? [[cut(`${this.#name} ${key}`.trim(), most.name), value as number]] : [],
+        Number.isFinite(value) ? [[truncate(`${this.#name} ${key}`.trim(), limits.name), value as number]] : [],
       );
       return found === false ? "it returned false" : "";
     } catch (error) {
@@ -103,16 +103,16 @@ class Watch {
   }
 }
 
-const running = new Set<Vitals>();
-let current: AsyncLocalStorage<Pulse> | undefined;
+const running = new Set<HealthMonitor>();
+let current: AsyncLocalStorage<HangDetector> | undefined;
 
 /** The health of an agent in this process, for reports to the cluster and for probes. */
-export class Vitals {
-  readonly pulse: Pulse;
+export class HealthMonitor {
+  readonly pulse: HangDetector;
   readonly #agent: Agent;
   readonly #failover: boolean;
   readonly #isDefault: boolean;
-  readonly #watches: Watch[];
+  readonly #runners: CheckRunner[];
   /** The claim that the process has or waits for. */
   #hold: Hold | undefined;
 
@@ -120,8 +120,8 @@ export class Vitals {
     this.#agent = agent;
     this.#failover = failover;
     this.#isDefault = failover && stepLimit === undefined;
-    this.pulse = new Pulse(this.#isDefault ? undefined : (stepLimit ?? Number.POSITIVE_INFINITY));
-    this.#watches = Object.entries(checks).map(([name, check]) => new Watch(name, check));
+    this.pulse = new HangDetector(this.#isDefault ? undefined : (stepLimit ?? Number.POSITIVE_INFINITY));
+    this.#runners = Object.entries(checks).map(([name, check]) => new CheckRunner(name, check));
   }
 
   /** Starts monitoring the steps that run under a claim. */
@@ -135,7 +135,7 @@ export class Vitals {
   /** Runs the checks, and answers probes, while `work` runs. */
   async running<T>(work: () => Promise<T>): Promise<T> {
     const stop = new AbortController();
-    const loops = this.#watches.map((watch) => watch.run(stop.signal));
+    const loops = this.#runners.map((watch) => watch.run(stop.signal));
     const ended = Promise.allSettled(this.#isDefault ? [...loops, this.#stayVisible(stop.signal)] : loops);
     running.add(this);
     try {
@@ -149,20 +149,20 @@ export class Vitals {
   }
 
   #problem(): string {
-    return this.#watches.flatMap(({ check, problem }) => (problem && !check.readyOnly ? [problem] : [])).join("; ");
+    return this.#runners.flatMap(({ check, problem }) => (problem && !check.readyOnly ? [problem] : [])).join("; ");
   }
 
   /** Returns the part of a report by which the leader decides on failover. */
   report(): object {
-    const metrics = Object.fromEntries(this.#watches.flatMap((watch) => watch.metrics).slice(0, most.metrics));
-    const problem = cut(this.#problem(), most.problem);
+    const metrics = Object.fromEntries(this.#runners.flatMap((watch) => watch.metrics).slice(0, limits.metrics));
+    const problem = truncate(this.#problem(), limits.problem);
     return { problem, metrics, yield: this.#failover, silence: this.pulse.tell(), byHabit: this.#isDefault };
   }
 
   /** Returns the agent's entry in a probe response. */
   status(): { agent: string; state: string; problem: string; ready: boolean } {
     const problem = hang(this.pulse.silence, this.#isDefault) || this.#problem();
-    const ready = !problem && this.#watches.every((watch) => watch.hasPassed && !watch.problem);
+    const ready = !problem && this.#runners.every((watch) => watch.hasPassed && !watch.problem);
     const isActive = this.#hold?.fence && !this.#hold.signal.aborted;
     return { agent: this.#agent.name, state: isActive ? "active" : "waiting", problem, ready };
   }
@@ -176,12 +176,12 @@ export class Vitals {
   async #stayVisible(stop: AbortSignal): Promise<void> {
     for (let since = performance.now(); ; await sleep(1000, stop)) {
       if (!this.#isStuck) since = performance.now();
-      else if (performance.now() - since > rule.stuck) await this.#standIn(stop).catch(() => {}); // the next attempt may succeed
+      else if (performance.now() - since > rule.stuck) await this.#claimToReportHang(stop).catch(() => {}); // the next attempt may succeed
     }
   }
 
   /** Holds a claim under which nothing runs, only to report the hang. */
-  async #standIn(signal: AbortSignal): Promise<void> {
+  async #claimToReportHang(signal: AbortSignal): Promise<void> {
     const { db, name } = this.#agent;
     const { silence } = this.pulse;
     const claimants = async () => {
@@ -214,14 +214,14 @@ export function inEffect<T>(work: () => Promise<T>): Promise<T> {
  * no agent.
  */
 export function probe(path: string): Response {
-  const agents = [...running].map((vitals) => vitals.status());
+  const agents = [...running].map((monitor) => monitor.status());
   const isReady = agents.length > 0 && agents.every(({ ready }) => ready);
-  const isWell = new Map([
+  const isHealthy = new Map([
     ["/health", agents.every(({ problem }) => !problem)],
     ["/ready", isReady],
     ["/ready?active=only", isReady && agents.some(({ state }) => state === "active")],
   ]).get(path);
-  return isWell === undefined ? Response.json([], { status: 404 }) : Response.json(agents, { status: isWell ? 200 : 503 });
+  return isHealthy === undefined ? Response.json([], { status: 404 }) : Response.json(agents, { status: isHealthy ? 200 : 503 });
 }
 
 /** A probe server. It does not keep the process alive. */

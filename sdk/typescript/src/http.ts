@@ -4,19 +4,19 @@
 // The HTTP transport, with retries and failover between nodes.
 
 import { type Bytes, random } from "./bytes.js";
+import { type CredentialSettings, Credentials } from "./credentials.js";
 import { HawserError, invalid, type Problem } from "./errors.js";
-import { Proof, type ProofSettings } from "./proof.js";
 import { delayIn } from "./retry-after.js";
 import { piece, send } from "./send.js";
 import { parse } from "./state.js";
 
 export const defaultUrl = "http://127.0.0.1:7480";
 const firstAttempt = 2000; // timeout in ms of the first attempt, if there are other nodes
-const leastAttempt = 100; // minimum timeout in ms, so that the last attempt has a chance
+const minAttempt = 100; // minimum timeout in ms, so that the last attempt has a chance
 const bytesPerMs = 10_000; // throughput of a slow node, from which the extra time for a large state is computed
 const slices = 4; // slices per timeout; a blocked event loop uses up only one
-const firstPause = 50;
-const lastPause = 1000;
+const minBackoff = 50;
+const maxBackoff = 1000;
 
 /** Options for a request to the HTTP API. */
 export interface Call {
@@ -72,7 +72,7 @@ export const sleep = (ms: number, signal?: AbortSignal): Promise<void> =>
   });
 
 /** The settings that another thread needs to call the same nodes with the same credentials. */
-export interface Settings extends ProofSettings {
+export interface Settings extends CredentialSettings {
   urls: string;
 }
 
@@ -80,28 +80,28 @@ export interface Settings extends ProofSettings {
 export class Transport {
   readonly #given: string;
   readonly #urls: string[];
-  readonly #proof: Proof;
+  readonly #credentials: Credentials;
   readonly #timeout: number;
   /** Whether all nodes are on this machine. */
   readonly isLocal: boolean;
   #best = 0; // the node that answered last
 
-  constructor(urls: string, timeout: number, proof: Proof) {
+  constructor(urls: string, timeout: number, credentials: Credentials) {
     this.#urls = urls.split(",").flatMap((url) => (url.trim() ? [origin(url.trim())] : []));
     if (this.#urls.length === 0) throw invalid(`no address of a node is given; the one of this machine is ${defaultUrl}`);
     this.isLocal = this.#urls.every((url) => /^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:\d+)?$/.test(url));
     this.#given = urls;
     this.#timeout = timeout;
-    this.#proof = proof;
+    this.#credentials = credentials;
   }
 
   /** Recreates the transport of another thread. Each of its calls needs a `timeout`. */
   static of({ urls, sources, texts }: Settings): Transport {
-    return new Transport(urls, 0, new Proof(sources, () => undefined, texts));
+    return new Transport(urls, 0, new Credentials(sources, () => undefined, texts));
   }
 
   settings(): Settings {
-    return { urls: this.#given, ...this.#proof.settings() };
+    return { urls: this.#given, ...this.#credentials.settings() };
   }
 
   /** Returns a node's response, or throws the node's error. */
@@ -112,38 +112,46 @@ export class Transport {
       throw invalid(`${JSON.stringify(path)}: a name has no segment "." or ".."`);
     }
     const target = `/v1/${segments.map(encodeURIComponent).join("/")}${search(call.query ?? {})}`;
-    const headers: Record<string, string> = { ...this.#proof.headers(), ...call.headers };
+    const headers: Record<string, string> = { ...this.#credentials.headers(), ...call.headers };
     const extra = (call.wait ?? 0) + (2 * (call.body?.length ?? 0)) / bytesPerMs;
     const timeout = call.timeout ?? this.#timeout;
     let end = performance.now() + timeout + extra;
-    const least = Math.min(timeout / 4, leastAttempt);
+    const minLimit = Math.min(timeout / 4, minAttempt);
     const restores = path === "states" || (method === "GET" && /^(state|diff)\//.test(path));
     const carries = restores || (call.body?.length ?? 0) > piece;
     let sent = 0;
-    let pause = firstPause;
+    let pause = minBackoff;
     const notBefore = new Map<number, number>(); // for each node that sent Retry-After
     for (let attempt = 1; ; attempt++) {
       const { place } = this.#nextNode(notBefore);
       const url = this.#urls[place] as string;
       const first = call.attempt ?? firstAttempt;
-      let limit = Math.max(end - performance.now(), call.wait ? call.wait + first : least); // a retried long poll gets its full wait
+      let limit = Math.max(end - performance.now(), call.wait ? call.wait + first : minLimit); // a retried long poll gets its full wait
       if (this.#urls.length > 1) {
         const round = Math.floor((attempt - 1) / this.#urls.length);
         limit = Math.min(limit, first * 2 ** round + extra);
       }
       if (call.write && sent > 0) headers["Hawser-Attempt"] = String(sent + 1);
       call.signal?.throwIfAborted();
-      const patience = new Patience(limit, call.signal, call.timeout === undefined ? Number.POSITIVE_INFINITY : end);
+      const idleTimeout = new IdleTimeout(limit, call.signal, call.timeout === undefined ? Number.POSITIVE_INFINITY : end);
       if (carries) {
         const id = random(16);
         headers["Progress-Id"] = id;
-        patience.ask = (signal) => stillAt(url, id, this.#proof, signal);
+        idleTimeout.ask = (signal) => fetchIdleTime(url, id, this.#credentials, signal);
       }
-      const { answer, error, reached, delay } = await exchange(url, method, target, headers, call, patience, this.#proof);
-      end += patience.blocked;
+      const { answer, error, reached, delay } = await exchange(
+        url,
+        method,
+        target,
+        headers,
+        call,
+        idleTimeout,
+        this.#credentials,
+      );
+      end += idleTimeout.blocked;
       // Charge every attempt part of the timeout, or transfers that keep breaking could be retried
       // forever.
-      if (call.timeout === undefined) end += Math.max(patience.lasted - timeout / 4, 0);
+      if (call.timeout === undefined) end += Math.max(idleTimeout.lasted - timeout / 4, 0);
       if (answer) return answer;
       if (error.retry === "never") throw error;
       if (reached && error.retry === "same-id") sent++;
@@ -152,7 +160,7 @@ export class Transport {
       let rest = 0;
       if (attempt % this.#urls.length === 0 || (error.retry === "backoff" && reached)) {
         rest = pause * (0.5 + Math.random() / 2);
-        pause = Math.min(2 * pause, lastPause);
+        pause = Math.min(2 * pause, maxBackoff);
       }
       const requested = this.#nextNode(notBefore).delay;
       rest = Math.max(rest, requested);
@@ -221,27 +229,27 @@ async function exchange(
   target: string,
   headers: Record<string, string>,
   call: Call,
-  patience: Patience,
-  proof: Proof,
+  idleTimeout: IdleTimeout,
+  credentials: Credentials,
 ): Promise<Exchange> {
-  const { signal, limit } = patience;
-  const moved = () => patience.moved();
+  const { signal, limit } = idleTimeout;
+  const moved = () => idleTimeout.moved();
   let received = 0;
-  const came = (size: number) => {
+  const onChunk = (size: number) => {
     received += size;
     if (received > piece) moved();
   };
   try {
-    const reply = await send({ method, url: url + target, headers, body: call.body, signal, tls: proof.tls(url), moved });
+    const reply = await send({ method, url: url + target, headers, body: call.body, signal, tls: credentials.tls(url), moved });
     if (call.silence && isResult(reply)) {
-      const stream = patience.each(reply.chunks(), call.silence);
+      const stream = idleTimeout.each(reply.chunks(), call.silence);
       return { answer: answerOf(reply, new Uint8Array(), stream), reached: true };
     }
-    const answer = answerOf(reply, await reply.bytes(came));
-    patience.end();
+    const answer = answerOf(reply, await reply.bytes(onChunk));
+    idleTimeout.end();
     return isResult(answer) ? { answer, reached: true } : { error: errorOf(answer), reached: true, delay: delayOf(answer) };
   } catch (cause) {
-    patience.end();
+    idleTimeout.end();
     call.signal?.throwIfAborted();
     const reached = !isRefusal(cause);
     const reason = signal.aborted ? `no answer within ${Math.round(limit)} ms` : reasonOf(cause);
@@ -258,10 +266,15 @@ async function exchange(
  * Asks a node for how many ms a request has been idle there. Returns undefined if the node does not
  * report it.
  */
-async function stillAt(url: string, id: string, proof: Proof, signal: AbortSignal): Promise<number | undefined> {
+async function fetchIdleTime(
+  url: string,
+  id: string,
+  credentials: Credentials,
+  signal: AbortSignal,
+): Promise<number | undefined> {
   try {
-    const request = { method: "GET", url: `${url}/v1/progress/${id}`, headers: proof.headers(), body: undefined };
-    const reply = await send({ ...request, signal, tls: proof.tls(url) });
+    const request = { method: "GET", url: `${url}/v1/progress/${id}`, headers: credentials.headers(), body: undefined };
+    const reply = await send({ ...request, signal, tls: credentials.tls(url) });
     return (answerOf(reply, await reply.bytes()).json() as { still_ms?: number }).still_ms;
   } catch {
     return undefined;
@@ -273,7 +286,7 @@ async function stillAt(url: string, id: string, proof: Proof, signal: AbortSigna
  * was blocked, it runs timers before it reads responses. The timeout is therefore counted in
  * slices, and a late slice counts as only one.
  */
-class Patience {
+class IdleTimeout {
   readonly limit: number;
   /** The time in ms that was not counted because the event loop was blocked. */
   blocked = 0;
@@ -320,7 +333,7 @@ class Patience {
     this.#count((last - now) / slices, slices);
   }
 
-  async #inquire(): Promise<void> {
+  async #queryProgress(): Promise<void> {
     if (!this.ask || this.#asking || this.#last - performance.now() < this.limit / 8) return;
     this.#asking = new AbortController();
     const still = await this.ask(this.#asking.signal);
@@ -330,7 +343,7 @@ class Patience {
 
   #count(slice: number, left: number): void {
     this.#pause();
-    if (left <= slices / 2) void this.#inquire();
+    if (left <= slices / 2) void this.#queryProgress();
     this.#due = performance.now() + slice;
     this.#timer = setTimeout(left > 1 ? () => this.#count(slice, left - 1) : this.#stop, slice);
   }
@@ -386,7 +399,7 @@ function isResult({ status, headers }: Pick<Answer, "status" | "headers">): bool
 function delayOf({ status, headers }: Answer): number {
   const delay = delayIn(headers) ?? 0;
   // A node sends "Retry-After: 1" with every 503, although most elections end sooner.
-  return status === 503 && headers.get("Hawser-Error") !== null && delay <= lastPause ? 0 : delay;
+  return status === 503 && headers.get("Hawser-Error") !== null && delay <= maxBackoff ? 0 : delay;
 }
 
 /** Returns the error in a response. A response without an error code came from a proxy. */

@@ -15,7 +15,7 @@ import { decodeRow, encodeRow } from "./rows.js";
 import { retryAfterMs } from "./transient.js";
 
 const pause = 1000; // ms to wait after a cluster error
-const longestBackoff = 300_000;
+const maxBackoff = 300_000;
 const recheck = 30_000; // ms until a worker checks a locked job again, if no event comes first
 const remembered = 10_000;
 
@@ -102,7 +102,7 @@ export class Jobs<T> {
       await save(agent, job); // a worker that has lost the lock gets a conflict from now on
       const again = await work(decodeRow(encodeRow(job))).catch((error) => {
         this.#options.onError(error);
-        return Math.min(pause * 2 ** (job.attempt - 1), longestBackoff);
+        return Math.min(pause * 2 ** (job.attempt - 1), maxBackoff);
       });
       await (again === undefined ? agent.delete() : save(agent, { ...job, due: Date.now() + again }));
     };

@@ -10,7 +10,7 @@ import type { Hawser } from "./client.js";
 import { hasCode } from "./errors.js";
 
 const contentType = "application/jsonl";
-const mostName = 512; // bytes of an agent's name
+const maxName = 512; // bytes of an agent's name
 
 /**
  * Returns an agent name with one segment per id. An id that does not fit into a name is replaced by
@@ -22,7 +22,7 @@ export function nameOf(prefix: string, ...ids: string[]): string {
     const id = textOfId(given);
     const isWhole = !/\p{Surrogate}/u.test(id);
     const plain = isWhole && `${name}/${segmentOf(id)}`;
-    if (plain && Buffer.byteLength(plain) <= mostName) return plain;
+    if (plain && Buffer.byteLength(plain) <= maxName) return plain;
     const hash = createHash("sha256").update(id, isWhole ? "utf8" : "utf16le");
     return `${name}/%-${hash.digest("hex").slice(0, 32)}`;
   }, prefix);

@@ -8,7 +8,7 @@ import { decode, encode, json } from "./state.js";
 import { labelHeader, type VersionRef } from "./version.js";
 
 /** A message in the HTTP API's format. */
-interface Found {
+interface WireMessage {
   id?: string;
   number: number;
   from?: VersionRef;
@@ -40,7 +40,7 @@ export class Message {
   readonly sent_at: string;
 
   /** @internal */
-  constructor(found: Found) {
+  constructor(found: WireMessage) {
     this.number = found.number;
     this.id = found.id ?? "";
     this.payload = payloadOf(found.payload, found.payload_base64);
@@ -72,7 +72,7 @@ export function partOf(payload: Uint8Array): { payload: string } | { payload_bas
 
 // Errors after which the session's next sequence number may be used up, or the session may have
 // expired.
-const inDoubt = ["outcome_unknown", "request_expired", "request_mismatch"];
+const ambiguousCodes = ["outcome_unknown", "request_expired", "request_mismatch"];
 
 /** Sends messages in order and exactly once, despite retries. */
 export class Sender {
@@ -109,9 +109,9 @@ export class Sender {
     try {
       const answer = await this.#db.call("POST", `messages/${agent}`, { query, headers, body, write: true });
       this.#sequence++;
-      return (answer.json() as Found).number;
+      return (answer.json() as WireMessage).number;
     } catch (error) {
-      if (!(error instanceof HawserError) || inDoubt.includes(error.code)) {
+      if (!(error instanceof HawserError) || ambiguousCodes.includes(error.code)) {
         this.#session = "";
         this.#sequence = 0;
       }

@@ -14,8 +14,8 @@ import { finished, labelHeader } from "./version.js";
 export const answerTo = "hawser.answer-to"; // the label of a question: the agent that waits for the answer
 export const answers = "hawser.answers"; // the label of an answer: the id of the question
 
-const look = 5000; // ms between checks that the recipient can still answer
-const mostConsumed = 100; // messages per save
+const pollInterval = 5000; // ms between checks that the recipient can still answer
+const maxConsumed = 100; // messages per save
 
 /**
  * The questions that an agent asks between two saves.
@@ -26,7 +26,7 @@ const mostConsumed = 100; // messages per save
  */
 export class Questions {
   readonly #own: Owned;
-  readonly #found: () => Promise<void>;
+  readonly #ensureVersion: () => Promise<void>;
   readonly #answered = new Map<string, number>();
   readonly #sessions = new Set<string>();
   readonly #seen = new Set<number>();
@@ -34,7 +34,7 @@ export class Questions {
   /** `found` saves the agent's first version, if it has none. */
   constructor(own: Owned, found: () => Promise<void> = async () => {}) {
     this.#own = own;
-    this.#found = found;
+    this.#ensureVersion = found;
   }
 
   /** Returns the answer, or undefined after the timeout. */
@@ -43,7 +43,7 @@ export class Questions {
     const to = own.db.nameOf(agent);
     if (to === own.name) throw invalid("an agent that asks itself would wait for ever");
     const { data } = encode(question);
-    await this.#found();
+    await this.#ensureVersion();
     const what = await digest(`${own.name}\n${to}\n`, data);
     const count = this.#answered.get(what) ?? 0;
     const session = (await digest(`${what} ${own.lastSave} ${count}`)).slice(0, 32);
@@ -51,7 +51,11 @@ export class Questions {
     let after = 0;
     let isSent = false;
     for (;;) {
-      const found = await own.inbox(after, isSent ? Math.min(Math.max(end - performance.now(), 0), look) : 0, options.signal);
+      const found = await own.inbox(
+        after,
+        isSent ? Math.min(Math.max(end - performance.now(), 0), pollInterval) : 0,
+        options.signal,
+      );
       for (const message of found) {
         after = message.number;
         if (answers in message.labels) this.#seen.add(after);
@@ -94,7 +98,7 @@ export class Questions {
    */
   settle(consumed: number[]): number[] {
     const late = [...this.#seen].filter((number) => !consumed.includes(number)).sort((a, b) => a - b);
-    return [...consumed, ...late.slice(0, Math.max(mostConsumed - consumed.length, 0))];
+    return [...consumed, ...late.slice(0, Math.max(maxConsumed - consumed.length, 0))];
   }
 
   /** Forgets the questions, after a save. */

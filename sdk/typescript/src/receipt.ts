@@ -4,9 +4,9 @@
 // Receipts hold the local state of effects until the journal has recorded it.
 
 /** The time in ms that a call waits for a concurrent call of the same effect. */
-const patience = 30_000;
-const mostReceipts = 10_000;
-const mostCharacters = 64 << 20;
+const waitTimeout = 30_000;
+const maxReceipts = 10_000;
+const maxCharacters = 64 << 20;
 /** The size assumed for a result without a JSON form, whose real size is unknown. */
 const valueCharacters = 1 << 20;
 
@@ -43,7 +43,7 @@ export class Receipts {
    * while that call records the outcome, and with a timeout while it runs.
    */
   async use<T>(effect: string, work: (receipt: Receipt) => Promise<T>): Promise<T> {
-    const end = performance.now() + patience;
+    const end = performance.now() + waitTimeout;
     for (let other = this.#running.get(effect); other; other = this.#running.get(effect)) {
       if (other.receipt.stage === "not recorded") await other.ended;
       else if (performance.now() < end) await within(other.ended, end - performance.now());
@@ -74,7 +74,7 @@ export class Receipts {
     const better = other && rank(other) > rank(receipt) ? other : receipt;
     this.#kept.set(effect, better);
     this.#characters += size(better);
-    while (this.#kept.size > mostReceipts || (this.#characters > mostCharacters && this.#kept.size > 1)) {
+    while (this.#kept.size > maxReceipts || (this.#characters > maxCharacters && this.#kept.size > 1)) {
       this.#take([...this.#kept].reduce((a, b) => (rank(b[1]) < rank(a[1]) ? b : a))[0]);
     }
   }

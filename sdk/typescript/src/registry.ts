@@ -9,22 +9,22 @@ import { sha256 } from "./bytes.js";
 import { type CallPolicy, checked, isPermanent } from "./calls.js";
 import type { Hawser } from "./client.js";
 import { HawserError, hasCode, invalid } from "./errors.js";
-import { type Hold, hold } from "./hold.js";
 import { sleep } from "./http.js";
+import { type Hold, hold } from "./lease.js";
 import { variable } from "./runtime.js";
 
 const schema = "hawser.registry/1";
-const mostAddress = 1 << 10;
-const mostLabels = 16 << 10;
-const mostShed = 10;
-const mostProblem = 64;
+const maxAddress = 1 << 10;
+const maxLabels = 16 << 10;
+const maxShed = 10;
+const maxProblem = 64;
 const every = 1000; // ms between an instance's reports, and between a caller's refreshes
-const silent = 10_000; // ms after which a check times out
-const patience = 250; // ms that a call waits for a refresh before it uses the cached list
+const checkTimeout = 10_000; // ms after which a check times out
+const refreshWait = 250; // ms that a call waits for a refresh before it uses the cached list
 const day = 24 * 3600 * 1000;
-const firstShun = 1000;
-const lastShun = 30_000;
-const mostTries = 3; // instances tried per attempt
+const minEjection = 1000;
+const maxEjection = 30_000;
+const maxTries = 3; // instances tried per attempt
 const hedge = { first: 2000, least: 1000, factor: 4, times: 20 };
 
 /** A registered instance of a service. */
@@ -78,8 +78,8 @@ export async function register(db: Hawser, service: string, address: string, opt
   const { labels = {}, ttl = 3000 } = options;
   const size = (texts: string[]) => new TextEncoder().encode(texts.join("")).length;
   const areTexts = [address, ...Object.values(labels)].every((text) => typeof text === "string");
-  if (!areTexts || !address || size([address]) > mostAddress || size(Object.entries(labels).flat()) > mostLabels) {
-    throw invalid(`an instance needs an address of at most ${mostAddress} bytes and labels of at most ${mostLabels}, as strings`);
+  if (!areTexts || !address || size([address]) > maxAddress || size(Object.entries(labels).flat()) > maxLabels) {
+    throw invalid(`an instance needs an address of at most ${maxAddress} bytes and labels of at most ${maxLabels}, as strings`);
   }
   const prefix = `${service.replace(/\/$/, "")}/`;
   const name = prefix + segmentOf(db.instance);
@@ -150,13 +150,13 @@ function reporter(db: Hawser, agent: string, { load, check }: RegisterOptions): 
         metrics: Number.isFinite(busy) ? { load: busy } : {},
       };
     } catch (error) {
-      measured = { problem: String(error).slice(0, mostProblem).toWellFormed() };
+      measured = { problem: String(error).slice(0, maxProblem).toWellFormed() };
     }
     isMeasuring = false;
   };
   return () => {
     if (!isMeasuring && performance.now() >= began + 0.9 * every) void measure();
-    const late = isMeasuring && performance.now() > began + silent && { problem: "its check does not return" };
+    const late = isMeasuring && performance.now() > began + checkTimeout && { problem: "its check does not return" };
     return { namespace: db.namespace, agent, steps: 0, waiting: true, ...measured, ...late };
   };
 }
@@ -176,7 +176,7 @@ function segmentOf(name: string): string {
     .replace(/%(24|26|2B|3A|3D|40)/g, decodeURIComponent);
 }
 
-const shedOf = (said: unknown) => Math.min(Math.max(Math.trunc(Number(said)) || 0, 0), mostShed);
+const shedOf = (value: unknown) => Math.min(Math.max(Math.trunc(Number(value)) || 0, 0), maxShed);
 
 type Holding = { name: string; holders: { fence: string; ending: boolean; health: string }[] };
 type Report = { agent: string; role: string; state: string; metrics?: { load?: number } };
@@ -189,9 +189,9 @@ export class Service {
   readonly #db: Hawser;
   readonly #policy: CallPolicy;
   #known: Instance[] = [];
-  #looking: Promise<void> | undefined;
-  #looked = Number.NEGATIVE_INFINITY;
-  #shunned = new Map<string, { until: number; pause: number }>();
+  #refreshing: Promise<void> | undefined;
+  #lastRefresh = Number.NEGATIVE_INFINITY;
+  #ejected = new Map<string, { until: number; pause: number }>();
   readonly #calls = new Set<{ instance: Instance }>();
   #times: number[] = [];
 
@@ -207,14 +207,15 @@ export class Service {
    * the cached list.
    */
   async instances(): Promise<Instance[]> {
-    if (!this.#looking && (performance.now() >= this.#looked + every || this.#known.length === 0)) {
-      this.#looked = performance.now();
-      this.#looking = this.#look().finally(() => {
-        this.#looking = undefined;
+    if (!this.#refreshing && (performance.now() >= this.#lastRefresh + every || this.#known.length === 0)) {
+      this.#lastRefresh = performance.now();
+      this.#refreshing = this.#refresh().finally(() => {
+        this.#refreshing = undefined;
       });
     }
-    if (this.#known.length === 0) await this.#looking;
-    else if (this.#looking) await within(this.#looked + patience - performance.now(), [this.#looking.catch(() => {})]);
+    if (this.#known.length === 0) await this.#refreshing;
+    else if (this.#refreshing)
+      await within(this.#lastRefresh + refreshWait - performance.now(), [this.#refreshing.catch(() => {})]);
     return [...this.#known];
   }
 
@@ -249,7 +250,7 @@ export class Service {
     let slowBefore = Number.NEGATIVE_INFINITY; // a call that started before this time and has not returned counts as failed
     try {
       for (let tries = 0; ; ) {
-        if (left.length > 0 && tries++ < mostTries) {
+        if (left.length > 0 && tries++ < maxTries) {
           const instance = await this.#pick(left, key);
           signal.throwIfAborted();
           left.splice(left.indexOf(instance), 1);
@@ -264,11 +265,11 @@ export class Service {
         }
         if (running.size === 0) throw failure;
         const outcomes = Array.from(running.values(), (call) => call.outcome);
-        const ended = await within(this.#patience(), outcomes, signal);
+        const ended = await within(this.#hedgeDelay(), outcomes, signal);
         if (!ended) continue;
         this.#calls.delete(running.get(ended.instance) ?? ended);
         running.delete(ended.instance);
-        this.#judge(ended.instance, "result" in ended || isPermanent(ended.error));
+        this.#recordOutcome(ended.instance, "result" in ended || isPermanent(ended.error));
         if ("result" in ended) {
           this.#times = [performance.now() - ended.began, ...this.#times].slice(0, hedge.times);
           slowBefore = ended.began;
@@ -280,21 +281,21 @@ export class Service {
     } finally {
       for (const call of running.values()) {
         this.#calls.delete(call);
-        if (call.began <= slowBefore || signal.reason?.name === "TimeoutError") this.#judge(call.instance, false);
+        if (call.began <= slowBefore || signal.reason?.name === "TimeoutError") this.#recordOutcome(call.instance, false);
         call.stop.abort();
       }
     }
   }
 
   /** Returns the delay in ms before a hedged request to another instance. */
-  #patience(): number {
+  #hedgeDelay(): number {
     if (!this.#policy.options.idempotent) return Number.POSITIVE_INFINITY;
     return this.#times.length > 0 ? Math.max(hedge.least, hedge.factor * Math.max(...this.#times)) : hedge.first;
   }
 
   async #pick(instances: Instance[], key: string | undefined): Promise<Instance> {
     const healthy = instances.filter((i) => i.health !== "unhealthy");
-    const rested = healthy.filter((i) => (this.#shunned.get(i.id)?.until ?? 0) <= performance.now());
+    const rested = healthy.filter((i) => (this.#ejected.get(i.id)?.until ?? 0) <= performance.now());
     const usable = [rested, healthy].find((list) => list.length > 0) ?? instances;
     if (key !== undefined) {
       const weights = await Promise.all(usable.map((i) => weightOf(key, i)));
@@ -306,30 +307,30 @@ export class Service {
   }
 
   /** An instance that fails is skipped for 1 s, 2 s, up to 30 s. */
-  #judge({ id }: Instance, isWell: boolean): void {
-    const { until, pause: last } = this.#shunned.get(id) ?? { until: 0, pause: firstShun / 2 };
-    const pause = Math.min(2 * last, lastShun);
-    if (isWell) this.#shunned.delete(id);
-    else if (until <= performance.now()) this.#shunned.set(id, { until: performance.now() + pause, pause });
+  #recordOutcome({ id }: Instance, isHealthy: boolean): void {
+    const { until, pause: last } = this.#ejected.get(id) ?? { until: 0, pause: minEjection / 2 };
+    const pause = Math.min(2 * last, maxEjection);
+    if (isHealthy) this.#ejected.delete(id);
+    else if (until <= performance.now()) this.#ejected.set(id, { until: performance.now() + pause, pause });
   }
 
   /** Refreshes the list of instances from the service's claims, records and health reports. */
-  async #look(): Promise<void> {
+  async #refresh(): Promise<void> {
     const prefix = `${this.name}/`;
     const { instances } = (await this.#db.call("GET", "health", { query: { prefix } })).json() as { instances: Report[] };
-    const told = new Map(instances.filter((report) => report.role === "owner").map((report) => [report.agent, report]));
+    const reports = new Map(instances.filter((report) => report.role === "owner").map((report) => [report.agent, report]));
     const known = new Map(this.#known.map((i) => [i.id, i]));
     const found: Instance[] = [];
     for await (const { name, holders } of this.#db.pages<Holding>("claims", "holdings", { prefix })) {
       const [holder] = holders;
       if (!holder || holder.ending || name.split("/").length !== prefix.split("/").length) continue;
       const instance = known.get(`${name} ${holder.fence}`) ?? (await this.#locate(name, holder.fence));
-      const { state = "unknown", metrics } = told.get(name) ?? {};
+      const { state = "unknown", metrics } = reports.get(name) ?? {};
       if (instance)
         found.push({ ...instance, health: state === "unknown" ? holder.health : state, load: metrics?.load ?? instance.load });
     }
     this.#known = found.sort((a, b) => (a.name < b.name ? -1 : 1));
-    this.#shunned = new Map([...this.#shunned].filter(([id]) => found.some((i) => i.id === id)));
+    this.#ejected = new Map([...this.#ejected].filter(([id]) => found.some((i) => i.id === id)));
   }
 
   /** Returns an instance by its record, `undefined` if this registration has no usable record. */

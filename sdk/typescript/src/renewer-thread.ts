@@ -5,31 +5,31 @@
 // to renew.
 
 import { parentPort, workerData } from "node:worker_threads";
-import { Hold, Keeper } from "./hold.js";
 import { Transport } from "./http.js";
-import type { Told } from "./renewer.js";
-import { follow, type Moment, Times } from "./times.js";
+import { Hold, LeaseKeeper } from "./lease.js";
+import { follow, type Moment, Times } from "./lease-times.js";
+import type { LeaseUpdate } from "./renewer.js";
 
 const late = 1 / 4; // the fraction of the TTL without a confirmed renewal after which the renewer steps in
 
-const clients = new Map<number, { keeper: Keeper; holds: Map<string, Hold> }>();
+const clients = new Map<number, { keeper: LeaseKeeper; holds: Map<string, Hold> }>();
 
 follow(workerData as Moment);
 
-parentPort?.on("message", (told: Told) => {
-  const client = clients.get(told.client) ?? { keeper: new Keeper(Transport.of(told.settings), late), holds: new Map() };
-  clients.set(told.client, client);
-  const known = client.holds.get(told.lease);
-  const held: Hold = known ?? new Hold("", told.ttl, new Times(told.memory));
-  const { report } = told;
+parentPort?.on("message", (update: LeaseUpdate) => {
+  const client = clients.get(update.client) ?? { keeper: new LeaseKeeper(Transport.of(update.settings), late), holds: new Map() };
+  clients.set(update.client, client);
+  const known = client.holds.get(update.lease);
+  const held: Hold = known ?? new Hold("", update.ttl, new Times(update.memory));
+  const { report } = update;
   held.report = report && (() => report);
   if (known) return;
-  held.lease = told.lease;
-  held.asked = held.times.get("confirmed");
+  held.lease = update.lease;
+  held.lastSent = held.times.get("confirmed");
   client.holds.set(held.lease, held);
   held.signal.addEventListener("abort", () => {
     client.holds.delete(held.lease);
-    if (client.holds.size === 0) clients.delete(told.client);
+    if (client.holds.size === 0) clients.delete(update.client);
   });
   client.keeper.add(held);
 });

@@ -8,11 +8,11 @@
 
 import type { Worker } from "node:worker_threads";
 import type { Settings } from "./http.js";
+import { now } from "./lease-times.js";
 import { builtin, variable } from "./runtime.js";
-import { now } from "./times.js";
 
 /** The message that is sent to the renewer when a lease is created and when its report changes. */
-export interface Told {
+export interface LeaseUpdate {
   lease: string;
   ttl: number;
   memory: ArrayBufferLike;
@@ -27,21 +27,21 @@ const program = "./renewer-thread.js"; // kept out of `new URL`, where bundlers 
 let worker: Worker | undefined;
 
 /** The reason why the renewer is permanently unavailable, or "". */
-export let absent = "";
+export let unavailableReason = "";
 
 /** Sends a lease to this thread's renewer. The first call starts the renewer. */
-export function tell(told: Told): void {
-  if (absent) return;
+export function notifyRenewer(update: LeaseUpdate): void {
+  if (unavailableReason) return;
   try {
     worker ??= start();
-    worker.postMessage(told);
+    worker.postMessage(update);
   } catch (error) {
     giveUp(error);
   }
 }
 
 function giveUp(error: unknown): void {
-  absent ||= (error as Error).message || String(error);
+  unavailableReason ||= (error as Error).message || String(error);
 }
 
 function start(): Worker {

@@ -8,7 +8,7 @@ import { Recent, textOfSegment } from "./adapter.js";
 import type { Hawser } from "./client.js";
 import { Lines, nameOf } from "./lines.js";
 
-const together = 100; // states per request
+const batchSize = 100; // states per request
 
 /**
  * Returns a value as one line of JSON. Dates, bytes and bigints become strings that begin with "~D", "~B"
@@ -109,8 +109,8 @@ export class Rows<T> {
 
   /** Yields what `readAll` yields, each with the name of its agent. */
   async *readNamed(names: string[]): AsyncGenerator<[name: string, rows: T[]]> {
-    for (let at = 0; at < names.length; at += together) {
-      const states = await this.#hawser.loadAll(names.slice(at, at + together).map((agent) => ({ agent, version: 0 })));
+    for (let at = 0; at < names.length; at += batchSize) {
+      const states = await this.#hawser.loadAll(names.slice(at, at + batchSize).map((agent) => ({ agent, version: 0 })));
       for (const [i, state] of states.entries()) {
         if (!(state instanceof Uint8Array)) continue;
         const lines = new TextDecoder().decode(state).split("\n").slice(0, -1);

@@ -4,18 +4,18 @@
 // Runs an agent in steps, in one process at a time.
 
 import type { Agent, Owned, ReceiveOptions } from "./agent.js";
+import type { Saving, Sending } from "./batch.js";
 import { unlessAborted } from "./calls.js";
 import type { AnyEffectOptions, EffectOptions, ParsedEffectOptions } from "./effect.js";
 import { HawserError, hasCode, invalid } from "./errors.js";
-import { type HealthOptions, Vitals } from "./health.js";
-import type { Hold } from "./hold.js";
+import { HealthMonitor, type HealthOptions } from "./health.js";
 import { sleep } from "./http.js";
+import type { Hold } from "./lease.js";
 import type { Message } from "./message.js";
 import { answers, answerTo, Questions } from "./question.js";
 import type { IfChanged } from "./recorded.js";
 import { poll, type UnknownEffect, unknownEffect } from "./resolution.js";
 import { scrub } from "./scrub.js";
-import type { Saving, Sending } from "./several.js";
 import { decode, type Encoded, encode } from "./state.js";
 import { logLoss, logTakeover } from "./takeover.js";
 import { causes, isAbsent, isTransient, retryAfterMs } from "./transient.js";
@@ -99,14 +99,14 @@ export interface RunOptions<S> extends HealthOptions {
   signal?: AbortSignal;
 }
 
-const firstPause = 50;
-const lastPause = 3000;
+const minBackoff = 50;
+const maxBackoff = 3000;
 const pollEvery = 1000; // ms between two polls of an unknown effect
-const prepareTime = 30_000; // a prepare that hangs must not keep the steps from the state
-const mostReason = 80; // characters of an error in a health report
+const prepareTimeout = 30_000; // a prepare that hangs must not keep the steps from the state
+const maxReason = 80; // characters of an error in a health report
 
 /** This process may no longer own the agent. */
-class Moved extends Error {}
+class OwnershipMoved extends Error {}
 
 /** The claim must be released, so that an effect that began under it can be resolved. */
 class Reclaim extends Error {}
@@ -214,7 +214,7 @@ export class Turn<S> {
   /** Waits for the next message, and returns `undefined` after `timeout`. */
   receive(options: ReceiveOptions): Promise<Message | undefined>;
   async receive(options: ReceiveOptions = {}): Promise<Message | undefined> {
-    const message = await this.#aside(() => this.#wait("a message", () => this.agent.receive(options)));
+    const message = await this.#allowTransactions(() => this.#wait("a message", () => this.agent.receive(options)));
     if (message) this.#consumed.push(message);
     return message;
   }
@@ -249,9 +249,9 @@ export class Turn<S> {
   wait(): Promise<void>;
   async wait(call?: () => unknown): Promise<unknown> {
     const { voter } = this;
-    if (call) return this.#aside(call);
+    if (call) return this.#allowTransactions(call);
     if (!voter) throw invalid("no transaction can change this agent: give run a function prepare, or wait a call");
-    return this.#aside(() => this.#wait("a transaction", () => voter.change()), false);
+    return this.#allowTransactions(() => this.#wait("a transaction", () => voter.change()), false);
   }
 
   /**
@@ -259,14 +259,14 @@ export class Turn<S> {
    * transaction is not undone if the step fails, so record it in the state in `prepare`.
    */
   async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>> {
-    return this.#aside(() => this.#wait("a transaction", () => this.agent.db.transact(payloads, options)), false);
+    return this.#allowTransactions(() => this.#wait("a transaction", () => this.agent.db.transact(payloads, options)), false);
   }
 
   /**
    * Allows transactions while `work` runs. `isOperand` means that the result may be the operand of
    * a `+=`.
    */
-  async #aside<T>(work: () => Promise<T> | T, isOperand = true): Promise<T> {
+  async #allowTransactions<T>(work: () => Promise<T> | T, isOperand = true): Promise<T> {
     this.voter?.open(this.state, isOperand);
     try {
       return await work();
@@ -337,12 +337,12 @@ export class Runner<S> {
   readonly #agent: Agent;
   readonly #step: Step<S>;
   readonly #options: RunOptions<S>;
-  readonly #vitals: Vitals;
+  readonly #monitor: HealthMonitor;
   /** The last saved state. */
   #saved: Encoded;
-  #pause = firstPause;
+  #pause = minBackoff;
   #steps = 0;
-  #trouble = "";
+  #lastFailure = "";
   #voter: Voter | undefined;
   /** The AbortError of the last failed step. */
   #aborted: unknown;
@@ -357,22 +357,22 @@ export class Runner<S> {
     this.#agent = agent;
     this.#step = step;
     this.#options = options;
-    this.#vitals = new Vitals(agent, options);
+    this.#monitor = new HealthMonitor(agent, options);
     this.#saved = encode(options.start);
   }
 
   /** Runs steps, or stands by while another process runs them, until the agent is done. */
   run(): Promise<S> {
-    return this.#vitals.running(() => this.#run());
+    return this.#monitor.running(() => this.#run());
   }
 
   /** Attaches health reporting to a claim, including while it waits. */
   readonly #attend = (held: Hold): void => {
-    this.#vitals.attend(held);
+    this.#monitor.attend(held);
     held.report = () => {
-      const waitsFor = held.waitsFor || this.#trouble;
+      const waitsFor = held.waitsFor || this.#lastFailure;
       const steps = { steps: this.#steps, waiting: waitsFor !== "", waits_for: waitsFor };
-      return { namespace: this.#agent.db.namespace, agent: this.#agent.name, ...steps, ...this.#vitals.report() };
+      return { namespace: this.#agent.db.namespace, agent: this.#agent.name, ...steps, ...this.#monitor.report() };
     };
   };
 
@@ -386,8 +386,8 @@ export class Runner<S> {
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof Reclaim) this.#log("it is claimed again, so that its effect can be resolved");
-        else if (error instanceof Moved) this.#log(`this process waits for the agent again: ${error.message}`);
-        else if (error instanceof HawserError && this.#isTransient(error)) await this.#rest(error);
+        else if (error instanceof OwnershipMoved) this.#log(`this process waits for the agent again: ${error.message}`);
+        else if (error instanceof HawserError && this.#isTransient(error)) await this.#backOff(error);
         else throw error;
       }
     }
@@ -430,19 +430,19 @@ export class Runner<S> {
     const newest = own.hold.version;
     this.#saved = newest ? await this.#restore(own, newest) : encode(this.#options.start);
     if (newest && this.#isFinished(newest, before)) return this.#state();
-    const { pulse } = this.#vitals;
+    const { pulse } = this.#monitor;
     pulse.own(own.hold.epoch, newest?.epoch ?? 0);
     this.#voter = await this.#vote(own);
     for (;;) {
       await this.#betweenSteps(own, async () => {});
       this.#options.signal?.throwIfAborted();
-      let founding: Promise<void> | undefined; // shared by all questions of the step
-      const found = () => (founding ??= this.#found(own));
+      let firstSave: Promise<void> | undefined; // shared by all questions of the step
+      const found = () => (firstSave ??= this.#ensureVersion(own));
       const turn = new Turn(own, this.#state(), (turn) => this.#save(own, turn), this.#options.stepLimit, found);
       turn.voter = this.#voter;
       let isLast: boolean;
       try {
-        isLast = (await pulse.stepping(this.#trouble !== "", () => this.#step(turn))) === done;
+        isLast = (await pulse.stepping(this.#lastFailure !== "", () => this.#step(turn))) === done;
         await turn.resume(); // the step may have left a wait pending
       } catch (error) {
         turn.voter = undefined;
@@ -451,7 +451,7 @@ export class Runner<S> {
         own.hold.progress(); // stepLimit does not apply to the pause
         const unknown = this.#options.waitForResolution ? unknownEffect(error) : undefined;
         if (!unknown && (!this.#isTransient(error) || this.#isCancelled(error))) throw error;
-        await this.#betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.#rest(error, own)));
+        await this.#betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.#backOff(error, own)));
         continue;
       } finally {
         turn.voter = undefined;
@@ -468,10 +468,10 @@ export class Runner<S> {
   async #vote(own: Owned): Promise<Voter | undefined> {
     const { prepare, schema } = this.#options;
     if (!prepare) return undefined;
-    await this.#found(own);
+    await this.#ensureVersion(own);
     const change = async (before: Encoded, request: TxnRequest) => {
       const state = this.#decode(before);
-      const result = await unlessAborted(Promise.resolve(prepare(state, request)), AbortSignal.timeout(prepareTime));
+      const result = await unlessAborted(Promise.resolve(prepare(state, request)), AbortSignal.timeout(prepareTimeout));
       if (result !== undefined && state !== null && typeof result !== typeof state) {
         throw new TypeError(`prepare returns the next state or nothing, not a ${typeof result}; throw VoteNo to vote no`);
       }
@@ -574,7 +574,7 @@ export class Runner<S> {
    * Saves the initial state as the first version, if there is none. An agent without a version
    * disappears with its process, and answers to it would be dropped.
    */
-  async #found(own: Owned): Promise<void> {
+  async #ensureVersion(own: Owned): Promise<void> {
     if (!own.head) await this.#write(own, { ...this.#saved, send: [] });
   }
 
@@ -584,9 +584,9 @@ export class Runner<S> {
     await turn.carry((messages) => this.#write(own, { ...state, ...messages, labels: isLast ? { [finished]: "true" } : {} }));
     this.#saved = state;
     if (this.#voter) this.#voter.saved = state;
-    this.#pause = firstPause;
+    this.#pause = minBackoff;
     this.#steps++;
-    this.#trouble = "";
+    this.#lastFailure = "";
   }
 
   /** Saves, and retries transient errors until the claim is lost. */
@@ -598,7 +598,7 @@ export class Runner<S> {
       } catch (error) {
         if (hasCode(error, "conflict") && error.version?.txn) own.hold.lose(overtaken(error.head));
         this.#check(own);
-        if (hasCode(error, "fenced", "wrong_generation")) throw new Moved(error.detail);
+        if (hasCode(error, "fenced", "wrong_generation")) throw new OwnershipMoved(error.detail);
         if (hasCode(error, "not_found")) {
           const others = saving.send.filter(([to, , labels]) => !(labels && answers in labels && to === error.agent));
           const isAnswer = others.length < saving.send.length;
@@ -607,7 +607,7 @@ export class Runner<S> {
         }
         const mayPass = isAbsent(error) ? this.#isTransient(error) : error instanceof HawserError && error.retry !== "never";
         if (!mayPass && !hasCode(error, "txn_locked")) throw error;
-        await this.#rest(error);
+        await this.#backOff(error);
       }
     }
   }
@@ -616,7 +616,7 @@ export class Runner<S> {
     try {
       own.check();
     } catch (lost) {
-      throw new Moved((lost as HawserError).detail);
+      throw new OwnershipMoved((lost as HawserError).detail);
     }
   }
 
@@ -637,18 +637,18 @@ export class Runner<S> {
   /**
    * Waits before a retry, with exponential backoff, and at least as long as the service requests.
    */
-  async #rest(error: unknown, own?: Owned): Promise<void> {
+  async #backOff(error: unknown, own?: Owned): Promise<void> {
     // The health report reaches signals and the webhook.
     const reason = scrub(error instanceof Error ? String(error.message || error.name) : String(error));
     const requested = retryAfterMs(error);
-    this.#log(`it goes on in ${requested > lastPause ? `${Math.round(requested / 1000)} s` : "a moment"}: ${reason}`);
-    this.#trouble = (isAbsent(error) ? `no agent ${error.agent}` : reason).slice(0, mostReason);
+    this.#log(`it goes on in ${requested > maxBackoff ? `${Math.round(requested / 1000)} s` : "a moment"}: ${reason}`);
+    this.#lastFailure = (isAbsent(error) ? `no agent ${error.agent}` : reason).slice(0, maxReason);
     await this.#sleep(Math.max(this.#nextPause(), requested), own);
   }
 
   #nextPause(): number {
     const pause = this.#pause;
-    this.#pause = Math.min(2 * pause, lastPause);
+    this.#pause = Math.min(2 * pause, maxBackoff);
     return pause * (0.5 + Math.random() / 2);
   }
 
@@ -665,7 +665,7 @@ export class Runner<S> {
   async #awaitResolution(own: Owned, effect: UnknownEffect): Promise<void> {
     const awaited = `the resolution of effect ${JSON.stringify(effect.id)}`;
     this.#warn(`it waits for ${awaited}, whose outcome is unknown; record the outcome with \`hawser effect resolve\``);
-    this.#trouble = awaited.slice(0, mostReason);
+    this.#lastFailure = awaited.slice(0, maxReason);
     for (let pause = this.#nextPause(); ; pause = pollEvery) {
       await this.#sleep(pause, own);
       const next = await poll(own, effect);

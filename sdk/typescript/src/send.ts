@@ -33,7 +33,7 @@ export interface Reply {
   status: number;
   headers: Pick<Headers, "get">;
   /** Returns the whole body, and calls `onChunk` with the size of each chunk. */
-  bytes(came?: (size: number) => void): Promise<Bytes>;
+  bytes(onChunk?: (size: number) => void): Promise<Bytes>;
   /** Yields the body's chunks as they arrive. */
   chunks(): AsyncIterable<Uint8Array>;
 }
@@ -52,11 +52,11 @@ async function byFetch({ method, url, headers, body, signal }: Request): Promise
     const reader = response.body?.getReader();
     for (let part = await reader?.read(); part?.value; part = await reader?.read()) yield part.value;
   }
-  async function bytes(came?: (size: number) => void) {
+  async function bytes(onChunk?: (size: number) => void) {
     const parts: Uint8Array[] = [];
     for await (const part of chunks()) {
       parts.push(part);
-      came?.(part.length);
+      onChunk?.(part.length);
     }
     return join(parts);
   }
@@ -87,12 +87,12 @@ function overHttp(): typeof byHttp {
         resolve({
           status: response.statusCode ?? 0,
           headers: { get: (name) => response.headers[name.toLowerCase()]?.toString() ?? null },
-          bytes: (came) =>
+          bytes: (onChunk) =>
             new Promise((resolve, reject) => {
               const parts: Uint8Array[] = [];
               response.on("data", (part: Uint8Array) => {
                 parts.push(part);
-                came?.(part.length);
+                onChunk?.(part.length);
               });
               response.once("end", () => resolve(join(parts)));
               response.once("error", reject);

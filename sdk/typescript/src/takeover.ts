@@ -5,8 +5,8 @@
 
 import type { Owned } from "./agent.js";
 import type { HawserError } from "./errors.js";
-import { givenBack } from "./hold.js";
-import { hang } from "./pulse.js";
+import { hang } from "./hang.js";
+import { releasedReason } from "./lease.js";
 
 /** ms for each lookup: a log line must not hold up the agent. */
 const timeout = 2000;
@@ -28,7 +28,7 @@ export function logLoss({ hold, signal }: Owned, log: (message: string) => void)
   signal.addEventListener("abort", () => {
     const { detail } = signal.reason as HawserError;
     const problem = detail.includes("no progress") ? "" : hang(hold.pulse.silence);
-    if (!detail.endsWith(givenBack)) log(problem ? `${detail}; ${problem}` : detail);
+    if (!detail.endsWith(releasedReason)) log(problem ? `${detail}; ${problem}` : detail);
   });
 }
 

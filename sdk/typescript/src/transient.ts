@@ -30,7 +30,7 @@ const phrases =
   /service unavailable|too many requests|bad gateway|gateway time-?out|rate limit (exceeded|reached)|(is|are|currently|server|model|service) overloaded/i;
 const cutShort = /^(error sending request|error reading a body|stream has been aborted)/; // Deno, axios
 const retryDelay = /retryDelay\W{1,12}?(-?[\d.]+)s/; // Google's RetryInfo
-const mostCauses = 20;
+const maxCauses = 20;
 const maxText = 20_000; // characters of an error message that are searched
 
 /** The fields that the errors of common libraries have. */
@@ -89,8 +89,8 @@ export function retryAfterMs(error: unknown): number {
       if (typeof cause.retryAfterMs === "number" && cause.retryAfterMs > 0) return Math.min(cause.retryAfterMs, maxRetryAfter);
       const delay = delayIn(headersOf(cause)) ?? toMs(retryDelay.exec(textOf(cause))?.[1] ?? "", 1000);
       if (delay) return delay;
-      if (cause instanceof AggregateError && errors.length < mostCauses)
-        errors.push(...cause.errors.slice(0, mostCauses).flatMap(causes));
+      if (cause instanceof AggregateError && errors.length < maxCauses)
+        errors.push(...cause.errors.slice(0, maxCauses).flatMap(causes));
     } catch {} // a getter of the error threw
   }
   return 0;
@@ -115,7 +115,7 @@ function textOf(error: Failure): string {
 export function causes(error: unknown): Failure[] {
   const chain: Failure[] = [];
   try {
-    for (let found = error as Failure; found && chain.length < mostCauses; found = (found.cause ?? found.lastError) as Failure) {
+    for (let found = error as Failure; found && chain.length < maxCauses; found = (found.cause ?? found.lastError) as Failure) {
       chain.push(found);
     }
   } catch {} // a getter of the error threw

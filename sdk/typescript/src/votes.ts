@@ -8,20 +8,20 @@ import { type Bytes, fromBase64, random } from "./bytes.js";
 import { unlessAborted } from "./calls.js";
 import type { Hawser } from "./client.js";
 import { HawserError, hasCode, invalid } from "./errors.js";
-import { longPoll } from "./hold.js";
 import { sleep } from "./http.js";
+import { longPoll } from "./lease.js";
 import { partOf } from "./message.js";
 import { scrub } from "./scrub.js";
 import { decode, decodeJson, type Encoded, encode } from "./state.js";
 import { isTransient } from "./transient.js";
 import { type AgentInfo, labelHeader, lastSave } from "./version.js";
 
-const mostTimeout = 600_000;
+const maxTimeout = 600_000;
 const slack = 5000;
 const inStep = "it is in the middle of a step"; // prefix of the reason with which a busy Go agent votes no
-const mostReason = 256; // bytes
-const firstLook = 5; // ms between the first polls for a decision
-const lastLook = 250;
+const maxReason = 256; // bytes
+const minPollInterval = 5; // ms between the first polls for a decision
+const maxPollInterval = 250;
 
 /** A transaction's request to one agent. */
 export interface TxnRequest {
@@ -43,7 +43,7 @@ export interface TransactOptions {
 }
 
 type Txn = { txn: string; state: string; participants: { agent: string; vote: string; reason?: string; version?: number }[] };
-type Duties = { turn?: Txn; payload?: string; payload_base64?: string; head: number; decided: Txn[] };
+type VoteRequests = { turn?: Txn; payload?: string; payload_base64?: string; head: number; decided: Txn[] };
 
 /** Begins a transaction and waits for its decision. */
 export async function transact(
@@ -51,8 +51,8 @@ export async function transact(
   payloads: object,
   { timeout = 10_000 }: TransactOptions,
 ): Promise<Record<string, number>> {
-  if (!(timeout > 0 && timeout <= mostTimeout))
-    throw invalid(`the timeout of a transaction is 1 to ${mostTimeout} ms, not ${timeout}`);
+  if (!(timeout > 0 && timeout <= maxTimeout))
+    throw invalid(`the timeout of a transaction is 1 to ${maxTimeout} ms, not ${timeout}`);
   const participants = Object.entries(payloads).map(([name, payload]) => ({
     agent: db.nameOf(name),
     ...partOf(encode(payload).data),
@@ -225,13 +225,13 @@ export class Voter {
     const own = this.#own;
     while (!own.signal.aborted && !this.#failure) {
       try {
-        if ((await this.#duties(longPoll)).turn) await this.#takeTurn();
+        if ((await this.#pollRequests(longPoll)).turn) await this.#takeTurn();
       } catch (error) {
         if (hasCode(error, "ownership_lost", "lease_expired", "fenced")) own.hold.lose(error.detail);
         else if (!isTransient(error)) this.#failure = error;
         else {
           this.#run.log(`it votes again in a moment: ${scrub(String(error))}`);
-          await sleep(lastLook);
+          await sleep(maxPollInterval);
         }
       }
       this.#isWanted = false;
@@ -243,9 +243,9 @@ export class Voter {
    * Returns the agent's pending vote request, and acknowledges decided transactions, such as an
    * earlier owner's.
    */
-  async #duties(wait: number): Promise<Duties> {
+  async #pollRequests(wait: number): Promise<VoteRequests> {
     const { db, name, signal } = this.#own;
-    const duties = (await db.call("GET", `votes/${name}`, { query: { wait_ms: wait }, wait, signal })).json() as Duties;
+    const duties = (await db.call("GET", `votes/${name}`, { query: { wait_ms: wait }, wait, signal })).json() as VoteRequests;
     for (const { txn, state } of duties.decided) {
       const call = { query: { txn, committed: String(state === "COMMITTED") }, headers: this.#own.fence() };
       await db.call("DELETE", `votes/${name}`, call).catch((error) => hasCode(error, "not_found") || Promise.reject(error));
@@ -257,7 +257,7 @@ export class Voter {
   async #takeTurn(): Promise<void> {
     this.#isWanted = true;
     await this.#await(() => this.#isOpen);
-    const { turn, head, payload: text, payload_base64 = "" } = await this.#duties(0); // the transaction may have ended during the step
+    const { turn, head, payload: text, payload_base64 = "" } = await this.#pollRequests(0); // the transaction may have ended during the step
     if (head > this.#own.head) return this.#own.hold.lose(overtaken(head));
     if (!turn) return;
     const payload = text === undefined ? fromBase64(payload_base64) : new TextEncoder().encode(text);
@@ -309,7 +309,7 @@ export class Voter {
         if (hasCode(error, "conflict", "refused", "not_found", "request_mismatch", "request_expired")) return;
         if (!isTransient(error) && !hasCode(error, "txn_locked", "storage_full")) throw error;
         if (write && hasCode(error, "outcome_unknown")) headers["Hawser-Attempt"] = "2";
-        await sleep(lastLook, own.signal);
+        await sleep(maxPollInterval, own.signal);
       }
     }
   }
@@ -320,7 +320,7 @@ export class Voter {
    */
   async #settle(txn: string): Promise<boolean> {
     const own = this.#own;
-    for (let pause = firstLook; ; pause = Math.min(2 * pause, lastLook)) {
+    for (let pause = minPollInterval; ; pause = Math.min(2 * pause, maxPollInterval)) {
       await sleep(pause, own.signal);
       try {
         if (["PENDING", "PREPARED"].includes((await show(own.db, txn))?.state ?? "")) continue;
@@ -346,7 +346,7 @@ const isSame = ({ data: a }: Encoded, { data: b }: Encoded) => a.length === b.le
 
 /** Truncates a reason and removes control characters, so that a node accepts it. */
 function reasonOf(text: string): string {
-  const { read } = new TextEncoder().encodeInto(text.toWellFormed(), new Uint8Array(mostReason));
+  const { read } = new TextEncoder().encodeInto(text.toWellFormed(), new Uint8Array(maxReason));
   return (
     text
       .toWellFormed()

@@ -3,9 +3,9 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { HangDetector, hang, rule } from "../src/hang.js";
 import { sleep } from "../src/http.js";
 import { done, probe, serveProbes, type Turn } from "../src/index.js";
-import { hang, Pulse, rule } from "../src/pulse.js";
 import { type Server, startServer } from "../src/testing.js";
 import { until } from "./relay.js";
 
@@ -29,7 +29,7 @@ const instances = async (prefix: string) =>
 test("the limit of a silence follows the habit, and is patient where a takeover would do harm", async (t) => {
   let clock = 0;
   t.mock.method(performance, "now", () => clock);
-  const pulse = new Pulse();
+  const pulse = new HangDetector();
   const limit = () => (pulse.silence ? (pulse.silence[1] - pulse.silence[0]) / 1000 : undefined);
   const step = async (seconds: number) => {
     const found = await pulse.stepping(false, () => {
@@ -56,7 +56,7 @@ test("the limit of a silence follows the habit, and is patient where a takeover 
 test("a long effect does not raise the limit outside of effects", async (t) => {
   let clock = 0;
   t.mock.method(performance, "now", () => clock);
-  const pulse = new Pulse();
+  const pulse = new HangDetector();
   pulse.saved();
   await pulse.stepping(false, async () => {
     await pulse.during("effect", async () => {

@@ -8,17 +8,17 @@ import { builtin, variable } from "./runtime.js";
 import type { Tls } from "./send.js";
 import { checkPath, decode, parseToken, setting } from "./setting.js";
 
-const lookEvery = 1000; // ms after which a file is read again
+const reloadInterval = 1000; // ms after which a file is read again
 const maxTokenFile = 16 << 10; // characters
 
-type Say = (name: string) => string | undefined;
+type Lookup = (name: string) => string | undefined;
 
 /** The contents of a file, reloaded periodically. */
-class Watched {
+class ReloadingFile {
   readonly #file: string;
   readonly #parse: (text: string) => string;
   #text: string;
-  #looked = performance.now();
+  #lastRead = performance.now();
 
   /** `text` is the contents as another thread read them, because the file may no longer exist. */
   constructor(file: string, parse: (text: string) => string, text?: string) {
@@ -30,8 +30,8 @@ class Watched {
 
   /** Returns the current contents, or the last valid contents while the file is being replaced. */
   now(): string {
-    if (performance.now() - this.#looked >= lookEvery) {
-      this.#looked = performance.now();
+    if (performance.now() - this.#lastRead >= reloadInterval) {
+      this.#lastRead = performance.now();
       try {
         this.#text = this.#parse(read(this.#file)) || this.#text;
       } catch {}
@@ -62,34 +62,34 @@ type Sources = Partial<Record<"token" | "tokenFile" | "tlsCa" | "tlsClientCert" 
 /**
  * The sources of the credentials and the last contents of their files, for use in another thread.
  */
-export interface ProofSettings {
+export interface CredentialSettings {
   sources: Sources;
   texts: Record<string, string>;
 }
 
 /** A token or a client certificate, and the CA certificates to trust. */
-export class Proof {
+export class Credentials {
   readonly #token: () => string | undefined;
-  readonly #files: Partial<Record<keyof Tls, Watched>> = {};
+  readonly #files: Partial<Record<keyof Tls, ReloadingFile>> = {};
   #tls: Tls = {};
   readonly #sources: Sources;
-  readonly #watched = new Map<string, Watched>();
+  readonly #watched = new Map<string, ReloadingFile>();
 
-  constructor(options: Sources, said: Say, texts: ProofSettings["texts"] = {}) {
+  constructor(options: Sources, lookup: Lookup, texts: CredentialSettings["texts"] = {}) {
     const watch = (file: string, parse = (text: string) => text) => {
-      const watched = new Watched(file, parse, Object.hasOwn(texts, file) ? texts[file] : undefined);
+      const watched = new ReloadingFile(file, parse, Object.hasOwn(texts, file) ? texts[file] : undefined);
       this.#watched.set(file, watched);
       return watched;
     };
     const given = options.token || options.tokenFile;
-    const token = parseToken((given ? options.token : said("HAWSER_TOKEN")) || "", "the token option or $HAWSER_TOKEN");
-    const tokenFile = options.tokenFile || (given ? undefined : said("HAWSER_TOKEN_FILE"));
+    const token = parseToken((given ? options.token : lookup("HAWSER_TOKEN")) || "", "the token option or $HAWSER_TOKEN");
+    const tokenFile = options.tokenFile || (given ? undefined : lookup("HAWSER_TOKEN_FILE"));
     const file = !token && tokenFile ? watch(tokenFile, (text) => tokenIn(text, tokenFile)) : undefined;
     this.#token = () => file?.now() ?? token;
     const names = {
-      ca: options.tlsCa || said("HAWSER_TLS_CA"),
-      cert: options.tlsClientCert || said("HAWSER_TLS_CLIENT_CERT"),
-      key: options.tlsClientKey || said("HAWSER_TLS_CLIENT_KEY"),
+      ca: options.tlsCa || lookup("HAWSER_TLS_CA"),
+      cert: options.tlsClientCert || lookup("HAWSER_TLS_CLIENT_CERT"),
+      key: options.tlsClientKey || lookup("HAWSER_TLS_CLIENT_KEY"),
     };
     if (!names.cert !== !names.key) throw invalid("a certificate and its key are given together");
     for (const [kind, name] of Object.entries(names)) {
@@ -98,7 +98,7 @@ export class Proof {
     this.#sources = { token, tokenFile, tlsCa: names.ca, tlsClientCert: names.cert, tlsClientKey: names.key };
   }
 
-  settings(): ProofSettings {
+  settings(): CredentialSettings {
     return {
       sources: this.#sources,
       texts: Object.fromEntries(Array.from(this.#watched, ([file, found]) => [file, found.now()])),
@@ -126,19 +126,19 @@ export class Proof {
  * selected by name overrides the environment. The current context is only a fallback, and applies
  * only if nothing else specifies the cluster, so that a token is never sent to the wrong cluster.
  */
-export function environment(given: string | undefined, isPlaced: boolean): Say {
+export function environment(given: string | undefined, hasUrl: boolean): Lookup {
   const named = given || setting("HAWSER_CONTEXT");
-  if (!named && (isPlaced || setting("HAWSER_URL") || setting("HAWSER_ENDPOINTS"))) return setting;
+  if (!named && (hasUrl || setting("HAWSER_URL") || setting("HAWSER_ENDPOINTS"))) return setting;
   const [path, file] = contexts();
   const name = named || file.use;
   if (!name) return setting;
-  const said = file.contexts?.[name];
-  if (!said) throw invalid(`context ${JSON.stringify(name)}: ${path} has none of that name; "hawser context list" shows them`);
-  if (!said.url) throw invalid(`context ${JSON.stringify(name)} has no addresses for HTTP; add it again with --url`);
+  const context = file.contexts?.[name];
+  if (!context) throw invalid(`context ${JSON.stringify(name)}: ${path} has none of that name; "hawser context list" shows them`);
+  if (!context.url) throw invalid(`context ${JSON.stringify(name)} has no addresses for HTTP; add it again with --url`);
   return (variableName) => {
-    if (named && variableName === "HAWSER_TOKEN" && said.token_file) return undefined; // the variable would override the context's token file
+    if (named && variableName === "HAWSER_TOKEN" && context.token_file) return undefined; // the variable would override the context's token file
     const own = setting(variableName);
-    const other = said[variableName.replace("HAWSER_", "").toLowerCase()];
+    const other = context[variableName.replace("HAWSER_", "").toLowerCase()];
     return named ? other || own : own || other;
   };
 }

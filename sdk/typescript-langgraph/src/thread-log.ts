@@ -5,21 +5,21 @@
 
 import { type Agent, type ClaimOptions, hasCode, type Version } from "hawserdb";
 import { checkOwner, patiently, Remembered } from "hawserdb/adapter";
-import { asksLabel, labelled } from "./asking.js";
-import { mostConflicts } from "./kept.js";
+import { maxConflicts } from "./limits.js";
 import { idLabel, newestFirst, recordsOf } from "./list.js";
-import type { Place } from "./place.js";
+import type { ThreadLocation } from "./location.js";
+import { asksLabel, labelled } from "./questions.js";
 import { contentType, pack, type Record, type Unpacked, unpack } from "./record.js";
 import { withMark } from "./running.js";
 
-const kept = 4; // records that are cached per thread
-const mostRemoved = 512; // versions in one call
+const maxCached = 4; // records that are cached per thread
+const maxRemoved = 512; // versions in one call
 
 /**
  * Returns the changed record, or its argument to change nothing. It may be called again after a
  * conflict with another process. `undefined` means that the record does not exist.
  */
-export type Apply = (record: Record | undefined, line: Line) => Promise<Record | undefined>;
+export type Apply = (record: Record | undefined, log: ThreadLog) => Promise<Record | undefined>;
 
 interface Change {
   id: string;
@@ -38,10 +38,10 @@ interface Change {
  * Retention always keeps the newest version. After a change of any other record, the newest
  * checkpoint is therefore saved again.
  */
-export class Line extends Remembered {
-  place: Place;
+export class ThreadLog extends Remembered {
+  place: ThreadLocation;
   /** For a subgraph, the parent thread. The owner of a thread also owns its subgraphs. */
-  root: Line | undefined;
+  root: ThreadLog | undefined;
   /** The greatest checkpoint id, or "" for none. */
   newest = "";
   /**
@@ -49,7 +49,7 @@ export class Line extends Remembered {
    * dropped.
    */
   deleted = "";
-  readonly #free: Agent; // the handle for writes without a claim
+  readonly #unclaimed: Agent; // the handle for writes without a claim
   #agent: Agent;
   #last = ""; // the greatest record id: writes may arrive before their checkpoint
   #isKnown = false; // whether the cached fields match the newest version
@@ -57,15 +57,15 @@ export class Line extends Remembered {
   readonly #records = new Map<string, Record>();
   readonly #changes: Change[] = [];
 
-  constructor(agent: Agent, place: Place) {
+  constructor(agent: Agent, place: ThreadLocation) {
     super();
     this.place = place;
-    this.#free = this.#agent = agent;
+    this.#unclaimed = this.#agent = agent;
   }
 
   /** Whether this object writes as the owner of its agent. */
   get isOwned(): boolean {
-    return this.#agent !== this.#free;
+    return this.#agent !== this.#unclaimed;
   }
 
   /** Changes a record, and returns once the change is saved. */
@@ -81,7 +81,7 @@ export class Line extends Remembered {
       for (const other of group) this.#changes.splice(this.#changes.indexOf(other), 1);
       try {
         await this.#saveTogether(group);
-        if (this.#changes.length === 0) await this.#raiseNewest(); // otherwise the last queued change does it
+        if (this.#changes.length === 0) await this.#resaveNewest(); // otherwise the last queued change does it
       } catch (error) {
         this.#isKnown = false;
         for (const other of group) other.error ??= error;
@@ -111,14 +111,14 @@ export class Line extends Remembered {
       try {
         return await this.#save(record);
       } catch (error) {
-        if (!hasCode(error, "conflict") || attempt === mostConflicts) throw error;
+        if (!hasCode(error, "conflict") || attempt === maxConflicts) throw error;
         this.#isKnown = false;
       }
     }
   }
 
   /** Saves the newest checkpoint again if this object has saved another record after it. */
-  async #raiseNewest(): Promise<void> {
+  async #resaveNewest(): Promise<void> {
     const record = this.#isCovered && (await this.find(this.newest));
     try {
       if (record) await this.#save(record);
@@ -220,7 +220,7 @@ export class Line extends Remembered {
   }
 
   /** Reports whether checkpoints before the oldest one were removed. */
-  async hasLostItsStart(): Promise<boolean> {
+  async isTruncated(): Promise<boolean> {
     let oldest = "";
     for await (const { id } of newestFirst(this.#agent)) oldest = id;
     return Boolean(oldest && (await this.read(oldest))?.parent);
@@ -281,14 +281,14 @@ export class Line extends Remembered {
       if (gone.size === 0) return;
       if (left.length === 0) return this.#delete();
       try {
-        if (gone.has(idOf(found[0] as Version)) || gone.has(this.newest)) await this.#goBack(left);
+        if (gone.has(idOf(found[0] as Version)) || gone.has(this.newest)) await this.#rollBack(left);
       } catch (error) {
-        if (!hasCode(error, "conflict") || attempt === mostConflicts) throw error;
+        if (!hasCode(error, "conflict") || attempt === maxConflicts) throw error;
         this.#isKnown = false;
         continue;
       }
       const numbers = found.flatMap((version) => (gone.has(idOf(version)) && !version.pinned ? [version.version] : []));
-      for (let i = 0; i < numbers.length; i += mostRemoved) await this.#agent.remove(...numbers.slice(i, i + mostRemoved));
+      for (let i = 0; i < numbers.length; i += maxRemoved) await this.#agent.remove(...numbers.slice(i, i + maxRemoved));
       for (const id of gone) this.#records.delete(id);
       return;
     }
@@ -300,7 +300,7 @@ export class Line extends Remembered {
   }
 
   /** Makes the newest of the remaining checkpoints current, by saving it again. */
-  async #goBack(left: string[]): Promise<void> {
+  async #rollBack(left: string[]): Promise<void> {
     const ids = [...new Set(left)].sort();
     const last = ids.at(-1) as string;
     for (const id of ids.reverse()) {
@@ -316,12 +316,12 @@ export class Line extends Remembered {
   async own<T>(work: (signal: AbortSignal) => Promise<T>, options?: ClaimOptions): Promise<T> {
     this.users++;
     try {
-      return await this.#free.claim(async (own) => {
+      return await this.#unclaimed.claim(async (own) => {
         await this.inTurn(async () => this.#writeAs(own));
         try {
           return await work(own.signal);
         } finally {
-          await this.inTurn(async () => this.#writeAs(this.#free));
+          await this.inTurn(async () => this.#writeAs(this.#unclaimed));
         }
       }, options);
     } finally {
@@ -337,7 +337,7 @@ export class Line extends Remembered {
   #remember(record: Record): void {
     this.#records.delete(record.id);
     for (const id of this.#records.keys()) {
-      if (this.#records.size < kept) break;
+      if (this.#records.size < maxCached) break;
       this.#records.delete(id);
     }
     this.#records.set(record.id, record);

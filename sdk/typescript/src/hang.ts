@@ -4,7 +4,7 @@
 // Distinguishes a hang from long-running work, by the rule in docs/agents.md. A silence is a period
 // without progress.
 
-import { now } from "./times.js";
+import { now } from "./lease-times.js";
 
 /** The thresholds of the rule, in ms. Tests shorten them. */
 export const rule = {
@@ -19,8 +19,8 @@ export const rule = {
   /** The time that a step gets to notice the loss of its claim. */
   stuck: 5000,
 };
-const habit = 4; // a hang is this multiple of the longest silence that ended normally
-const mostDoublings = 10;
+const hangFactor = 4; // a hang is this multiple of the longest silence that ended normally
+const maxDoublings = 10;
 const unproven = 3; // the number of a new owner's steps that get the long threshold
 
 /** The start of a silence and the time when it becomes a hang, on the monotonic clock. */
@@ -40,13 +40,13 @@ export function hang(silence: Silence | undefined, byHabit = false): string {
  * Converts a report to its wire form, adding any hang as its problem. This lets the renewer report
  * a blocked event loop.
  */
-export function judged({ silence, byHabit, ...report }: { silence?: Silence; byHabit?: boolean }): object {
+export function wireReport({ silence, byHabit, ...report }: { silence?: Silence; byHabit?: boolean }): object {
   const problem = hang(silence, byHabit);
   return problem ? { ...report, problem } : report;
 }
 
 /** Tracks the progress of one agent's steps in this process. */
-export class Pulse {
+export class HangDetector {
   /** Undefined while no progress is expected. */
   silence: Silence | undefined;
   /** Called when the hang deadline has moved by more than a second. */
@@ -61,13 +61,13 @@ export class Pulse {
   readonly #longest = { step: 0, effect: 0 };
   /** Where the current silence began. */
   #place: "step" | "effect" = "step";
-  #patience = rule.patient;
+  #longLimit = rule.patient;
   #unproven = 1;
   /** The number of claims by this process since its last completed step. */
-  #fruitless = 0;
-  #least = rule.quiet;
+  #claimsWithoutStep = 0;
+  #minLimit = rule.quiet;
   #announced = 0;
-  #told = 0;
+  #reportedDue = 0;
   #isStepping = false;
   readonly #during = { wait: 0, effect: 0 };
 
@@ -84,21 +84,21 @@ export class Pulse {
    * completed step, doubles the long threshold.
    */
   own(epoch: number, savedUnder: number): void {
-    this.#patience = rule.patient * 2 ** Math.min(Math.max(epoch - savedUnder - 1, this.#fruitless), mostDoublings);
-    this.#fruitless++;
+    this.#longLimit = rule.patient * 2 ** Math.min(Math.max(epoch - savedUnder - 1, this.#claimsWithoutStep), maxDoublings);
+    this.#claimsWithoutStep++;
     this.#unproven = epoch > 1 ? unproven : 1;
   }
 
   /** Notes that a step has ended and is saved. */
   saved(): void {
     this.#unproven = Math.max(this.#unproven - 1, 0);
-    this.#fruitless = 0;
+    this.#claimsWithoutStep = 0;
   }
 
   /** Expects progress while a step runs. */
   async stepping<T>(isRetry: boolean, step: () => Promise<T> | T): Promise<T> {
     this.#isStepping = true;
-    this.#least = isRetry ? rule.tried : rule.quiet;
+    this.#minLimit = isRetry ? rule.tried : rule.quiet;
     this.progress();
     try {
       const result = await step();
@@ -121,10 +121,11 @@ export class Pulse {
     this.#announced = announced;
     this.silence = undefined;
     if (!this.#isStepping || this.#during.wait > 0) return;
-    const usual = this.#unproven > 0 || this.hasEffects ? this.#patience : this.#least;
-    const due = at + Math.max(this.#limit ?? Math.max(usual, habit * longest.step, habit * longest[this.#place]), announced);
+    const usual = this.#unproven > 0 || this.hasEffects ? this.#longLimit : this.#minLimit;
+    const due =
+      at + Math.max(this.#limit ?? Math.max(usual, hangFactor * longest.step, hangFactor * longest[this.#place]), announced);
     if (Number.isFinite(due)) this.silence = [at, due];
-    if (Math.abs((this.silence?.[1] ?? 0) - this.#told) > 1000) this.changed();
+    if (Math.abs((this.silence?.[1] ?? 0) - this.#reportedDue) > 1000) this.changed();
   }
 
   /** Whether an effect is in flight. */
@@ -142,7 +143,7 @@ export class Pulse {
 
   /** Returns the silence for a report. */
   tell(): Silence | undefined {
-    this.#told = this.silence?.[1] ?? 0;
+    this.#reportedDue = this.silence?.[1] ?? 0;
     return this.silence;
   }
 

@@ -8,11 +8,11 @@ import type { RunnableConfig } from "@langchain/core/runnables";
 import type { Hawser } from "hawserdb";
 import { isSavedAs, savable, segmentOf, textOfId, textOfSegment } from "hawserdb/adapter";
 
-const longest = 200; // bytes of one segment: an agent's name may have 512
+const maxLength = 200; // bytes of one segment: an agent's name may have 512
 const hashed = "sha256-";
 
 /** A thread, and a graph or subgraph in it. */
-export class Place {
+export class ThreadLocation {
   readonly thread: string;
   /** The checkpoint namespace, which is empty for the root graph. */
   readonly ns: string;
@@ -49,9 +49,9 @@ export class Place {
    * Replaces each hash in this location with the id from `hint`, if that id has the hash. A state
    * may have been copied from another agent, so the ids in it are only a hint.
    */
-  resolve(hint: Place): Place {
+  resolve(hint: ThreadLocation): ThreadLocation {
     const resolve = (text: string, other: string) => (text.startsWith(hashed) && short(other) === text ? other : text);
-    return new Place(resolve(this.thread, hint.thread), resolve(this.ns, hint.ns));
+    return new ThreadLocation(resolve(this.thread, hint.thread), resolve(this.ns, hint.ns));
   }
 
   /** Returns checkpoint metadata whose `thread_id`, if it has one, names this thread. */
@@ -65,20 +65,20 @@ export class Place {
  * Returns the location that an agent stores, or `undefined` if no thread id maps to the agent's
  * name. A hashed id is returned as its hash, which maps to the same agent.
  */
-export function placeAt(prefix: string, name: string): Place | undefined {
+export function locationAt(prefix: string, name: string): ThreadLocation | undefined {
   const segments = name.slice(prefix.length + 1).split("/");
   const [thread = "", ns = ""] = segments.map(textOfSegment);
-  const place = new Place(thread, ns);
+  const place = new ThreadLocation(thread, ns);
   return thread && isSavedAs(place.path(prefix), name) ? place : undefined;
 }
 
 /** Returns the location that a config refers to. */
-export function placeOf(config: RunnableConfig): Place {
+export function locationOf(config: RunnableConfig): ThreadLocation {
   const { thread_id: thread, checkpoint_ns: ns } = config.configurable ?? {};
   if (thread === undefined || thread === null || thread === "") {
     throw new TypeError('the config needs a thread: { configurable: { thread_id: "..." } }');
   }
-  return new Place(textOfId(thread), ns || "");
+  return new ThreadLocation(textOfId(thread), ns || "");
 }
 
 /**
@@ -99,7 +99,7 @@ export function idOf(id: unknown, what: string): string {
 /** Encodes a string as a name segment, or hashes it if it is too long or malformed. */
 export function short(text: string): string {
   const name = text.isWellFormed() && segmentOf(text);
-  if (name !== false && name.length <= longest) return name;
+  if (name !== false && name.length <= maxLength) return name;
   const hash = createHash("sha256");
   for (const character of text) {
     const code = character.charCodeAt(0); // encode a lone surrogate as three bytes, as Python does

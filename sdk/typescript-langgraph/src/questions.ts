@@ -7,7 +7,7 @@ import { INTERRUPT, type PendingWrite, RESUME } from "@langchain/langgraph-check
 import { refused } from "./labels.js";
 import type { Record } from "./record.js";
 
-const longest = 100; // characters of a question in a label
+const maxLength = 100; // characters of a question in a label
 
 /** The label that marks an agent as waiting for a person. Its value is the question. */
 export const asksLabel = "hawser.asks";
@@ -37,8 +37,8 @@ function lineOf(interrupts: unknown): string {
   const value = (interrupts as { value?: unknown }[] | undefined)?.[0]?.value;
   const text = typeof value === "string" ? value : textOf(value);
   const first = (text.trim().split("\n", 1)[0] as string).trimEnd();
-  const line = [...first.slice(0, 2 * longest + 2).replace(refused, " ")];
-  return line.length <= longest ? line.join("") : `${line.slice(0, longest - 1).join("")}…`;
+  const line = [...first.slice(0, 2 * maxLength + 2).replace(refused, " ")];
+  return line.length <= maxLength ? line.join("") : `${line.slice(0, maxLength - 1).join("")}…`;
 }
 
 function textOf(value: unknown): string {

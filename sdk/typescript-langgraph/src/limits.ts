@@ -3,4 +3,4 @@
 
 // Limits shared by the checkpointer and the store.
 
-export const mostConflicts = 100; // attempts per change when other processes conflict
+export const maxConflicts = 100; // attempts per change when other processes conflict

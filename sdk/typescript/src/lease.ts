@@ -6,11 +6,11 @@
 import { random } from "./bytes.js";
 import type { Hawser } from "./client.js";
 import { HawserError, hasCode } from "./errors.js";
+import { HangDetector, hang, type Silence, wireReport } from "./hang.js";
 import type { Call, Transport } from "./http.js";
-import { hang, judged, Pulse, type Silence } from "./pulse.js";
-import { absent, tell } from "./renewer.js";
+import { type End, type Moment, now, since, Times } from "./lease-times.js";
+import { notifyRenewer, unavailableReason } from "./renewer.js";
 import { json } from "./state.js";
-import { type End, type Moment, now, since, Times } from "./times.js";
 import type { Version } from "./version.js";
 
 /** Options for acquiring a claim or a lock. */
@@ -52,17 +52,17 @@ export interface Lock {
   progress(ms?: number): void;
 }
 
-const sure = 0.9; // the fraction of the TTL that is relied on, to allow for clock drift
+const safeFraction = 0.9; // the fraction of the TTL that is relied on, to allow for clock drift
 export const longPoll = 20_000;
-const mostRenewed = 4096; // leases in one request
-const mostReports = 1024;
+const maxRenewals = 4096; // leases in one request
+const maxReports = 1024;
 const unhealthyAfter = 3; // consecutive reports with a problem after which the leader marks an instance unhealthy
-const queued = 60_000; // ms that a blocked process keeps its place in a queue; bounded, so that a hung process does not keep a grant
-const silent = 5000; // ms after which a wait without a timeout checks for a self-deadlock
-const mostLate = 3; // late grants after which a wait that has timed out gives up
+const queueTimeout = 60_000; // ms that a blocked process keeps its place in a queue; bounded, so that a hung process does not keep a grant
+const selfDeadlockDelay = 5000; // ms after which a wait without a timeout checks for a self-deadlock
+const maxLateGrants = 3; // late grants after which a wait that has timed out gives up
 
 /** The reason for the end of a hold that this process has released. */
-export const givenBack = "it was given back";
+export const releasedReason = "it was given back";
 
 /** A claim on an agent, or a lock, that this process holds or waits for. */
 export class Hold {
@@ -80,14 +80,14 @@ export class Hold {
   /** Returns the agent's health report, for `hawser agent health`. */
   report: (() => object) | undefined;
   /** Detects hangs of the steps that run under this hold. */
-  pulse = new Pulse(Number.POSITIVE_INFINITY);
+  pulse = new HangDetector(Number.POSITIVE_INFINITY);
   /** When a renewal was last sent. */
-  asked = now();
+  lastSent = now();
   /**
    * Sends the current report to the renewer. It is set while the last report shows the work as
    * waiting.
    */
-  retell: (() => void) | undefined;
+  resendReport: (() => void) | undefined;
   readonly times: Times;
   readonly #lost = new AbortController();
 
@@ -110,7 +110,7 @@ export class Hold {
 
   /** The remaining time in ms for which ownership is guaranteed. */
   get left(): number {
-    return this.times.end ? 0 : sure * this.ttl - since(this.times.get("confirmed"));
+    return this.times.end ? 0 : safeFraction * this.ttl - since(this.times.get("confirmed"));
   }
 
   /**
@@ -120,14 +120,14 @@ export class Hold {
   readonly progress = (ms = Number.POSITIVE_INFINITY): void => {
     const [steady, wall] = now();
     this.times.set("due", [steady + ms, wall + ms]);
-    this.retell?.(); // or the renewer would report a wait during the work that follows
+    this.resendReport?.(); // or the renewer would report a wait during the work that follows
   };
 
   /**
    * Marks the hold as lost if its lease has expired, the work has stalled, or the other thread has
    * ended it.
    */
-  judge(): void {
+  checkExpiry(): void {
     if (since(this.times.get("due")) >= 0) this.times.finish("stalled");
     if (this.left <= 0) this.times.finish("expired");
     const { end } = this.times;
@@ -137,13 +137,13 @@ export class Hold {
   #reason(end: End): string {
     if (end === "stalled") return "the work shows no progress";
     if (end === "ended") return "the cluster ended it while this process was busy";
-    const hint = absent && ` (no renewer covers a blocked event loop: ${absent})`;
-    return `no renewal was confirmed for ${sure * this.ttl} ms${hint}`;
+    const hint = unavailableReason && ` (no renewer covers a blocked event loop: ${unavailableReason})`;
+    return `no renewal was confirmed for ${safeFraction * this.ttl} ms${hint}`;
   }
 
   /** Throws if ownership is no longer guaranteed. */
   readonly check = (): void => {
-    this.judge();
+    this.checkExpiry();
     this.signal.throwIfAborted();
   };
 
@@ -204,7 +204,7 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
   const began = now();
   let held = new Hold(name, options.ttl ?? 3000);
   try {
-    let quiet = Number.isFinite(options.timeout) ? Number.POSITIVE_INFINITY : silent;
+    let quiet = Number.isFinite(options.timeout) ? Number.POSITIVE_INFINITY : selfDeadlockDelay;
     for (let late = 0; ; ) {
       const rest = (options.timeout ?? Number.POSITIVE_INFINITY) - since(began);
       const wait = Math.round(Math.min(Math.max(rest, 0), longPoll, quiet));
@@ -213,14 +213,14 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
         held = await open(db, name, held.ttl);
         options.attend?.(held);
       }
-      held.progress(queued);
+      held.progress(queueTimeout);
       try {
         const call = { query: { ...query, lease: held.lease, wait_ms: wait }, wait, signal: options.signal };
         const answer = await db.call("POST", path, call);
         const grant = answer.json() as { granted: boolean; fence: string; version?: Version };
         if (grant.granted && held.left <= 0) {
           // The grant came too late: another process may be the owner by now.
-          if (++late < mostLate || rest > 0) continue;
+          if (++late < maxLateGrants || rest > 0) continue;
           const detail = `each grant of ${name} came after its TTL of ${held.ttl} ms; set a longer one`;
           throw new HawserError({ code: "busy", retry: "never", detail });
         }
@@ -237,7 +237,7 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
         continue;
       }
       if (rest <= 0) throw new HawserError({ code: "busy", retry: "never", detail: `${name} is owned by somebody else` });
-      if (quiet === silent) await warnOfItself(db, path, name, options.signal);
+      if (quiet === selfDeadlockDelay) await warnOfSelfDeadlock(db, path, name, options.signal);
       quiet = Number.POSITIVE_INFINITY;
     }
   } catch (error) {
@@ -247,7 +247,7 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
 }
 
 /** Warns if this process holds what it waits for. */
-async function warnOfItself(db: Hawser, path: string, name: string, signal: AbortSignal | undefined): Promise<void> {
+async function warnOfSelfDeadlock(db: Hawser, path: string, name: string, signal: AbortSignal | undefined): Promise<void> {
   const answer = await db.call("GET", path, { signal }).catch(() => undefined); // on failure, keep waiting without a warning
   const { holders } = (answer?.json() ?? { holders: [] }) as { holders: { instance: string }[] };
   if (holders.some((holder) => holder.instance === db.instance)) {
@@ -261,7 +261,7 @@ async function open(db: Hawser, name: string, ttl: number): Promise<Hold> {
   const sent = now();
   await db.call("PUT", `leases/${held.lease}`, { query: { namespace: undefined, ttl_ms: ttl, instance: db.instance } });
   held.renewed(sent);
-  held.progress(queued);
+  held.progress(queueTimeout);
   db.keeper.add(held);
   return held;
 }
@@ -270,7 +270,7 @@ async function open(db: Hawser, name: string, ttl: number): Promise<Hold> {
  * Releases a hold, or stops waiting for it. If no node responds, the lease expires after its TTL.
  */
 async function release(db: Hawser, held: Hold): Promise<void> {
-  held.lose(givenBack); // before the next process can get it
+  held.lose(releasedReason); // before the next process can get it
   if (!held.lease) return;
   db.keeper.remove(held);
   const call = { query: { namespace: undefined }, timeout: held.ttl };
@@ -282,7 +282,7 @@ let clients = 0;
 /**
  * Renews a client's leases while it has any. The main thread and the renewer thread each have one.
  */
-export class Keeper {
+export class LeaseKeeper {
   readonly #transport: Transport;
   readonly #late: number;
   readonly #client = clients++;
@@ -317,9 +317,9 @@ export class Keeper {
     const text = JSON.stringify(report ?? null);
     if (!this.#late && this.#holds.has(held) && this.#holds.get(held) !== text) {
       this.#holds.set(held, text);
-      held.retell = report && "waiting" in report && report.waiting ? () => void this.report(held) : undefined;
+      held.resendReport = report && "waiting" in report && report.waiting ? () => void this.report(held) : undefined;
       const { lease, ttl, times } = held;
-      tell({ lease, ttl, memory: times.memory, report, client: this.#client, settings: this.#transport.settings() });
+      notifyRenewer({ lease, ttl, memory: times.memory, report, client: this.#client, settings: this.#transport.settings() });
     }
     return report;
   }
@@ -328,23 +328,23 @@ export class Keeper {
     this.#running = true;
     for (;;) {
       for (const held of this.#holds.keys()) {
-        held.judge();
+        held.checkExpiry();
         if (!held.signal.aborted) continue;
         this.#holds.delete(held);
         if (held.times.end === "stalled") void this.#reportStepLimit(held);
       }
       const owned = [...this.#holds.keys()];
       if (owned.length === 0) break;
-      const rest = Math.min(...owned.map((held) => this.#rest(held)));
+      const rest = Math.min(...owned.map((held) => this.#nextDelay(held)));
       if (rest > 0) await this.#pause(rest);
-      else for (let i = 0; i < owned.length; i += mostRenewed) await this.#renew(owned.slice(i, i + mostRenewed));
+      else for (let i = 0; i < owned.length; i += maxRenewals) await this.#renew(owned.slice(i, i + maxRenewals));
     }
     this.#running = false;
   }
 
   /** Returns the time in ms until the next renewal, or until the hold ends. */
-  #rest(held: Hold): number {
-    const next = Math.max(held.ttl / 6 - since(held.asked), this.#late * held.ttl - since(held.times.get("confirmed")));
+  #nextDelay(held: Hold): number {
+    const next = Math.max(held.ttl / 6 - since(held.lastSent), this.#late * held.ttl - since(held.times.get("confirmed")));
     return Math.min(next, held.left, -since(held.times.get("due")));
   }
 
@@ -365,8 +365,8 @@ export class Keeper {
    */
   async #reportStepLimit({ lease, report, times, ttl }: Hold): Promise<void> {
     const last: { silence?: Silence } = report?.() ?? {};
-    if (!last.silence || since(times.get("confirmed")) >= sure * ttl) return;
-    const final = { lease, ...judged(last), problem: hang([last.silence[0], 0]), yield: true };
+    if (!last.silence || since(times.get("confirmed")) >= safeFraction * ttl) return;
+    const final = { lease, ...wireReport(last), problem: hang([last.silence[0], 0]), yield: true };
     const body = JSON.stringify({ leases: [lease], reports: Array(unhealthyAfter).fill(final) });
     const call = { body, headers: { "Content-Type": json }, timeout: ttl / 3 };
     await this.#transport.call("POST", "renew", call).catch(() => {}); // the lease ends without the reason
@@ -376,12 +376,12 @@ export class Keeper {
   async #renew(holds: Hold[]): Promise<void> {
     const limit = Math.max(Math.min(...holds.map((held) => Math.min(held.left, held.ttl / 3))), 10);
     const sent = now();
-    for (const held of holds) held.asked = sent;
+    for (const held of holds) held.lastSent = sent;
     const reports = holds.flatMap((held) => {
       const report = this.report(held);
-      return report ? [{ lease: held.lease, ...judged(report) }] : [];
+      return report ? [{ lease: held.lease, ...wireReport(report) }] : [];
     });
-    const body = JSON.stringify({ leases: holds.map((held) => held.lease), reports: reports.slice(0, mostReports) });
+    const body = JSON.stringify({ leases: holds.map((held) => held.lease), reports: reports.slice(0, maxReports) });
     const signal = AbortSignal.timeout(Math.ceil(1.5 * limit)); // unlike other calls, it gets no extra time after the event loop was blocked
     const call = { body, headers: { "Content-Type": json }, timeout: limit, attempt: limit / 2, signal };
     try {
