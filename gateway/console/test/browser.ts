@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// A real browser for tests, which notices whatever the console must never do.
+// A real browser for tests, which records errors, dialogs and foreign requests.
 
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -23,8 +23,8 @@ export async function openBrowser(): Promise<Browser> {
 }
 
 /**
- * Opens the console of a node in a Chromium with a home of its own, which shows the node any
- * certificate that it finds there.
+ * Opens a node's console in a Chromium with its own home directory, which presents any client
+ * certificate found there.
  */
 export async function openOwn(home: string, url: string): Promise<Watched & { close: () => Promise<void> }> {
   const profile = join(home, "profile");
@@ -40,14 +40,17 @@ export async function openOwn(home: string, url: string): Promise<Watched & { cl
   return { ...(await watch(context, url, "")), close: () => context.close() };
 }
 
-/** A page with all that went wrong on it. */
+/** A page and its recorded faults. */
 export interface Watched {
   page: Page;
-  /** Errors, dialogs, and requests to anybody but the node. A test expects none. */
+  /** Errors, dialogs, and requests to any host except the node. A test expects none. */
   faults: string[];
 }
 
-/** Opens the console of a node. With $CONSOLE_FILES it has the files of that folder, so that a change needs no new program. */
+/**
+ * Opens a node's console. With $CONSOLE_FILES it serves that directory's files, so that a change
+ * needs no new binary.
+ */
 export async function openConsole(
   browser: Browser,
   url: string,

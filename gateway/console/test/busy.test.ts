@@ -26,7 +26,7 @@ after(async () => {
 const body = (value: unknown) => new TextEncoder().encode(JSON.stringify(value));
 const version = (page: Page, number: number) => page.getByRole("region", { name: `Version ${number}`, exact: true });
 
-/** Returns a function that has an agent talk for so many more steps. */
+/** Returns a function that makes an agent talk for `steps` more steps. */
 function talker(name: string): (steps: number) => Promise<void> {
   const agent = hawser.agent(name);
   const messages: unknown[] = [];
@@ -46,7 +46,7 @@ async function quarantine(name: string): Promise<void> {
   await hawser.call("PUT", `quarantine/${name}`, { body: body({ reason: "x" }) });
 }
 
-/** Notes in the title of the page if the view of a version is ever taken away, or says "Loading". */
+/** Records in the page title if the view of a version ever disappears or shows "Loading". */
 function watchFlicker(page: Page): Promise<void> {
   return page.evaluate(() => {
     const view = document.querySelector(".version-view");
@@ -78,7 +78,8 @@ test("a save replaces the text at once", async () => {
   }
 });
 
-// Claim: a person who scrolls, selects or opens something keeps just that, however far the agent goes on, and can follow again.
+// Claim: after a user scrolls, selects or opens something, the view stays on that version while the
+// agent continues, and the user can follow again.
 test("a busy agent can be read", async () => {
   const ways: Record<string, (page: Page) => Promise<unknown>> = {
     scroll: (page) => page.evaluate(() => scrollTo(0, 300)),
@@ -151,7 +152,8 @@ test("all kinds of steps", () => {
   assert.deepEqual(told(null), []);
 });
 
-// Claim: what happened last stands first, and words narrow the list. The address keeps the words.
+// Claim: the newest event is listed first, and a search filters the list. The address keeps the
+// search.
 test("what happened has the newest first, and a filter", async () => {
   const level = async () =>
     ((await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as { feature_level: number })
@@ -172,7 +174,8 @@ test("what happened has the newest first, and a filter", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: of a history that is too long, the newest part is loaded without a hole, whatever gaps its sequences have.
+// Claim: if a history is too long, its newest part is loaded completely, despite gaps in its
+// sequence numbers.
 test("the newest entries of a long list", async () => {
   for (const [length, gap] of [
     [3000, 1],
@@ -193,8 +196,8 @@ test("the newest entries of a long list", async () => {
   }
 });
 
-// Claim: what waits is shown while the search goes on, with how far it has come, and nobody is told that nothing waits
-// before the search is over. The test holds back the node's later pages.
+// Claim: waiting items are shown during the scan, with its progress, and the page does not claim
+// that nothing waits before the scan ends. The test delays the node's later pages.
 test("what waits is shown page by page", async () => {
   for (const name of ["a", "b"]) await quarantine(`slow/${name}`);
   const { page, faults } = await openConsole(browser, hawser.url, "#/agents");

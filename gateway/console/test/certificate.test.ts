@@ -67,8 +67,8 @@ function run(...words: string[]): void {
   execFileSync(program, words, { cwd: home, stdio: ["ignore", "ignore", "inherit"] });
 }
 
-// Claim: a person whose browser has a certificate is signed in by it, and the console says as whom. Without
-// one it asks for a token.
+// Claim: a browser's client certificate signs the user in, and the console shows the identity.
+// Without a certificate it asks for a token.
 test("a certificate signs in", async () => {
   const stranger = await openOwn(join(home, "stranger"), url);
   await stranger.page.getByLabel("Your token").waitFor();

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// A crew of agents as people have them, to look at.
+// A realistic group of agents for tests and screenshots.
 
 import { randomBytes } from "node:crypto";
 import type { Server } from "../../../sdk/typescript/src/testing";
@@ -79,7 +79,7 @@ async function makeAgent(hawser: Server, name: string, leases: { instance: strin
   }
 }
 
-/** Begins an effect, and records its end unless nobody knows it. */
+/** Begins an effect, and records its outcome if `isKnown`. */
 async function call(hawser: Server, name: string, id: string, fence: string, isKnown: boolean): Promise<void> {
   const headers = { "Hawser-Fence": fence };
   await hawser.call("POST", `effects/${name}`, { query: { id, policy: "ask", description: "pays a supplier" }, headers });

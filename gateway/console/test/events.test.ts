@@ -130,8 +130,9 @@ test("a transaction is acknowledged", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: while a leader dies, the screens of another node tell it, with what follows from it and what helps, and its
-// own console leads there. A moment has an address, which shows it again. The post-mortem has what the screen has.
+// Claim: when a leader dies, another node's screens report it with its consequence and remedy, and
+// the dead node's console links there. A moment has a permanent link. The post-mortem matches the
+// screen.
 test("a leader is killed while somebody looks", async () => {
   const { members } = await (await call("GET", "cluster")).json();
   const leader = members.find((member: { leader: boolean }) => member.leader);
@@ -248,7 +249,7 @@ test("nodes are called by their names", () => {
   );
 });
 
-// Claim: what somebody did is told in words, with who it was as far as that is known.
+// Claim: an audit entry is described in words, with the actor if it is known.
 test("deeds are told", () => {
   const entry = { sequence: 1, time: "", action: "roll back", namespace: "default", name: "a", detail: "to version 4, by force" };
   const texts = [
@@ -267,14 +268,14 @@ test("deeds are told", () => {
   ]);
 });
 
-// Claim: a time of day is the last one that has been.
+// Claim: a time of day means its most recent occurrence.
 test("03:12 is today or yesterday", () => {
   const noon = new Date(2026, 4, 10, 12).getTime();
   assert.equal(lastTime("03:12", noon), new Date(2026, 4, 10, 3, 12).getTime());
   assert.equal(lastTime("23:50", noon), new Date(2026, 4, 9, 23, 50).getTime());
 });
 
-// Claim: strangers' text makes no table, link or markup in a post-mortem.
+// Claim: untrusted text creates no table, link or markup in a post-mortem.
 test("Markdown shows text as it is", () => {
   const text = markdown([one(1, "DECISION", 0, { text: `${hostile}\n# x` })], 0, 1000);
   assert.equal(

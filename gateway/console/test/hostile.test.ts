@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Strangers' text in every place that takes some, on every screen.
+// Untrusted text in every field that accepts text, on every screen.
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -73,14 +73,14 @@ async function make(name: string, text: string): Promise<void> {
   await hawser.call("DELETE", `leases/${lease}`, { query: { namespace: undefined } });
 }
 
-/** Returns what strangers' text has done to a page. */
+/** Returns the damage that untrusted text has done to a page. */
 function harm(page: Page): Promise<string[]> {
   return page.evaluate(() => {
     const foreign = [...document.querySelectorAll("img, script, style, iframe, object, a[href]")].filter((element) => {
       const target = element.getAttribute("href") ?? element.getAttribute("src") ?? "";
       return !/^(#\/.*|icon\.svg|console\.js|https:\/\/github\.com\/hawserdb\/.*)$/.test(target);
     });
-    // A mark that turns the direction of writing turns what stands after its element, too.
+    // A bidirectional override also reverses the text after its element.
     const names = [...document.querySelectorAll("bdi:not(.string)")].filter((name) => /[\u202a-\u202e]/.test(name.textContent));
     foreign.push(...names);
     const wide = document.documentElement.scrollWidth - innerWidth;
@@ -88,8 +88,8 @@ function harm(page: Page): Promise<string[]> {
   });
 }
 
-// Claim: whatever strangers write, on every screen it stays text that fits a laptop and a phone, and the browser has
-// neither an error nor a request for it.
+// Claim: on every screen, untrusted input stays text that fits a laptop and a phone, and causes no
+// browser error or request.
 test("strangers' text does no harm", async () => {
   const kinds = Object.values(texts);
   for (const [i, name] of names.entries()) await make(name, kinds[i % kinds.length] as string);

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Says how long the console takes with many agents, a long history and a long state: make console-large.
+// Measures the console with many agents, a long history and a large state: make console-large.
 
 import { type Server, startServer } from "../../../sdk/typescript/src/testing";
 import { openBrowser, openConsole } from "./browser";
@@ -70,7 +70,7 @@ async function fill(hawser: Server): Promise<void> {
   }
 }
 
-/** Calls something so many times, a few at once. */
+/** Calls a function `times` times, with limited concurrency. */
 async function each(times: number, atOnce: number, call: (i: number) => Promise<void>): Promise<void> {
   let next = 0;
   await Promise.all(

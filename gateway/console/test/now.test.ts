@@ -20,7 +20,7 @@ after(async () => {
   await hawser?.stop();
 });
 
-// Claim: the first screen says in a sentence how things are, and follows them.
+// Claim: the first screen summarizes the cluster in a sentence, and keeps it up to date.
 test("the first screen counts nodes and agents", async () => {
   const { page, faults } = await openConsole(browser, hawser.url);
   await page.getByRole("heading", { level: 1, name: "One node works; if it fails, agents wait." }).waitFor();
@@ -30,7 +30,7 @@ test("the first screen counts nodes and agents", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: an odd metric shows on the first screen and on that of its agent.
+// Claim: an anomalous metric is shown on the first screen and on its agent's screen.
 test("odd metrics are shown", async () => {
   const agent = hawser.agent("crew/writer");
   for (let n = 0; n < 50; n++) await agent.observe({ latency: 200 + (n % 9) });
@@ -42,7 +42,7 @@ test("odd metrics are shown", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: the charts have the node's saves, and tell the numbers of a step to who points at it.
+// Claim: the charts contain the node's saves, and show a step's numbers on hover.
 test("the last day has charts", async () => {
   await hawser.agent("charted").save(1);
   const { page, faults } = await openConsole(browser, hawser.url);
@@ -127,8 +127,9 @@ test("the first screen fits a phone", async () => {
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360);
 });
 
-// Claim: where access control is on, the console asks for a token, keeps it for the tab, and shows
-// nothing without it. It shows what the role allows, and offers no more. Who has no role learns how to get one.
+// Claim: with access control on, the console asks for a token, keeps it for the tab, and shows
+// nothing without it. It shows and offers only what the role allows. A user without a role learns
+// how to get one.
 test("a token signs in", async () => {
   const alice = await (await call("POST", "access/tokens", { identity: "alice", ttl_ms: 0, admin: true })).json();
   await call("PUT", "access/enforced", { enforced: true }, alice.token);

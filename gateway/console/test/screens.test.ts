@@ -23,7 +23,8 @@ after(async () => {
 const markup = "<img src=x onerror=alert(1)>";
 const link = "[x](javascript:alert(2)) <a href=http://evil.example/>";
 
-// Claim: names, labels and states of strangers are text on every screen: no markup, no link, no request.
+// Claim: untrusted names, labels and states are text on every screen: no markup, no link, no
+// request.
 test("hostile agents stay text", async () => {
   const name = `crew/${markup}`;
   const state = {
@@ -71,7 +72,8 @@ test("the list of agents is live", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: the keyboard reaches every version and stretches what is compared, and the address tells both.
+// Claim: the keyboard can select every version and extend the compared range, and the address
+// records both.
 test("versions by keyboard", async () => {
   const agent = hawser.agent("steps");
   for (let step = 1; step <= 5; step++) await agent.save({ step });
@@ -107,7 +109,7 @@ test("old messages stay in their lane", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: an action says what it will do and which command does the same, then does it once.
+// Claim: an action shows its consequences and the equivalent command, and then runs once.
 test("rolling back", async () => {
   const agent = hawser.agent("undo me");
   for (const word of ["good", "bad"]) await agent.save({ word });
@@ -139,8 +141,8 @@ test("an undeleted agent shows its newest version, and rolls back", async () => 
   assert.deepEqual(faults, []);
 });
 
-// Claim: by keyboard alone a crew goes back to what it was at a time, whoever owns it. Younger agents stay, and can be
-// deleted. Each agent says who did it.
+// Claim: using only the keyboard, a user rolls a group of agents back to a time, regardless of
+// their owners. Newer agents stay, and can be deleted. Each agent shows who rolled it back.
 test("a crew goes back to a time", async () => {
   const { page, faults } = await openConsole(browser, hawser.url, "#/agents/team");
   const crew = ["team/a", "team/b"].map((name) => hawser.agent(name));
@@ -174,7 +176,8 @@ test("a crew goes back to a time", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: the first screen names an agent that nobody runs any more, and its own screen says why it stopped.
+// Claim: the first screen names an agent that no process runs, and the agent's screen shows why it
+// stopped.
 test("why an agent stopped", async () => {
   const agent = hawser.agent("stopped");
   await agent.save(1);

@@ -94,7 +94,7 @@ test("conversations of many frameworks", () => {
   assert.equal(told({ items: responses }), "Person: text hi | Agent: call ls{} | Tool: result 7 | Agent: text bye");
 });
 
-// Claim: whatever a state holds, looking for messages neither fails nor finds some where none are.
+// Claim: for any state, the search for messages neither fails nor finds false ones.
 test("states without a conversation", () => {
   const strange = [
     null,
@@ -137,7 +137,7 @@ test("MessagePack", () => {
 
 test("numbers and text stay what they are", () => {
   const value = parse('{"fence":7711720922222166019}') as { fence: unknown };
-  if (value.fence instanceof Exact) assert.equal(value.fence.digits, "7711720922222166019"); // Node.js 20 cannot tell
+  if (value.fence instanceof Exact) assert.equal(value.fence.digits, "7711720922222166019"); // Node.js 20 does not expose the source text
   assert.deepEqual(parse('{"a":1}\n{"a":2}\n'), [{ a: 1 }, { a: 2 }]);
   assert.equal(parse("{"), undefined);
   assert.equal(readText(new TextEncoder().encode("né").subarray(0, 2)), "n");

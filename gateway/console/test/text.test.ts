@@ -10,7 +10,7 @@ import { parse } from "../src/route";
 import { nodesSentence } from "../src/screens/now";
 import { about, bytes, command, duration, upright } from "../src/text";
 
-// Claim: a name pasted into a shell is one word, whatever it holds. Method: a shell says what it got.
+// Claim: any name pasted into a shell is one word. Method: a shell prints its argument.
 test("commands quote strangers' names", () => {
   for (const name of [
     "crew/a",
@@ -51,7 +51,7 @@ test("random words survive sh and bash, and are printable", () => {
   assert.equal(command("x", "=ls", "a=b"), "x '=ls' a=b");
 });
 
-// Claim: a text cannot turn what stands after it, on a screen or in a command.
+// Claim: a string cannot reverse the text after it, on a screen or in a command.
 test("the direction of writing stays", () => {
   assert.equal(upright("a\u202egnp.exe\u2067 \u05d0"), "a\\u202egnp.exe\\u2067 \u05d0");
   assert.equal(command("x", "a\u202eb"), `x 'a'"$(printf '\\342\\200\\256')"'b'`);

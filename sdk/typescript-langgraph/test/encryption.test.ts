@@ -16,7 +16,7 @@ async function dump(value: unknown) {
   return { kind, pieces: [data] };
 }
 
-/** PyCryptodome has made the bytes. */
+/** The vectors were generated with PyCryptodome. */
 it("decrypts what Python has encrypted", () => {
   const vectors = [
     ["a819408ce5010ca2e09ef59ac3d89f5f", "820d5d8baf762ec66dcd56fed15c78bf04594bf44c48a15b5edffce617228a3b", ""],
@@ -52,7 +52,7 @@ it("notices another key and changed bytes", () => {
   expect(() => aes("short")).toThrow("16, 24 or 32 bytes");
 });
 
-/** Changes a value at random places, again and again: it comes back, and few pieces are new. */
+/** Repeatedly changes a value at random offsets. It must round-trip, with few new pieces. */
 it("keeps the ciphertext of what stayed", async () => {
   const value = Array.from({ length: 1000 }, () => randomBytes(20).toString("hex"));
   let before = seal(cipher, await dump(value));
@@ -74,7 +74,10 @@ it("notices a missing piece", async () => {
   await expect(load(serde, cipher, { kind, pieces: [first, ...others.reverse()] })).rejects.toThrow("other pieces");
 });
 
-/** Of 25 turns that add 1 KB each an encrypted thread takes less than five times the bytes of a plain one. */
+/**
+ * After 25 turns that add 1 KB each, an encrypted thread uses less than five times the bytes of a
+ * plain one.
+ */
 it("encrypts threads that grow by what is new", async () => {
   const hawser = await startServer();
   onTestFinished(() => hawser.stop());

@@ -27,7 +27,7 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
   return found;
 }
 
-/** Returns two savers that know nothing of each other, as in two processes. */
+/** Returns two independent savers, as in two processes. */
 function pair(options: HawserSaverOptions = {}): [HawserSaver, HawserSaver] {
   const prefix = `graphs-${savers++}`;
   const saver = () => new HawserSaver({ hawser, prefix, ...options });
@@ -202,7 +202,7 @@ it("has other workers wait for the owner of a thread", async () => {
   for (const saver of savers) await expect(run(saver, "without")).rejects.toThrow("fenced");
   const tuples = await all(savers[1].list(thread));
   const first = tuples.at(-1)?.config as typeof thread;
-  await savers[1].own(id, () => savers[1].putWrites(first, [["log", "late"]], "task")); // so the newest version is one that goes
+  await savers[1].own(id, () => savers[1].putWrites(first, [["log", "late"]], "task")); // so that the newest version is among those removed
   await savers[1].prune([id]);
   expect((await all(savers[1].list(thread))).map(({ config }) => config)).toEqual([tuples[0]?.config]);
   await savers[1].deleteThread(id);
@@ -227,8 +227,8 @@ it("keeps messages, and of a long thread what is new", async () => {
   expect(stored).toBeLessThan(size / 20);
 });
 
-// Claim: the cluster lists a thread that was interrupted, with its question, and the graph goes on with what a
-// person answers there, also in a subgraph. What is encrypted stays so.
+// Claim: the cluster lists an interrupted thread with its question, and the graph resumes with a
+// person's answer, also in a subgraph. Encrypted values stay encrypted.
 it("people answer interrupts", async () => {
   const ask = () => ({ log: [interrupt("Publish?"), JSON.stringify(interrupt({ sure: true }))] });
   const inner = new StateGraph(State).addNode("ask", ask).addEdge(START, "ask");

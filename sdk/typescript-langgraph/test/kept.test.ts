@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What can be done with threads beside running them.
+// Thread management: copying, pruning and deleting.
 
 import { Annotation, START, StateGraph } from "@langchain/langgraph";
 import type { CheckpointTuple } from "@langchain/langgraph-checkpoint";
@@ -20,7 +20,9 @@ const State = Annotation.Root({
 });
 const at = (thread_id: string) => ({ configurable: { thread_id } });
 
-/** Returns a saver and a graph with a subgraph that remembers, so that a thread has two places. */
+/**
+ * Returns a saver and a graph whose subgraph has its own memory, so that a thread has two agents.
+ */
 function begin() {
   const saver = new HawserSaver({ hawser, prefix: `kept-${savers++}` });
   const inner = new StateGraph(State)

@@ -15,7 +15,7 @@ it("has another process continue the example after kill -9", async () => {
   const [rope, knot, anchor] = ["a rope", "a knot", "an anchor"].map((what) => `answering What is ${what}?`);
   const lines: string[] = [];
   let isKilled = false;
-  // A process that stands still for too long loses the thread, and ends too.
+  // A process that stalls for too long loses the thread, and exits too.
   for (let code: number | null = null; code !== 0; ) {
     const env = { ...process.env, HAWSER_URL: hawser.url };
     const worker = spawn(process.execPath, [program, "50"], { env, stdio: ["ignore", "pipe", "inherit"] });
@@ -26,6 +26,6 @@ it("has another process continue the example after kill -9", async () => {
     [code] = await once(worker, "close");
   }
   expect(lines.filter((line) => line === knot).length).toBeGreaterThan(1);
-  const steps = lines.filter((line, i) => line !== lines[i - 1]); // no answer that was saved is asked for again
+  const steps = lines.filter((line, i) => line !== lines[i - 1]); // no saved answer is requested again
   expect(steps).toEqual([rope, knot, anchor, "6 messages, the last one: You asked: What is an anchor?"]);
 });

@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => hawser.stop());
 
-/** Returns two stores of the same items that know nothing of each other, as in two processes. */
+/** Returns two independent stores of the same items, as in two processes. */
 function pair(): [HawserStore, HawserStore] {
   const prefix = `store-${stores++}/below`;
   return [new HawserStore({ hawser, prefix }), new HawserStore({ hawser, prefix })];
@@ -20,7 +20,7 @@ function pair(): [HawserStore, HawserStore] {
 
 const namespaces = [["users", "42"], ["users", "anna", "notes"], ["users", "a/b", "notes"], ["Größe / %2F", "a b"], ["users"]];
 
-/** Uses all operations of a store, and returns what can be told. */
+/** Calls every operation of a store, and returns the observable results. */
 async function use(store: BaseStore): Promise<unknown[]> {
   const told: unknown[] = [];
   const tell = (items: (Item | null)[]) => {

@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The store beside Mastra's InMemoryStore, against the cluster in $HAWSER_URL. Two stores stand for two processes.
+// Compares the store with Mastra's InMemoryStore, against the cluster in $HAWSER_URL. Two stores
+// simulate two processes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -27,7 +28,7 @@ const messageOf = (id: string, threadId: string, resourceId = "ada", time = 0) =
   return { id, threadId, resourceId, role: "user" as const, createdAt: at(time), content };
 };
 
-/** Returns a result as JSON, without what the clock has set. */
+/** Returns a result as JSON, without timestamps. */
 const plain = (result: unknown) =>
   JSON.parse(JSON.stringify(result ?? null, (_, value) => (Number(new Date(value)) > Number(at(1e8)) ? "now" : value)));
 

@@ -15,7 +15,7 @@ before(async () => {
 });
 after(() => hawser.stop());
 
-/** Returns two stores of the same transcripts that know nothing of each other, as in two processes. */
+/** Returns two independent stores of the same transcripts, as in two processes. */
 function pair(): [HawserSessionStore, HawserSessionStore] {
   const prefix = `claude-${stores++}`;
   return [new HawserSessionStore({ hawser, prefix }), new HawserSessionStore({ hawser, prefix })];

@@ -17,7 +17,7 @@ before(async () => {
 });
 after(() => hawser.stop());
 
-/** Returns two sessions with the same id that know nothing of each other, as in two processes. */
+/** Returns two independent sessions with the same id, as in two processes. */
 function pair(): [HawserSession, HawserSession] {
   const id = `user/${sessions++} ..`;
   return [new HawserSession(id, { hawser }), new HawserSession(id, { hawser })];
@@ -26,7 +26,7 @@ function pair(): [HawserSession, HawserSession] {
 const item = (text: string | number): AgentInputItem => ({ type: "message", role: "user", content: `🪢 \n${text}` });
 const call: AgentInputItem = { type: "function_call", callId: "1", name: "search", arguments: "{}", status: "completed" };
 
-/** Does all that a session can do, and returns what it tells. */
+/** Calls every method of a session, and returns the results. */
 async function use(session: HawserSession | MemorySession): Promise<unknown[]> {
   const told: unknown[] = [await session.getItems(), await session.popItem()];
   const tell = async () => told.push(await session.getItems());
@@ -96,7 +96,7 @@ test("two processes lose nothing, and make a change once", async () => {
 test("two processes begin a session during an outage", async () => {
   const [session, other] = pair();
   let isAnswered = false;
-  /** Gives no answer to the first save, and another process adds an item meanwhile. */
+  /** Drops the response to the first save, while another process adds an item. */
   class Outage extends Hawser {
     override async call(method: string, path: string, call?: Call) {
       if (method !== "PUT" || isAnswered) return super.call(method, path, call);

@@ -69,7 +69,7 @@ test("a history is loaded by differences", async () => {
   let log = Array.from({ length: 2000 }, (_, n) => n * n).join(" ");
   for (let number = 1; number <= 80; number++) {
     log += ` and ${number}`;
-    states.push(bytes(`${number}: ${log}`)); // more than one chain of differences
+    states.push(bytes(`${number}: ${log}`)); // more than one delta chain
     await agent.save(states.at(-1));
   }
   await agent.remove(3, 20, 21, 22, 78);
@@ -80,7 +80,7 @@ test("a history is loaded by differences", async () => {
   client.call = async (...request) => {
     const answer = await call(...request);
     sizes.push(answer.body.length);
-    if (sizes.length === 1) answer.body.fill(0, -3); // within the last difference: it is read whole
+    if (sizes.length === 1) answer.body.fill(0, -3); // corrupts the last delta, so the state is reloaded in full
     return answer;
   };
   const every = states.map((_, i) => ({ agent: "history", version: i + 1 }));
@@ -107,7 +107,7 @@ test("states are asked for again when a node stops between them", async () => {
   for (const state of [1, 2, 3]) await agent.save(state);
   assert.deepEqual(await client.loadAll([1, 2, 3].map((version) => ({ agent: "stops", version }))), [1, 2, 3]);
   assert.equal(calls, 2);
-  calls = 0; // the newest ones are promised to be of one moment
+  calls = 0; // the newest versions must be read at one point in time
   const newest = client.loadAll([1, 0].map((version) => ({ agent: "stops", version })));
   await assert.rejects(newest, { code: "unavailable" });
 });
@@ -196,7 +196,7 @@ test("messages belong to saves", async () => {
   await assert.rejects(poet.receive({ signal: AbortSignal.timeout(10) }), { name: "TimeoutError" });
 });
 
-/** A client whose patience changes. */
+/** A client with an adjustable timeout. */
 class Impatient extends Hawser {
   timeout = 10_000;
 
@@ -211,7 +211,7 @@ test("a lost answer repeats no message and no save", { timeout: 60_000 }, async 
   await using relay = await relayTo(hawser.url);
   const client = new Impatient({ url: relay.url });
   const mine = client.agent("inbox");
-  /** Does something while no answer comes. */
+  /** Runs `work` while responses are lost. */
   const cutOff = async (code: RegExp, faults: typeof relay.faults, work: () => Promise<unknown>) => {
     const lost = relay.lost + faults.filter((fault) => fault === "lose").length;
     relay.faults = [...faults, ...Array(100).fill("page")];
@@ -300,7 +300,7 @@ test("a refused message does not hold up the next", async () => {
 
 test("an owner creates an agent again though an answer is lost", async () => {
   const old = hawser.agent("again");
-  for (let i = 0; i < 70; i++) await old.save(i); // a repeat is recognised by the records of the newest 64
+  for (let i = 0; i < 70; i++) await old.save(i); // a retry is recognized by the records of the newest 64 versions
   await old.delete();
   await using relay = await relayTo(hawser.url);
   const work = async (own: Agent) => {

@@ -17,7 +17,7 @@ after(() => hawser.stop());
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
-/** Has a node rebuild a state, and compares it. */
+/** Sends a delta to a node, and compares the rebuilt state. */
 async function save(name: string, base: Uint8Array, state: Uint8Array, delta: Uint8Array<ArrayBuffer>): Promise<void> {
   const agent = hawser.agent(name);
   const { version } = await agent.save(base, { overwrite: true });
@@ -70,7 +70,7 @@ test("a node makes the state of any delta", async () => {
 test("a save sends another machine what differs", async () => {
   await using relay = await relayTo(hawser.url);
   const client = new Hawser({ url: relay.url });
-  assert.ok(!client.sendsDeltas); // it is this machine
+  assert.ok(!client.sendsDeltas); // the node is local
   client.sendsDeltas = true;
   const log = [randomBytes(50_000).toString("hex")];
   await client.agent("far").save({ log });

@@ -12,7 +12,10 @@ import { startServer } from "../src/testing.js";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Returns the programs of the guide as one: each sees the names of those before it, and may use them anew. */
+/**
+ * Joins the guide's programs into one, in which each sees the names of earlier ones and may
+ * redeclare them.
+ */
 function programOf(guide: string): string {
   const blocks = Array.from(guide.matchAll(/```ts\n(.*?)```/gs), ([, block]) => block as string);
   assert.ok(blocks.length > 8);
@@ -20,7 +23,7 @@ function programOf(guide: string): string {
   return [...imports, ...blocks.map((block) => `{\n${block.replace(/^import .*$/gm, "")}`), "}".repeat(blocks.length)].join("\n");
 }
 
-/** Checks the types of a program, and makes dist/guide/NAME.js of it. */
+/** Type-checks a program, and compiles it to dist/guide/NAME.js. */
 function compile(name: string, program: string): void {
   mkdirSync(`${root}/dist/guide`, { recursive: true });
   writeFileSync(`${root}/dist/guide/${name}.ts`, program);

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// No result and no outage costs an effect a second call.
+// No kind of result and no outage causes an effect to be called twice.
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
@@ -79,7 +79,7 @@ test("a receipt outlasts an outage", async () => {
   await using relay = await relayTo(hawser.url);
   const agent = new Hawser({ url: relay.url, timeout: 2000 }).agent("patient");
   const paying = agent.effect("pay", () => {
-    relay.faults = Array(10).fill("page"); // more than one call tries in its time
+    relay.faults = Array(10).fill("page"); // more faults than one call can retry before its timeout
     return "receipt";
   });
   assert.equal(await paying, "receipt");

@@ -46,7 +46,7 @@ test("the limit of a silence follows the habit, and is patient where a takeover 
     assert.equal(await pulse.during("wait", async () => limit()), undefined);
     clock += 121_000;
     assert.equal(hang(pulse.silence), "a step shows no progress for 121s");
-    pulse.isOwner = () => false; // a hang that ends after the takeover is no habit
+    pulse.isOwner = () => false; // a hang that ends after the takeover does not raise the limit
   });
   assert.equal(await step(1), 120);
   for (const epoch of [5, 7, 9]) pulse.own(epoch, epoch - 1); // a step that saves in its middle, and then loses the agent each time

@@ -16,7 +16,7 @@ const program = fileURLToPath(new URL("../examples/researcher.js", import.meta.u
 const topics = ["ropes", "knots", "anchors", "chains"];
 const chance = (below: number) => Math.floor(Math.random() * below);
 
-/** Runs the example, and calls `onLine` with what it says. */
+/** Runs the example, and calls `onLine` with each line of its output. */
 function run(url: string, namespace: string, onLine: (line: string) => void) {
   const env = { ...process.env, HAWSER_URL: url, HAWSER_NAMESPACE: namespace };
   const started = spawn(process.execPath, [program, "30"], { env, stdio: ["ignore", "pipe", "inherit"] });
@@ -24,7 +24,7 @@ function run(url: string, namespace: string, onLine: (line: string) => void) {
   return { started, exit: once(started, "close") };
 }
 
-/** Kills the example at a random moment, has another process finish, and returns what that did. */
+/** Kills the example at a random time, lets another process finish, and returns the counts. */
 async function survive(hawser: Server, namespace: string, onLine: () => void): Promise<{ killed: number; repeated: number }> {
   const lines: string[] = [];
   const moment = 1 + chance(2 * topics.length - 1); // in lines; the last search prints one more

@@ -21,7 +21,7 @@ const command = spawn(program, args, { stdio: "inherit", env: { ...process.env, 
 const isRunning = () => command.exitCode === null && command.signalCode === null;
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => command.kill()); // and the nodes end below
 
-/** Returns the place of the leader, or -1 unless all nodes are ready. */
+/** Returns the index of the leader, or -1 unless all nodes are ready. */
 async function leader(): Promise<number> {
   for (const url of urls) if (!(await fetch(`${url}/readyz`)).ok) return -1;
   const answer = await cluster.call("GET", "cluster", { query: { namespace: undefined } });

@@ -56,7 +56,7 @@ test("two processes lose no row, and an id without rows has no agent", async () 
   await a.change(id, (rows) => rows);
   assert.equal((await hawser.agent(a.nameOf(id)).show()).head, 6);
 
-  // A delete does not take a row along that came meanwhile.
+  // A delete does not remove a row that was added concurrently.
   await a.change(id, async (rows) => {
     if (rows.length === 6) await b.change(id, (all) => [...all, 6]);
     return rows.slice(6);

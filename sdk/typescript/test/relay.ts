@@ -5,17 +5,18 @@ import { once } from "node:events";
 import { createServer, type IncomingHttpHeaders, request } from "node:http";
 import type { AddressInfo } from "node:net";
 
-/** Something between a client and a node that can lose and replace what they say. */
+/** A proxy between a client and a node that can drop and replace responses. */
 export interface Relay extends AsyncDisposable {
   readonly url: string;
   /**
-   * What happens to the next requests: `lose` executes one and closes the connection without an
-   * answer, `page` answers with the error page of a proxy, and an object is the answer of a node.
+   * The faults for the next requests. `lose` executes a request and closes the connection without a
+   * response, `page` responds with a proxy's error page, and an object is sent as a node's
+   * response.
    */
   faults: ("lose" | "page" | object)[];
-  /** Paths and headers of what came. */
+  /** The paths and headers of the received requests. */
   readonly requests: ({ path: string } & IncomingHttpHeaders)[];
-  /** How many requests were executed whose answer was lost. */
+  /** The number of executed requests whose response was dropped. */
   lost: number;
   /** Closes all connections. */
   cut(): void;

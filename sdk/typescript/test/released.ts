@@ -76,7 +76,7 @@ function programOf(released: string, entry: string): string {
     const found = all.join("").match(new RegExp(`^export (?:declare class|interface|type) ${name}\\b(<)?`, "m"));
     if (!found) continue; // a function or a constant
     const [was, now] = ["was", "now"].map((side) => `${side}.${name}${found[1] ? "<any>" : ""}`);
-    // Programs make options and functions, and get everything else.
+    // Programs create options and functions, and only receive all other types.
     const isMade = /Options$|^(Call|Cipher|Step|VersionRef)$/.test(name);
     lines.push(`export type ${name}Fields = Fits<keyof ${was}, keyof ${now}>;`);
     lines.push(`export type ${name} = ${isMade ? `Fits<${was}, ${now}>` : `Fits<${now}, ${was}>`};`);

@@ -37,7 +37,7 @@ after(async () => {
   rmSync(dir, { recursive: true });
 });
 
-/** Starts a program, and returns when it has said that it blocks or waits. */
+/** Starts a program, and returns once it reports that it blocks or waits. */
 async function start(name: string, code: string, variables = {}, from = source) {
   const program = `
     import { readSync, writeSync } from "node:fs";
@@ -122,7 +122,7 @@ test("a process that does not work loses what it owns", patient, async () => {
   for (const [name, program, reason] of programs) {
     await hawser.lock(name, async () => {
       program.child.kill("SIGCONT");
-      assert.match(await program.wake(), reason); // at its first look after the block
+      assert.match(await program.wake(), reason); // at its first check after the block
     });
   }
 });

@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// TypeScript beside the short programs in Python, which examples/short tries beside those in Go.
+// Runs TypeScript together with the short Python programs, which examples/short tests against the
+// Go programs.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";

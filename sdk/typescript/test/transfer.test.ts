@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// A call that carries a state is given up when nothing moves, not when it takes long.
+// A call that transfers a state times out when it is idle, not when it is slow.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -14,7 +14,7 @@ import { Hawser } from "../src/index.js";
 const timeout = 2000;
 const body = new Uint8Array(100_000);
 
-/** Returns a node that says of its requests that they move, or that they have never moved. */
+/** Returns a node that reports its requests as progressing, or as idle from the start. */
 async function node(t: TestContext, moves: boolean, answer: (to: ServerResponse) => unknown) {
   const requests: unknown[] = [];
   const server = createServer((request, response) => {

@@ -18,7 +18,7 @@ before(async () => {
 after(() => hawser.stop());
 
 type Wallet = { credits: number; log: unknown[] };
-const long = { timeout: 120_000 }; // for what must not run out on a busy machine
+const long = { timeout: 120_000 }; // must not expire on a busy machine
 
 function prepare(state: Wallet, request: TxnRequest): void {
   state.credits += request.json<number>().valueOf();
@@ -29,7 +29,7 @@ const options = { start: { credits: 100, log: [] } as Wallet, prepare, ttl: 30_0
 const idle: Step<Wallet> = (turn) => turn.receive().then(() => done);
 const inbox = (name: string) => hawser.agent(name).inbox(0, 0);
 
-/** Runs an agent, and returns what ends it. */
+/** Runs an agent, and returns a function that stops it. */
 async function wallet(name: string, step = idle): Promise<() => Promise<number>> {
   const running = hawser.run(name, step, options);
   await until(() => hawser.agent(name).newest());
@@ -110,7 +110,7 @@ test("a vote saves nothing of the step that waits", async () => {
 test("transactions come between busy steps", async () => {
   let steps = 0;
   const end = await wallet("busy", async (turn) => {
-    if (await turn.agent.receive({ timeout: 0 })) return done; // which lets no transaction in
+    if (await turn.agent.receive({ timeout: 0 })) return done; // this receive allows no transactions
     turn.state.credits += 1000;
     steps++;
     return undefined;
