@@ -6,10 +6,10 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ask, type Holding, may, path, type Version } from "./api";
-import { Commands, Failure, Name } from "./parts";
+import { Commands, Failure, Name } from "./components";
+import { about, command, count } from "./format";
+import { useLoad } from "./hooks";
 import { change, go, href, type Place } from "./route";
-import { about, command, count } from "./text";
-import { useLoad } from "./use";
 
 interface Props {
   place: Place;

@@ -4,13 +4,13 @@
 // Calls to the node that has served the page, by its HTTP API (docs/http.md). Addresses are relative
 // to the page, so that a reverse proxy can serve the console below any path.
 
-const patience = 30_000; // request timeout in ms
+const requestTimeout = 30_000; // request timeout in ms
 
 /**
  * Returns the storage key of this tab's token. It includes the path, because a reverse proxy's
  * other paths may lead to other clusters.
  */
-const kept = () => `hawser-token ${location.pathname}`;
+const tokenKey = () => `hawser-token ${location.pathname}`;
 
 /** An error response, or a failure to get a response. */
 export class Problem extends Error {
@@ -37,13 +37,13 @@ export interface Call {
 
 /** Stores a token until the tab is closed. An empty token signs out. */
 export function signIn(token: string): void {
-  if (token) sessionStorage.setItem(kept(), token);
-  else sessionStorage.removeItem(kept());
+  if (token) sessionStorage.setItem(tokenKey(), token);
+  else sessionStorage.removeItem(tokenKey());
 }
 
 /** Reports whether there is a token. */
 export function hasToken(): boolean {
-  return sessionStorage.getItem(kept()) !== null;
+  return sessionStorage.getItem(tokenKey()) !== null;
 }
 
 let self = "console";
@@ -69,7 +69,7 @@ export async function request(route: string, call: Call = {}): Promise<Response>
   for (const [name, value] of Object.entries(call.query ?? {}))
     if (value !== undefined && value !== "") search.set(name, String(value));
   const headers = new Headers(call.headers);
-  const token = sessionStorage.getItem(kept());
+  const token = sessionStorage.getItem(tokenKey());
   if (token) headers.set("Authorization", `Bearer ${token}`);
   if (call.method) headers.set("Hawser-Instance", self);
   const options: RequestInit = { method: call.method ?? "GET", headers, cache: "no-store" };
@@ -80,13 +80,13 @@ export async function request(route: string, call: Call = {}): Promise<Response>
     answer = await fetch(`v1/${route}${search.size > 0 ? `?${search}` : ""}`, options);
   } catch (cause) {
     if (call.signal?.aborted) throw cause;
-    tell("hawser-unreachable", true);
+    broadcast("hawser-unreachable", true);
     throw new Problem(0, "unreachable", "This node does not answer.");
   }
-  tell("hawser-unreachable", false);
+  broadcast("hawser-unreachable", false);
   if (answer.ok) return answer;
   const problem = await answer.json().catch(() => ({}));
-  if (answer.status === 401) tell("hawser-unauthenticated", true);
+  if (answer.status === 401) broadcast("hawser-unauthenticated", true);
   throw new Problem(
     answer.status,
     String(problem.code ?? ""),
@@ -95,13 +95,13 @@ export async function request(route: string, call: Call = {}): Promise<Response>
 }
 
 /** Dispatches a global event to the app shell. */
-function tell(what: string, detail: boolean): void {
+function broadcast(what: string, detail: boolean): void {
   dispatchEvent(new CustomEvent(what, { detail }));
 }
 
 /** Sends a request, and parses its JSON response. */
 export async function ask<T>(route: string, call: Call = {}): Promise<T> {
-  const limit = AbortSignal.timeout(patience);
+  const limit = AbortSignal.timeout(requestTimeout);
   const answer = await request(route, { ...call, signal: call.signal ? AbortSignal.any([call.signal, limit]) : limit });
   return answer.status === 204 ? (undefined as T) : ((await answer.json()) as T);
 }

@@ -5,11 +5,11 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ask, type Cluster, hasToken, introduce, type Member, Problem, signIn } from "./api";
-import { Commands, Failure, Guard, Name, Pending } from "./parts";
+import { Commands, Failure, Guard, Name, Pending } from "./components";
+import { command } from "./format";
+import { useLoad } from "./hooks";
 import { go, href, type Place, usePlace } from "./route";
 import { type Screen, screens } from "./screens";
-import { command } from "./text";
-import { useLoad } from "./use";
 
 /** The user, as the node identifies them. */
 interface Caller {
@@ -20,7 +20,7 @@ interface Caller {
 }
 
 /** Data for the app shell, which changes rarely. */
-interface Around {
+interface ShellData {
   nodes: Member[];
   namespaces: string[];
 }
@@ -50,7 +50,7 @@ export function App() {
   }, []);
 
   const isIn = caller !== undefined && !(caller instanceof Error);
-  const around = useLoad<Around | undefined>(
+  const around = useLoad<ShellData | undefined>(
     async (signal) => {
       if (!isIn) return undefined;
       const [{ members }, { namespaces }] = await Promise.all([

@@ -5,9 +5,9 @@
 
 import { useState } from "preact/hooks";
 import { ask, type Member, may } from "./api";
-import { Name } from "./parts";
-import { bytes, digits, duration } from "./text";
-import { useLoad } from "./use";
+import { Name } from "./components";
+import { bytes, digits, duration } from "./format";
+import { useLoad } from "./hooks";
 
 const shortest = 3_600_000; // minimum span of a chart in ms; it grows to the one day that nodes keep
 const [width, height] = [288, 48]; // a chart's view box, which is stretched to fit

@@ -6,8 +6,8 @@
 
 import { Problem, path, request } from "./api";
 import { conversationIn, type Turn } from "./conversation";
+import { maxLoad, parse, piece, readText } from "./decode";
 import { unpack } from "./msgpack";
-import { most, parse, piece, readText } from "./read";
 
 export const checkpointType = "application/vnd.langgraph.checkpoint";
 
@@ -46,7 +46,7 @@ function partsOf(head: Head, begin: number): Part[] {
 
 /** Returns a value, undefined for one that is encrypted or too long. */
 async function read({ kind, at, length }: Part, state: Uint8Array, get: Get): Promise<unknown> {
-  if (length > most || (kind !== "json" && kind !== "msgpack")) return undefined;
+  if (length > maxLoad || (kind !== "json" && kind !== "msgpack")) return undefined;
   const bytes = at + length <= state.length ? state.subarray(at, at + length) : await get(at, at + length);
   return kind === "json" ? parse(readText(bytes) ?? "") : unpack(bytes);
 }

@@ -4,11 +4,11 @@
 // Adds the actions of users and programs, from the audit log, to the cluster's history.
 
 import { ask, may } from "./api";
+import { who } from "./format";
 import { load as loadMoments, type Moment, type Past, type Span } from "./moments";
 import { newest } from "./newest";
-import { who } from "./text";
 
-const mostPages = 5;
+const maxPages = 5;
 
 /** An entry of the audit log. */
 export interface Entry {
@@ -31,14 +31,14 @@ let isShown: Promise<boolean> | undefined; // whether the user may read the audi
 
 /** Loads the history of a time span, with audit entries if the user may read them. */
 export async function load(span: Span, signal: AbortSignal): Promise<Past> {
-  const [past, deeds] = await Promise.all([loadMoments(span, signal), loadDeeds(span, signal)]);
+  const [past, deeds] = await Promise.all([loadMoments(span, signal), loadAuditEntries(span, signal)]);
   const moments = [...past.moments, ...deeds.moments].sort(
     (a, b) => Date.parse(a.time) - Date.parse(b.time) || a.sequence - b.sequence,
   );
   return { moments, isCut: past.isCut || deeds.isCut };
 }
 
-async function loadDeeds({ namespace, agent, from, to }: Span, signal: AbortSignal): Promise<Past> {
+async function loadAuditEntries({ namespace, agent, from, to }: Span, signal: AbortSignal): Promise<Past> {
   isShown ??= may("audit", AbortSignal.timeout(10_000));
   const known = await isShown.catch(() => {
     isShown = undefined;
@@ -50,8 +50,8 @@ async function loadDeeds({ namespace, agent, from, to }: Span, signal: AbortSign
     const answer = await ask<{ entries: Entry[] }>("audit", { query: { ...query, after, limit }, signal });
     const inTime = answer.entries.filter(({ time }) => Date.parse(time) < to);
     return { entries: inTime, more: inTime.length === limit };
-  }, mostPages);
-  return { moments: entries.filter(({ address, refused }) => address && !refused).map(tell), isCut };
+  }, maxPages);
+  return { moments: entries.filter(({ address, refused }) => address && !refused).map(toMoment), isCut };
 }
 
 /** Describes an action on an agent, as a sentence without its subject. */
@@ -68,11 +68,19 @@ const sentences: Record<string, (agent: string, detail: string) => string> = {
 };
 
 /** Converts an audit entry to a moment. */
-export function tell({ sequence, time, identity, instance = "", action, namespace, name = "", detail = "" }: Entry): Moment {
+export function toMoment({ sequence, time, identity, instance = "", action, namespace, name = "", detail = "" }: Entry): Moment {
   const person = identity && !instance.startsWith(`${identity}@`) ? identity : who(instance);
   const subject = namespace && namespace !== "default" ? `${namespace}/${name}` : name;
   const sentence = sentences[action];
   const text = sentence ? sentence(subject, detail) : `asked to ${`${action} ${subject}`.trim()}${detail && `: ${detail}`}`;
-  const moment = { sequence, time, kind: action, text: `${person} ${text.trim()}`, instance: person, count: 1, isDeed: true };
+  const moment = {
+    sequence,
+    time,
+    kind: action,
+    text: `${person} ${text.trim()}`,
+    instance: person,
+    count: 1,
+    isFromAudit: true,
+  };
   return sentence && name ? { ...moment, namespace: namespace ?? "default", agent: name } : moment;
 }

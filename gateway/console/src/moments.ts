@@ -4,11 +4,11 @@
 // Loads and summarizes the cluster's history. A moment is one entry of the history.
 
 import { ask, type Cluster, type Member } from "./api";
+import { capital, count, escapeBidi } from "./format";
 import { newest } from "./newest";
 import { href, type Query } from "./route";
-import { capital, count, upright } from "./text";
 
-const mostPages = 10;
+const maxPages = 10;
 const named = 20; // agents named per incident in a post-mortem
 /** The context shown before and after a moment, in ms. */
 export const close = 5 * 60_000;
@@ -32,7 +32,7 @@ export interface Moment {
   since?: string;
   count: number;
   /** Whether it is an action from the audit log. */
-  isDeed?: boolean;
+  isFromAudit?: boolean;
 }
 
 /** A query for a part of the history. */
@@ -70,7 +70,7 @@ export async function load({ namespace, agent, from, to }: Span, signal: AbortSi
       signal,
     });
     return { entries: answer.moments, more: answer.more };
-  }, mostPages);
+  }, maxPages);
   return { moments: order(nameNodes(entries, await members)), isCut };
 }
 
@@ -156,7 +156,7 @@ export function orphans(moments: readonly Moment[]): Moment[] {
 }
 
 /** Summarizes moments in one sentence. */
-export function sumUp(moments: readonly Moment[]): string {
+export function summarize(moments: readonly Moment[]): string {
   const of = (kind: string) => moments.filter((moment) => moment.kind === kind);
   const agents = new Set(of("CLAIM_LOST").map(({ namespace, agent }) => `${namespace}/${agent}`)).size;
   const refused = of("WRITE_REFUSED").reduce((sum, moment) => sum + moment.count, 0);
@@ -165,7 +165,7 @@ export function sumUp(moments: readonly Moment[]): string {
     some(of("NODE_SILENT").length, "silent node"),
     agents > 0 ? `${count(agents, "agent")} that lost ${agents === 1 ? "its owner" : "their owners"}` : "",
     some(refused, "refused write"),
-    some(moments.filter(({ isDeed }) => isDeed).length, "change by hand", "changes by hand"),
+    some(moments.filter(({ isFromAudit }) => isFromAudit).length, "change by hand", "changes by hand"),
   ].filter(Boolean);
   if (parts.length === 0) return moments.length === 0 ? "nothing" : "nothing bad";
   const last = parts.pop() as string;
@@ -234,7 +234,7 @@ function marks(moments: readonly Moment[], from: number, to: number): Mark[] {
 
 /** Escapes a string for Markdown, as one line. */
 function plain(text: string): string {
-  return upright(text)
+  return escapeBidi(text)
     .replace(/[\\`*_[\]<>|~&#]/g, "\\$&")
     .replace(/[\s\p{Cc}]+/gu, " ");
 }
@@ -252,5 +252,5 @@ export function markdown(moments: readonly Moment[], from: number, to: number): 
     return `| ${time(first.time)} | ${plain(first.text)}${others.length > 0 ? ` (also ${names.join(", ")}${rest})` : ""} |`;
   });
   const title = `## What happened from ${time(from)} to ${time(to)}`;
-  return [title, "", `${capital(sumUp(moments))}.`, "", "| time (UTC) | what happened |", "|---|---|", ...rows].join("\n");
+  return [title, "", `${capital(summarize(moments))}.`, "", "| time (UTC) | what happened |", "|---|---|", ...rows].join("\n");
 }

@@ -5,13 +5,13 @@
 
 import { useState } from "preact/hooks";
 import { ask } from "./api";
-import { Name } from "./parts";
+import { Name } from "./components";
+import { bytes, digits } from "./format";
+import { useLoad } from "./hooks";
 import { href } from "./route";
-import { bytes, digits } from "./text";
-import { useLoad } from "./use";
 
 const shown = 4; // namespaces shown initially
-const mostPages = 10;
+const maxPages = 10;
 
 interface Size {
   namespace: string;
@@ -27,7 +27,7 @@ const address = (size: Size) => href("agents", "", { ns: size.namespace, sort: "
 async function load(signal: AbortSignal): Promise<Size[]> {
   const found: Size[] = [];
   let page = "";
-  for (let pages = 0; pages < mostPages; pages++) {
+  for (let pages = 0; pages < maxPages; pages++) {
     const query = { sizes: true, limit: 1000, page };
     const answer = await ask<{ sizes?: Size[]; next: string }>("namespaces", { query, signal });
     found.push(...(answer.sizes ?? []));

@@ -7,7 +7,7 @@
 import { Problem, path, request, type Version } from "./api";
 import { checkpointType, turnsOf } from "./checkpoint";
 import { conversationIn, type Turn } from "./conversation";
-import { parse, readText } from "./read";
+import { parse, readText } from "./decode";
 
 /** The loaded part of a state. */
 export interface Preview {

@@ -4,10 +4,10 @@
 // The steps of a durable run, from its state. The Python package writes it (durable/step.py).
 
 import { useState } from "preact/hooks";
-import { Name } from "./parts";
+import { Name } from "./components";
+import { capital, clock, count, digits, duration } from "./format";
+import { useNow } from "./hooks";
 import { href } from "./route";
-import { capital, clock, count, digits, duration } from "./text";
-import { useNow } from "./use";
 import { Value } from "./value";
 
 const listed = 100;

@@ -5,17 +5,17 @@
 
 import { useState } from "preact/hooks";
 import { type Interrupt, loadThread, type Thread } from "./checkpoint";
-import { Do, Fields, Line } from "./deed";
-import { Commands, Name, Pending } from "./parts";
-import { useLoad } from "./use";
+import { Commands, Name, Pending } from "./components";
+import { Do, Fields, Line } from "./forms";
+import { useLoad } from "./hooks";
 import { Value } from "./value";
-import { answerThread, type Deed, resumption, type Waiting } from "./waiting";
+import { answerThread, type Operation, resumption, type Waiting } from "./waiting";
 
 interface Props {
   namespace: string | undefined;
   one: Waiting;
   /** Called when it was answered. */
-  done: (deed: Deed) => void;
+  done: (operation: Operation) => void;
 }
 
 /** Shows what a thread asks, and takes the answer where one can be given here. */
@@ -65,7 +65,7 @@ interface FormProps {
   one: Waiting;
   thread: Thread;
   value: unknown;
-  done: (deed: Deed) => void;
+  done: (operation: Operation) => void;
 }
 
 function Question({ one, thread, value, done }: FormProps) {
@@ -80,7 +80,7 @@ function Question({ one, thread, value, done }: FormProps) {
         <input type="checkbox" checked={isJSON} onChange={() => setJSON(!isJSON)} /> The answer is JSON
       </label>
       <Do
-        deed={answerThread(one, thread, answer)}
+        operation={answerThread(one, thread, answer)}
         isReady={answer !== undefined && answer !== null && answer !== ""}
         done={done}
       />
@@ -165,7 +165,7 @@ function Approval({ one, thread, actions, done }: FormProps & { actions: readonl
           )}
         </fieldset>
       ))}
-      {isReady && <Do deed={answerThread(one, thread, { decisions: made })} isReady done={done} />}
+      {isReady && <Do operation={answerThread(one, thread, { decisions: made })} isReady done={done} />}
     </Fields>
   );
 }

@@ -6,8 +6,8 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Effect, Version } from "./api";
+import { bytes, capital, clock, count, duration, escapeBidi } from "./format";
 import { barHeight, columnOf, owners, pauses } from "./lanes";
-import { bytes, capital, clock, count, duration, upright } from "./text";
 
 const columnWidth = 19; // pixels, at least
 const labels = 90;
@@ -109,7 +109,7 @@ export function Timeline({ versions, effects, waiting, at, from, pick }: Props) 
       <Lane name="Owner" isShown={versions.some((version) => version.epoch > 0)}>
         {owners(versions).map((span) => (
           <span key={span.first} class="span" style={cell(span.first, span.end)} title={span.text}>
-            <bdi>{upright(span.text)}</bdi>
+            <bdi>{escapeBidi(span.text)}</bdi>
           </span>
         ))}
       </Lane>

@@ -6,14 +6,14 @@
 import { useState } from "preact/hooks";
 import { Action } from "./actions";
 import { type Agent, ask, may, path, type Version } from "./api";
-import { AgentLink, Failure, Name } from "./parts";
+import { AgentLink, Failure, Name } from "./components";
+import { about, capital, clock, command, count, zone } from "./format";
+import { useLoad } from "./hooks";
 import type { Place } from "./route";
-import { about, capital, clock, command, count, zone } from "./text";
-import { useLoad } from "./use";
 import { versionAt } from "./versions";
 
-const most = 250; // agents, the same limit as for a cut
-const atOnce = 4; // concurrent requests, of the browser's six connections
+const maxAgents = 250; // agents, the same limit as for a cut
+const concurrency = 4; // concurrent requests, of the browser's six connections
 
 /** An agent that has changed, and the version that it had. */
 interface Step {
@@ -158,8 +158,8 @@ async function plan(namespace: string | undefined, prefix: string, at: number, s
     const query = { namespace, prefix, page, limit: 1000 };
     const answer = await ask<{ agents: Agent[]; next: string }>("agents", { query, signal });
     changed.push(...answer.agents.filter(({ version }) => version && Date.parse(version.created_at) > at));
-    if (changed.length > most)
-      throw new Error(`More than ${most} agents have changed since then. Choose fewer by a longer name.`);
+    if (changed.length > maxAgents)
+      throw new Error(`More than ${maxAgents} agents have changed since then. Choose fewer by a longer name.`);
     page = answer.next;
   } while (page);
   const steps: Step[] = [];
@@ -181,6 +181,6 @@ async function each<T extends { agent: string }>(items: readonly T[], act: (item
       await act(item).catch((error: Error) => failed.push(`${item?.agent}: ${error.message}`));
     }
   };
-  await Promise.all(Array.from({ length: atOnce }, work));
+  await Promise.all(Array.from({ length: concurrency }, work));
   return failed;
 }

@@ -4,9 +4,9 @@
 // Shows a JSON value as a tree. Collapsed nodes are not rendered.
 
 import { useState } from "preact/hooks";
-import { Name } from "./parts";
-import { Exact } from "./read";
-import { digits } from "./text";
+import { Name } from "./components";
+import { Exact } from "./decode";
+import { digits } from "./format";
 
 const shown = 100; // items shown initially; strings show ten times as many characters
 const open = 2; // levels

@@ -6,16 +6,16 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Effect, Ref, Version } from "./api";
+import { Commands, Failure, Guard, Name, Pending } from "./components";
+import { maxLoad } from "./decode";
+import { about, bytes, capital, clock, command, count, digits, who } from "./format";
 import { useHold } from "./hold";
-import { Commands, Failure, Guard, Name, Pending } from "./parts";
+import { useLoad } from "./hooks";
 import type { Preview } from "./preview";
-import { most } from "./read";
-import { hasSteps, type Reading, read } from "./reading";
 import { change, href, type Place } from "./route";
 import { Steps } from "./steps";
-import { about, bytes, capital, clock, command, count, digits, who } from "./text";
-import { useLoad } from "./use";
 import { Value } from "./value";
+import { hasSteps, type Reading, read } from "./version-data";
 
 const turnsShown = 30;
 const turnsBefore = 2; // old messages shown before the new ones
@@ -79,7 +79,7 @@ export function VersionView({ place, chosen, head, isFollowing, hold, actions }:
   const { version } = shown;
   const show = data?.reading.show ?? asked;
   const views = { changes: "What changed", conversation: "Conversation", state: "State" };
-  const wantMore = (bytes: number) => setWanted({ number: version.version, asked, bytes: Math.min(most, bytes) });
+  const wantMore = (bytes: number) => setWanted({ number: version.version, asked, bytes: Math.min(maxLoad, bytes) });
   return (
     <section ref={box} class={isFollowing ? "version-view following" : "version-view"} aria-label={`Version ${version.version}`}>
       <div class="top">
@@ -122,7 +122,8 @@ function Body({ namespace, reading, isNewest, more }: BodyProps) {
   if (show === "steps" && preview.value !== undefined)
     return <Steps run={preview.value} labels={version.labels} isNewest={isNewest} />;
   if (show === "steps" && preview.loaded < version.size) {
-    if (version.size > most) return <p>The run is too long to show its steps. “What changed” shows each step as it is saved.</p>;
+    if (version.size > maxLoad)
+      return <p>The run is too long to show its steps. “What changed” shows each step as it is saved.</p>;
     return (
       <button type="button" onClick={() => more(version.size)}>
         Load the steps, {bytes(version.size)}
@@ -335,7 +336,7 @@ function State({ namespace, version, preview, more }: StateProps) {
       {!isWhole && (
         <p>
           {bytes(preview.loaded)} of {bytes(version.size)} are shown.{" "}
-          {preview.loaded < most && preview.text !== undefined && (
+          {preview.loaded < maxLoad && preview.text !== undefined && (
             <button type="button" onClick={more}>
               Show more
             </button>

@@ -6,11 +6,11 @@
 import { useState } from "preact/hooks";
 import { ask, path } from "./api";
 import type { Thread } from "./checkpoint";
-import { about, command } from "./text";
-import { useLoad } from "./use";
+import { about, command } from "./format";
+import { useLoad } from "./hooks";
 
-const mostPages = 500; // each takes about a second at most
-const mostFound = 2000;
+const maxPages = 500; // each takes about a second at most
+const maxFound = 2000;
 
 /** An item that is blocked until a person acts. */
 export interface Waiting {
@@ -59,7 +59,7 @@ export function useWaiting(namespace: string | undefined, prefix: string, every:
       for (let pages = 1; ; pages++) {
         const answer = await ask<Page>("waiting", { query: { namespace, prefix, page, limit: 1000 }, signal });
         for (const one of answer.waiting) met.add(idOf(one));
-        const isLast = !answer.next || met.size >= mostFound || pages === mostPages;
+        const isLast = !answer.next || met.size >= maxFound || pages === maxPages;
         const ids = new Set(met);
         setKnown((before) => add(before, answer, ids, isLast));
         if (isLast) return;
@@ -91,7 +91,7 @@ export function idOf({ kind, agent, id, number }: Waiting): string {
 }
 
 /** An operation that a user can perform, as an API call and as equivalent commands. */
-export interface Deed {
+export interface Operation {
   /** The button's label, and the confirmation text. */
   title: string;
   past: string;
@@ -110,7 +110,7 @@ export function isRun(agent: string): boolean {
 }
 
 /** Returns the operation that answers a LangGraph thread's question. */
-export function answerThread({ agent, number }: Waiting, thread: Thread, answer: unknown): Deed {
+export function answerThread({ agent, number }: Waiting, thread: Thread, answer: unknown): Operation {
   return {
     title: "Answer",
     past: "Answered",
@@ -133,7 +133,7 @@ export function resumption({ id, isPython }: Thread, input?: string): string {
 }
 
 /** Returns the operation that answers a durable run's question. */
-export function answerRun(namespace: string | undefined, agent: string, question: string, answer: unknown): Deed {
+export function answerRun(namespace: string | undefined, agent: string, question: string, answer: unknown): Operation {
   const isText = typeof answer === "string";
   const words = [
     ...(isText ? [] : ["--json"]),
@@ -153,7 +153,11 @@ export function answerRun(namespace: string | undefined, agent: string, question
 }
 
 /** Returns the operation that answers a question on behalf of an agent. */
-export function answerMessage(namespace: string | undefined, { agent, number = 0, instance }: Waiting, answer: string): Deed {
+export function answerMessage(
+  namespace: string | undefined,
+  { agent, number = 0, instance }: Waiting,
+  answer: string,
+): Operation {
   return {
     title: "Answer",
     past: "Answered the question to",
@@ -175,7 +179,7 @@ export function resolveEffect(
   state: Outcome,
   reason: string,
   result: string,
-): Deed {
+): Operation {
   const why = reason || "WHY";
   const flags = {
     done: ["--done", ...(result ? ["-f", "-"] : []), "--reason", why],
@@ -201,7 +205,7 @@ export function resolveEffect(
 }
 
 /** Returns the operation that ends a quarantine. */
-export function release(namespace: string | undefined, { agent }: Waiting, reason: string): Deed {
+export function release(namespace: string | undefined, { agent }: Waiting, reason: string): Operation {
   return {
     title: "Release",
     past: "Released",
@@ -214,7 +218,7 @@ export function release(namespace: string | undefined, { agent }: Waiting, reaso
 /**
  * Returns the operation that acknowledges a decision on behalf of an agent that will not run again.
  */
-export function acknowledge(namespace: string | undefined, { agent, id = "" }: Waiting, reason: string): Deed {
+export function acknowledge(namespace: string | undefined, { agent, id = "" }: Waiting, reason: string): Operation {
   return {
     title: "Acknowledge it",
     past: `Acknowledged ${id} for`,

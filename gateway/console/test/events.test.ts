@@ -5,8 +5,8 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { type Server, startServer } from "../../../sdk/typescript/src/testing";
-import { tell } from "../src/deeds";
-import { incidents, lanes, lastTime, type Moment, markdown, nameNodes, sumUp } from "../src/moments";
+import { toMoment } from "../src/deeds";
+import { incidents, lanes, lastTime, type Moment, markdown, nameNodes, summarize } from "../src/moments";
 import { openBrowser, openConsole } from "./browser";
 import { saveThread } from "./crew";
 
@@ -221,8 +221,8 @@ test("many agents are one incident", () => {
     incidents(moments).map((alike) => alike.length),
     [1, 5000, 1],
   );
-  assert.equal(sumUp(moments), "one election, 5,000 agents that lost their owners and 13 refused writes");
-  assert.equal(sumUp([]), "nothing");
+  assert.equal(summarize(moments), "one election, 5,000 agents that lost their owners and 13 refused writes");
+  assert.equal(summarize([]), "nothing");
   const axis = lanes(moments, 0, 100_000);
   assert.equal(axis.length, 10);
   assert.ok(axis.reduce((sum, lane) => sum + lane.marks.length, 0) < 100);
@@ -253,11 +253,11 @@ test("nodes are called by their names", () => {
 test("deeds are told", () => {
   const entry = { sequence: 1, time: "", action: "roll back", namespace: "default", name: "a", detail: "to version 4, by force" };
   const texts = [
-    tell({ ...entry, identity: "alice", instance: "alice@console" }),
-    tell({ ...entry, instance: "console" }),
-    tell({ ...entry, identity: "ci", instance: "host-1", action: "delete agent", namespace: "lab", detail: "" }),
-    tell({ ...entry, instance: "console", action: "resolve effect", detail: "pay is retry: not at the bank" }),
-    tell({ sequence: 1, time: "", instance: "http", action: "promote node", detail: "n2" }),
+    toMoment({ ...entry, identity: "alice", instance: "alice@console" }),
+    toMoment({ ...entry, instance: "console" }),
+    toMoment({ ...entry, identity: "ci", instance: "host-1", action: "delete agent", namespace: "lab", detail: "" }),
+    toMoment({ ...entry, instance: "console", action: "resolve effect", detail: "pay is retry: not at the bank" }),
+    toMoment({ sequence: 1, time: "", instance: "http", action: "promote node", detail: "n2" }),
   ].map(({ text, agent }) => [text, agent]);
   assert.deepEqual(texts, [
     ["alice, from the console, rolled a back to version 4", "a"],

@@ -71,10 +71,10 @@ async function fill(hawser: Server): Promise<void> {
 }
 
 /** Calls a function `times` times, with limited concurrency. */
-async function each(times: number, atOnce: number, call: (i: number) => Promise<void>): Promise<void> {
+async function each(times: number, concurrency: number, call: (i: number) => Promise<void>): Promise<void> {
   let next = 0;
   await Promise.all(
-    Array.from({ length: atOnce }, async () => {
+    Array.from({ length: concurrency }, async () => {
       while (next < times) await call(next++);
     }),
   );

@@ -5,9 +5,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Version } from "../src/api";
 import { conversationIn, newTurns, type Turn } from "../src/conversation";
+import { Exact, parse, readText } from "../src/decode";
 import { columnOf, owners } from "../src/lanes";
 import { unpack } from "../src/msgpack";
-import { Exact, parse, readText } from "../src/read";
 import { type Row, update } from "../src/screens/agents";
 
 /** A conversation as "Person: hello | Agent: search({...})". */

@@ -4,11 +4,11 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import type { LiveEvent } from "../src/live";
-import { Batches } from "../src/live";
+import type { LiveEvent } from "../src/events";
+import { Batches } from "../src/events";
+import { about, bytes, command, duration, escapeBidi } from "../src/format";
 import { parse } from "../src/route";
 import { nodesSentence } from "../src/screens/now";
-import { about, bytes, command, duration, upright } from "../src/text";
 
 // Claim: any name pasted into a shell is one word. Method: a shell prints its argument.
 test("commands quote strangers' names", () => {
@@ -53,7 +53,7 @@ test("random words survive sh and bash, and are printable", () => {
 
 // Claim: a string cannot reverse the text after it, on a screen or in a command.
 test("the direction of writing stays", () => {
-  assert.equal(upright("a\u202egnp.exe\u2067 \u05d0"), "a\\u202egnp.exe\\u2067 \u05d0");
+  assert.equal(escapeBidi("a\u202egnp.exe\u2067 \u05d0"), "a\\u202egnp.exe\\u2067 \u05d0");
   assert.equal(command("x", "a\u202eb"), `x 'a'"$(printf '\\342\\200\\256')"'b'`);
 });
 

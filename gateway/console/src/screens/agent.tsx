@@ -5,16 +5,16 @@
 
 import { useEffect, useRef } from "preact/hooks";
 import { Actions } from "../actions";
+import { AnomalyList, useAnomalies } from "../anomalies";
 import { type Agent, ask, type Effect, type Holding, type Message, path, type Version } from "../api";
+import { Ago, Breadcrumbs, Failure, Lasting, Name, Pending } from "../components";
 import { load as loadPast } from "../deeds";
+import { capital, clock, count, digits, things } from "../format";
+import { useEvents, useLoad } from "../hooks";
 import { columnOf } from "../lanes";
 import type { Past } from "../moments";
-import { Odd, useOdd } from "../odd";
-import { Ago, Failure, Lasting, Name, Pending, Way } from "../parts";
 import { change, go, here, href, type Place } from "../route";
-import { capital, clock, count, digits, things } from "../text";
 import { Timeline, useColumns } from "../timeline";
-import { useEvents, useLoad } from "../use";
 import { type Chosen, VersionView } from "../version";
 import { versionAt } from "../versions";
 import { useWaiting } from "../waiting";
@@ -37,7 +37,7 @@ export function AgentScreen({ place }: { place: Place }) {
   const agent = useLoad((signal) => ask<Agent>(path("agents", name), { query, signal }), []);
   const claim = useLoad((signal) => ask<Holding>(path("claims", name), { query, signal }), []);
   const inbox = useLoad((signal) => ask<{ messages: Message[] }>(path("messages", name), { query, signal }), []);
-  const odd = useOdd(namespace, name);
+  const odd = useAnomalies(namespace, name);
 
   const columns = useColumns();
   const head = agent.data?.version?.version ?? 0;
@@ -121,9 +121,9 @@ export function AgentScreen({ place }: { place: Place }) {
       </p>
       {!agent.data.version && <Blocked namespace={namespace} name={name} />}
       <Inbox messages={inbox.data?.messages ?? []} />
-      <Odd found={odd.data} />
+      <AnomalyList found={odd.data} />
       {isWhole ? <Failure error={agent.error ?? shown.error} /> : <Pending error={agent.error ?? shown.error} />}
-      {isWhole && past.data && <Lately place={place} past={past.data} />}
+      {isWhole && past.data && <RecentEvents place={place} past={past.data} />}
       {isWhole && versions.length > 0 && (
         <Timeline
           versions={versions}
@@ -134,7 +134,7 @@ export function AgentScreen({ place }: { place: Place }) {
           pick={pick}
         />
       )}
-      {head > columns && <Travel place={place} head={head} end={isLive ? head : end} columns={columns} />}
+      {head > columns && <HistorySlider place={place} head={head} end={isLive ? head : end} columns={columns} />}
       {isWhole && chosen ? (
         <VersionView
           place={place}
@@ -160,7 +160,7 @@ export function AgentScreen({ place }: { place: Place }) {
 function Title({ name }: { name: string }) {
   return (
     <>
-      <Way name={name.split("/").slice(0, -1).join("/")} />
+      <Breadcrumbs name={name.split("/").slice(0, -1).join("/")} />
       <h1 class={name.length > longest ? "sentence name long" : "sentence name"} tabIndex={-1}>
         <Name>{name}</Name>
       </h1>
@@ -213,7 +213,7 @@ function Owner({ claim }: { claim: Holding | undefined }) {
   );
 }
 
-interface Lived extends Past {
+interface TimedHistory extends Past {
   from: number;
   to: number;
 }
@@ -221,7 +221,7 @@ interface Lived extends Past {
 /** Loads what happened to the agent since the first version that is shown, up to now or the last one. */
 function usePast({ name, query }: Place, versions: readonly Version[], end: number) {
   const [first, last] = [versions[0]?.created_at, versions.at(-1)?.created_at];
-  return useLoad<Lived | undefined>(
+  return useLoad<TimedHistory | undefined>(
     async (signal) => {
       if (!first || !last) return undefined;
       const span = { from: Date.parse(first), to: end === 0 ? Date.now() : Date.parse(last) };
@@ -236,7 +236,7 @@ function usePast({ name, query }: Place, versions: readonly Version[], end: numb
  * Shows the agent's latest events in the displayed period, such as why it stopped and which process
  * took over.
  */
-function Lately({ place: { name }, past }: { place: Place; past: Lived }) {
+function RecentEvents({ place: { name }, past }: { place: Place; past: TimedHistory }) {
   if (past.moments.length === 0) return null;
   const address = (at?: number) => {
     const times = { from: new Date(past.from).toISOString(), to: new Date(past.to).toISOString() };
@@ -266,7 +266,7 @@ function Lately({ place: { name }, past }: { place: Place; past: Lived }) {
 }
 
 /** Controls for navigating a long history. */
-function Travel({ place, head, end, columns }: { place: Place; head: number; end: number; columns: number }) {
+function HistorySlider({ place, head, end, columns }: { place: Place; head: number; end: number; columns: number }) {
   const local = (time: string) => new Date(time).toISOString();
   return (
     <form class="travel" onSubmit={(event) => event.preventDefault()}>

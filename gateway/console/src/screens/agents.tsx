@@ -5,19 +5,19 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Agent, ask, type HealthAnswer, type HealthState, isForbidden } from "../api";
-import type { LiveEvent } from "../live";
+import { AgentLink, Ago, Breadcrumbs, Commands, Failure, Find, LoadNotice, Name, Pending, useSeesAll } from "../components";
+import type { LiveEvent } from "../events";
+import { about, bytes, capital, command, count, digits } from "../format";
+import { useEvents, useLoad } from "../hooks";
 import { Larger } from "../namespaces";
-import { AgentLink, Ago, Commands, Failure, Find, Name, Pending, Shortfall, useSeesAll, Way } from "../parts";
 import { change, go, href, type Place } from "../route";
 import { Rows } from "../rows";
-import { about, bytes, capital, command, count, digits } from "../text";
 import { Undo } from "../undo";
-import { useEvents, useLoad } from "../use";
 
 const pageSize = 100;
 const groupsShown = 12;
 const sizesShown = 24;
-const mostPages = 100; // pages of groups: two million agents
+const maxPages = 100; // pages of groups: two million agents
 const kinds = ["VERSION_SAVED", "AGENT_DELETED", "CLAIM_GRANTED", "CLAIM_ENDED", "MESSAGE_SENT", "MESSAGE_CONSUMED"];
 
 interface Listed extends Agent {
@@ -42,7 +42,7 @@ export interface Row {
 export function Agents({ place }: { place: Place }) {
   const { ns, find, sort } = place.query;
   const [partial, setPartial] = useState<Sums>();
-  const loaded = useLoad((signal) => sumUp(ns, place.name, setPartial, signal), [], 5000);
+  const loaded = useLoad((signal) => summarize(ns, place.name, setPartial, signal), [], 5000);
   const seesAll = useSeesAll(ns, place.name);
   const sums = loaded.data ?? partial; // with many agents, show partial sums while loading
   const health = useLoad(
@@ -56,16 +56,16 @@ export function Agents({ place }: { place: Place }) {
   const stored = sums?.groups.reduce((sum, group) => sum + group.stored_size, 0) ?? 0;
   return (
     <>
-      {place.name && <Way name={place.name} />}
+      {place.name && <Breadcrumbs name={place.name} />}
       <h1 class="sentence" tabIndex={-1}>
         {sums?.groups.length === 0
           ? "There are no agents yet."
           : sums
             ? `${loaded.data ? "" : "More than "}${capital(count(total, "agent"))} ${total === 1 ? "stores" : "store"} ${bytes(stored)}.`
             : "Agents"}
-        {loaded.data && total > 1 && <Most largest={loaded.data.largest[0]} stored={stored} />}
+        {loaded.data && total > 1 && <LargestAgent largest={loaded.data.largest[0]} stored={stored} />}
       </h1>
-      <Shortfall error={loaded.error} seesAll={seesAll} />
+      <LoadNotice error={loaded.error} seesAll={seesAll} />
       {!place.name && <Larger current={ns} />}
       <Groups groups={(sums?.groups ?? []).filter((group) => group.agents > 1 && group.name !== place.name)} stored={stored} />
       {place.name && total > 0 && <Undo place={place} done={loaded.reload} />}
@@ -93,7 +93,7 @@ export function Agents({ place }: { place: Place }) {
 }
 
 /** Names the largest agent, if it uses at least half of the storage. */
-function Most({ largest, stored }: { largest: Agent | undefined; stored: number }) {
+function LargestAgent({ largest, stored }: { largest: Agent | undefined; stored: number }) {
   if (!largest || 2 * largest.stored_size < stored) return null;
   return (
     <>
@@ -124,7 +124,7 @@ interface Sums {
  * Sums agents by the next segment of their names, using stale reads. It passes partial sums to
  * `show`.
  */
-async function sumUp(
+async function summarize(
   namespace: string | undefined,
   prefix: string,
   show: (sums: Sums) => void,
@@ -133,7 +133,7 @@ async function sumUp(
   const groups = new Map<string, Group>();
   let largest: Agent[] = [];
   let page = "";
-  for (let pages = 0; pages < mostPages; pages++) {
+  for (let pages = 0; pages < maxPages; pages++) {
     const answer = await ask<Sums & { next: string }>("groups", {
       query: { namespace, prefix, page },
       headers: { "Hawser-Consistency": "stale" },

@@ -5,12 +5,12 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { isForbidden } from "../api";
+import { Commands, Failure, Find, Name, Pending } from "../components";
 import { load } from "../deeds";
-import { around, close, incidents, lanes, lastTime, type Moment, markdown, matching, sumUp } from "../moments";
-import { Commands, Failure, Find, Name, Pending } from "../parts";
+import { about, capital, clock, command, digits, zone } from "../format";
+import { useLoad } from "../hooks";
+import { around, close, incidents, lanes, lastTime, type Moment, markdown, matching, summarize } from "../moments";
 import { change, go, href, type Place } from "../route";
-import { about, capital, clock, command, digits, zone } from "../text";
-import { useLoad } from "../use";
 
 const spans = new Map<string, [string, number]>([
   ["hour", ["the last hour", 3_600_000]],
@@ -46,7 +46,7 @@ export function History({ place }: { place: Place }) {
           ? "This time ends before it begins."
           : isForbidden(past.error)
             ? "What happened"
-            : `${isFixed ? "In this time" : `In ${title}`}: ${data ? sumUp(data.moments) : "…"}.`}
+            : `${isFixed ? "In this time" : `In ${title}`}: ${data ? summarize(data.moments) : "…"}.`}
       </h1>
       {data ? <Failure error={past.error} /> : <Pending error={past.error} />}
       <Choice place={place} from={data?.from} to={data?.to} isFixed={isFixed} />
@@ -256,8 +256,8 @@ const calm = new Set([
   "HEALTHY",
 ]);
 
-function isCalm({ kind, isDeed }: Moment): boolean {
-  return isDeed || calm.has(kind);
+function isCalm({ kind, isFromAudit }: Moment): boolean {
+  return isFromAudit || calm.has(kind);
 }
 
 interface ListProps {

@@ -5,19 +5,19 @@
 
 import { Fragment } from "preact";
 import { useEffect } from "preact/hooks";
+import { AnomalyList, useAnomalies } from "../anomalies";
 import { ask, type Cluster, type Health, type HealthAnswer, type Member } from "../api";
 import { Charts } from "../charts";
-import { around, load as loadPast, type Moment, orphans, sumUp } from "../moments";
+import { AgentLink, LoadNotice, Name, type Need, Needs, Pending, useSeesAll } from "../components";
+import { about, bytes, capital, command, count, digits, inWords, things } from "../format";
+import { useEvents, useLoad } from "../hooks";
+import { around, load as loadPast, type Moment, orphans, summarize } from "../moments";
 import { Namespaces } from "../namespaces";
-import { Odd, useOdd } from "../odd";
-import { AgentLink, Name, type Need, Needs, Pending, Shortfall, useSeesAll } from "../parts";
 import { href, type Place } from "../route";
-import { about, bytes, capital, command, count, digits, inWords, things } from "../text";
-import { useEvents, useLoad } from "../use";
 import { type Known, useWaiting } from "../waiting";
 
-const mostAgents = 20; // unhealthy agents that are listed individually
-const mostNames = 5; // agents named per process that lost them
+const maxAgents = 20; // unhealthy agents that are listed individually
+const maxNames = 5; // agents named per process that lost them
 const day = 86_400_000; // ms
 const stalledReason = "service-unavailable"; // starts a reason of an owner whose wait for a service is a signal
 const noStatusNote = "did not report its status"; // in a node's note about another member
@@ -33,7 +33,7 @@ export function Now({ place }: { place: Place }) {
     10_000,
   );
   const waiting = useWaiting(namespace, "", 10_000);
-  const odd = useOdd(namespace);
+  const odd = useAnomalies(namespace);
   const seesAll = useSeesAll(namespace, "");
   const past = useLoad(lastDay, [], 30_000);
   useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // the history has changed
@@ -60,20 +60,20 @@ export function Now({ place }: { place: Place }) {
         {nodesSentence(cluster.data)} {agentsSentence(cluster.data.agents, owners)}{" "}
         {(total > 0 || isKnown) && <em class={total > 0 ? "needed" : ""}>{needsSentence(total, isWhole)}</em>}
       </h1>
-      <Shortfall error={cluster.error ?? health.error ?? waiting.error} seesAll={seesAll} />
+      <LoadNotice error={cluster.error ?? health.error ?? waiting.error} seesAll={seesAll} />
       {needs.length > 0 && (
         <section aria-labelledby="needs">
           <h2 id="needs">Needs you</h2>
           <Needs needs={needs} />
         </section>
       )}
-      <Odd found={odd.data} withNames />
+      <AnomalyList found={odd.data} withNames />
       <section aria-labelledby="nodes">
         <h2 id="nodes">Nodes</h2>
         {cluster.data.members.length > 0 && <Nodes cluster={cluster.data} />}
         {past.data && (
           <p>
-            In the last day: <a href={href("history", "", { last: "day" })}>{sumUp(past.data.moments)}</a>.
+            In the last day: <a href={href("history", "", { last: "day" })}>{summarize(past.data.moments)}</a>.
           </p>
         )}
       </section>
@@ -101,13 +101,13 @@ function abandoned(left: readonly Moment[]): Need[] {
     cause: (
       <>
         Nobody runs{" "}
-        {lost.slice(0, mostNames).map(({ agent = "" }, i) => (
+        {lost.slice(0, maxNames).map(({ agent = "" }, i) => (
           <Fragment key={agent}>
             {i > 0 && ", "}
             <AgentLink name={agent} />
           </Fragment>
         ))}
-        {lost.length > mostNames && <> and {digits(lost.length - mostNames)} more</>} since <Name>{instance || "somebody"}</Name>{" "}
+        {lost.length > maxNames && <> and {digits(lost.length - maxNames)} more</>} since <Name>{instance || "somebody"}</Name>{" "}
         lost {lost.length === 1 ? "it" : "them"}
       </>
     ),
@@ -219,7 +219,7 @@ function conditions(cluster: Cluster): Need[] {
 
 function unhealthy(instances: readonly Health[], namespace: string | undefined): Need[] {
   const owners = instances.filter((instance) => instance.state === "unhealthy");
-  const needs: Need[] = owners.slice(0, mostAgents).map((owner) => ({
+  const needs: Need[] = owners.slice(0, maxAgents).map((owner) => ({
     id: `agent ${owner.agent}`,
     cause: (
       <>
@@ -229,10 +229,10 @@ function unhealthy(instances: readonly Health[], namespace: string | undefined):
     follows: "The agent stands still until this process recovers or another one takes over.",
     commands: [command("hawser", "agent", "health", ...about(namespace, owner.agent))],
   }));
-  if (owners.length > mostAgents) {
+  if (owners.length > maxAgents) {
     needs.push({
       id: "more agents",
-      cause: `${digits(owners.length - mostAgents)} more agents are unhealthy`,
+      cause: `${digits(owners.length - maxAgents)} more agents are unhealthy`,
       commands: [command("hawser", "agent", "health", ...about(namespace))],
     });
   }
@@ -244,7 +244,7 @@ function stalled(instances: readonly Health[], namespace: string | undefined): N
   const owners = instances.filter(
     ({ state, reasons }) => state !== "unhealthy" && reasons.some((r) => r.startsWith(stalledReason)),
   );
-  const needs: Need[] = owners.slice(0, mostAgents).map((owner) => ({
+  const needs: Need[] = owners.slice(0, maxAgents).map((owner) => ({
     id: `service of ${owner.agent}`,
     cause: (
       <>
@@ -254,10 +254,10 @@ function stalled(instances: readonly Health[], namespace: string | undefined): N
     follows: "The agent retries until the service works. Some causes need a person, such as an account without credit.",
     commands: [command("hawser", "agent", "health", ...about(namespace, owner.agent))],
   }));
-  if (owners.length > mostAgents) {
+  if (owners.length > maxAgents) {
     needs.push({
       id: "more services",
-      cause: `${digits(owners.length - mostAgents)} more agents wait for a service`,
+      cause: `${digits(owners.length - maxAgents)} more agents wait for a service`,
       commands: [command("hawser", "agent", "health", ...about(namespace))],
     });
   }

@@ -6,20 +6,20 @@
 import { type ComponentChildren, Fragment } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { ask, path } from "../api";
-import { Do, Fields, Line } from "../deed";
-import { AgentLink, Commands, Failure, Guard, Lasting, Name, Pending, Shortfall, useSeesAll } from "../parts";
+import { AgentLink, Commands, Failure, Guard, Lasting, LoadNotice, Name, Pending, useSeesAll } from "../components";
+import { digits, things } from "../format";
+import { Do, Fields, Line } from "../forms";
+import { useEvents, useLoad } from "../hooks";
 import type { Place } from "../route";
-import { digits, things } from "../text";
 import { ThreadForm } from "../thread";
-import { useEvents, useLoad } from "../use";
 import {
   acknowledge,
   answerMessage,
   answerRun,
-  type Deed,
   idOf,
   isRun,
   type Waiting as One,
+  type Operation,
   type Outcome,
   release,
   resolveEffect,
@@ -40,9 +40,9 @@ export function Waiting({ place }: { place: Place }) {
   const isWhole = lookedTo === undefined;
   const seesAll = useSeesAll(namespace, place.name);
   const top = useRef<HTMLHeadingElement>(null);
-  const [settled, setSettled] = useState<{ agent: string; deed: Deed }>();
-  const done = (one: One) => (deed: Deed) => {
-    setSettled({ agent: one.agent, deed });
+  const [settled, setSettled] = useState<{ agent: string; operation: Operation }>();
+  const done = (one: One) => (operation: Operation) => {
+    setSettled({ agent: one.agent, operation });
     waiting.drop(one);
     top.current?.focus(); // the focused form is removed
     waiting.reload();
@@ -61,7 +61,7 @@ export function Waiting({ place }: { place: Place }) {
         )}
       </h1>
       <div role="status">{settled && <Settled {...settled} />}</div>
-      {all ? <Shortfall error={waiting.error} seesAll={seesAll} /> : <Pending error={waiting.error} />}
+      {all ? <LoadNotice error={waiting.error} seesAll={seesAll} /> : <Pending error={waiting.error} />}
       {!isWhole && (
         <p class="aside pale">
           {isCut ? "The search has stopped" : "The search goes on. It has looked"} {isCut ? "at" : "as far as"}{" "}
@@ -96,13 +96,13 @@ export function Waiting({ place }: { place: Place }) {
 }
 
 /** Confirms an operation, whose item has left the list, and shows any remaining steps. */
-function Settled({ agent, deed }: { agent: string; deed: Deed }) {
+function Settled({ agent, operation }: { agent: string; operation: Operation }) {
   return (
     <div class="settled">
       <p>
-        <Name>{deed.past}</Name> <AgentLink name={agent} />. {deed.next}
+        <Name>{operation.past}</Name> <AgentLink name={agent} />. {operation.next}
       </p>
-      {deed.next && <Commands lines={deed.commands} />}
+      {operation.next && <Commands lines={operation.commands} />}
     </div>
   );
 }
@@ -111,7 +111,7 @@ interface ItemProps {
   namespace: string | undefined;
   one: One;
   /** Called when the item is resolved. */
-  done: (deed: Deed) => void;
+  done: (operation: Operation) => void;
 }
 
 const parts: Record<
@@ -260,7 +260,7 @@ interface QuestionProps {
   agent: string;
   question: string;
   choices: readonly unknown[];
-  done: (deed: Deed) => void;
+  done: (operation: Operation) => void;
 }
 
 function Question({ namespace, agent, question, choices, done }: QuestionProps) {
@@ -279,7 +279,9 @@ function Question({ namespace, agent, question, choices, done }: QuestionProps) 
         ))}
         {choices.length === 0 && <Line label="Your answer" value={String(answer)} set={setAnswer} />}
       </fieldset>
-      {answer !== undefined && <Do deed={answerRun(namespace, agent, question, answer)} isReady={answer !== ""} done={done} />}
+      {answer !== undefined && (
+        <Do operation={answerRun(namespace, agent, question, answer)} isReady={answer !== ""} done={done} />
+      )}
     </Fields>
   );
 }
@@ -292,7 +294,7 @@ function MessageForm({ namespace, one, done }: ItemProps) {
         Your answer
         <textarea rows={3} value={answer} onInput={(event) => setAnswer(event.currentTarget.value)} />
       </label>
-      <Do deed={answerMessage(namespace, one, answer)} isReady={answer !== ""} done={done} />
+      <Do operation={answerMessage(namespace, one, answer)} isReady={answer !== ""} done={done} />
     </Fields>
   );
 }
@@ -324,7 +326,9 @@ function EffectForm({ namespace, one, done }: ItemProps) {
       </fieldset>
       {outcome === "done" && <Line label="Its result, if the agent needs one" value={result} set={setResult} />}
       {outcome && <Line label="How you know" value={reason} set={setReason} />}
-      {outcome && <Do deed={resolveEffect(namespace, one, outcome, reason, result)} isReady={reason.trim() !== ""} done={done} />}
+      {outcome && (
+        <Do operation={resolveEffect(namespace, one, outcome, reason, result)} isReady={reason.trim() !== ""} done={done} />
+      )}
     </Fields>
   );
 }
@@ -344,7 +348,7 @@ function TransactionForm({ namespace, one, done }: ItemProps) {
         do elsewhere, and then acknowledge it here.
       </p>
       <Line label="How its part was looked after" value={reason} set={setReason} />
-      <Do deed={acknowledge(namespace, one, reason)} isReady={reason.trim() !== ""} done={done} />
+      <Do operation={acknowledge(namespace, one, reason)} isReady={reason.trim() !== ""} done={done} />
     </Fields>
   );
 }
@@ -365,7 +369,7 @@ function QuarantineForm({ namespace, one, done }: ItemProps) {
         </p>
       )}
       <Line label="Why it may run again" value={reason} set={setReason} />
-      <Do deed={release(namespace, one, reason)} isReady={reason.trim() !== ""} done={done} />
+      <Do operation={release(namespace, one, reason)} isReady={reason.trim() !== ""} done={done} />
     </Fields>
   );
 }

@@ -4,20 +4,20 @@
 // The anomalies of agents. They are hints, and require no action.
 
 import { type Anomalies, ask } from "./api";
-import { AgentLink, Name } from "./parts";
-import { clock } from "./text";
-import { useLoad } from "./use";
+import { AgentLink, Name } from "./components";
+import { clock } from "./format";
+import { useLoad } from "./hooks";
 
 const listed = 20;
 
 /** Loads all anomalies of one agent, or the anomalous metrics of all agents. */
-export function useOdd(namespace: string | undefined, agent?: string) {
+export function useAnomalies(namespace: string | undefined, agent?: string) {
   const query = { namespace, agent, only_metrics: agent ? undefined : "true" };
   return useLoad((signal) => ask<Anomalies>("anomalies", { query, signal }), [namespace, agent], 10_000);
 }
 
 /** Lists anomalies, optionally with the agents' names. */
-export function Odd({ found, withNames = false }: { found: Anomalies | undefined; withNames?: boolean }) {
+export function AnomalyList({ found, withNames = false }: { found: Anomalies | undefined; withNames?: boolean }) {
   if (!found?.anomalies.length) return null;
   return (
     <section aria-labelledby="odd">

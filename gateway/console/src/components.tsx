@@ -6,13 +6,13 @@
 import { type ComponentChildren, Fragment } from "preact";
 import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
 import { ask, isForbidden, may } from "./api";
+import { clock, command, duration, escapeBidi } from "./format";
+import { useLoad, useNow } from "./hooks";
 import { change, go, here, href, type Query } from "./route";
-import { clock, command, duration, upright } from "./text";
-import { useLoad, useNow } from "./use";
 
 /** A name or other untrusted text. Its writing direction does not affect the surrounding text. */
 export function Name({ children }: { children: string }) {
-  return <bdi>{upright(children)}</bdi>;
+  return <bdi>{escapeBidi(children)}</bdi>;
 }
 
 /** A link to an agent. All segments of the name except the last are dimmed. */
@@ -29,7 +29,7 @@ export function AgentLink({ name }: { name: string }) {
 }
 
 /** Breadcrumbs from the list of all agents to a prefix. */
-export function Way({ name }: { name: string }) {
+export function Breadcrumbs({ name }: { name: string }) {
   const segments = name.split("/").filter(Boolean);
   return (
     <nav class="way" aria-label="Prefixes">
@@ -200,7 +200,7 @@ export function useSeesAll(namespace: string | undefined, prefix: string): boole
 }
 
 /** Shows a load error or, without one, a notice if the user's role hides some data. */
-export function Shortfall({ error, seesAll }: { error: Error | undefined; seesAll: boolean | undefined }) {
+export function LoadNotice({ error, seesAll }: { error: Error | undefined; seesAll: boolean | undefined }) {
   return !error && seesAll === false ? <Allowed /> : <Failure error={error} />;
 }
 

@@ -6,7 +6,7 @@
 /** The number of bytes that are loaded initially. */
 export const piece = 256_000;
 /** The maximum number of bytes that are loaded at once. */
-export const most = 16_000_000;
+export const maxLoad = 16_000_000;
 
 /** Decodes UTF-8, or returns undefined for binary data. The last character may be incomplete. */
 export function readText(bytes: Uint8Array): string | undefined {

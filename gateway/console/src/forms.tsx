@@ -6,21 +6,33 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { ask } from "./api";
-import { Commands, Failure } from "./parts";
+import { Commands, Failure } from "./components";
 import { here } from "./route";
-import type { Deed } from "./waiting";
+import type { Operation } from "./waiting";
 
 /** Shows an operation's consequences, and a button that performs it. */
-export function Do({ deed, isReady, done }: { deed: Deed; isReady: boolean; done: (deed: Deed) => void }) {
+export function Do({
+  operation,
+  isReady,
+  done,
+}: {
+  operation: Operation;
+  isReady: boolean;
+  done: (operation: Operation) => void;
+}) {
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState<Error>();
   const run = async () => {
-    if (!deed.call) return;
+    if (!operation.call) return;
     setBusy(true);
     setError(undefined);
     try {
-      await ask(deed.call.route, { method: deed.call.method, body: deed.call.body, query: { namespace: here().query.ns } });
-      done(deed);
+      await ask(operation.call.route, {
+        method: operation.call.method,
+        body: operation.call.body,
+        query: { namespace: here().query.ns },
+      });
+      done(operation);
     } catch (cause) {
       setError(cause as Error);
     }
@@ -28,12 +40,12 @@ export function Do({ deed, isReady, done }: { deed: Deed; isReady: boolean; done
   };
   return (
     <>
-      <p>{deed.follows}</p>
-      {deed.commands.length > 0 && <Commands lines={deed.commands} />}
-      {deed.call && (
+      <p>{operation.follows}</p>
+      {operation.commands.length > 0 && <Commands lines={operation.commands} />}
+      {operation.call && (
         <p>
           <button type="submit" class="do" disabled={!isReady || isBusy} onClick={run}>
-            {deed.title}
+            {operation.title}
           </button>
         </p>
       )}

@@ -5,7 +5,7 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { isForbidden } from "./api";
-import { follow, type Interest, type LiveEvent, shown } from "./live";
+import { follow, type Interest, type LiveEvent, shown } from "./events";
 
 const rest = 500; // minimum ms between reloads that events trigger
 const share = 20; // a periodic load waits this multiple of its own duration

@@ -6,14 +6,14 @@
 
 import { ask, type Difference, path, type Version } from "./api";
 import { newTurns } from "./conversation";
+import { piece } from "./decode";
 import { load as loadPreview, type Preview } from "./preview";
-import { piece } from "./read";
 
 const compared = 8_000_000; // total bytes of two states that are compared without confirmation
 const ofRun = 4_000_000; // bytes of a run that are loaded without confirmation: its steps need the whole state
 
 /** The user's selection. */
-export interface Wish {
+export interface ViewRequest {
   version: Version;
   /** The version that it is compared with, 0 for none. */
   before: number;
@@ -27,7 +27,7 @@ export interface Wish {
 }
 
 /** A version as it is shown. */
-export interface Reading extends Wish {
+export interface Reading extends ViewRequest {
   show: string;
   preview: Preview | undefined;
   /** Undefined if the states are too large to compare without confirmation. */
@@ -36,22 +36,27 @@ export interface Reading extends Wish {
   fresh?: boolean[];
 }
 
-/** Reports whether a version is that of a durable run. */
+/** Reports whether a version belongs to a durable run. */
 export function hasSteps({ agent, labels }: Version): boolean {
   return agent.startsWith("runs/") && "run" in labels;
 }
 
 /** Loads the data for a selection. It reuses the state from `last` if possible. */
-export async function read(namespace: string | undefined, wish: Wish, last: Reading | undefined, signal: AbortSignal) {
-  const { version, before, more } = wish;
-  const asked = wish.show ?? (hasSteps(version) ? "steps" : undefined);
+export async function read(
+  namespace: string | undefined,
+  selection: ViewRequest,
+  last: Reading | undefined,
+  signal: AbortSignal,
+) {
+  const { version, before, more } = selection;
+  const asked = selection.show ?? (hasSteps(version) ? "steps" : undefined);
   const limit = Math.max(more, asked === "steps" ? ofRun : piece);
   let preview = last?.version.version === version.version && last.version.sha256 === version.sha256 ? last.preview : undefined;
   if (asked !== "changes" && (!preview || preview.loaded < Math.min(limit, version.size))) {
     preview = await loadPreview(namespace, version, limit, signal);
   }
   const reading: Reading = {
-    ...wish,
+    ...selection,
     preview,
     show: asked ?? (preview?.turns ? "conversation" : before > 0 ? "changes" : "state"),
   };

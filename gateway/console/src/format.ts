@@ -67,7 +67,7 @@ export function zone(at: number): string {
   return (parts.find(({ type }) => type === "timeZoneName")?.value ?? "").replace(/GMT(\+0)?/, "UTC");
 }
 
-/** Returns the time of day of a moment, with the date unless it is that of now. */
+/** Returns the time of day of a moment, with the date unless it is today. */
 export function clock(at: string | number, now = Date.now()): string {
   const date = new Date(at);
   const time = date.toLocaleTimeString("en-GB");
@@ -79,7 +79,7 @@ export function clock(at: string | number, now = Date.now()): string {
  * Escapes bidirectional control characters. An unterminated one would also reverse the text that
  * follows, in any element.
  */
-export function upright(text: string): string {
+export function escapeBidi(text: string): string {
   return text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (sign) => `\\u${sign.charCodeAt(0).toString(16)}`);
 }
 
