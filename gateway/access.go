@@ -118,7 +118,7 @@ func (s *Server) enforce(ctx context.Context, in *enforceRequest) (*nothing, err
 
 type strangersAnswer struct {
 	Strangers []jsonview.Stranger `json:"strangers"`
-	// Silent are nodes that did not answer: who called only them is missing.
+	// Silent lists the nodes that did not respond. Callers that used only those nodes are missing.
 	Silent []string `json:"silent"`
 }
 

@@ -13,10 +13,11 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// space names a namespace.
+// space is embedded in requests that have a namespace.
 type space struct {
 	Namespace string `query:"namespace" doc:"the agents' namespace; default: default"`
-	// client works in the namespace, as the caller's instance. open sets it before the route runs.
+	// client uses the request's namespace and the caller's instance name. open sets it before the
+	// route runs.
 	client *client.Client
 }
 
@@ -26,7 +27,7 @@ func (in *space) open(s *Server, instance string) (err error) {
 	return err
 }
 
-// named names an agent.
+// named is embedded in requests that name an agent.
 type named struct {
 	space
 	Name string `path:"name" doc:"the agent's name; its segments are percent-encoded, the slashes between them are not"`
@@ -51,12 +52,12 @@ func (in *space) openRef(s *Server, ref jsonview.Ref, instance string) (named, e
 	return n, err
 }
 
-// reading is how fresh an answer is.
+// reading is embedded in requests that select a read consistency.
 type reading struct {
 	Consistency consistency `header:"Hawser-Consistency" doc:"stale: what this node has; revision=N: at least as new as that; default: the newest of all"`
 }
 
-// paged is one page of a list.
+// paged is embedded in requests for one page of a list.
 type paged struct {
 	Limit uint64 `query:"limit" doc:"the most items of a page, up to 1000; default: 100"`
 	Page  string `query:"page" doc:"the next of the page before"`
@@ -69,7 +70,7 @@ func (p paged) size() int {
 	return int(min(p.Limit, hawser.MaxPage))
 }
 
-// collect returns the views of all items, up to the first error.
+// collect converts all items with of. It stops at the first error.
 func collect[T, V any](items func(yield func(T, error) bool), of func(T) V) ([]V, error) {
 	views := []V{}
 	for item, err := range items {
@@ -102,7 +103,7 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 	out := &agentsAnswer{Agents: []listedAgent{}, Next: in.Page}
 	together := in.size()
 	if in.Contains != "" {
-		together = hawser.MaxPage // most names do not have the text
+		together = hawser.MaxPage // most names will not match
 	}
 	for looked := 0; looked < mostLooked; looked += together {
 		before, found := out.Next, []listedAgent{}
@@ -114,7 +115,7 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 				found = append(found, listedAgent{agent: jsonview.OfAgent(a)})
 			}
 		}
-		if len(out.Agents)+len(found) > in.size() { // the next page begins with these
+		if len(out.Agents)+len(found) > in.size() { // leave these for the next page
 			if out.Next = before; len(out.Agents) > 0 {
 				break
 			}

@@ -21,7 +21,8 @@ type observeRequest struct {
 	} `body:"json"`
 }
 
-// measure is a number that refuses null, which would count as 0. JavaScript writes NaN as null.
+// measure is a number that rejects null, which would otherwise decode as 0. JavaScript encodes NaN
+// as null.
 type measure float64
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -62,7 +63,8 @@ type anomaliesAnswer struct {
 	Next      string             `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
-// anomalies asks the node for one page: package client would go on through all agents.
+// anomalies requests one page directly from the node, because package client would iterate over all
+// agents.
 func (s *Server) anomalies(ctx context.Context, in *anomaliesRequest) (*anomaliesAnswer, error) {
 	prefix, err := hawser.NewPrefix(in.Prefix)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// teach gives an agent usual sets, and returns how many of them were odd.
+// teach sends normal metric sets for an agent, and returns the number flagged as anomalous.
 func teach(t *testing.T, agent *client.Agent, count int, latency float64) (odd int) {
 	t.Helper()
 	random := rand.New(rand.NewPCG(1, 2))
@@ -33,8 +33,9 @@ func teach(t *testing.T, agent *client.Agent, count int, latency float64) (odd i
 	return odd
 }
 
-// Claim: usual sets are not odd, each outlier is, also after a slow first call, and a change that lasts becomes usual. An agent
-// with odd sets is listed although it has no version. Bad sets are refused.
+// Claim: normal sets are not flagged, every outlier is, even after a slow first call, and a lasting
+// change becomes normal. An agent with anomalies is listed even without a version. Invalid sets are
+// rejected.
 func TestMetrics_AreJudged(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -91,7 +92,7 @@ func TestMetrics_AreJudged(t *testing.T) {
 	})
 }
 
-// Claim: a new leader judges by what the old one has learned.
+// Claim: a new leader scores metrics with the data that the old leader collected.
 func TestMetrics_OutliveTheLeader(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3, simtest.InMemory)

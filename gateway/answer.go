@@ -56,14 +56,14 @@ func (s *Server) answer(ctx context.Context, in *answerRequest) (*nothing, error
 	return nil, runner.Answer(ctx, in.client, in.Name, in.Reply.Message, payload)
 }
 
-// answerRun records an answer in the state of a durable run, as hawserdb.durable does, and has a worker
-// continue it.
+// answerRun records an answer in the state of a durable run, as hawserdb.durable does, and marks
+// the run as open so that a worker resumes it.
 func answerRun(ctx context.Context, c *client.Client, name, question string, answer json.RawMessage) error {
 	own, err := c.Agent(name).Claim(ctx, client.NoWait())
 	if err != nil {
 		return err
 	}
-	defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // it ends with its lease too
+	defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // otherwise the claim expires with its lease
 	cp, err := own.Restore(ctx, client.WithoutMessages())
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func answerRun(ctx context.Context, c *client.Client, name, question string, ans
 	refuse := func(code hawser.Code, format string, args ...any) error {
 		return &hawser.Error{Code: code, Op: "answer", Key: name, Msg: fmt.Sprintf(format, args...)}
 	}
-	var run map[string]json.RawMessage // what is not looked at keeps its bytes
+	var run map[string]json.RawMessage // preserves the bytes of all other fields
 	var questions map[string]map[string]json.RawMessage
 	if json.Unmarshal(cp.State, &run) != nil || run["steps"] == nil || json.Unmarshal(run["questions"], &questions) != nil {
 		return refuse(hawser.CodeRefused, "it is no durable run")
@@ -98,14 +98,14 @@ func answerRun(ctx context.Context, c *client.Client, name, question string, ans
 	return err
 }
 
-// isAmong reports whether a value is in a list, both as JSON. An empty list has all.
+// isAmong reports whether a JSON value is in a JSON list. An empty list accepts every value.
 func isAmong(value, list json.RawMessage) bool {
 	one, all := decoded(value), decoded(list)
 	choices, _ := all.([]any)
 	return len(choices) == 0 || slices.ContainsFunc(choices, func(choice any) bool { return reflect.DeepEqual(choice, one) })
 }
 
-// decoded is a value of JSON, whose numbers stay as they were written.
+// decoded parses JSON and keeps numbers as written. It returns nil for invalid JSON.
 func decoded(text json.RawMessage) (value any) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()

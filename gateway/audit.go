@@ -25,7 +25,7 @@ type auditAnswer struct {
 	Entries []jsonview.AuditEntry `json:"entries" doc:"the oldest first"`
 }
 
-// audit lists who did what.
+// audit lists entries of the audit log.
 func (s *Server) audit(ctx context.Context, in *auditRequest) (*auditAnswer, error) {
 	q := client.AuditQuery{
 		After: in.After, Identity: in.Identity, Namespace: in.Namespace, Agent: in.Name, Version: in.Version, Refused: in.Refused,

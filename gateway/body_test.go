@@ -25,14 +25,14 @@ func decodeFor(t *testing.T, r route, query, body string) error {
 	return takes.decode(httptest.NewRecorder(), req, reflect.New(r.in).Elem(), held)
 }
 
-// optional are the routes whose path says all that they do, so that their body may be missing.
+// optional lists the routes whose body may be missing, because the path fully specifies the action.
 var optional = []string{
 	"POST /v1/states", "POST /v1/renew", "POST /v1/open/{name...}", "POST /v1/rollback-to/{name...}",
 	"PUT /v1/quarantine/{name...}", "DELETE /v1/quarantine/{name...}",
 }
 
-// Claim: no route takes an absent setting for a command, or JSON that has more than one meaning.
-// Method: every route with a body of JSON gets the same bad bodies.
+// Claim: no route treats a missing setting as a command, or accepts ambiguous JSON. Method: every
+// route with a JSON body gets the same bad bodies.
 func TestRoutes_RefuseEmptyAndAmbiguousBodies(t *testing.T) {
 	tried := 0
 	for _, r := range routes {

@@ -12,24 +12,27 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// The preconditions of RFC 9110, section 13. A state has no Last-Modified, so If-Modified-Since and
-// If-Unmodified-Since are ignored, and a date in If-Range never matches.
+// This file implements the preconditions of RFC 9110, section 13. A state has no Last-Modified, so
+// If-Modified-Since and If-Unmodified-Since are ignored, and a date in If-Range never matches.
 
 // etag is the number of a version, in quotes.
 type etag uint64
 
 func (e etag) String() string { return strconv.Quote(strconv.FormatUint(uint64(e), 10)) }
 
-// tags is the value of If-Match or If-None-Match. It leaves out tags that name no version: they never match.
+// tags is the value of If-Match or If-None-Match. It omits tags that are not version numbers,
+// because they never match.
 type tags struct {
 	any          bool
 	strong, weak []uint64
-	// quotedStar: one tag is "*" in quotes, which is a tag like any other, and hardly meant so.
+	// quotedStar is true if a tag is "*" in quotes. That is an ordinary tag, but the caller
+	// probably meant the wildcard.
 	quotedStar bool
 }
 
-// UnmarshalText implements encoding.TextUnmarshaler. The quotes of a number may be missing, because shells
-// take them. A single number may also have too many, as when a script puts an ETag in quotes again.
+// UnmarshalText implements encoding.TextUnmarshaler. It accepts numbers without quotes, because
+// shells strip them. It also accepts a single number with extra quotes, as when a script quotes an
+// ETag again.
 func (t *tags) UnmarshalText(text []byte) error {
 	const separators = ", \t"
 	rest := strings.Trim(string(text), separators)
@@ -90,7 +93,7 @@ func keepsRange(ifRange *string, version uint64) bool {
 	return ifRange == nil || strings.Trim(*ifRange, `"`) == strconv.FormatUint(version, 10)
 }
 
-// unmet returns the error of a precondition that does not hold for the version that was found.
+// unmet returns the error for a precondition that fails for the given version.
 func unmet(agent hawser.AgentID, found hawser.Version) error {
 	return &hawser.ConflictError{Agent: agent, Head: found}
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: reads evaluate If-Match, If-None-Match and If-Range as RFC 9110 has them, in this order, so that
-// no piece is of another version than the caller has named. Method: a short state, and one for the shelf.
+// Claim: reads evaluate If-Match, If-None-Match and If-Range in the order of RFC 9110, so a range
+// never comes from a different version than the caller named. Method: a short state, and one large
+// enough to be cached.
 func TestRestore_Preconditions(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -80,7 +81,7 @@ func TestWrite_Preconditions(t *testing.T) {
 		a.call("PUT", "/v1/state/x", "x").want(t, 201, "")
 		a.call("POST", "/v1/fork/y", `{"from":{"agent":"x"}}`, "If-Match: *").want(t, 412, "conflict")
 		var writers sync.WaitGroup
-		for range 8 { // the condition holds for all, whoever comes first
+		for range 8 { // the condition holds for every writer, in any order
 			writers.Go(func() {
 				if got, err := a.try(t.Context(), "PUT", "/v1/state/x", "x", "If-Match: *", "Connection: close"); err != nil || got.StatusCode != http.StatusCreated {
 					t.Errorf("%v, %s", err, got.body)
@@ -91,8 +92,8 @@ func TestWrite_Preconditions(t *testing.T) {
 	})
 }
 
-// Claim: all attempts under one key make one version, however the key is written, and whether the
-// precondition holds for that version too or not.
+// Claim: all attempts with one key create one version, in any spelling of the key, whether or not
+// the precondition also holds for the new version.
 func TestWrite_RepeatsWithAnyPrecondition(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: people reach the console from anywhere, by a name of the node; pages of other sites load
-// nothing of it, and it takes no path from the API.
+// Claim: users can open the console from any site by a name of the node. Pages of other sites
+// cannot load its files, and it shadows no path of the API.
 func TestConsole_WhoGetsIt(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

@@ -24,7 +24,7 @@ type cutRequest struct {
 	} `body:"json"`
 }
 
-// makeCut notes which versions are the newest now. A cut that is there stays as it is.
+// makeCut records the current head versions as a cut. An existing cut is left unchanged.
 func (s *Server) makeCut(ctx context.Context, in *cutRequest) (*jsonview.Cut, error) {
 	options := []client.CutOption{client.CutAgents(in.Of.Agents...), client.CutLabel(in.Of.Label)}
 	if in.Of.Prefix != nil {

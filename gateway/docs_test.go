@@ -13,8 +13,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: the commands in docs/http.md work as they stand there, against
-// another port.
+// Claim: the commands in docs/http.md work as written, apart from the port.
 func TestDocs_CurlCommands(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("there is no curl on this machine")

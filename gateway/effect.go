@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// onUnknown is what happens with an effect of which nobody knows whether it has run.
+// onUnknown is the policy for an effect whose outcome is unknown.
 type onUnknown hawser.EffectPolicy
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -68,7 +68,7 @@ type finishRequest struct {
 
 func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*jsonview.Effect, error) {
 	a := in.agent()
-	// A nonce that began nothing only allows a long result.
+	// A nonce that did not begin the effect only enables long results.
 	options := []client.EffectOption{client.WithFence(uint64(in.Fence)), client.EffectNonce(cmp.Or(hawser.Nonce(in.Key), hawser.NewNonce()))}
 	var e hawser.Effect
 	var err error
@@ -89,7 +89,7 @@ type effectsRequest struct {
 	Until time.Time `query:"until" doc:"only effects that were begun until then"`
 }
 
-// of returns those of items that the request asks for.
+// of filters items by the request's time range.
 func (in *effectsRequest) of(items iter.Seq2[hawser.Effect, error]) iter.Seq2[hawser.Effect, error] {
 	return func(yield func(hawser.Effect, error) bool) {
 		for e, err := range items {
@@ -128,7 +128,7 @@ type resolveRequest struct {
 	} `body:"json"`
 }
 
-// resolveEffect records what somebody has found out about an effect that was unknown.
+// resolveEffect records the outcome of an unknown effect.
 func (s *Server) resolveEffect(ctx context.Context, in *resolveRequest) (*jsonview.Effect, error) {
 	r := client.Resolution{Reason: in.Resolution.Reason, Force: in.Resolution.Force}
 	switch in.Resolution.State {

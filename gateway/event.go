@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// kinds are kinds of events, separated by commas.
+// kinds is a comma-separated list of event kinds.
 type kinds []hawser.EventKind
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -36,7 +36,7 @@ func (k *kinds) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// place is a point between events.
+// place is a cursor in the event log.
 type place hawser.Cursor
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -55,11 +55,11 @@ type eventsRequest struct {
 	Last   place  `header:"Last-Event-ID" doc:"the same, as browsers send it when they connect again"`
 }
 
-// stream are batches of events as they come.
+// stream is a response that streams batches of events.
 type stream struct {
 	next func() (client.Batch, error, bool)
 	stop func()
-	// first came before the answer began.
+	// first is the batch that was received before the response started.
 	first client.Batch
 }
 
@@ -85,13 +85,13 @@ func (s *Server) events(ctx context.Context, in *eventsRequest) (*stream, error)
 	return out, nil
 }
 
-// write implements writer: server-sent events. The id stands with the last event of a batch,
-// so that whoever goes on from there misses none.
+// write implements writer by sending server-sent events. Only the last event of a batch has an id,
+// so a client that resumes from an id misses no event.
 func (s *stream) write(w http.ResponseWriter, _ *http.Request) {
 	defer s.stop()
 	control := http.NewResponseController(w)
 	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back
+	w.Header().Set("X-Accel-Buffering", "no") // otherwise nginx buffers the events
 	for batch, err, ok := s.first, error(nil), true; ok; batch, err, ok = s.next() {
 		var text bytes.Buffer
 		for i, e := range batch.Events {
@@ -101,14 +101,14 @@ func (s *stream) write(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(&text, "event: %s\ndata: %s\n", e.Kind, encode(jsonview.OfEvent(e)))
 		}
 		switch {
-		case err != nil && hawser.CodeOf(err) == hawser.CodeCanceled: // one of both ends is closing
+		case err != nil && hawser.CodeOf(err) == hawser.CodeCanceled: // the client or the server is closing
 			return
 		case err != nil:
 			fmt.Fprintf(&text, "event: error\ndata: %s\n", encode(describe(err)))
-		case len(batch.Events) == 0: // so that both ends know that the other is there
+		case len(batch.Events) == 0: // a heartbeat for both ends
 			fmt.Fprintf(&text, "id: %s\n\n", batch.Cursor)
 		}
-		_ = control.SetWriteDeadline(time.Now().Add(patience)) // fails where a test serves without a connection
+		_ = control.SetWriteDeadline(time.Now().Add(patience)) // fails in tests without a real connection
 		if _, writeErr := w.Write(text.Bytes()); writeErr != nil || control.Flush() != nil || err != nil {
 			return
 		}

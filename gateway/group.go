@@ -16,16 +16,17 @@ import (
 )
 
 const (
-	// mostLooked bounds the agents that one request looks at, mostGroups the groups of an answer.
+	// maxScanned limits the agents that one request scans, and maxGroups limits the groups in a
+	// response.
 	mostLooked = 20_000
 	mostGroups = 1_000
-	// largestAgents are listed beside the groups.
+	// largestAgents is the number of largest agents that are listed with the groups.
 	largestAgents = 50
-	// sizesShown are the newest versions whose sizes tell how an agent grows.
+	// sizesShown is the number of recent versions whose sizes show an agent's growth.
 	sizesShown = 24
 )
 
-// group sums up the agents whose names begin with the same segments.
+// group summarizes the agents whose names start with the same segments.
 type group struct {
 	Name       string    `json:"name" doc:"the segments that they share"`
 	IsAgent    bool      `json:"is_agent" doc:"whether that is the name of an agent too"`
@@ -60,7 +61,7 @@ type groupsAnswer struct {
 	Next    string           `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
-// groups sums up agents by the segment that follows the prefix.
+// groups summarizes agents by the name segment that follows the prefix.
 func (s *Server) groups(ctx context.Context, in *groupsRequest) (*groupsAnswer, error) {
 	out := &groupsAnswer{Groups: []group{}, Next: in.Page}
 	places, largest := map[string]int{}, []hawser.Agent{}
@@ -101,14 +102,15 @@ func groupOf(name, prefix string) string {
 	return name
 }
 
-// listedAgent is an agent of a list, with what a list tells on request.
+// listedAgent is an agent in a list, with optional details.
 type listedAgent struct {
 	agent
 	Inbox *uint64 `json:"inbox,omitempty" doc:"how many messages wait for it"`
 	Sizes []int64 `json:"sizes,omitempty" doc:"those of its newest states, up to 24, the oldest first"`
 }
 
-// detail adds what the list of agents does not have. This node may have heard of it a moment late.
+// detail adds the sizes and inbox length to each agent. It uses stale reads, so the values may lag
+// slightly.
 func (s *Server) detail(ctx context.Context, c *client.Client, agents []listedAgent) error {
 	for i := range agents {
 		a := &agents[i]

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: agents are summed up by the next segment of their names, whatever stands between those of
-// one group, and a list tells on request what waits for each and how it grows.
+// Claim: agents are grouped by the next segment of their names, even if other names sort between
+// those of a group. On request, a list includes each agent's inbox length and growth.
 func TestGroups(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -65,7 +65,7 @@ func TestGroups(t *testing.T) {
 		if found := fmt.Sprint(list); found != "{[{crew/a 1 [1 3]}]}" {
 			t.Errorf("the list is %s", found)
 		}
-		// No page has more than were asked for, and all together have each once.
+		// No page exceeds the limit, and each agent appears exactly once.
 		for limit := 1; limit <= 4; limit++ {
 			var found []string
 			for next, pages := "", 0; pages == 0 || next != ""; pages++ {
@@ -95,7 +95,8 @@ func TestGroups(t *testing.T) {
 	})
 }
 
-// Claim: a reader gets a part of a long state, a history from its middle, and the effects of some time.
+// Claim: a client can read a range of a state, a history from its middle, and the effects of a
+// period.
 func TestParts_OfStatesAndHistories(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

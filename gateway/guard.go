@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// secure has browsers treat whatever follows as data. A state may be a page with a script,
-// which would otherwise run with the rights of this node's own pages.
+// secure sets headers that make browsers treat the response as data. A state may be a page with a
+// script, which would otherwise run with the origin of this node's own pages.
 func secure(h http.Header) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
@@ -23,8 +23,8 @@ func secure(h http.Header) {
 	h.Set("Cache-Control", "private, no-cache")
 }
 
-// admit refuses a request that a web page may have sent through somebody's browser, and finds
-// out who calls.
+// admit rejects a request that a web page may have forged through a user's browser, and identifies
+// the caller.
 func (s *Server) admit(r *http.Request) (*http.Request, error) {
 	if err := s.checkHost(r); err != nil {
 		return r, err
@@ -46,9 +46,9 @@ func (s *Server) admit(r *http.Request) (*http.Request, error) {
 	return r.WithContext(ctx), nil
 }
 
-// checkOrigin refuses a request that a page of another site makes.
+// checkOrigin rejects cross-origin requests from browsers.
 func checkOrigin(r *http.Request) error {
-	// All methods count as writes here: no page of another site reads either.
+	// Check every method as a write, because other sites must not read either.
 	asWrite := http.Request{Method: http.MethodPost, Header: r.Header, Host: r.Host}
 	if err := new(http.CrossOriginProtection).Check(&asWrite); err != nil {
 		return refuse(hawser.CodePermissionDenied, r, "it comes from a page of another site; only programs, this node's own pages and the origins of --http-origin may call")
@@ -56,8 +56,8 @@ func checkOrigin(r *http.Request) error {
 	return nil
 }
 
-// checkVisit refuses a request for a file of the console as admit does, but for people who follow a link
-// to it, from wherever: it holds nothing secret, and no page can frame it.
+// checkVisit checks a request for a console file as admit does, but lets users follow a link to the
+// console from any site. The page contains no secrets, and no other page can frame it.
 func (s *Server) checkVisit(r *http.Request) error {
 	if err := s.checkHost(r); err != nil {
 		return err
@@ -68,8 +68,9 @@ func (s *Server) checkVisit(r *http.Request) error {
 	return checkOrigin(r)
 }
 
-// onBehalf returns a context whose calls to the node carry what the caller has shown. This server has
-// no rights of its own: the node decides as if it had been called itself.
+// onBehalf returns a context whose calls to the node carry the caller's credentials. This server
+// has no permissions of its own: the node authorizes each call as if the caller had made it
+// directly.
 func onBehalf(r *http.Request) context.Context {
 	b := wire.Behalf{Authorization: r.Header.Values("Authorization")}
 	b.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
@@ -79,10 +80,10 @@ func onBehalf(r *http.Request) context.Context {
 	return wire.OnBehalf(context.WithValue(r.Context(), proofKey{}, wire.Behalf{Authorization: b.Authorization, Name: b.Name}), b)
 }
 
-// proofKey is the context key of what the caller has shown.
+// credentialsKey is the context key for the caller's credentials.
 type proofKey struct{}
 
-// checkHost refuses the name of another host.
+// checkHost rejects a request whose Host is not a name of this node.
 func (s *Server) checkHost(r *http.Request) error {
 	host, isKnown := auth.KnownHost(r.Host, s.cfg.Hosts)
 	if isKnown {

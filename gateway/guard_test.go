@@ -13,9 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: no page of another site reaches the API through a browser, neither by a name that it
-// has made to lead to the node, nor by asking from where it is; programs and the node's own
-// pages do. A state that is a page can do nothing.
+// Claim: no page of another site reaches the API through a browser, whether by DNS rebinding or by
+// a cross-origin request. Programs and the node's own pages do. A state that contains a page cannot
+// run scripts.
 func TestGuard_WebPages(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -60,7 +60,7 @@ func TestGuard_WebPages(t *testing.T) {
 	})
 }
 
-// Claim: whoever finds out who calls decides before any handler.
+// Claim: Identify runs before any handler, and can reject the request.
 func TestGuard_Identify(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)

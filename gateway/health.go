@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// report is what an instance says of how it does. It comes with a renewal.
+// report is an instance's health report, sent with a lease renewal.
 type report struct {
 	Lease     nonce              `json:"lease" schema:"required"`
 	Namespace string             `json:"namespace,omitempty"`
@@ -48,7 +48,7 @@ type healthRequest struct {
 	States healthStates `query:"state" doc:"only instances in these states, such as unhealthy,degrading"`
 }
 
-// healthStates are states, separated by commas; none are all.
+// healthStates is a comma-separated list of states. An empty list matches all states.
 type healthStates []hawser.HealthState
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -68,7 +68,7 @@ type healthAnswer struct {
 	Owners    map[string]int    `json:"owners" doc:"how many agents have an owner in each state, whichever states were asked for"`
 }
 
-// mostInstances bounds the health of one answer.
+// maxInstances limits the instances in one response.
 const mostInstances = 10_000
 
 func (s *Server) health(ctx context.Context, in *healthRequest) (*healthAnswer, error) {

@@ -43,7 +43,7 @@ func serve(t testing.TB, c *hawsertest.Cluster, i int) *api {
 	return &api{t, "http://" + n.HTTPAddr()}
 }
 
-// answer is what came back.
+// answer is a response of the API.
 type answer struct {
 	*http.Response
 	body string

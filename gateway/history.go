@@ -47,7 +47,7 @@ type forkRequest struct {
 	} `body:"json"`
 }
 
-// fork makes the agent of the path. It must not exist.
+// fork creates the agent that the path names, which must not exist.
 func (s *Server) fork(ctx context.Context, in *forkRequest) (*madeAnswer, error) {
 	source, err := in.openRef(s, in.Fork.From, in.Instance)
 	if err != nil {

@@ -75,7 +75,7 @@ func TestHistory(t *testing.T) {
 	})
 }
 
-// Claim: people take an agent from its owner, open it, and keep it from being run.
+// Claim: an operator can take an agent from its owner, open it, and quarantine it.
 func TestManage(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -91,7 +91,7 @@ func TestManage(t *testing.T) {
 	})
 }
 
-// Claim: events come as they happen, and whoever connects again with the last id goes on there.
+// Claim: events arrive as they happen, and a client that reconnects with the last id resumes there.
 func TestEvents(t *testing.T) {
 	a := serve(t, hawsertest.StartCluster(t, 1, simtest.Alone), 0)
 	a.call("GET", "/v1/events?kinds=SAVED", "").want(t, 400, "invalid")
@@ -109,7 +109,7 @@ func TestEvents(t *testing.T) {
 			t.Fatalf("%v %v", resp, err)
 		}
 		lines := bufio.NewScanner(resp.Body)
-		lines.Scan() // the answer begins with an id: from here on nothing is missed
+		lines.Scan() // the response starts with an id, after which no event is missed
 		last = strings.TrimPrefix(lines.Text(), "id: ")
 		a.call("PUT", "/v1/state/other", "1").want(t, 201, "")
 		a.call("PUT", "/v1/state/x", "1").want(t, 201, "")
@@ -133,6 +133,6 @@ func TestEvents(t *testing.T) {
 			}
 		}
 		_ = resp.Body.Close()
-		a.call("PUT", "/v1/state/x", "1").want(t, 201, "") // while nobody listens: it comes first the next time
+		a.call("PUT", "/v1/state/x", "1").want(t, 201, "") // no client is connected, so this event comes first after the reconnect
 	}
 }

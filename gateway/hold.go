@@ -18,7 +18,7 @@ const (
 	locks  = hawserv1.ResourceKind_RESOURCE_KIND_LOCK
 )
 
-// resource returns what a request names.
+// resource returns the claim or lock that the request names.
 func (in *named) resource(kind hawserv1.ResourceKind) *hawserv1.Resource {
 	return &hawserv1.Resource{Kind: kind, Name: wire.AgentToProto(in.id)}
 }
@@ -52,8 +52,8 @@ func (s *Server) lock(ctx context.Context, in *lockRequest) (*holdAnswer, error)
 	return s.acquire(ctx, locks, &in.acquireRequest, in.Capacity)
 }
 
-// acquire asks for a claim or a lock, and waits for it if it has to. Without a time to wait
-// the lease is not queued.
+// acquire requests a claim or a lock, and waits for it if necessary. If the wait is zero, the lease
+// is not queued.
 func (s *Server) acquire(ctx context.Context, kind hawserv1.ResourceKind, in *acquireRequest, capacity uint64) (*holdAnswer, error) {
 	of := in.resource(kind)
 	if capacity > hawser.MaxCapacity {
@@ -88,7 +88,7 @@ func viewGrant(got *hawserv1.AcquireResponse) *holdAnswer {
 	return out
 }
 
-// await returns when a lease does not wait for a resource any more.
+// await blocks until a lease is no longer queued for a resource.
 func (s *Server) await(ctx context.Context, of *hawserv1.Resource, lease nonce) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -99,11 +99,11 @@ func (s *Server) await(ctx context.Context, of *hawserv1.Resource, lease nonce) 
 			return nil
 		}
 	}
-	// The node gives up a moment before the deadline.
+	// The node times out slightly before the deadline.
 	if err = wire.FromStatus(err); hawser.CodeOf(err).Retry() == hawser.RetryNever && hawser.CodeOf(err) != hawser.CodeDeadline {
 		return err
 	}
-	async.Sleep(ctx, firstPause) // whoever asks again meets the node, or its successor, in a moment
+	async.Sleep(ctx, firstPause) // pause so that the retry reaches the node or its successor
 	return ctx.Err()
 }
 

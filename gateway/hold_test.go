@@ -27,8 +27,8 @@ func (a *api) lease(ttl string) string {
 	return id
 }
 
-// Claim: one lease owns an agent at a time, whoever waits gets it next, and only the owner's
-// fence writes. What was taken away is told with the next renewal.
+// Claim: one lease owns an agent at a time, a waiter gets it next, and only the owner's fence can
+// write. The next renewal reports a lost claim.
 func TestClaims(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -42,7 +42,7 @@ func TestClaims(t *testing.T) {
 		a.call("PUT", "/v1/state/x", "2").want(t, 409, "fenced")
 		a.call("PUT", "/v1/state/x", "2", "Hawser-Fence: "+h.Fence).want(t, 201, "")
 		var queued held
-		for wait := range 20 { // whoever notices first that the time is over
+		for wait := range 20 { // either side may notice the timeout first
 			if a.call("POST", fmt.Sprintf("/v1/claims/x?wait_ms=%d&lease=%s", wait+1, second), "").want(t, 200, "").decode(t, &queued); queued.Granted || queued.Fence != "0" {
 				t.Fatalf("queued: %+v", queued)
 			}
@@ -74,7 +74,7 @@ func TestClaims(t *testing.T) {
 	})
 }
 
-// Claim: a lock has as many holders as all say, and shows them.
+// Claim: a lock admits holders up to the agreed capacity, and lists them.
 func TestLocks(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -102,8 +102,8 @@ func TestLocks(t *testing.T) {
 	})
 }
 
-// Claim: an effect is run by one who is told so, and its result, text or not, is what later
-// ones get.
+// Claim: only the caller that is granted an effect runs it, and later callers get its result,
+// whether text or binary.
 func TestEffects(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -154,7 +154,7 @@ func TestEffects(t *testing.T) {
 	})
 }
 
-// Claim: a message that comes twice under one id is sent once, and wakes who waits for it.
+// Claim: a message that is sent twice with one id is delivered once, and wakes a waiting receiver.
 func TestMessages(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -196,8 +196,8 @@ func TestMessages(t *testing.T) {
 	})
 }
 
-// Claim: an owner whose claim somebody else has ended hears of it with the next renewal, and of
-// the reason. Its lease goes on.
+// Claim: if another caller ends a claim, the owner's next renewal reports the loss and its reason.
+// The lease stays open.
 func TestRenew_TellsWhatWasTakenAway(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

@@ -25,7 +25,7 @@ type holdingsAnswer struct {
 	Next     string             `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
-// holdings lists what is held or waited for.
+// holdings lists the claims or locks that have holders or waiters.
 func (s *Server) holdings(ctx context.Context, kind hawserv1.ResourceKind, in *holdingsRequest) (*holdingsAnswer, error) {
 	prefix, err := hawser.NewPrefix(in.Prefix)
 	if err != nil {
@@ -50,7 +50,7 @@ func (s *Server) lockList(ctx context.Context, in *holdingsRequest) (*holdingsAn
 	return s.holdings(ctx, locks, in)
 }
 
-// holding shows one claim or lock, whether somebody holds it or not.
+// holding returns one claim or lock, whether or not it is held.
 func (s *Server) holding(ctx context.Context, kind hawserv1.ResourceKind, in *named) (*jsonview.Holding, error) {
 	resp, err := ask(ctx, s.observeOnce, &hawserv1.ObserveRequest{Resource: in.resource(kind), Read: &hawserv1.ReadOptions{}})
 	if err != nil {

@@ -58,7 +58,7 @@ type renewAnswer struct {
 	Lost []loss `json:"lost" doc:"what the leases do not hold any more; whatever is not listed is renewed"`
 }
 
-// loss is a lease that has ended, or one thing under it that was taken away.
+// loss is a lease that has ended, or a claim or lock that a lease has lost.
 type loss struct {
 	Lease     nonce          `json:"lease"`
 	Kind      string         `json:"kind,omitempty" enum:"claim,lock" doc:"missing if the lease is over, and all with it"`
@@ -68,11 +68,11 @@ type loss struct {
 	Reason    string         `json:"reason"`
 }
 
-// mostRenewed is the most leases of one message to a node.
+// maxRenewed limits the leases in one message to a node.
 const mostRenewed = 4096
 
-// renew renews leases. Its answer says that what it renewed was open after the request was
-// received: the caller counts from when it has sent it.
+// renew renews leases. The response guarantees that each renewed lease was open after the request
+// arrived, so the caller counts the TTL from the time it sent the request.
 func (s *Server) renew(ctx context.Context, in *renewRequest) (*renewAnswer, error) {
 	if len(in.Renewal.Leases) > mostRenewed {
 		return nil, invalid("leases", "there are more than 4096; renew them in several requests")
@@ -106,7 +106,7 @@ func (s *Server) renew(ctx context.Context, in *renewRequest) (*renewAnswer, err
 	return out, nil
 }
 
-// keepAlive sends one message on a stream of its own.
+// keepAlive sends one message on a new stream.
 func (s *Server) keepAlive(ctx context.Context, req *hawserv1.KeepAliveRequest, opts ...grpc.CallOption) (*hawserv1.KeepAliveResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -114,7 +114,7 @@ func (s *Server) keepAlive(ctx context.Context, req *hawserv1.KeepAliveRequest, 
 	if err != nil {
 		return nil, err
 	}
-	if err := stream.Send(req); err != nil && !errors.Is(err, io.EOF) { // then Recv says why
+	if err := stream.Send(req); err != nil && !errors.Is(err, io.EOF) { // after EOF, Recv returns the cause
 		return nil, err
 	}
 	return stream.Recv()

@@ -17,31 +17,35 @@ import (
 )
 
 const (
-	// maxStates and maxStateBytes bound the requests under way that carry states, and the
-	// memory for these.
+	// maxStates limits the requests in flight that carry states, and maxStateBytes limits their
+	// total memory.
 	maxStates     = 256
 	maxStateBytes = 1 << 30
-	// mostOfOne is what one request may hold.
+	// maxRequestBytes limits the memory of one request.
 	mostOfOne = maxStateBytes / 4 * 3
-	// Large states leave a sixteenth of the room to those of at most one piece.
+	// smallShare reserves a sixteenth of the memory for states of at most one piece.
 	smallShare = 16
-	// maxJSON is the longest body that is no state.
+	// maxJSON limits a body that is not a state.
 	maxJSON = 1 << 20
-	// piece is the memory that a body gets at first.
+	// piece is the size of a body's initial buffer.
 	piece = 1 << 20
-	// patience is how long a client may take to send the next step of a body, or to take a short answer.
+	// ioTimeout is the time that a client gets to send the next step bytes of a body, or to read a
+	// short response.
 	patience = 10 * time.Second
 	step     = 64 << 10
-	// longPatience is for each step of a long answer: the kernel takes no more until it has sent a megabyte or two.
+	// longWriteTimeout applies to each step of a long response, because the kernel accepts no more
+	// data until it has sent a megabyte or two.
 	longPatience = time.Minute
-	// brisk is the time, beside patience, in which a body must be on course to arrive to keep room for its rest.
+	// fastUploadTime is the time, in addition to ioTimeout, within which a body must be on track to
+	// finish in order to keep its full reservation.
 	brisk = time.Minute
 )
 
-// load bounds what requests hold together. One identity gets seven eighths of what the others have left.
+// stateLimiter limits the total resources of requests. One identity may use seven eighths of what
+// the others leave free.
 type load struct {
 	requests, bytes *flowcontrol.Places
-	// large counts the bytes of those that hold more than a piece once more, against a lower bound.
+	// large also counts each request's bytes beyond one piece, against a lower limit.
 	large *flowcontrol.Places
 }
 
@@ -50,7 +54,8 @@ func newLoad(requests, bytes int) *load {
 	return &load{flowcontrol.NewPlaces(requests, weight), flowcontrol.NewPlaces(bytes, weight), flowcontrol.NewPlaces(bytes-bytes/smallShare, weight)}
 }
 
-// share is what one request holds of a load. It is for the request's goroutine.
+// reservation is the part of a stateLimiter that one request holds. Only the request's goroutine
+// uses it.
 type share struct {
 	load     *load
 	identity string
@@ -61,7 +66,8 @@ var errLoad error = &hawser.Error{
 	Code: hawser.CodeOverloaded, Op: "request", Msg: "this node is at its limit of concurrent state transfers; retry in a moment, or at another node",
 }
 
-// begin admits a request of an identity. The caller calls end in any case.
+// begin admits a request from an identity. The caller must call end on the result, even after an
+// error.
 func (l *load) begin(identity string) (*share, error) {
 	if !l.requests.Take(identity, 1) {
 		return &share{}, errLoad
@@ -72,7 +78,7 @@ func (l *load) begin(identity string) (*share, error) {
 // beyondPiece returns how many of the bytes that a request holds count as large.
 func beyondPiece(bytes int) int { return max(bytes-piece, 0) }
 
-// grow takes room for n bytes more.
+// grow reserves n more bytes.
 func (s *share) grow(n int) error {
 	if n <= 0 {
 		return nil
@@ -89,15 +95,15 @@ func (s *share) grow(n int) error {
 	return nil
 }
 
-// shrink gives back the room of n bytes that grow took.
+// shrink releases n bytes that grow reserved.
 func (s *share) shrink(n int) {
 	s.load.large.Release("", beyondPiece(s.bytes)-beyondPiece(s.bytes-n))
 	s.load.bytes.Release(s.identity, n)
 	s.bytes -= n
 }
 
-// Restoring implements shares.Room. It asks for no more than a request can get on an idle node, so
-// that every state can be restored.
+// Restoring implements flowcontrol.Room. It reserves no more than a request can get on an idle
+// node, so that every state can be restored.
 func (s *share) Restoring(state, work int) (done func(keeps bool), err error) {
 	all := max(min(state+work, mostOfOne-s.bytes), 0)
 	if err := s.grow(all); err != nil {
@@ -111,7 +117,7 @@ func (s *share) Restoring(state, work int) (done func(keeps bool), err error) {
 	}, nil
 }
 
-// end gives back everything. It may be called again.
+// end releases the whole reservation. It is idempotent.
 func (s *share) end() {
 	if s.load != nil {
 		s.shrink(s.bytes)
@@ -120,18 +126,18 @@ func (s *share) end() {
 	}
 }
 
-// roomFor returns the memory for a body of which sent bytes have taken so long. A client gets one piece,
-// and when it has sent that, all that it has announced. A slow one gets twice what it has sent, or a few
-// of them would keep other large states out for hours.
+// bufferSize returns the buffer size for a body of which sent bytes have arrived in the time took.
+// A client first gets one piece, and then its announced length. A slow client gets only twice what
+// it has sent, because otherwise a few slow clients could block other large states for hours.
 func roomFor(sent int, announced int64, took time.Duration) int {
 	if sent >= piece && announced > 0 && (took-patience).Seconds() < brisk.Seconds()*float64(sent)/float64(announced) {
-		return int(announced) + 1 // one more, to meet the end
+		return int(announced) + 1 // one extra byte to detect EOF
 	}
 	return max(2*sent, piece)
 }
 
-// readBody reads a body of at most limit bytes, or answers that there is no room for it. After an error
-// the time for the rest stays bounded: the server reads it before it answers.
+// readBody reads a body of at most limit bytes, or returns errLoad if memory is unavailable. After
+// an error the read deadline stays set, because the server drains the body before it responds.
 func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]byte, error) {
 	if r.ContentLength > int64(limit) {
 		return nil, tooLarge(r, limit)
@@ -151,7 +157,7 @@ func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]by
 			body = append(make([]byte, 0, room), body...)
 		}
 		if len(body) >= due {
-			_ = control.SetReadDeadline(time.Now().Add(patience)) // fails where a test serves without a connection
+			_ = control.SetReadDeadline(time.Now().Add(patience)) // fails in tests without a real connection
 			due = len(body) + step
 		}
 		tracked.wait()
@@ -162,7 +168,7 @@ func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]by
 		case len(body) > limit:
 			return nil, tooLarge(r, limit)
 		case errors.Is(err, io.EOF):
-			_ = control.SetReadDeadline(time.Time{}) // it would end the request's context
+			_ = control.SetReadDeadline(time.Time{}) // an expired deadline would cancel the request's context
 			return body, nil
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			return nil, refuse(hawser.CodeDeadline, r, "the body did not arrive in time; nothing was executed")
@@ -172,7 +178,7 @@ func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]by
 	}
 }
 
-// writeBody writes a body, or a part of it, for as long as the client goes on taking it.
+// writeBody writes all or part of a response body, for as long as the client keeps reading.
 func writeBody(w http.ResponseWriter, r *http.Request, body []byte) error {
 	tracked := progressOf(r.Context())
 	for next := range slices.Chunk(body, step) {
@@ -188,9 +194,9 @@ func writeBody(w http.ResponseWriter, r *http.Request, body []byte) error {
 	return nil
 }
 
-// allowWrite gives the client so long to take what is written next.
+// allowWrite sets the write deadline to d from now.
 func allowWrite(w http.ResponseWriter, d time.Duration) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(d)) // fails where a test serves without a connection
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(d)) // fails in tests without a real connection
 }
 
 func tooLarge(r *http.Request, limit int) error {

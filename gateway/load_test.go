@@ -36,8 +36,8 @@ func (f *failing) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Claim: a body that is too long, stops coming or is cut off is refused with a code of its own,
-// and a client gets one piece of memory at first, whatever it announces. All of it is given back.
+// Claim: a body that is too long, stalls or is cut off is rejected with a distinct code. A client
+// first gets one piece of memory, whatever length it announces. All memory is released.
 func TestReadBody(t *testing.T) {
 	const room, limit = 4 * piece, 3 * piece
 	for _, tt := range []struct {
@@ -45,7 +45,7 @@ func TestReadBody(t *testing.T) {
 		announced int64
 		body      io.Reader
 		want      hawser.Code
-		most      int // bytes that it may take of the room
+		most      int // the most bytes that it may reserve
 	}{
 		{"whole", 5, strings.NewReader("state"), hawser.CodeOK, 6},
 		{"empty", 0, strings.NewReader(""), hawser.CodeOK, 1},
@@ -86,7 +86,8 @@ func TestReadBody(t *testing.T) {
 	}
 }
 
-// Claim: a large body gets all its room or is refused after its first piece, and leaves room for short ones.
+// Claim: a large body gets its full reservation or is rejected after its first piece, and leaves
+// memory for small bodies.
 func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
 	const room = 32 * piece
 	l := newLoad(3, room)
@@ -99,7 +100,7 @@ func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
 	}
 	text := strings.Repeat("x", 4*piece)
 	if err := read(27*piece, &failing{strings.NewReader(text), io.ErrUnexpectedEOF}); hawser.CodeOf(err) != hawser.CodeCanceled {
-		t.Fatal(err) // its room is not given back, as if it were under way
+		t.Fatal(err) // the reservation is kept, as if the request were in flight
 	}
 	body := strings.NewReader(text)
 	if err := read(5*piece, body); !errors.Is(err, hawser.ErrOverloaded) || body.Len() != 3*piece {
@@ -111,7 +112,7 @@ func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
 	}
 }
 
-// Claim: a body that comes slowly gives back the room for its rest, and still arrives whole.
+// Claim: a slow body releases the reservation for its remainder, and still arrives completely.
 func TestReadBody_SlowOneLeavesRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const room, size = 16 * piece, 12 * piece
@@ -133,7 +134,7 @@ func TestReadBody_SlowOneLeavesRoom(t *testing.T) {
 		sent := 0
 		send := func(after time.Duration, n int) {
 			time.Sleep(after)
-			_, _ = io.WriteString(sender, state[sent:sent+n]) // the reader tells of errors
+			_, _ = io.WriteString(sender, state[sent:sent+n]) // the reader reports errors
 			sent += n
 			synctest.Wait()
 		}
@@ -170,8 +171,8 @@ func (p pipes) Close() error {
 
 func (pipes) Addr() net.Addr { return &net.UnixAddr{} }
 
-// Claim: who stops in the middle of a body is told so and cut off when the time for the next
-// piece is over. Method: a connection in memory, in a bubble of time.
+// Claim: a client that stalls in the middle of a body gets an error and is disconnected when the
+// read deadline passes. Method: an in-memory connection with virtual time.
 func TestReadBody_ClientStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
@@ -209,9 +210,9 @@ func TestReadBody_ClientStops(t *testing.T) {
 	})
 }
 
-// Claim: while as many states are on their way as a node takes, it refuses another one at once,
-// without reading it, and says when to come again. What carries no state is served, and a state
-// that is cut off makes room.
+// Claim: at its limit of state transfers, a node rejects another one at once with Retry-After,
+// without reading it. It still serves requests without a state, and an aborted transfer frees its
+// slot.
 func TestServer_TooManyStates(t *testing.T) {
 	s, err := New(Config{Endpoint: "node:1", Dial: func(context.Context) (net.Conn, error) { return nil, errors.New("there is no node") }})
 	if err != nil {
@@ -233,7 +234,7 @@ func TestServer_TooManyStates(t *testing.T) {
 		_ = resp.Body.Close()
 		first <- resp.StatusCode
 	}()
-	if _, err := sender.Write([]byte("begins")); err != nil { // which is over when it is read
+	if _, err := sender.Write([]byte("begins")); err != nil { // returns once the server has read it
 		t.Fatal(err)
 	}
 	unread := strings.NewReader("another")
@@ -253,8 +254,8 @@ func TestServer_TooManyStates(t *testing.T) {
 	}
 }
 
-// Claim: one identity cannot take all the room for states, and a transaction that waits takes none of it.
-// Method: requests that wait for a node that never answers, in a bubble of time.
+// Claim: one identity cannot take all slots for states, and a waiting transaction takes none.
+// Method: requests wait for a node that never responds, with virtual time.
 func TestServer_NobodyTakesAllStates(t *testing.T) {
 	const txn = `{"participants":[{"agent":"a"}]}`
 	for _, tt := range []struct {
@@ -297,8 +298,8 @@ func TestServer_NobodyTakesAllStates(t *testing.T) {
 	}
 }
 
-// Claim: many states are refused as one is, with a status that has the client repeat the request,
-// when not even the first can be read now.
+// Claim: if the first of many states is temporarily unreadable, the request fails with a retryable
+// status, like a request for one state.
 func TestServer_ManyStatesWithoutACluster(t *testing.T) {
 	s, err := New(Config{Endpoint: "node:1", Dial: func(context.Context) (net.Conn, error) { return nil, errors.New("there is no node") }})
 	if err != nil {

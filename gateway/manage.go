@@ -36,7 +36,7 @@ type reasonRequest struct {
 	Why      reason `body:"options"`
 }
 
-// open lets everybody write to an agent until it is claimed again.
+// open lets any caller write to an agent until it is claimed again.
 func (s *Server) open(ctx context.Context, in *reasonRequest) (*nothing, error) {
 	return nil, in.agent().Unclaim(ctx, in.Why.Reason)
 }

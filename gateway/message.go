@@ -48,7 +48,7 @@ func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error)
 		}
 		send = in.client.Sender().Send
 	} else {
-		defer func() { _ = in.client.Close() }() // and with it the session that this one message has
+		defer func() { _ = in.client.Close() }() // also closes the session of this single message
 	}
 	m, err := send(ctx, in.Name, in.Payload, options...)
 	return &sentAnswer{m.Number, m.ID.String(), m.SentAt.UTC()}, err
@@ -98,14 +98,14 @@ type receiveAnswer struct {
 	Messages []jsonview.Message `json:"messages" doc:"the oldest that no save has consumed; ask again after the last of them"`
 }
 
-// receive returns what an inbox has, and waits if that is nothing.
+// receive returns the messages in an inbox, and waits if it is empty.
 func (s *Server) receive(ctx context.Context, in *receiveRequest) (*receiveAnswer, error) {
 	req := &hawserv1.InboxRequest{Agent: wire.AgentToProto(in.id), After: in.After}
 	found, err := poll(ctx, s, in.Wait, func(waiting context.Context) ([]*hawserv1.Message, error) { return s.inbox(ctx, waiting, req) })
 	return &receiveAnswer{jsonview.All(jsonview.All(found, wire.MessageFromProto), jsonview.OfMessage)}, err
 }
 
-// inbox returns the oldest messages, or the first that come while waiting lasts.
+// inbox returns the oldest messages, or the first messages that arrive before waiting ends.
 func (s *Server) inbox(ctx, waiting context.Context, req *hawserv1.InboxRequest) ([]*hawserv1.Message, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -113,7 +113,7 @@ func (s *Server) inbox(ctx, waiting context.Context, req *hawserv1.InboxRequest)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := stream.Recv() // which comes at once, if need be with nothing
+	resp, err := stream.Recv() // the first response is immediate, and may be empty
 	defer context.AfterFunc(waiting, cancel)()
 	for err == nil && len(resp.GetMessages()) == 0 && waiting.Err() == nil {
 		resp, err = stream.Recv()
@@ -124,7 +124,7 @@ func (s *Server) inbox(ctx, waiting context.Context, req *hawserv1.InboxRequest)
 	return resp.GetMessages(), err
 }
 
-// inboxLength returns how many messages an agent has that no save has consumed.
+// inboxLength returns the number of an agent's unconsumed messages.
 func (s *Server) inboxLength(ctx context.Context, id hawser.AgentID) (uint64, error) {
 	resp, err := ask(ctx, s.messages.ListMessages, &hawserv1.ListMessagesRequest{
 		Agent: wire.AgentToProto(id), Limit: 1, Read: &hawserv1.ReadOptions{Consistency: hawserv1.Consistency_CONSISTENCY_STALE},

@@ -25,7 +25,7 @@ type momentsAnswer struct {
 	More    bool              `json:"more" doc:"whether there are others: ask for those after the last sequence"`
 }
 
-// moments lists what happened by itself.
+// moments lists the cluster's history of automatic events.
 func (s *Server) moments(ctx context.Context, in *momentsRequest) (*momentsAnswer, error) {
 	q := client.HistoryQuery{After: in.After, Namespace: in.Namespace, Agent: in.Agent}
 	var err error
@@ -50,7 +50,7 @@ func (s *Server) moments(ctx context.Context, in *momentsRequest) (*momentsAnswe
 	return out, nil
 }
 
-// timeOrAge reads a time, or an age before now; "" is the zero time.
+// timeOrAge parses a time, or an age relative to now. An empty text gives the zero time.
 func timeOrAge(name, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil

@@ -15,18 +15,18 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Leases belong to the caller, not to this process, which may end at any time. Calls about them
-// go to the node as they are, past package client, which would renew leases of its own.
+// Leases belong to the caller, not to this process, which may exit at any time. Lease calls
+// therefore go directly to the node and bypass package client, which would renew the leases itself.
 
 const (
-	// longestWait bounds what a caller waits for in one request.
+	// longestWait limits the wait of one request.
 	longestWait = time.Minute
 	firstPause  = 25 * time.Millisecond
 	longPause   = 400 * time.Millisecond
 )
 
-// ask calls the node until it answers for good, or the time of a call is over. Calls about
-// leases, claims, locks and sessions say what is to be so: a repetition changes nothing.
+// callNode retries a call until it succeeds, fails permanently or times out. Calls about leases,
+// claims, locks and sessions are idempotent, so retries are safe.
 func ask[Req, Resp any](ctx context.Context, call func(context.Context, Req, ...grpc.CallOption) (Resp, error), req Req) (Resp, error) {
 	ctx, cancel := context.WithTimeout(ctx, client.DefaultRequestTimeout)
 	defer cancel()
@@ -42,7 +42,8 @@ func ask[Req, Resp any](ctx context.Context, call func(context.Context, Req, ...
 	}
 }
 
-// poll calls look until it answers, fails for good, or has waited for d. look gets a context that ends with the wait.
+// poll retries try until it succeeds, fails permanently, or d has passed. try receives a context
+// that ends with the wait.
 func poll[T any](ctx context.Context, s *Server, d millis, look func(waiting context.Context) (T, error)) (T, error) {
 	waiting, cancel := s.waiting(ctx, d)
 	defer cancel()
@@ -57,7 +58,7 @@ func poll[T any](ctx context.Context, s *Server, d millis, look func(waiting con
 	}
 }
 
-// waiting returns a context for what may happen within d, or until this server closes.
+// waiting returns a context that ends after d, or when this server closes.
 func (s *Server) waiting(ctx context.Context, d millis) (context.Context, context.CancelFunc) {
 	ctx, end := s.untilClosing(ctx)
 	ctx, cancel := context.WithTimeout(ctx, min(time.Duration(d), longestWait))

@@ -25,7 +25,7 @@ import (
 
 var writeReference = flag.Bool("reference.write", false, "write openapi.json from the routes")
 
-// Claim: openapi.json says of every route what the handlers do: both are made of one table.
+// Claim: openapi.json matches the handlers, because both come from one table.
 func TestReference_OpenAPI(t *testing.T) {
 	want, err := json.MarshalIndent(newDocument(), "", "  ")
 	if err != nil {
@@ -33,7 +33,7 @@ func TestReference_OpenAPI(t *testing.T) {
 	}
 	want = append(want, '\n')
 	if *writeReference {
-		if err := os.WriteFile("openapi.json", want, 0o644); err != nil { //nolint:gosec // everybody may read it
+		if err := os.WriteFile("openapi.json", want, 0o644); err != nil { //nolint:gosec // the file is public
 			t.Fatal(err)
 		}
 		return
@@ -110,7 +110,7 @@ func (d document) operation(r route) object {
 	takes := parametersOf(r.in)
 	var list []object
 	for _, x := range takes.list {
-		if x.name == "Content-Type" { // OpenAPI says it of the body
+		if x.name == "Content-Type" { // OpenAPI describes it as part of the body
 			continue
 		}
 		p := object{"name": x.name, "in": x.in, "schema": d.text(x.field), "description": x.field.Tag.Get("doc")}
@@ -198,7 +198,8 @@ func withEnum(schema object, field reflect.StructField) object {
 	return schema
 }
 
-// schema describes a type as JSON. That of a struct with a name is kept among the components.
+// schema returns the JSON schema of a type. The schema of a named struct is stored among the
+// components.
 func (d document) schema(t reflect.Type) object {
 	switch {
 	case t == reflect.TypeFor[time.Time]():

@@ -62,8 +62,9 @@ func (s *Server) isAllowed(r *http.Request) bool {
 	return slices.Contains(s.cfg.Origins, r.Header.Get("Origin"))
 }
 
-// shareWithOrigin lets a page of [Config.Origins] read the answer to its request, also an error. It
-// answers a preflight itself, and reports that. A preflight has no token, so it needs none.
+// shareWithOrigin sets the CORS headers that let a page of [Config.Origins] read the response, even
+// an error. It responds to a preflight itself, and reports whether it did. Preflights carry no
+// token, so none is required.
 func (s *Server) shareWithOrigin(w http.ResponseWriter, r *http.Request) (isAnswered bool) {
 	if len(s.cfg.Origins) == 0 {
 		return false

@@ -22,20 +22,21 @@ import (
 	"github.com/hawserdb/hawser/internal/config/strictjson"
 )
 
-// parameter is a field of an In that a path, a query or a header fills.
+// parameter is a field of a request struct that is filled from the path, the query or a header.
 type parameter struct {
 	in, name string
 	field    reflect.StructField
 }
 
-// parameters are what a route takes.
+// parameters describes the inputs of a route.
 type parameters struct {
 	list []parameter
-	// body is the field for the body, nil for none; raw says that it is bytes, up to limit.
+	// body is the field for the body, or nil. If raw is true, the body is not JSON. limit is its
+	// maximum size.
 	body  *reflect.StructField
 	raw   bool
 	limit int
-	// isOptional says that a body of JSON may set nothing.
+	// isOptional is true if a JSON body may be empty.
 	isOptional bool
 }
 
@@ -57,8 +58,8 @@ func parametersOf(t reflect.Type) parameters {
 	return p
 }
 
-// decode fills in with what the request says. It refuses a parameter that the route does not
-// take: a misspelt condition would be no condition.
+// decode fills in from the request. It rejects unknown parameters, because a misspelled
+// precondition would otherwise be ignored silently.
 func (p parameters) decode(w http.ResponseWriter, r *http.Request, in reflect.Value, held *share) error {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -94,7 +95,8 @@ func (p parameters) has(in, name string) bool {
 	return slices.ContainsFunc(p.list, func(x parameter) bool { return x.in == in && x.name == name })
 }
 
-// instance returns the caller's instance if the route declares that header. Otherwise only the audit trail notes it.
+// instance returns the caller's instance if the route declares that header. Otherwise only the
+// audit log records it.
 func (p parameters) instance(r *http.Request) string {
 	if !p.has("header", "Hawser-Instance") {
 		return ""
@@ -109,7 +111,7 @@ func (p parameters) checkNames(r *http.Request, query url.Values) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
-		isNoted := name == "Hawser-Instance" // of every call, by the audit trail
+		isNoted := name == "Hawser-Instance" // the audit log records it for every call
 		if strings.HasPrefix(name, "Hawser-") && !isNoted && !p.has("header", name) {
 			return refuse(hawser.CodeInvalid, r, fmt.Sprintf("this route takes no header %.40s", name))
 		}
@@ -143,11 +145,11 @@ func (p parameters) readBody(w http.ResponseWriter, r *http.Request, in reflect.
 	return nil
 }
 
-// checkNoBody refuses a DELETE whose body says something that the route would ignore. The body may
-// name less than the route deletes without it.
+// checkNoBody rejects a DELETE with a body that the route would ignore. The caller may have meant
+// the body to narrow the deletion.
 func checkNoBody(w http.ResponseWriter, r *http.Request) error {
 	if r.ContentLength == 0 {
-		_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // it would end the request's context
+		_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // an expired deadline would cancel the request's context
 		return nil
 	}
 	if r.Method != http.MethodDelete {
@@ -163,8 +165,8 @@ func checkNoBody(w http.ResponseWriter, r *http.Request) error {
 	return refuse(hawser.CodeInvalid, r, "this route takes no body; put its parameters into the query")
 }
 
-// set gives a field the values of its parameter. A field that is a map or tags takes several,
-// in a header also separated by commas.
+// set parses a parameter's values into a field. A map or tags field accepts several values, which a
+// header may separate with commas.
 func (x parameter) set(field reflect.Value, values []string) error {
 	if field.Kind() == reflect.Pointer {
 		field.Set(reflect.New(field.Type().Elem()))
@@ -179,7 +181,7 @@ func (x parameter) set(field reflect.Value, values []string) error {
 		values = strings.Split(strings.Join(values, ","), ",")
 	}
 	for _, value := range values {
-		if x.in == "header" { // elsewhere a space at the end belongs to a name
+		if x.in == "header" { // in a path or query, a trailing space is part of the name
 			value = strings.TrimSpace(value)
 		}
 		if !utf8.ValidString(value) {
@@ -194,9 +196,9 @@ func (x parameter) set(field reflect.Value, values []string) error {
 
 func setOne(field reflect.Value, value string) (err error) {
 	if text, ok := reflect.TypeAssert[encoding.TextUnmarshaler](field.Addr()); ok {
-		return text.UnmarshalText([]byte(value)) //nolint:wrapcheck // ours
+		return text.UnmarshalText([]byte(value)) //nolint:wrapcheck // this package's own error
 	}
-	switch field.Kind() { //nolint:exhaustive // a route has no others; see TestRoutes
+	switch field.Kind() { //nolint:exhaustive // routes use no other kinds; see TestRoutes
 	case reflect.String:
 		field.SetString(value)
 	case reflect.Bool:
@@ -220,7 +222,7 @@ func setOne(field reflect.Value, value string) (err error) {
 	return nil
 }
 
-// headersOf returns the fields of an Out that are headers.
+// headersOf returns the fields of a response struct that are sent as headers.
 func headersOf(t reflect.Type) headers {
 	var h headers
 	if t.Kind() == reflect.Pointer {
@@ -237,7 +239,7 @@ func headersOf(t reflect.Type) headers {
 	return h
 }
 
-// headers are those of an answer.
+// headers lists the header fields of a response.
 type headers []parameter
 
 // write sets the headers that have a value.

@@ -17,12 +17,14 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// Several states in one body are parts: each is a line of JSON, whose size says how many bytes
-// of the state follow it. Every language reads a line, and nothing has to be base64.
+// partsType is the media type of a body with several states. Each part is a line of JSON followed
+// by the number of state bytes given in its size field. Every language can read a line, and nothing
+// needs base64.
 
 const partsType = "application/vnd.hawser.parts"
 
-// savePart is a save of an agent together with others, and with what happens in the same moment.
+// savePart describes one agent's save in a batch, with the messages and effects that commit with
+// it.
 type savePart struct {
 	Agent       string            `json:"agent" required:"true" exact:"true"`
 	Size        int               `json:"size" required:"true" doc:"how many bytes of the state follow the line"`
@@ -67,7 +69,8 @@ type saveAllAnswer struct {
 	Versions []savedPart `json:"versions" doc:"in the order of the parts"`
 }
 
-// saveAll saves all parts at one revision, or none. One part alone may be as long as any state.
+// saveAll saves all parts atomically at one revision. A single part may have the maximum size of a
+// state.
 func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswer, error) {
 	var saves []client.Saving
 	var agents []*client.Agent
@@ -102,7 +105,7 @@ func nextPart(body []byte) (p savePart, state, rest []byte, err error) {
 	if !ok {
 		return p, nil, nil, invalid("parts", "a line of JSON does not end")
 	}
-	if bytes.IndexByte(line, 0) >= 0 { // the end of such a line has a byte that would count as state
+	if bytes.IndexByte(line, 0) >= 0 { // UTF-16 or UTF-32: the rest of the newline would be read as state
 		return p, nil, nil, invalid("parts", "the line before a state is not UTF-8; write it as UTF-8")
 	}
 	if _, err := strictjson.Decode(line, &p, strictjson.RefuseUnknown); err != nil {
@@ -151,7 +154,7 @@ type statesRequest struct {
 	} `body:"options"`
 }
 
-// restoredPart is the line before a state.
+// restoredPart is the JSON line that precedes a state.
 type restoredPart struct {
 	version
 	Delta   int      `json:"delta,omitempty" doc:"so many bytes follow instead of the state: the difference to the state before (internal/codec/delta/FORMAT.md, with the format 0x10)"`
@@ -159,13 +162,13 @@ type restoredPart struct {
 	Problem *problem `json:"problem,omitempty" doc:"why there is no state; its size is then 0"`
 }
 
-// parts are states that are fetched as they are written. One at a time is in memory, with the one
-// before, from which it is made if both are of one agent. If differences suffice, the one before is
-// not kept. The newest versions are those of one revision.
+// parts is a response that fetches each state just before writing it. It holds one state in memory,
+// plus the previous state, which is the base if both belong to the same agent. If the caller
+// accepts deltas, the previous state is not kept. All head versions are read at one revision.
 type parts struct {
 	server  *Server
 	request *statesRequest
-	// none are the places of agents that had no version.
+	// none marks the indexes of agents that had no version.
 	none map[int]bool
 	last client.Checkpoint
 	// head and state are the first part.
@@ -184,19 +187,19 @@ func (s *Server) manyStates(ctx context.Context, in *statesRequest) (*parts, err
 	p := &parts{server: s, request: in, none: none}
 	p.head, p.state, err = p.fetch(ctx, 0)
 	if p.head.Problem != nil && p.head.Problem.Retry != advice[hawser.RetryNever] {
-		return nil, err // repeated as a whole, by whoever repeats requests
+		return nil, err // fail the whole request, so that the client retries it
 	}
 	return p, nil
 }
 
-// pinHeads turns the newest versions that are asked for into numbers, all at one revision.
-// It returns the places of agents that have none.
+// pinHeads resolves all requests for a newest version to version numbers, at one revision. It
+// returns the indexes of agents that have no version.
 func (s *Server) pinHeads(ctx context.Context, in *statesRequest) (none map[int]bool, err error) {
 	var ids []hawser.AgentID
 	var newest []int
 	for i, of := range in.Which.Get {
 		a, err := in.openRef(s, of, "")
-		if of.Version == 0 && err == nil { // the answer says what is wrong with a name
+		if of.Version == 0 && err == nil { // an invalid name is reported in its part
 			ids, newest = append(ids, a.id), append(newest, i)
 		}
 	}
@@ -205,7 +208,7 @@ func (s *Server) pinHeads(ctx context.Context, in *statesRequest) (none map[int]
 	}
 	heads, revision, err := s.client.Heads(ctx, ids, in.Consistency.options()...)
 	if errors.Is(err, hawser.ErrUnimplemented) {
-		return nil, nil // a node of 4d792ae answered: each is the newest when it is read
+		return nil, nil // a node of release 0.0.1: each part gets the newest version at the time it is read
 	}
 	if err != nil {
 		return nil, err
@@ -225,7 +228,7 @@ func (p *parts) write(w http.ResponseWriter, r *http.Request) {
 	for i := range p.request.Which.Get {
 		head, state := p.head, p.state
 		if p.state = nil; i > 0 {
-			head, state, _ = p.fetch(r.Context(), i) // the head tells of the error
+			head, state, _ = p.fetch(r.Context(), i) // head reports the error
 		}
 		allowWrite(w, longPatience)
 		if writeBody(w, r, encode(head)) != nil || writeBody(w, r, state) != nil {
@@ -236,7 +239,7 @@ func (p *parts) write(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// fetch returns one of the parts. The error stands in the head too.
+// fetch returns part i. An error is also recorded in the part's head.
 func (p *parts) fetch(ctx context.Context, i int) (restoredPart, []byte, error) {
 	of := p.request.Which.Get[i]
 	name, err := p.request.openRef(p.server, of, "")
@@ -260,7 +263,7 @@ func (p *parts) fetch(ctx context.Context, i int) (restoredPart, []byte, error) 
 		p.last.State = out.state
 	}
 	if p.request.Consistency == (consistency{}) {
-		p.request.Consistency = consistency{revision: hawser.Revision(out.Revision)} // which all saves before the request have
+		p.request.Consistency = consistency{revision: hawser.Revision(out.Revision)} // this revision includes all saves before the request
 	}
 	return part, body, nil
 }

@@ -86,8 +86,8 @@ func restored(t *testing.T, answer string) (all []restoredState) {
 	return all
 }
 
-// Claim: whoever asks for deltas gets the first state of an agent whole, and of those after it what
-// differs, over all versions between. An earlier state is sent whole, and one that differs in most.
+// Claim: with deltas, an agent's first state is sent whole, and each later state as one delta that
+// spans the versions between. An earlier state, or a state that differs too much, is sent whole.
 func TestStates_Deltas(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

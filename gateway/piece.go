@@ -14,28 +14,32 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// A state is stored compressed, as differences, and with one hash, so a node can rebuild it only as a whole.
-// The shelf keeps a state that somebody reads by Range, so that the node rebuilds it once for all pieces.
+// A state is stored compressed, as deltas, and with a single hash, so a node can rebuild it only as
+// a whole. stateCache keeps a state that a client reads with Range requests, so that the node
+// rebuilds it once for all ranges.
 
 const (
-	// shelfBytes bounds the states on the shelf together, and leastShelved is the shortest one.
+	// maxCacheBytes limits the total size of the cache, and minCachedSize is the smallest state
+	// that is cached.
 	shelfBytes   = 2 * hawser.MaxStateSize
 	leastShelved = 64 << 10
-	// A state leaves the shelf after shelfTime without a reader, or after crowdedTime if another needs its room.
+	// A state is evicted after cacheTTL without a reader, or after minCacheIdle if another state
+	// needs the space.
 	shelfTime, crowdedTime = 30 * time.Second, 2 * time.Second
 )
 
-// shelfKey names a version and its reader. Each reader restores the version once, so that the audit trail
-// and the limits of traffic see that reader.
+// cacheKey identifies a version and its reader. Each reader restores the version once, so that the
+// audit log and the traffic limits count that reader.
 type shelfKey struct {
 	agent         hawser.AgentID
 	number        uint64
 	state, reader hawser.Hash
 }
 
-// shelf holds states that are being read in pieces. Its zero value is empty. It is safe for concurrent use.
+// stateCache holds states that are being read in ranges. Its zero value is empty. It is safe for
+// concurrent use.
 type shelf struct {
-	mu     sync.Mutex // guards all below, and used and served of the states
+	mu     sync.Mutex // guards the fields below, and used and served of each entry
 	states map[shelfKey]*shelved
 	bytes  int64
 }
@@ -51,8 +55,8 @@ type shelved struct {
 	expiry       *time.Timer
 }
 
-// read returns a state of size bytes, of which the caller will send n. It calls restore unless the state is
-// on the shelf. A state leaves once it has served as many bytes as it has.
+// read returns a state of size bytes, of which the caller will send n. It calls restore unless the
+// state is cached. An entry is evicted once it has served as many bytes as its size.
 func (s *shelf) read(ctx context.Context, key shelfKey, size, n int64, restore func() (client.Checkpoint, error)) (client.Checkpoint, error) {
 	state, isNew := s.find(key, size, n)
 	switch {
@@ -76,7 +80,7 @@ func (s *shelf) read(ctx context.Context, key shelfKey, size, n int64, restore f
 	return state.cp, nil
 }
 
-// find returns the place of a state, nil if there is no room for it.
+// find returns or creates the entry for a state. It returns nil if the cache is full.
 func (s *shelf) find(key shelfKey, size, n int64) (state *shelved, isNew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,7 +104,8 @@ func (s *shelf) find(key shelfKey, size, n int64) (state *shelved, isNew bool) {
 	return state, isNew
 }
 
-// makeRoomLocked leaves states that are in use: if readers pushed each other out, every piece would cost the whole.
+// evictLocked evicts idle entries and reports whether size bytes fit. It keeps entries in use,
+// because readers that evict each other would need a full restore for every range.
 func (s *shelf) makeRoomLocked(size int64) bool {
 	for key, state := range s.states {
 		if s.bytes+size <= shelfBytes {
@@ -131,7 +136,7 @@ func (s *shelf) removeLocked(key shelfKey, state *shelved) {
 	}
 }
 
-// clear empties the shelf.
+// clear empties the cache.
 func (s *shelf) clear() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,14 +145,15 @@ func (s *shelf) clear() {
 	}
 }
 
-// restorePiece answers a request for a Range. It asks the node for the version every time, so that the node
-// decides whether the caller may read it and whether it is still there. It returns nil if the shelf is of no use.
+// restorePiece serves a Range request. It asks the node for the version every time, so that the
+// node authorizes the caller and checks that the version still exists. It returns nil if the cache
+// does not apply.
 func (s *Server) restorePiece(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
 	a := in.agent()
 	v, err := s.find(ctx, a, in)
 	n := min(in.Range.end, v.Size) - in.Range.first
 	if err != nil || v.State != hawser.VersionLive || v.Size < leastShelved || n == v.Size || !keepsRange(in.IfRange, v.Number) {
-		return nil, nil //nolint:nilerr,nilnil // the restore says what is wrong
+		return nil, nil //nolint:nilerr,nilnil // the normal restore reports any error
 	}
 	out, err := s.answerState(a, v, in)
 	if err != nil || out.unchanged || n <= 0 {
@@ -166,7 +172,7 @@ func (s *Server) restorePiece(ctx context.Context, in *restoreRequest) (*stateAn
 		return nil, err
 	}
 	if cp.Version.SHA256 != v.SHA256 {
-		return nil, nil //nolint:nilnil // the cluster was restored meanwhile
+		return nil, nil //nolint:nilnil // the cluster was restored from a backup in the meantime
 	}
 	out.state, out.Revision = cp.State, uint64(cp.Revision)
 	return out, nil

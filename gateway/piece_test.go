@@ -11,7 +11,8 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// Claim: the pieces of a state cost one restore together, the shelf is bounded, and nothing stays on it.
+// Claim: all ranges of a state need one restore in total, the cache is bounded, and every entry is
+// eventually evicted.
 func TestShelf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = shelfBytes / 2

@@ -14,13 +14,13 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// fault is how a code of the root package looks over HTTP.
+// fault is the HTTP representation of a hawser.Code.
 type fault struct {
 	name   string
 	status int
 }
 
-// faults has every code. Names are part of the API: add, never rename.
+// faults covers every code. The names are part of the API, so never rename one.
 var faults = map[hawser.Code]fault{
 	hawser.CodeInternal:         {"internal", http.StatusInternalServerError},
 	hawser.CodeInvalid:          {"invalid", http.StatusBadRequest},
@@ -61,13 +61,13 @@ var faults = map[hawser.Code]fault{
 
 func codeName(code hawser.Code) string { return faults[code].name }
 
-// advice is the name of a retry advice.
+// advice maps each retry advice to its name in the API.
 var advice = map[hawser.Retry]string{
 	hawser.RetryNever: "never", hawser.RetryElsewhere: "elsewhere", hawser.RetryBackoff: "backoff", hawser.RetrySameID: "same-id",
 }
 
-// retryOf returns the advice for a code. A call that ran out of time or was given up here has
-// met the node's limits, not the caller's.
+// retryOf returns the retry advice for a code. A timeout or cancellation here comes from the node's
+// limits and not the caller's, so the caller may retry.
 func retryOf(code hawser.Code) string {
 	if code == hawser.CodeDeadline || code == hawser.CodeCanceled {
 		return advice[hawser.RetryBackoff]
@@ -75,7 +75,7 @@ func retryOf(code hawser.Code) string {
 	return advice[code.Retry()]
 }
 
-// problem is an error as JSON, by RFC 9457.
+// problem is an error in the JSON format of RFC 9457.
 type problem struct {
 	Title  string `json:"title"`
 	Status int    `json:"status"`
@@ -95,7 +95,7 @@ type problem struct {
 func describe(err error) problem {
 	code := hawser.CodeOf(err)
 	f, ok := faults[code]
-	if !ok { // of a newer node
+	if !ok { // a code from a newer node
 		f = faults[hawser.CodeInternal]
 	}
 	p := problem{Title: http.StatusText(f.status), Status: f.status, Code: f.name, Retry: retryOf(code), Detail: err.Error()}
@@ -112,31 +112,31 @@ func describe(err error) problem {
 	if e, ok := errors.AsType[*hawser.FencedError](err); ok {
 		p.Owner = e.Owner
 	}
-	_, several := errors.AsType[*client.UnknownSavesError](err) // each has a key of its own
+	_, several := errors.AsType[*client.UnknownSavesError](err) // each save has its own key
 	if e, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok && !several {
 		p.Key, p.Seen = hex.EncodeToString(e.RequestID.Nonce[:]), seen{e.RequestID.Generation, e.RequestID.Seen}.String()
 	}
 	return p
 }
 
-// fail answers with err.
+// fail writes err as the response.
 func fail(w http.ResponseWriter, r *http.Request, err error) {
 	p := describe(err)
 	h := w.Header()
-	for _, name := range []string{"ETag", "Repr-Digest", "Content-Length"} { // of an answer that did not come about
+	for _, name := range []string{"ETag", "Repr-Digest", "Content-Length"} { // left over from the abandoned response
 		h.Del(name)
 	}
 	h.Set("Content-Type", "application/problem+json")
-	h.Set("Hawser-Error", p.Code+"; retry="+p.Retry) // an answer to HEAD has no body
+	h.Set("Hawser-Error", p.Code+"; retry="+p.Retry) // a response to HEAD has no body
 	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
 		h.Set("Retry-After", "1")
 	}
 	if p.Status == http.StatusUnauthorized {
 		h.Set("WWW-Authenticate", "Bearer")
 	}
-	allowWrite(w, patience) // that of the request may be over after a long wait
+	allowWrite(w, patience) // the request's deadline may have passed during a long wait
 	w.WriteHeader(p.Status)
 	if r.Method != http.MethodHead {
-		_, _ = w.Write(encode(p)) // whoever does not read it has gone
+		_, _ = w.Write(encode(p)) // the client may have disconnected
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: every code of the root package has a name of its own, a status of an error, and the
-// advice whether to repeat it, and all of them arrive.
+// Claim: every hawser.Code has a unique name, an error status and retry advice, and the response
+// contains all three.
 func TestProblem_EveryCode(t *testing.T) {
 	names := map[string]hawser.Code{}
 	for _, code := range hawser.Codes() {

@@ -17,16 +17,16 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// A caller cannot see whether its request moves: buffers on the way take megabytes at once, and a node
-// works on a large state before it answers. So a caller names its request in the header Progress-Id, and
-// asks on another connection before it gives up. Interim answers (102) would be simpler, but fetch does
-// not show them, and some proxies take them for the final answer.
+// A caller cannot see whether its request is progressing: network buffers absorb megabytes at once,
+// and a node processes a large state before it responds. So the caller names its request in the
+// Progress-Id header, and checks on another connection before it gives up. Interim responses (102)
+// would be simpler, but fetch hides them and some proxies treat them as final.
 
-// sentAhead is more than the messages that a stream takes although nobody reads them.
+// sentAhead exceeds the number of messages that a stream buffers without a reader.
 const sentAhead = 8
 
-// progress tells how long one request has stood still. A request stands still while it waits for its
-// caller or for the cluster, and not while this server computes. A nil progress notes nothing.
+// progress tracks how long a request has been stalled. A request is stalled while it waits for its
+// caller or the cluster, but not while this server computes. A nil progress records nothing.
 type progress struct {
 	mu    sync.Mutex
 	since time.Time // guarded by mu; zero while the request does not wait
@@ -39,7 +39,7 @@ func progressOf(ctx context.Context) *progress {
 	return p
 }
 
-// wait begins a wait, unless one goes on.
+// wait starts a wait, unless one is in progress.
 func (p *progress) wait() {
 	if p == nil {
 		return
@@ -61,7 +61,7 @@ func (p *progress) moved() {
 	p.since = time.Time{}
 }
 
-// answered ends a wait for the node, unless the call will be repeated.
+// answered ends a wait for the node, unless the call will be retried.
 func (p *progress) answered(err error) {
 	if err == nil || errors.Is(err, io.EOF) || wire.Detailed(err) && hawser.CodeOf(wire.FromStatus(err)).Retry() == hawser.RetryNever {
 		p.moved()
@@ -77,12 +77,12 @@ func (p *progress) still() time.Duration {
 	return time.Since(p.since)
 }
 
-// track returns r with a progress if it names one, and what ends that. The caller holds a share, which
-// bounds how many there are.
+// track attaches a progress to r if it has a Progress-Id, until end is called. The caller holds a
+// reservation, which bounds the number of tracked requests.
 func (s *Server) track(r *http.Request) (_ *http.Request, end func()) {
 	var id nonce
 	if text := r.Header.Get("Progress-Id"); text == "" || id.UnmarshalText([]byte(text)) != nil {
-		if r.ContentLength > piece && r.Header.Get("Idempotency-Key") != "" { // an SDK that cannot ask, and gives up by the clock
+		if r.ContentLength > piece && r.Header.Get("Idempotency-Key") != "" { // an SDK that cannot poll for progress, and uses a fixed timeout
 			r = r.WithContext(wire.WithPatience(r.Context(), wire.Hurried))
 		}
 		return r, func() {}
@@ -109,7 +109,7 @@ func (s *Server) showProgress(_ context.Context, in *progressRequest) (*progress
 	return &progressAnswer{p.still().Milliseconds()}, nil
 }
 
-// trackCall is a grpc.UnaryClientInterceptor that tells the progress of a request about its calls.
+// trackCall is a grpc.UnaryClientInterceptor that records each call in the request's progress.
 func trackCall(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	p := progressOf(ctx)
 	if p == nil {
@@ -145,7 +145,7 @@ func (s *trackedStream) SendMsg(m any) error {
 	if s.sent++; err == nil && s.sent > sentAhead {
 		s.progress.moved()
 	}
-	return err //nolint:wrapcheck // gRPC's own
+	return err //nolint:wrapcheck // gRPC errors must pass through unchanged
 }
 
 // RecvMsg implements grpc.ClientStream.
@@ -153,5 +153,5 @@ func (s *trackedStream) RecvMsg(m any) error {
 	s.progress.wait()
 	err := s.ClientStream.RecvMsg(m)
 	s.progress.answered(err)
-	return err //nolint:wrapcheck // gRPC's own
+	return err //nolint:wrapcheck // gRPC errors must pass through unchanged
 }

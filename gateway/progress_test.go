@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// Claim: a request moves while its body comes, stands still while it waits for a cluster that does not
-// answer, however often it tries, and is unknown once it has ended.
+// Claim: a request makes progress while its body arrives, is stalled while it retries against an
+// unresponsive cluster, and is unknown once it has ended.
 func TestProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := New(Config{Endpoint: "node:1", Dial: func(context.Context) (net.Conn, error) { return nil, errors.New("there is no node") }})
@@ -51,8 +51,8 @@ func TestProgress(t *testing.T) {
 	})
 }
 
-// Claim: a body arrives and an answer leaves at 10 KB/s, far beyond the server's own limits, and
-// an answer without a body arrives too. Method: a connection in memory, in a bubble of time.
+// Claim: a request and a response complete at 10 KB/s, far beyond the server's own timeouts, and so
+// does a response without a body. Method: an in-memory connection with virtual time.
 func TestRoute_SlowLine(t *testing.T) {
 	type upload struct {
 		State []byte `body:"state"`

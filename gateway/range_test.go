@@ -28,8 +28,9 @@ func (c countedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Claim: all pieces of a state together cost what the state costs, and a piece is never of a version that
-// the request would not get as a whole. Method: the bytes that the API gets from its node.
+// Claim: all ranges of a state together cost as much as the state, and a range always comes from
+// the version that a full read would return. Method: count the bytes that the API reads from its
+// node.
 func TestRange_PiecesCostWhatTheyBring(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -56,7 +57,7 @@ func TestRange_PiecesCostWhatTheyBring(t *testing.T) {
 		if got != string(state) || read.Load() > 3<<19 {
 			t.Errorf("%d bytes in pieces, for which the node sent %d", len(got), read.Load())
 		}
-		a.call("GET", "/v1/state/big", "", "Range: bytes=0-2").want(t, http.StatusPartialContent, "") // it is on the shelf again
+		a.call("GET", "/v1/state/big", "", "Range: bytes=0-2").want(t, http.StatusPartialContent, "") // the state is cached again
 		copy(state, "new")
 		if _, err := big.Save(t.Context(), state); err != nil {
 			t.Fatal(err)

@@ -20,7 +20,7 @@ func TestReleased_HTTP(t *testing.T) {
 	compat.Keep(t, "http.txt", listHTTP(t, description))
 }
 
-// Claim: the list tells the changes that break programs, and no others.
+// Claim: the comparison detects exactly the changes that break programs.
 func TestReleased_HTTPFindsBreaks(t *testing.T) {
 	const was = `{"paths": {"/v1/a": {"put": {
 		"parameters": [{"in": "query", "name": "limit", "schema": {"type": "integer"}}],
@@ -69,8 +69,8 @@ type httpMessage struct {
 	Content     map[string]struct{ Schema httpSchema }
 }
 
-// httpLister writes a line for each thing that a client may rely on. Schemas stand where they
-// are used, so that their names may change.
+// httpLister writes a line for each feature that a client may rely on. Schemas are inlined, so that
+// their names may change.
 type httpLister struct {
 	Paths map[string]map[string]struct {
 		Parameters []struct {

@@ -14,10 +14,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: all attempts under one key make one version, whichever nodes they come through, also
-// when the leader dies during the first one. Method: the first attempt and the death of the
-// leader meet at random moments; it comes through the leader itself or through another node,
-// with a condition or without. The next attempts take turns at the nodes that are left.
+// Claim: all attempts with one key create one version, through any nodes, even if the leader dies
+// during the first attempt. Method: the leader dies at a random point of the first attempt, which
+// uses the leader or another node, with or without a precondition. Later attempts alternate between
+// the surviving nodes.
 func TestSave_RepeatWhileTheLeaderDies(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -33,10 +33,10 @@ func TestSave_RepeatWhileTheLeaderDies(t *testing.T) {
 			}
 			state := fmt.Sprint("round ", round)
 			var first sync.WaitGroup
-			first.Go(func() { // its answer does not matter: the next attempt has to find out
+			first.Go(func() { // ignore the response; the next attempt must find the outcome
 				_, _ = nodes[(leader+round/2)%3].try(t.Context(), "PUT", "/v1/state/x", state, headers...)
 			})
-			time.Sleep(rand.N(4 * time.Millisecond)) // a moment of the save, not a wait for something
+			time.Sleep(rand.N(4 * time.Millisecond)) // picks a random point during the save
 			c.Kill(leader)
 			number := ""
 			for attempt := 2; number == "" || attempt <= 4; attempt++ {
@@ -65,8 +65,8 @@ func TestSave_RepeatWhileTheLeaderDies(t *testing.T) {
 	})
 }
 
-// Claim: whoever creates an agent need not know that there was one of that name, however many
-// versions it had. All attempts make one version.
+// Claim: a caller can create an agent without knowing that a deleted agent had the same name,
+// however many versions it had. All attempts create one version.
 func TestCreate_AfterADelete(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)

@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a body can be the difference to the version in If-Match, through any node. One that
-// does not give the announced state is refused with the code that asks for the whole.
+// Claim: through any node, a body can be a delta against the version in If-Match. A delta that does
+// not yield the announced state is rejected with the code that requests the whole state.
 func TestSave_Delta(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
@@ -48,7 +48,7 @@ func TestSave_Delta(t *testing.T) {
 	})
 }
 
-// Claim: several agents are noted in a cut and rolled back to it together.
+// Claim: several agents are recorded in a cut and rolled back to it together.
 func TestCuts(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -113,8 +113,8 @@ func TestTransactions(t *testing.T) {
 	})
 }
 
-// Claim: what an instance reports with its renewals is what others see of its health, and
-// people resolve an effect of which nobody knows.
+// Claim: the reports in an instance's renewals appear as its health, and an operator can resolve an
+// unknown effect.
 func TestHealthAndResolve(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -142,9 +142,9 @@ func TestHealthAndResolve(t *testing.T) {
 	})
 }
 
-// Claim: one call lists what waits for a person: an effect whose process is gone, a question to an agent that
-// nobody runs, a run that asks, and an agent in quarantine. What goes on by itself is not there. Another
-// call tells what happened.
+// Claim: one call lists everything that waits for a person: an effect whose process is gone, a
+// question to an agent that no process runs, a run that asks, and a quarantined agent. Work that
+// needs no person is not listed. Another call lists the history.
 func TestWaitingAndHistory(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -211,8 +211,8 @@ type waitingList struct {
 	LookedTo string `json:"looked_to"`
 }
 
-// Claim: a list of what waits says how far it has looked, also where it has found nothing, and goes on
-// from there. Method: a node looks at 5,000 agents for a page, and one more agent asks.
+// Claim: a page of waiting items reports how far it scanned, even if it is empty, and the next page
+// continues there. Method: a node scans 5,000 agents per page, and one more agent asks.
 func TestWaiting_SaysHowFar(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -245,8 +245,8 @@ func TestWaiting_SaysHowFar(t *testing.T) {
 	})
 }
 
-// Claim: a person answers what a durable run asks, after which a worker finds it, and a question to an agent that
-// nobody runs. All else in their states stays as it was, to the last digit.
+// Claim: a person can answer a durable run, after which a worker finds it, and a question to an
+// agent that no process runs. The rest of each state is preserved exactly.
 func TestAnswers(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -289,11 +289,11 @@ func TestAnswers(t *testing.T) {
 		if got := a.call("GET", "/v1/state/poet", "").want(t, 200, ""); got.body != "poet" {
 			t.Errorf("the poet is %q", got.body)
 		}
-		a.call("PUT", "/v1/state/poet", "free").want(t, 201, "") // nobody has to claim it now who did not before
+		a.call("PUT", "/v1/state/poet", "free").want(t, 201, "") // answering does not make the agent require a claim
 	})
 }
 
-// keepsHistory waits until a new cluster writes down what happens: it does so a moment after its start.
+// keepsHistory waits until a new cluster records its history, which begins shortly after startup.
 func keepsHistory(t *testing.T, c *hawsertest.Cluster) {
 	t.Helper()
 	c.Eventually("the cluster keeps a history", func() error {

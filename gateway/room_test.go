@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: whatever a request restores counts against the node's memory for states, with the buffers that
-// put it together, and also where it is only the base of a save.
+// Claim: every restored state counts against the node's memory limit, including its assembly
+// buffers, even if it is only the base of a save.
 func TestServer_RestoresTakeRoom(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const size = 2 << 20
@@ -41,9 +41,9 @@ func TestServer_RestoresTakeRoom(t *testing.T) {
 		}
 		node.call("GET", "/v1/state/a", "").want(t, http.StatusTooManyRequests, "overloaded")
 		node.call("GET", "/v1/diff/a?from=1&to=1", "").want(t, http.StatusTooManyRequests, "overloaded")
-		node.call("GET", "/v1/state/a?version=1", "").want(t, http.StatusOK, "") // the room came back
+		node.call("GET", "/v1/state/a?version=1", "").want(t, http.StatusOK, "") // the memory was released
 
-		// Without room for the version before, a state is saved whole.
+		// Without memory for the previous version, a state is saved whole.
 		first, err := c.Client().Agent("b").Save(t.Context(), state)
 		if err != nil {
 			t.Fatal(err)

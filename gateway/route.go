@@ -22,27 +22,27 @@ type route struct {
 	method, path string
 	// call is the gRPC call whose role the route needs; see [Route].
 	call string
-	// status is that of an answer that is no error.
+	// status is the status of a successful response.
 	status  int
 	summary string
-	// in and out are the types of what the route takes and gives; see [on].
+	// in and out are the request and response types; see [on].
 	in, out reflect.Type
-	// codes are the errors that it answers with beside those of every route.
+	// codes lists the route's errors in addition to those that every route can return.
 	codes   []hawser.Code
 	handler func(s *Server) http.Handler
 }
 
-// on returns a route that decodes a request into an In, and writes the Out that do returns as
-// JSON; one that is a [writer] writes itself. The fields of an In carry tags:
+// on returns a route that decodes a request into an In, calls do, and writes the resulting Out as
+// JSON. An Out that implements [writer] writes itself. The fields of an In have these tags:
 //
 //	path, query, header  the parameter of that name
 //	body                 "json" for an object that must set something, "options" for an object that
 //	                     may be missing, "bytes" for up to 1 MiB, "state" for a state
-//	required             the parameter or key must be there: its zero value would be a command
+//	required             the parameter or key must be present, because its zero value has a meaning
 //	exact                the key holds a name; see package strictjson
 //	doc, enum            for openapi.json
 //
-// A field of an Out with the tag header is a header of the answer.
+// A field of an Out with the tag header is sent as a response header.
 func on[In, Out any](
 	method, path, call string, status int, summary string, do func(*Server, context.Context, *In) (Out, error), codes ...hawser.Code,
 ) route {
@@ -94,7 +94,7 @@ func on[In, Out any](
 					fail(w, r, err)
 					return
 				}
-				allowWrite(w, patience) // the time of the request may be over after a slow body
+				allowWrite(w, patience) // the request's deadline may have passed during a slow upload
 				gives.write(w.Header(), reflect.ValueOf(&out).Elem())
 				write(w, r, status, out)
 			})
@@ -102,12 +102,13 @@ func on[In, Out any](
 	}
 }
 
-// opener is an In that embeds space or named. Its route finds a client for the namespace there.
+// opener is implemented by requests that embed space or named. open sets the client for the
+// request's namespace.
 type opener interface {
 	open(s *Server, instance string) error
 }
 
-// lasting marks an In of a route that always waits for something to happen.
+// lasting is embedded in the requests of routes that always wait for an event.
 type lasting struct{}
 
 func (lasting) lasts() {}
@@ -120,20 +121,20 @@ func isStream(in any, r *http.Request) bool {
 	return r.URL.RawQuery != "" && strings.Trim(r.URL.Query().Get("wait_ms"), "0") != ""
 }
 
-// carrier is an In of a route that holds a state beside what it reads from the body.
+// carrier is implemented by requests that need memory for a state in addition to their body.
 type carrier interface{ carry(s *share) }
 
-// carrying makes a carrier of what embeds it.
+// carrying implements carrier for the requests that embed it.
 type carrying struct{ share *share }
 
 func (c *carrying) carry(s *share) { c.share = s }
 
-// writer is an Out that is not JSON.
+// writer is implemented by responses that are not JSON.
 type writer interface {
 	write(w http.ResponseWriter, r *http.Request)
 }
 
-// write answers with out.
+// write writes out as the response.
 func write(w http.ResponseWriter, r *http.Request, status int, out any) {
 	if itself, ok := out.(writer); ok {
 		itself.write(w, r)
@@ -151,16 +152,16 @@ func write(w http.ResponseWriter, r *http.Request, status int, out any) {
 func encode(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
-		panic(fmt.Sprintf("the answer has no JSON form: %v", err)) // a defect, answered as one
+		panic(fmt.Sprintf("the answer has no JSON form: %v", err)) // a bug; Server.recover reports it
 	}
 	return append(text, '\n')
 }
 
-// send answers with a body.
+// send writes a response with a body.
 func send(w http.ResponseWriter, r *http.Request, status int, body []byte) {
 	w.Header().Set("Content-Length", fmt.Sprint(len(body)))
 	w.WriteHeader(status)
-	_ = writeBody(w, r, body) // whoever does not read it has gone
+	_ = writeBody(w, r, body) // the client may have disconnected
 }
 
 // These aliases are for embedding: a field named Version would hide the field Version of a view.

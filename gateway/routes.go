@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// description is the API for programs. "make reference" writes it from the routes.
+// description is the OpenAPI document. "make reference" generates it from the routes.
 //
 //go:embed openapi.json
 var description []byte
@@ -30,7 +30,8 @@ func (s *Server) describe(context.Context, *struct{}) (descriptionAnswer, error)
 	return descriptionAnswer{}, nil
 }
 
-// writes are the refusals of what makes a version, gone those of what needs one.
+// writes lists the errors of routes that create a version, and gone the errors of routes that read
+// one.
 var (
 	writes = []hawser.Code{
 		hawser.CodeConflict, hawser.CodeFenced, hawser.CodeTooLarge, hawser.CodeStorageFull, hawser.CodeOutcomeUnknown,
@@ -39,10 +40,10 @@ var (
 	gone = []hawser.Code{hawser.CodeNotFound, hawser.CodeVersionGone, hawser.CodeCorrupt}
 )
 
-// held are the refusals of what a lease is to hold.
+// held lists the errors of routes for claims and locks.
 var held = []hawser.Code{hawser.CodeBusy, hawser.CodeLeaseExpired, hawser.CodeOutcomeUnknown}
 
-// routes are all of the API.
+// routes lists all routes of the API.
 var routes = []route{
 	on("PUT", "/v1/state/{name...}", "Save", http.StatusCreated, "Save a state as the agent's next version", (*Server).save, append(writes, hawser.CodeKeyframeNeeded)...),
 	on("GET", "/v1/state/{name...}", "Restore", http.StatusOK, "Restore a state: the newest, or another version", (*Server).restore, append(gone, hawser.CodeConflict)...),
@@ -158,11 +159,12 @@ var routes = []route{
 	on("GET", "/v1/openapi.json", "", http.StatusOK, "This description, by OpenAPI 3.1", (*Server).describe),
 }
 
-// Route is a route of the API with the gRPC call that it makes for its caller. The node decides about that
-// call; a route has no rights of its own.
+// Route describes a route of the API and the gRPC call that it makes for its caller. The node
+// authorizes that call. A route has no permissions of its own.
 type Route struct {
 	Method, Path string
-	// Call names the method, such as "SaveAll"; empty for a route that asks the node for nothing.
+	// Call names the gRPC method, such as "SaveAll". It is empty if the route does not call the
+	// node.
 	Call string
 }
 

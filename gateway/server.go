@@ -28,48 +28,47 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Config says which node a [Server] stands on. Endpoint is required.
+// Config configures a [Server] and selects its node. Endpoint is required.
 type Config struct {
 	// Endpoint is the node's address for clients.
 	Endpoint string
-	// Dial connects to it. Default: over the network, in plain text.
+	// Dial connects to the node. By default the server uses a plaintext network connection.
 	Dial func(ctx context.Context) (net.Conn, error)
-	// Hosts are the names under which callers reach the node, beside IP addresses and localhost.
-	// A request that names another host is refused: a web page could have sent it, by a name
-	// of its own that leads here.
+	// Hosts lists the node's host names, in addition to IP addresses and localhost. A request for
+	// any other host is rejected, because a web page could have sent it through DNS rebinding.
 	Hosts []string
 	// Origins are the origins of web pages that may call, as [ParseOrigins] returns them. Default:
 	// only the node's own pages may call.
 	Origins []string
-	// Identify finds out who calls, before anything else is done for a request, and returns
-	// the context for it. An error refuses the request: hawser.ErrUnauthenticated or
-	// hawser.ErrPermissionDenied. Default: everybody may do everything.
+	// Identify authenticates the caller before any handler runs, and returns the request's context.
+	// It rejects the request by returning hawser.ErrUnauthenticated or hawser.ErrPermissionDenied.
+	// If it is nil, this server admits every caller.
 	Identify func(r *http.Request) (context.Context, error)
-	// Advice says what to do about a condition of a node, by its name. Default: nothing.
+	// Advice maps the name of a node condition to advice for operators. It is optional.
 	Advice map[string]Advice
-	// Traces takes spans of requests that name a trace in the header traceparent. Default: nobody.
+	// Traces, if not nil, receives the spans of requests that have a traceparent header.
 	Traces trace.TracerProvider
-	// Logger gets defects. Default: none.
+	// Logger, if not nil, receives internal errors.
 	Logger *slog.Logger
 }
 
-// Advice says what a condition leads to, and what to do about it.
+// Advice describes the consequences of a condition and how to resolve it.
 type Advice struct {
-	// Follows is what happens if nobody acts.
+	// Follows describes the consequences if the condition is not resolved.
 	Follows string
-	// Do has commands to type, Runbook the address of the page that says more.
+	// Do lists commands to run, and Runbook is the URL of the page with details.
 	Do      []string
 	Runbook string
 }
 
-// instance is what callers are called that do not say who they are.
+// instance is the instance name of callers that send none.
 const instance = "http"
 
-// Server is an http.Handler for all routes of the API. Make one with [New].
+// Server is an http.Handler for all routes of the API. Create one with [New].
 type Server struct {
 	cfg    Config
 	client *client.Client
-	// node is the connection for what package client would do in its own way.
+	// node is the connection for calls that bypass package client.
 	node         *grpc.ClientConn
 	coordination hawserv1.CoordinationClient
 	messages     hawserv1.MessagesClient
@@ -77,17 +76,17 @@ type Server struct {
 	mux          *http.ServeMux
 	states       *load
 	pieces       shelf
-	// tracked has the *progress of requests under way, by the nonce in their Progress-Id.
+	// tracked maps the Progress-Id of each request in flight to its *progress.
 	tracked sync.Map
 
-	// closing ends when Close begins, and with it what waits for something to happen.
-	closing context.Context //nolint:containedctx // as it says
+	// closing ends when Close is called, which ends all waiting requests.
+	closing context.Context //nolint:containedctx // signals shutdown to requests
 	close   context.CancelFunc
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	closed  bool
-	running int           // requests
-	idle    chan struct{} // closed once closed is set and none runs
+	running int           // requests in flight
+	idle    chan struct{} // closed once closed is set and no request is running
 }
 
 // New returns a server for the node at cfg.Endpoint. It does not wait for the node. Errors
@@ -125,8 +124,8 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// Close refuses new requests, ends those that wait for something to happen, and lets the
-// others end within ctx. Then it cuts them off from the node.
+// Close rejects new requests, ends waiting requests, and lets the others finish until ctx ends. It
+// then closes the connections to the node.
 func (s *Server) Close(ctx context.Context) error {
 	s.mu.Lock()
 	again := s.closed
@@ -144,7 +143,7 @@ func (s *Server) Close(ctx context.Context) error {
 	return errors.Join(s.client.Close(), s.node.Close())
 }
 
-// begin counts a request until end, and reports whether it is served.
+// begin counts a request until end is called. It returns false if the server is closed.
 func (s *Server) begin() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -182,15 +181,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	defer s.end()
 	defer s.recover(w, r)
-	r, err := s.admit(r) //nolint:contextcheck // its context is the request's
+	r, err := s.admit(r) //nolint:contextcheck // uses the request's context
 	if err != nil {
 		fail(w, r, err)
 		return
 	}
 	if s.cfg.Traces != nil {
-		r = r.WithContext(propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))) //nolint:contextcheck // it is made of the request's
+		r = r.WithContext(propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))) //nolint:contextcheck // derived from the request's context
 	}
-	r = r.WithContext(wire.WithInstance(r.Context(), cmp.Or(r.Header.Get("Hawser-Instance"), instance))) //nolint:contextcheck // it is made of the request's
+	r = r.WithContext(wire.WithInstance(r.Context(), cmp.Or(r.Header.Get("Hawser-Instance"), instance))) //nolint:contextcheck // derived from the request's context
 	if _, pattern := s.mux.Handler(r); pattern == "" {
 		s.unknown(w, r)
 		return
@@ -198,10 +197,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mux.ServeHTTP(w, r)
 }
 
-// unknown answers a request for which there is no route.
+// unknown responds to a request that matches no route.
 func (s *Server) unknown(w http.ResponseWriter, r *http.Request) {
 	answer := &muted{header: w.Header()}
-	s.mux.ServeHTTP(answer, r) // which knows the methods of a path
+	s.mux.ServeHTTP(answer, r) // sets Allow if the path exists
 	w.Header().Del("Content-Length")
 	err := refuse(hawser.CodeUnimplemented, r, "this node has no such route; GET /v1/openapi.json lists its routes")
 	if answer.status == http.StatusMethodNotAllowed {
@@ -210,7 +209,7 @@ func (s *Server) unknown(w http.ResponseWriter, r *http.Request) {
 	fail(w, r, err)
 }
 
-// muted is a ResponseWriter that keeps the status alone.
+// statusRecorder is a ResponseWriter that records the status and discards the body.
 type muted struct {
 	header http.Header
 	status int
@@ -220,7 +219,7 @@ func (m *muted) Header() http.Header         { return m.header }
 func (m *muted) Write(b []byte) (int, error) { return len(b), nil }
 func (m *muted) WriteHeader(status int)      { m.status = status }
 
-// recover answers a request whose handler has panicked. Others go on.
+// recover responds to a request whose handler panicked. Other requests are unaffected.
 func (s *Server) recover(w http.ResponseWriter, r *http.Request) {
 	switch v := recover(); v {
 	case nil:
@@ -232,7 +231,7 @@ func (s *Server) recover(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Off returns a handler that refuses every request and says why.
+// Off returns a handler that rejects every request with the reason why.
 func Off(why string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		secure(w.Header())
@@ -240,13 +239,13 @@ func Off(why string) http.Handler {
 	})
 }
 
-// refuse returns the error of a request that no handler got.
+// refuse returns the error for a request that is rejected before its handler runs.
 func refuse(code hawser.Code, r *http.Request, why string) error {
 	return &hawser.Error{Code: code, Op: r.Method, Key: r.URL.Path, Msg: why}
 }
 
-// checkPath refuses a path that the mux would redirect. A client that followed would save to
-// another agent than it has named.
+// checkPath rejects a path that the mux would redirect. A client that followed the redirect would
+// save to a different agent than it named.
 func checkPath(r *http.Request) error {
 	if p := r.URL.Path; p == "" || p[0] != '/' || path.Clean(p) != p {
 		return refuse(hawser.CodeInvalid, r, "the path has an empty segment, \".\" or \"..\", or ends with a slash")

@@ -31,7 +31,7 @@ type saveRequest struct {
 	State       []byte `body:"state"`
 }
 
-// madeAnswer tells of a version that was made.
+// madeAnswer is the response that describes a new version.
 type madeAnswer struct {
 	version
 	ETag etag `json:"-" header:"ETag"`
@@ -56,7 +56,7 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 			client.ReadBase(), client.ExpectSHA256(hawser.Hash(in.Digest)))...)
 		return err
 	})
-	// The client compares the digest, so that a sound state is hashed only once.
+	// Package client checks the digest, so that a valid state is hashed only once.
 	if hawser.CodeOf(err) == hawser.CodeInvalid && in.Digest != (digest{}) && sha256.Sum256(in.State) != in.Digest {
 		if isDelta {
 			return nil, needsWhole(a, "the delta does not give the state of the Repr-Digest")
@@ -69,7 +69,8 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 	return made(a, v), nil
 }
 
-// contentType records what a caller says of a state. Curl says of whatever it sends that it is a form.
+// contentType returns the option that records a state's content type. It drops the form type, which
+// curl sends by default.
 func contentType(said string) client.SaveOption {
 	if said == "application/x-www-form-urlencoded" {
 		said = ""
@@ -79,7 +80,7 @@ func contentType(said string) client.SaveOption {
 
 const deltaType = "application/vnd.hawser.delta"
 
-// rebuild replaces a body that is a delta by the state.
+// rebuild applies the delta in the body, and replaces the body with the resulting state.
 func (s *Server) rebuild(ctx context.Context, a *client.Agent, in *saveRequest) error {
 	number, isOne := in.Match.one()
 	if !isOne || in.Digest == (digest{}) {
@@ -111,7 +112,8 @@ func needsWhole(a *client.Agent, why string) error {
 	return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "save", Key: a.ID().String(), Msg: why + "; send the whole state"}
 }
 
-// restoreHere restores a version from this node, or from another one if this one has not heard of it.
+// restoreHere restores a version with a stale read, and falls back to a linearizable read if this
+// node does not have it yet.
 func restoreHere(ctx context.Context, a *client.Agent, number uint64) (client.Checkpoint, error) {
 	cp, err := a.Restore(ctx, client.AtVersion(number), client.Stale())
 	if errors.Is(err, hawser.ErrNotFound) {
@@ -132,7 +134,7 @@ type restoreRequest struct {
 	Range     span    `header:"Range" doc:"bytes=0-65535: only these bytes of the state, with status 206; other forms are ignored"`
 }
 
-// stateAnswer is a state as a body, and what it is in the headers.
+// stateAnswer is a response with a state as its body and the version's metadata as headers.
 type stateAnswer struct {
 	ETag     etag   `header:"ETag"`
 	Seen     seen   `header:"Hawser-Seen"`
@@ -150,7 +152,8 @@ type stateAnswer struct {
 	part      span
 }
 
-// answerState returns the answer for a version, without its state. It evaluates the preconditions in their order.
+// answerState evaluates the preconditions in order, and returns the response for a version without
+// its state.
 func (s *Server) answerState(a *client.Agent, v hawser.Version, in *restoreRequest) (*stateAnswer, error) {
 	if !in.Match.matches(v.Number) {
 		return nil, unmet(a.ID(), v)
@@ -181,7 +184,7 @@ func (a *stateAnswer) write(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	status, part, ok := a.part.of(a.state)
-	if !ok || a.found.Size > 0 && a.part.first >= a.found.Size { // then the state may not have been restored
+	if !ok || a.found.Size > 0 && a.part.first >= a.found.Size { // the state may not have been restored in this case
 		w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", a.found.Size))
 		w.WriteHeader(http.StatusRequestedRangeNotSatisfiable)
 		return
@@ -192,7 +195,7 @@ func (a *stateAnswer) write(w http.ResponseWriter, r *http.Request) {
 	send(w, r, status, part)
 }
 
-// find returns the version that a request is about, without its state.
+// find returns the version that a request selects, without its state.
 func (s *Server) find(ctx context.Context, a *client.Agent, in *restoreRequest) (hawser.Version, error) {
 	if len(in.Labels) == 0 {
 		v, err := a.ShowVersion(ctx, in.Version, in.Consistency.options()...)
@@ -234,8 +237,8 @@ func (s *Server) restore(ctx context.Context, in *restoreRequest) (*stateAnswer,
 	return s.restoreFrom(ctx, in, client.Checkpoint{}, false)
 }
 
-// restoreFrom restores a state. It takes little work if base is an earlier version of the agent. If the
-// caller has that too, it gets only what differs, where that can be had.
+// restoreFrom restores a state. That is cheap if base is an earlier version of the agent. If
+// callerHasBase is true, the response holds only a delta when one is available.
 func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base client.Checkpoint, callerHasBase bool) (*stateAnswer, error) {
 	a := in.agent()
 	var v hawser.Version
@@ -262,7 +265,7 @@ func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base clien
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.answerState(a, cp.Version, in) // it may be a newer one
+	out, err := s.answerState(a, cp.Version, in) // the restored version may be newer than v
 	if err != nil {
 		return nil, err
 	}

@@ -31,8 +31,8 @@ func digestOf(state string) string {
 	return "sha-256=:" + base64.StdEncoding.EncodeToString(sum[:]) + ":"
 }
 
-// Claim: a new name with a space or a line break at its end is refused, and an old one is another agent: a
-// save never goes to an agent that the path does not name.
+// Claim: a new name with a trailing space or line break is rejected, and an existing one is a
+// distinct agent. A save never reaches an agent that the path does not name.
 func TestState_WhitespaceAtTheEndOfNames(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -47,8 +47,8 @@ func TestState_WhitespaceAtTheEndOfNames(t *testing.T) {
 	})
 }
 
-// Claim: a state comes back as it was, with all that was said of it, under a name with slashes,
-// spaces and other scripts.
+// Claim: a state and its metadata round-trip under a name with slashes, spaces and non-Latin
+// characters.
 func TestState_RoundTrip(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -76,7 +76,7 @@ func TestState_RoundTrip(t *testing.T) {
 			}
 		}
 		a.call("GET", path, "", `If-None-Match: "1"`).want(t, http.StatusNotModified, "")
-		a.call("PUT", path, "", `If-Match: "1"`).want(t, 201, "") // an empty state is one
+		a.call("PUT", path, "", `If-Match: "1"`).want(t, 201, "") // an empty state is valid
 		if got := a.call("GET", path, "", `If-None-Match: "1"`).want(t, 200, ""); got.body != "" {
 			t.Errorf("restored %q, want nothing", got.body)
 		}
@@ -96,8 +96,8 @@ func TestState_RoundTrip(t *testing.T) {
 	})
 }
 
-// Claim: conditions hold, keys make one version of all attempts, and what is contradictory or
-// misspelt is refused before anything is done.
+// Claim: preconditions are enforced, all attempts with one key create one version, and
+// contradictory or misspelled requests are rejected before any change.
 func TestSave_Conditions(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -120,7 +120,7 @@ func TestSave_Conditions(t *testing.T) {
 			}
 		}
 		for _, headers := range [][]string{
-			{key}, // another node could not tell a repeat
+			{key}, // another node could not recognize a retry
 			{"Idempotency-Key: 12", "If-Match: 3"},
 			{"If-Match: three"},
 			{"If-Match: "},
@@ -197,8 +197,8 @@ func TestLists(t *testing.T) {
 	})
 }
 
-// Claim: a state that grows is stored as what is new, also when each save comes through another
-// node, with a condition or without.
+// Claim: a growing state is stored as deltas, even if each save uses a different node, with or
+// without a precondition.
 func TestSave_ThroughAnyNode(t *testing.T) {
 	c := hawsertest.StartCluster(t, 3)
 	nodes := []*api{serve(t, c, 0), serve(t, c, 1), serve(t, c, 2)}

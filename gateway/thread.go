@@ -16,21 +16,21 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// A thread of LangGraph is stored by sdk/python and sdk/typescript-langgraph: a line of JSON that says what
-// follows, and then the serialized values.
+// sdk/python and sdk/typescript-langgraph store a LangGraph thread as one JSON header line followed
+// by the serialized values.
 const (
 	threadType      = "application/vnd.langgraph.checkpoint"
 	checkpointLabel = "checkpoint"
-	answeredLabel   = "answered" // by which its program finds a thread that can go on
+	answeredLabel   = "answered" // lets the program find threads that can resume
 
-	// LangGraph keeps what a graph asks, and what it is resumed with, among the writes to its checkpoint.
+	// LangGraph stores a graph's questions and resume values among the writes to its checkpoint.
 	interruptChannel, resumeChannel = "__interrupt__", "__resume__"
-	// resumeTask stands for whichever task asks.
+	// resumeTask is the task ID that matches whichever task asked.
 	resumeTask, resumeIndex = "00000000-0000-0000-0000-000000000000", -4
 )
 
-// answerThread records an answer in a thread of LangGraph, where the graph finds it when its program continues
-// the thread. The version is the one that asks.
+// answerThread records an answer in a LangGraph thread, where the graph finds it when its program
+// resumes the thread. version must be the version that asks.
 func answerThread(ctx context.Context, c *client.Client, name string, version uint64, answer json.RawMessage) error {
 	a := c.Agent(name)
 	refuse := func(code hawser.Code, format string, args ...any) error {
@@ -46,7 +46,7 @@ func answerThread(ctx context.Context, c *client.Client, name string, version ui
 		if err != nil {
 			return err
 		}
-		defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // it ends with its lease too
+		defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // otherwise the claim expires with its lease
 		restore, save = own.Restore, own.Save
 	}
 	head, err := restore(ctx, client.WithoutMessages())
@@ -64,7 +64,7 @@ func answerThread(ctx context.Context, c *client.Client, name string, version ui
 		return refuse(hawser.CodeRefused, "%s", err)
 	}
 	labels := maps.Clone(head.Version.Labels)
-	if t.ID != t.Newest { // a write to an older checkpoint came last
+	if t.ID != t.Newest { // the last save was a write to an older checkpoint
 		if t, labels, err = newestOf(ctx, a, t); err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func answerThread(ctx context.Context, c *client.Client, name string, version ui
 	return err
 }
 
-// newestOf returns the newest checkpoint of a thread whose newest version is that of an older one.
+// newestOf returns the newest checkpoint of a thread whose head version holds an older checkpoint.
 func newestOf(ctx context.Context, a *client.Agent, head *thread) (*thread, map[string]string, error) {
 	for v, err := range a.Versions(ctx, client.HasLabel(checkpointLabel, head.Newest)) {
 		if err != nil {
@@ -106,7 +106,7 @@ func newestOf(ctx context.Context, a *client.Agent, head *thread) (*thread, map[
 	return nil, nil, &hawser.Error{Code: hawser.CodeNotFound, Op: "answer", Key: a.ID().String(), Msg: "the checkpoint that asks is gone"}
 }
 
-// thread is a checkpoint of LangGraph, as it is stored.
+// thread is the stored form of a LangGraph checkpoint.
 type thread struct {
 	Format int               `json:"format"`
 	Thread string            `json:"thread"`
@@ -119,8 +119,8 @@ type thread struct {
 	Parts  []*part           `json:"parts"`
 }
 
-// part is a value of a checkpoint. Its words say what it is, and end with how it is serialized and its size, or
-// the sizes of the pieces of an encrypted one.
+// part is one value of a checkpoint. words is its descriptor, which ends with the serialization
+// format and the size, or with a list of sizes for an encrypted value.
 type part struct {
 	text  json.RawMessage
 	words []any
@@ -137,7 +137,7 @@ func (p *part) UnmarshalJSON(text []byte) error {
 func (p *part) MarshalJSON() ([]byte, error) { return p.text, nil }
 
 func (p *part) size() int {
-	if len(p.words) == 0 || p.words[0] == "history" { // which has a name only
+	if len(p.words) == 0 || p.words[0] == "history" { // has only a name
 		return 0
 	}
 	sizes, several := p.words[len(p.words)-1].([]any)
@@ -148,7 +148,7 @@ func (p *part) size() int {
 	for _, size := range sizes {
 		n, ok := size.(float64)
 		if !ok || n < 0 || n > hawser.MaxStateSize {
-			return hawser.MaxStateSize + 1 // more than there is
+			return hawser.MaxStateSize + 1 // larger than any state, so parsing fails
 		}
 		sum += int(n)
 	}
@@ -162,7 +162,7 @@ type taskWrite struct {
 	index               float64
 }
 
-// write returns what a part says of itself if it is a write: ["write", task, index, channel, path, kind, size].
+// write parses the part's descriptor as a write: ["write", task, index, channel, path, kind, size].
 func (p *part) write() (w taskWrite, ok bool) {
 	if len(p.words) != 7 || p.words[0] != "write" {
 		return w, false
@@ -194,7 +194,7 @@ func parseThread(state []byte) (*thread, error) {
 
 // resume adds the write that LangGraph itself makes for Command(resume=answer).
 func (t *thread) resume(answer json.RawMessage) error {
-	first := -1 // of the writes
+	first := -1 // index of the first write
 	finished := map[string]bool{}
 	var asking []taskWrite
 	for i, p := range t.Parts {
@@ -231,14 +231,14 @@ func (t *thread) resume(answer json.RawMessage) error {
 	return err
 }
 
-// interrupts counts what a task asks, 0 if only its program can read that. It is a list, in JSON from JavaScript and
-// in msgpack from Python.
+// interrupts counts a task's questions, or returns 0 if only its program can decode them. They are
+// a list, in JSON from JavaScript and in msgpack from Python.
 func interrupts(w taskWrite) int {
 	var list []json.RawMessage
 	switch {
 	case w.kind == "json" && json.Unmarshal(w.data, &list) == nil:
 		return len(list)
-	case w.kind == "msgpack" && len(w.data) > 0 && w.data[0]&0xf0 == 0x90: // up to 15
+	case w.kind == "msgpack" && len(w.data) > 0 && w.data[0]&0xf0 == 0x90: // a fixarray, with up to 15 elements
 		return int(w.data[0] & 0x0f)
 	}
 	return 0
@@ -246,7 +246,7 @@ func interrupts(w taskWrite) int {
 
 func (t *thread) pack() ([]byte, error) {
 	var b bytes.Buffer
-	e := json.NewEncoder(&b) // which ends the line
+	e := json.NewEncoder(&b) // Encode appends the newline
 	e.SetEscapeHTML(false)
 	err := e.Encode(t)
 	for _, p := range t.Parts {

@@ -11,8 +11,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a person answers the one question of a LangGraph thread. All else in the state stays, and what cannot be
-// answered from here is refused, with what to do. The adapters' own tests have graphs go on with such answers.
+// Claim: a person can answer the single question of a LangGraph thread, and the rest of the state
+// is preserved. Unsupported cases are rejected with advice. The adapters' own tests resume graphs
+// with such answers.
 func TestAnswers_Thread(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

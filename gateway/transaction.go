@@ -27,7 +27,7 @@ type participates struct {
 	jsonview.Payload
 }
 
-// transact begins a transaction and answers when it is decided.
+// transact starts a transaction and responds when it is decided.
 func (s *Server) transact(ctx context.Context, in *transactRequest) (*jsonview.Transaction, error) {
 	if (in.Txn.ID == "") != in.Txn.Deadline.IsZero() {
 		return nil, invalid("transaction", "give an id and a deadline together: the cluster needs both to recognise a retry")
@@ -71,7 +71,7 @@ type resolveTxnRequest struct {
 	} `body:"json"`
 }
 
-// resolveTxn acknowledges a decision in the place of a participant that nobody owns.
+// resolveTxn acknowledges a decision on behalf of a participant that has no owner.
 func (s *Server) resolveTxn(ctx context.Context, in *resolveTxnRequest) (*jsonview.Transaction, error) {
 	if strings.TrimSpace(in.Resolution.Reason) == "" {
 		return nil, invalid("reason", "is missing: say how the agent's part of the transaction was handled")

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: any node shows the saves that all nodes took, each once. It names a node that is away, and
-// that node brings its saves back after a restart.
+// Claim: any node reports the saves of all nodes, each once. It names a node that is down, and that
+// node's saves reappear after its restart.
 func TestTrend_AllNodes(t *testing.T) {
 	c := hawsertest.StartCluster(t, 3)
 	var a *api

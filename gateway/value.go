@@ -54,7 +54,8 @@ func (k *idempotencyKey) UnmarshalText(text []byte) error {
 	return (*nonce)(k).UnmarshalText(text)
 }
 
-// seen is the newest number of an agent's chain that a caller knew, and its generation.
+// seen is the newest version number of an agent that a caller has seen, with the cluster's
+// generation.
 type seen struct {
 	generation hawser.Generation
 	number     uint64
@@ -101,10 +102,10 @@ func (d *digest) UnmarshalText(text []byte) error {
 
 func (d digest) String() string { return "sha-256=:" + base64.StdEncoding.EncodeToString(d[:]) + ":" }
 
-// labels are key=value, both percent-encoded.
+// labels is a set of key=value pairs, with both parts percent-encoded.
 type labels map[string]string
 
-// UnmarshalText implements encoding.TextUnmarshaler: it adds one.
+// UnmarshalText implements encoding.TextUnmarshaler by adding one label.
 func (l *labels) UnmarshalText(text []byte) error {
 	key, value, ok := strings.Cut(string(text), "=")
 	key, keyErr := url.PathUnescape(key)
@@ -138,13 +139,13 @@ func (l labels) String() string {
 	return strings.Join(list, ", ")
 }
 
-// escape leaves nothing in a label that a header or a list of labels could not hold.
+// escape percent-encodes a key or value so that it is safe in a header and in a list of labels.
 func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
 
-// wanted are labels to look for, key=value.
+// wanted is a set of key=value labels to search for.
 type wanted map[string]string
 
-// UnmarshalText implements encoding.TextUnmarshaler: it adds one.
+// UnmarshalText implements encoding.TextUnmarshaler by adding one label.
 func (l *wanted) UnmarshalText(text []byte) error {
 	key, value, ok := strings.Cut(string(text), "=")
 	if !ok {
@@ -161,7 +162,7 @@ func (l wanted) options() []client.ListOption {
 	return options
 }
 
-// consistency is how fresh a read is. The zero value is the newest.
+// consistency is the consistency level of a read. The zero value is linearizable.
 type consistency struct {
 	stale    bool
 	revision hawser.Revision
@@ -208,21 +209,21 @@ func (m *millis) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// span is a range of bytes from first to before end; that is 0 for no range.
+// span is the byte range [first, end). An end of 0 means no range.
 type span struct{ first, end int64 }
 
-// UnmarshalText implements encoding.TextUnmarshaler. It knows "bytes=0-65535" and "bytes=65536-",
-// and ignores the rest, as servers may: the answer then is the whole.
+// UnmarshalText implements encoding.TextUnmarshaler. It accepts "bytes=0-65535" and "bytes=65536-".
+// It ignores other forms, as HTTP allows, and the response is then the whole state.
 func (s *span) UnmarshalText(text []byte) error {
 	numbers, isBytes := strings.CutPrefix(string(text), "bytes=")
 	first, last, isRange := strings.Cut(numbers, "-")
 	from, err := strconv.ParseInt(first, 10, 64)
 	if !isBytes || !isRange || err != nil || from < 0 {
-		return nil //nolint:nilerr // as it says
+		return nil //nolint:nilerr // unsupported ranges are ignored
 	}
 	to, err := strconv.ParseInt(last, 10, 64)
 	if last != "" && (err != nil || to < from || to == math.MaxInt64) {
-		return nil //nolint:nilerr // as it says
+		return nil //nolint:nilerr // unsupported ranges are ignored
 	}
 	*s = span{from, math.MaxInt64}
 	if last != "" {
@@ -231,7 +232,8 @@ func (s *span) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// of returns the part of b that s asks for, with the status for it. It reports false if b ends before.
+// of returns the part of b that s selects, and the status for the response. It reports false if the
+// range starts beyond the end of b.
 func (s span) of(b []byte) (status int, part []byte, ok bool) {
 	if s.end == 0 || len(b) == 0 {
 		return http.StatusOK, b, true

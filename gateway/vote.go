@@ -19,7 +19,7 @@ type dutiesRequest struct {
 	Wait millis `query:"wait_ms" doc:"how long to wait until there is something to do, up to 60000"`
 }
 
-// dutiesAnswer is what transactions want of an agent.
+// dutiesAnswer lists the votes and acknowledgements that transactions need from an agent.
 type dutiesAnswer struct {
 	Turn *jsonview.Transaction `json:"turn,omitempty" doc:"the transaction in which the agent votes now; missing for none"`
 	jsonview.Payload
@@ -27,12 +27,12 @@ type dutiesAnswer struct {
 	Decided []jsonview.Transaction `json:"decided" doc:"decisions that the agent has not acknowledged, in their order"`
 }
 
-// duties returns what transactions want of an agent, and waits if that is nothing.
+// duties returns an agent's pending vote and acknowledgements, and waits if there are none.
 func (s *Server) duties(ctx context.Context, in *dutiesRequest) (*dutiesAnswer, error) {
 	return poll(ctx, s, in.Wait, func(waiting context.Context) (*dutiesAnswer, error) { return s.news(ctx, waiting, in.id) })
 }
 
-// news returns what there is to do for an agent, as soon as there is something or waiting ends.
+// awaitDuties returns an agent's duties as soon as there are any, or when waiting ends.
 func (s *Server) news(ctx, waiting context.Context, id hawser.AgentID) (*dutiesAnswer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -40,7 +40,7 @@ func (s *Server) news(ctx, waiting context.Context, id hawser.AgentID) (*dutiesA
 	if err != nil {
 		return nil, err
 	}
-	m, err := stream.Recv() // which comes at once, if need be with nothing
+	m, err := stream.Recv() // the first response is immediate, and may be empty
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ type acknowledgeRequest struct {
 	Fence     jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the agent acts"`
 }
 
-// acknowledge ends a duty of an agent.
+// acknowledge records that an agent has applied a transaction's decision.
 func (s *Server) acknowledge(ctx context.Context, in *acknowledgeRequest) (*nothing, error) {
 	_, err := ask(ctx, s.transactions.Acknowledge, &hawserv1.AcknowledgeRequest{
 		Id: in.txnID(), Agent: wire.AgentToProto(in.id), Committed: in.Committed, Fence: uint64(in.Fence), Generation: uint64(s.client.Generation()),

@@ -19,10 +19,9 @@ type duties struct {
 	Decided []struct{ Txn, State string }
 }
 
-// Claim: the owners of agents vote over HTTP, each through another node than the one that asked:
-// a yes with a state makes that state the next version if all agree, with one decision whatever
-// is repeated; a no aborts for all. Who has something to do afterwards is told until it says that
-// it has done it.
+// Claim: owners vote over HTTP through different nodes than the initiator. If all vote yes, each
+// voted state becomes the next version, with one decision despite retries. One no vote aborts for
+// all. A participant that must acknowledge is reminded until it does.
 func TestVotes(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
@@ -98,8 +97,8 @@ func TestVotes(t *testing.T) {
 	})
 }
 
-// Claim: a person acknowledges a decision in the place of an agent that is gone, with a reason, and the audit trail
-// has both. While somebody owns the agent that is refused.
+// Claim: an operator can acknowledge a decision on behalf of an agent that is gone, and the audit
+// log records the operator and the reason. This is rejected while the agent has an owner.
 func TestResolveTransaction(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)

@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// lookTime is how long a request looks for what waits before it answers with what it has.
+// scanTimeout limits the search of one request, which then returns partial results.
 const lookTime = time.Second
 
 type waitingRequest struct {
@@ -27,7 +27,7 @@ type waitingAnswer struct {
 	LookedTo string             `json:"looked_to,omitempty" doc:"the last agent that was looked at, if another page follows"`
 }
 
-// waits lists what waits for a person.
+// waits lists the items that wait for a person.
 func (s *Server) waits(ctx context.Context, in *waitingRequest) (*waitingAnswer, error) {
 	answer, begun := &waitingAnswer{Next: in.Page}, time.Now()
 	looked := client.Looked(func(to string) bool {

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// maxRaces is how often other writers may get between the look at the newest version and a write.
+	// maxRaces limits the retries when other writers save between reading the head and writing.
 	maxRaces = 32
-	// repeatWindow is the count of an agent's newest numbers among which a repeat is recognised.
+	// repeatWindow is the number of an agent's newest versions among which a retry is recognized.
 	repeatWindow = 64
 )
 
-// writing are the headers of a write to an agent.
+// writing is embedded in requests that write to an agent, and holds their headers.
 type writing struct {
 	Match     *tags           `header:"If-Match" doc:"write only if the newest version is one of these, as \"17\"; * is any version"`
 	NoneMatch *tags           `header:"If-None-Match" doc:"write only if the newest version is none of these; * writes only if there is no agent"`
@@ -30,8 +30,9 @@ type writing struct {
 	Fence     jsonview.Fence  `header:"Hawser-Fence" doc:"the fence of the claim under which this is written"`
 }
 
-// perform calls write under the preconditions. The cluster knows only one condition: that the newest
-// version has a certain number. For other preconditions perform looks at the newest version, and writes on that.
+// perform calls write under the request's preconditions. The cluster supports only one condition:
+// an expected head version. For other preconditions, perform reads the head, evaluates them, and
+// writes with that head as the expected version.
 func (w *writing) perform(ctx context.Context, s *Server, kind hawser.RequestKind, a *client.Agent, write func([]client.WriteOption) error) error {
 	on := func(expect *uint64) error {
 		options, err := w.options(s, kind, a, expect)
@@ -43,7 +44,7 @@ func (w *writing) perform(ctx context.Context, s *Server, kind hawser.RequestKin
 	switch number, isOne := w.Match.one(); {
 	case w.Match == nil && w.NoneMatch == nil:
 		return on(nil)
-	case w.NoneMatch != nil && w.NoneMatch.quotedStar: // it would overwrite what the caller wants to protect
+	case w.NoneMatch != nil && w.NoneMatch.quotedStar: // the write would overwrite the state that the caller meant to protect
 		return invalid("If-None-Match", "write * without quotes")
 	case w.Match == nil && w.NoneMatch.any:
 		return on(new(uint64))
@@ -62,7 +63,7 @@ func (w *writing) perform(ctx context.Context, s *Server, kind hawser.RequestKin
 	return &hawser.Error{Code: hawser.CodeOverloaded, Op: kind.String(), Key: a.ID().String(), Msg: "every attempt conflicted with another writer; retry in a moment"}
 }
 
-// resolve returns the number of the version on which to write, 0 for none.
+// resolve returns the head version that the write should expect, or 0 for none.
 func (w *writing) resolve(ctx context.Context, s *Server, kind hawser.RequestKind, a *client.Agent) (uint64, error) {
 	found, err := a.Show(ctx)
 	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
@@ -78,7 +79,7 @@ func (w *writing) resolve(ctx context.Context, s *Server, kind hawser.RequestKin
 		}
 	}
 	switch {
-	case head.Number == 0 && (kind == hawser.RequestDelete || kind == hawser.RequestRollback): // it fails without preconditions too
+	case head.Number == 0 && (kind == hawser.RequestDelete || kind == hawser.RequestRollback): // the request would fail without preconditions too
 		return 0, &hawser.Error{Code: hawser.CodeNotFound, Op: kind.String(), Key: a.ID().String(), Msg: "there is no such agent"}
 	case !w.Match.matches(head.Number) || !w.NoneMatch.noneMatches(head.Number):
 		return 0, unmet(a.ID(), head)
@@ -86,8 +87,9 @@ func (w *writing) resolve(ctx context.Context, s *Server, kind hawser.RequestKin
 	return head.Number, nil
 }
 
-// earlier returns the number on which an earlier attempt under the key has written, if one has. The
-// cluster recognises a repeat only with that number, and says of every other that it does not match.
+// earlier returns the version that an earlier, successful attempt with the same key expected, if
+// there was one. The cluster recognizes a retry only with that expected version, and reports a
+// mismatch for any other.
 func (w *writing) earlier(ctx context.Context, s *Server, kind hawser.RequestKind, agent hawser.AgentID, newest uint64) (number uint64, isDone bool, err error) {
 	id := w.id(s, kind, agent, nil)
 	if w.Match != nil && len(w.Match.strong) > 0 {
@@ -95,7 +97,7 @@ func (w *writing) earlier(ctx context.Context, s *Server, kind hawser.RequestKin
 	}
 	for back := range uint64(repeatWindow + 2) {
 		if number = newest - min(back, newest); back > repeatWindow {
-			number = 0 // it has made the agent
+			number = 0 // the earlier attempt created the agent
 		}
 		id.Expect = &number
 		var outcome client.Outcome
@@ -110,8 +112,8 @@ func (w *writing) earlier(ctx context.Context, s *Server, kind hawser.RequestKin
 	return 0, false, err
 }
 
-// options returns how a write to a is made that expects a number, or nil. What makes its repeat
-// recognisable is all in the request: another node gets the same.
+// options returns the options for a write to a. expect is the expected head, or nil. The request ID
+// is derived only from the request, so every node derives the same ID for a retry.
 func (w *writing) options(s *Server, kind hawser.RequestKind, a *client.Agent, expect *uint64) ([]client.WriteOption, error) {
 	var options []client.WriteOption
 	if w.Fence != 0 {
@@ -139,13 +141,13 @@ func (w *writing) id(s *Server, kind hawser.RequestKind, agent hawser.AgentID, e
 	if expect != nil {
 		id.Seen = max(id.Seen, *expect)
 	}
-	if kind == hawser.RequestDelete { // it is conditional on what it saw
+	if kind == hawser.RequestDelete { // a delete is conditional on Seen
 		id.Seen, id.Expect = *expect, nil
 	}
 	return id
 }
 
-// request returns the option that makes a write under its id.
+// request returns the option that sets a write's request ID.
 func (w *writing) request(s *Server, kind hawser.RequestKind, agent hawser.AgentID, expect *uint64) client.RequestOption {
 	if w.Attempt > 1 {
 		return client.WithRequestID(w.id(s, kind, agent, expect))
@@ -153,7 +155,7 @@ func (w *writing) request(s *Server, kind hawser.RequestKind, agent hawser.Agent
 	return client.WithNewRequestID(w.id(s, kind, agent, expect))
 }
 
-// withWrites returns options and then writes, as the options of a save.
+// withWrites appends writes to the options of a save.
 func withWrites(writes []client.WriteOption, options ...client.SaveOption) []client.SaveOption {
 	for _, o := range writes {
 		options = append(options, o)
@@ -161,7 +163,7 @@ func withWrites(writes []client.WriteOption, options ...client.SaveOption) []cli
 	return options
 }
 
-// seenBy returns what a handle has seen, for the headers of an answer.
+// seenBy returns the value of the Hawser-Seen response header for a handle.
 func seenBy(a *client.Agent) seen {
 	generation, number := a.Seen()
 	return seen{generation, number}
