@@ -7,9 +7,11 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	runner "github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
@@ -101,13 +103,13 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 		in.Limit = min(uint64(in.size()), hawser.DefaultPage)
 	}
 	out := &agentsAnswer{Agents: []listedAgent{}, Next: in.Page}
-	together := in.size()
+	batch := in.size()
 	if in.Contains != "" {
-		together = hawser.MaxPage // most names will not match
+		batch = hawser.MaxPage // most names will not match
 	}
-	for looked := 0; looked < mostLooked; looked += together {
+	for scanned := 0; scanned < maxScanned; scanned += batch {
 		before, found := out.Next, []listedAgent{}
-		for a, err := range in.client.Agents(ctx, in.Prefix, in.listOptions(paged{Limit: uint64(together)}, &out.Next)...) {
+		for a, err := range in.client.Agents(ctx, in.Prefix, in.listOptions(paged{Limit: uint64(batch)}, &out.Next)...) {
 			if err != nil {
 				return nil, err
 			}
@@ -119,11 +121,11 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 			if out.Next = before; len(out.Agents) > 0 {
 				break
 			}
-			together = max(together/4, 1)
+			batch = max(batch/4, 1)
 			continue
 		}
 		if len(found) == 0 {
-			together = min(4*together, hawser.MaxPage)
+			batch = min(4*batch, hawser.MaxPage)
 		}
 		out.Agents = append(out.Agents, found...)
 		if out.Next == "" || in.Contains == "" || len(out.Agents) == in.size() {
@@ -216,4 +218,87 @@ func (s *Server) undelete(ctx context.Context, in *named) (*jsonview.Version, er
 
 func invalid(what, why string) error {
 	return &hawser.Error{Code: hawser.CodeInvalid, Op: what, Msg: why}
+}
+
+type reason struct {
+	Reason string `json:"reason" doc:"why, for people"`
+}
+
+type handoverRequest struct {
+	named
+	Handover struct {
+		To string `json:"to" required:"true" doc:"the instance that gets the agent; it must wait for it"`
+		reason
+	} `body:"json"`
+}
+
+func (s *Server) handover(ctx context.Context, in *handoverRequest) (*nothing, error) {
+	return nil, in.agent().Handover(ctx, in.Handover.To, in.Handover.Reason)
+}
+
+type reasonRequest struct {
+	named
+	Instance string `header:"Hawser-Instance" doc:"who does it"`
+	Why      reason `body:"options"`
+}
+
+// open lets any caller write to an agent until it is claimed again.
+func (s *Server) open(ctx context.Context, in *reasonRequest) (*nothing, error) {
+	return nil, in.agent().Unclaim(ctx, in.Why.Reason)
+}
+
+func (s *Server) quarantine(ctx context.Context, in *reasonRequest) (*nothing, error) {
+	return nil, runner.Quarantine(ctx, in.client, in.Name, in.client.Instance(), in.Why.Reason)
+}
+
+func (s *Server) unquarantine(ctx context.Context, in *reasonRequest) (*nothing, error) {
+	return nil, runner.Unquarantine(ctx, in.client, in.Name, in.client.Instance(), in.Why.Reason)
+}
+
+type retentionRequest struct {
+	space
+	Prefix string `query:"prefix" doc:"the first segments of the names; default: the whole namespace"`
+}
+
+func (s *Server) retention(ctx context.Context, in *retentionRequest) (*jsonview.Retention, error) {
+	r, err := in.client.Retention(ctx, in.Prefix)
+	return new(jsonview.OfRetention(r)), err
+}
+
+type changeRetentionRequest struct {
+	retentionRequest
+	DryRun bool `query:"dry_run" doc:"true only says what would go"`
+}
+
+func (in *changeRetentionRequest) options() []client.RetentionOption {
+	if in.DryRun {
+		return []client.RetentionOption{client.DryRun()}
+	}
+	return nil
+}
+
+type setRetentionRequest struct {
+	changeRetentionRequest
+	Rules jsonview.Rules `body:"json"`
+}
+
+func (s *Server) setRetention(ctx context.Context, in *setRetentionRequest) (*jsonview.Pruning, error) {
+	within, err := time.ParseDuration(cmp.Or(in.Rules.KeepWithin, "0s"))
+	if err != nil {
+		return nil, invalid("keep_within", "is no duration such as 720h")
+	}
+	expire, err := time.ParseDuration(cmp.Or(in.Rules.ExpireAfter, "0s"))
+	if err != nil {
+		return nil, invalid("expire_after", "is no duration such as 720h")
+	}
+	p, err := in.client.SetRetention(ctx, in.Prefix, hawser.Retention{
+		KeepLast: in.Rules.KeepLast, KeepWithin: within, KeepHourly: in.Rules.KeepHourly, KeepDaily: in.Rules.KeepDaily, KeepWeekly: in.Rules.KeepWeekly,
+		ExpireAfter: expire,
+	}, in.options()...)
+	return new(jsonview.OfPruning(p, in.DryRun)), err
+}
+
+func (s *Server) removeRetention(ctx context.Context, in *changeRetentionRequest) (*jsonview.Pruning, error) {
+	p, err := in.client.RemoveRetention(ctx, in.Prefix, in.options()...)
+	return new(jsonview.OfPruning(p, in.DryRun)), err
 }

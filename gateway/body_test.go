@@ -4,86 +4,315 @@
 package gateway
 
 import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
-	"reflect"
-	"slices"
+	"os"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/flowcontrol/connlimit"
 )
 
-// decodeFor decodes a request for a route as its handler does, but requires no parameter.
-func decodeFor(t *testing.T, r route, query, body string) error {
-	t.Helper()
-	takes := parametersOf(r.in)
-	takes.list = slices.DeleteFunc(takes.list, func(x parameter) bool { return x.in == "path" })
-	for i := range takes.list {
-		takes.list[i].field.Tag = "" // so that none is required
-	}
-	held, _ := newLoad(1, maxStateBytes).begin("")
-	req := httptest.NewRequestWithContext(t.Context(), r.method, "/?"+query, strings.NewReader(body))
-	return takes.decode(httptest.NewRecorder(), req, reflect.New(r.in).Elem(), held)
+// failing is a body that ends with an error.
+type failing struct {
+	io.Reader
+	err error
 }
 
-// optional lists the routes whose body may be missing, because the path fully specifies the action.
-var optional = []string{
-	"POST /v1/states", "POST /v1/renew", "POST /v1/open/{name...}", "POST /v1/rollback-to/{name...}",
-	"PUT /v1/quarantine/{name...}", "DELETE /v1/quarantine/{name...}",
+func (f *failing) Read(b []byte) (int, error) {
+	n, err := f.Reader.Read(b)
+	if errors.Is(err, io.EOF) {
+		err = f.err
+	}
+	return n, err
 }
 
-// Claim: no route treats a missing setting as a command, or accepts ambiguous JSON. Method: every
-// route with a JSON body gets the same bad bodies.
-func TestRoutes_RefuseEmptyAndAmbiguousBodies(t *testing.T) {
-	tried := 0
-	for _, r := range routes {
-		takes, name := parametersOf(r.in), r.method+" "+r.path
-		if takes.body == nil || takes.raw {
-			continue
-		}
-		tried++
-		key := ""
-		for _, f := range reflect.VisibleFields(takes.body.Type) {
-			tag := f.Tag.Get("json")
-			if f.Type.Kind() == reflect.Bool && !strings.Contains(tag, ",omit") && f.Tag.Get("required") == "" {
-				t.Errorf("%s: an absent %s would mean false; tag it as required, or as omitempty if false does nothing", name, tag)
+// Claim: a body that is too long, stalls or is cut off is rejected with a distinct code. A client
+// first gets one piece of memory, whatever length it announces. All memory is released.
+func TestReadBody(t *testing.T) {
+	const room, limit = 4 * piece, 3 * piece
+	for _, tt := range []struct {
+		name      string
+		announced int64
+		body      io.Reader
+		want      hawser.Code
+		most      int // the most bytes that it may reserve
+	}{
+		{"whole", 5, strings.NewReader("state"), hawser.CodeOK, 6},
+		{"empty", 0, strings.NewReader(""), hawser.CodeOK, 1},
+		{"unannounced", -1, strings.NewReader("state"), hawser.CodeOK, piece},
+		{"longest", limit, strings.NewReader(strings.Repeat("x", limit)), hawser.CodeOK, limit + 1},
+		{"announced too long", limit + 1, strings.NewReader("x"), hawser.CodeTooLarge, 0},
+		{"too long unannounced", -1, strings.NewReader(strings.Repeat("x", limit+1)), hawser.CodeTooLarge, limit + 1},
+		{"slow", limit, &failing{strings.NewReader("x"), os.ErrDeadlineExceeded}, hawser.CodeDeadline, piece},
+		{"cut off", limit, &failing{strings.NewReader("x"), io.ErrUnexpectedEOF}, hawser.CodeCanceled, piece},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			l := newStateLimiter(1, room)
+			s, err := l.begin("")
+			if err != nil {
+				t.Fatal(err)
 			}
-			if key == "" && tag != "" {
-				key = `"` + strings.Split(tag, ",")[0] + `":null`
+			if _, err := l.begin(""); !errors.Is(err, hawser.ErrOverloaded) {
+				t.Errorf("another request beyond the most: %v", err)
 			}
-		}
-		for _, body := range []string{"", " \r\n", "\ufeff", "null", "{}", "{" + key + "}"} {
-			if err := decodeFor(t, r, "", body); (err == nil) != slices.Contains(optional, name) {
-				t.Errorf("%s with the body %q: %v", name, body, err)
+			r := httptest.NewRequest(http.MethodPut, "/v1/state/x", tt.body)
+			r.ContentLength = tt.announced
+			_, err = readBody(httptest.NewRecorder(), r, s, limit)
+			if hawser.CodeOf(err) != tt.want {
+				t.Errorf("%v, want %s", err, tt.want)
 			}
-		}
-		for body, want := range map[string]string{
-			"{" + key + "}}": "more after", "{" + key + "}]": "more after", "{" + key + "," + key + "}": "twice",
-			"\ufeff{" + key + "," + strings.Replace(strings.ToUpper(key), "NULL", "null", 1) + "}": "twice", "{\"J\xf6rg\":1}": "not UTF-8",
-		} {
-			if err := decodeFor(t, r, "", body); err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("%s with the body %q: %v, want %q", name, body, err, want)
+			if taken := s.bytes; taken > tt.most {
+				t.Errorf("it takes %d bytes, want %d at most", taken, tt.most)
 			}
-		}
+			if s.end(); !l.bytes.Take("", room) || !l.requests.Take("", 1) {
+				t.Error("it has not given back all of its room")
+			}
+		})
 	}
-	if tried < 20 {
-		t.Errorf("only %d routes were tried", tried)
+	s, _ := newStateLimiter(1, piece/2).begin("")
+	r := httptest.NewRequest(http.MethodPut, "/v1/state/x", strings.NewReader(strings.Repeat("x", piece)))
+	if _, err := readBody(httptest.NewRecorder(), r, s, limit); !errors.Is(err, hawser.ErrOverloaded) {
+		t.Errorf("a body without room: %v", err)
 	}
 }
 
-// Claim: no route takes a parameter that is not UTF-8, and no DELETE ignores what its body says.
-func TestRoutes_RefuseWhatTheyWouldMisread(t *testing.T) {
-	for _, r := range routes {
-		takes := parametersOf(r.in)
-		for _, x := range takes.list {
-			if x.in != "query" {
-				continue
+// Claim: a large body gets its full reservation or is rejected after its first piece, and leaves
+// memory for small bodies.
+func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
+	const room = 32 * piece
+	l := newStateLimiter(3, room)
+	read := func(announced int, body io.Reader) error {
+		s, _ := l.begin("")
+		r := httptest.NewRequest(http.MethodPut, "/v1/state/x", body)
+		r.ContentLength = int64(announced)
+		_, err := readBody(httptest.NewRecorder(), r, s, room)
+		return err
+	}
+	text := strings.Repeat("x", 4*piece)
+	if err := read(27*piece, &failing{strings.NewReader(text), io.ErrUnexpectedEOF}); hawser.CodeOf(err) != hawser.CodeCanceled {
+		t.Fatal(err) // the reservation is kept, as if the request were in flight
+	}
+	body := strings.NewReader(text)
+	if err := read(5*piece, body); !errors.Is(err, hawser.ErrOverloaded) || body.Len() != 3*piece {
+		t.Errorf("%v, with %d bytes unread", err, body.Len())
+	}
+	s, _ := l.begin("")
+	if err := s.grow(piece); err != nil {
+		t.Errorf("a short one: %v", err)
+	}
+}
+
+// Claim: a slow body releases the reservation for its remainder, and still arrives completely.
+func TestReadBody_SlowOneLeavesRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const room, size = 16 * piece, 12 * piece
+		l, state := newStateLimiter(2, room), strings.Repeat("abc", size/3)
+		read := func(body io.Reader) error {
+			s, _ := l.begin("")
+			defer s.end()
+			r := httptest.NewRequest(http.MethodPut, "/v1/state/x", body)
+			r.ContentLength = size
+			got, err := readBody(httptest.NewRecorder(), r, s, size)
+			if err == nil && string(got) != state {
+				err = errors.New("other bytes arrived")
 			}
-			if err := decodeFor(t, r, x.name+"=J%F6rg", ""); err == nil || !strings.Contains(err.Error(), "not UTF-8") {
-				t.Errorf("%s %s, %s: %v", r.method, r.path, x.name, err)
+			return err
+		}
+		body, sender := io.Pipe()
+		slow := make(chan error)
+		go func() { slow <- read(body) }()
+		sent := 0
+		send := func(after time.Duration, n int) {
+			time.Sleep(after)
+			_, _ = io.WriteString(sender, state[sent:sent+n]) // the reader reports errors
+			sent += n
+			synctest.Wait()
+		}
+		send(0, piece)
+		send(ioTimeout-time.Second, step)
+		if err := read(strings.NewReader(state)); !errors.Is(err, hawser.ErrOverloaded) {
+			t.Errorf("beside one that has just begun: %v", err)
+		}
+		send(ioTimeout-time.Second, step)
+		if err := read(strings.NewReader(state)); err != nil {
+			t.Errorf("beside a slow one: %v", err)
+		}
+		send(0, size-sent)
+		if err := errors.Join(sender.Close(), <-slow); err != nil || !l.bytes.Take("", room) {
+			t.Errorf("the slow one: %v, or it keeps room", err)
+		}
+	})
+}
+
+// pipes is a listener for connections in memory.
+type pipes chan net.Conn
+
+func (p pipes) Accept() (net.Conn, error) {
+	if conn, ok := <-p; ok {
+		return conn, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (p pipes) Close() error {
+	close(p)
+	return nil
+}
+
+func (pipes) Addr() net.Addr { return &net.UnixAddr{} }
+
+// Claim: a client that stalls in the middle of a body gets an error and is disconnected when the
+// read deadline passes. Method: an in-memory connection with virtual time.
+func TestReadBody_ClientStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			s, err := newStateLimiter(1, 2*piece).begin("")
+			if err == nil {
+				_, err = readBody(w, r, s, piece)
 			}
+			fail(w, r, err)
+		})}
+		connections, ended := make(pipes), make(chan error, 1)
+		go func() { ended <- server.Serve(connections) }()
+		connections <- there
+		began := time.Now()
+		if _, err := io.WriteString(here, "PUT /v1/state/x HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nst"); err != nil {
+			t.Fatal(err)
 		}
-		if r.method == http.MethodDelete && (decodeFor(t, r, "", `{"prefix":"crew"}`) == nil || decodeFor(t, r, "", "{}") != nil) {
-			t.Errorf("%s %s must refuse a body that names a prefix, and take an empty one", r.method, r.path)
+		_ = here.SetReadDeadline(began.Add(2 * ioTimeout))
+		answer := bufio.NewReader(here)
+		resp, err := http.ReadResponse(answer, nil)
+		if err != nil {
+			t.Fatalf("no answer after %s: %v", time.Since(began), err)
 		}
+		if took := time.Since(began); resp.StatusCode != http.StatusGatewayTimeout || took != ioTimeout {
+			t.Errorf("%s after %s, want a deadline after %s", resp.Status, took, ioTimeout)
+		}
+		_ = resp.Body.Close()
+		if _, err := io.Copy(io.Discard, answer); err != nil {
+			t.Errorf("the connection goes on: %v", err)
+		}
+		if err := server.Close(); err != nil {
+			t.Error(err)
+		}
+		<-ended
+	})
+}
+
+// Claim: at its limit of state transfers, a node rejects another one at once with Retry-After,
+// without reading it. It still serves requests without a state, and an aborted transfer frees its
+// slot.
+func TestServer_TooManyStates(t *testing.T) {
+	s, err := New(Config{Endpoint: "node:1", Dial: func(context.Context) (net.Conn, error) { return nil, errors.New("there is no node") }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close(t.Context()) }()
+	s.states = newStateLimiter(1, 2*piece)
+	call := func(method, path string, body io.Reader) *http.Response {
+		r := httptest.NewRequest(method, path, body)
+		r.Host = "localhost"
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, r)
+		return w.Result()
+	}
+	body, sender := io.Pipe()
+	first := make(chan int)
+	go func() {
+		resp := call("PUT", "/v1/state/x", body)
+		_ = resp.Body.Close()
+		first <- resp.StatusCode
+	}()
+	if _, err := sender.Write([]byte("begins")); err != nil { // returns once the server has read it
+		t.Fatal(err)
+	}
+	unread := strings.NewReader("another")
+	refused := call("PUT", "/v1/state/y", unread)
+	_ = refused.Body.Close()
+	if refused.StatusCode != http.StatusTooManyRequests || refused.Header.Get("Retry-After") == "" || unread.Len() != len("another") {
+		t.Errorf("%s, Retry-After %q, %d bytes unread", refused.Status, refused.Header.Get("Retry-After"), unread.Len())
+	}
+	served := call("GET", "/v1/openapi.json", http.NoBody)
+	_ = served.Body.Close()
+	if served.StatusCode != http.StatusOK {
+		t.Errorf("what carries no state: %s", served.Status)
+	}
+	_ = sender.CloseWithError(io.ErrUnexpectedEOF)
+	if status := <-first; status != http.StatusServiceUnavailable || !s.states.requests.Take("", 1) {
+		t.Errorf("cut off: status %d, or there is no room", status)
+	}
+}
+
+// Claim: one identity cannot take all slots for states, and a waiting transaction takes none.
+// Method: requests wait for a node that never responds, with virtual time.
+func TestServer_FairStateSlots(t *testing.T) {
+	const txn = `{"participants":[{"agent":"a"}]}`
+	for _, tt := range []struct {
+		name, identity, method, path, body string
+		requests, bytes, refused           int
+	}{
+		{"saves by number", "greedy", "PUT", "/v1/state/a", "x", 16, piece, 6},
+		{"saves by size", "greedy", "PUT", "/v1/state/a", strings.Repeat("x", 999), 100, 16_000, 6},
+		{"transactions", "", "POST", "/v1/transactions", txn, 16, piece, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, err := New(Config{Endpoint: "node:1", Dial: func(ctx context.Context) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }})
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.states = newStateLimiter(tt.requests, tt.bytes)
+			ctx, cancel := context.WithCancel(t.Context())
+			var calls sync.WaitGroup
+			statuses := make(chan int, 21)
+			call := func(identity, method, path, body string) {
+				calls.Go(func() {
+					r := httptest.NewRequestWithContext(connlimit.WithCaller(ctx, connlimit.Caller{Identity: identity}), method, "http://localhost"+path, strings.NewReader(body))
+					w := httptest.NewRecorder()
+					s.ServeHTTP(w, r)
+					statuses <- w.Code
+				})
+				synctest.Wait()
+			}
+			for range 20 {
+				call(tt.identity, tt.method, tt.path, tt.body)
+			}
+			call("other", "PUT", "/v1/state/b", "x")
+			if len(statuses) != tt.refused {
+				t.Errorf("%s: %d requests were refused, want %d", tt.name, len(statuses), tt.refused)
+			}
+			cancel()
+			calls.Wait()
+			_ = s.Close(t.Context())
+		})
+	}
+}
+
+// Claim: if the first of many states is temporarily unreadable, the request fails with a retryable
+// status, like a request for one state.
+func TestServer_ManyStatesWithoutACluster(t *testing.T) {
+	s, err := New(Config{Endpoint: "node:1", Dial: func(context.Context) (net.Conn, error) { return nil, errors.New("there is no node") }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close(t.Context()) }()
+	ctx, over := context.WithCancel(t.Context())
+	over()
+	r := httptest.NewRequestWithContext(ctx, "POST", "/v1/states", strings.NewReader(`{"get":[{"agent":"x","version":1},{"agent":"y","version":1}]}`))
+	r.Host = "localhost"
+	w := httptest.NewRecorder()
+	s.ServeHTTP(w, r)
+	if w.Code < 500 || !strings.Contains(w.Body.String(), `"retry":"backoff"`) {
+		t.Errorf("status %d: %s", w.Code, w.Body)
 	}
 }

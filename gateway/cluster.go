@@ -5,7 +5,11 @@ package gateway
 
 import (
 	"context"
+	"time"
 
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
@@ -18,4 +22,125 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (*jsonview.Status, err
 		c.Follows, c.Do, c.Runbook = a.Follows, a.Do, a.Runbook
 	}
 	return &out, err
+}
+
+type trendPoint struct {
+	Time      time.Time `json:"time" doc:"when the step began"`
+	Saves     uint64    `json:"saves" doc:"calls that saved states and were acknowledged"`
+	SaveP99   float64   `json:"save_p99_ms" doc:"99 % of these calls took at most so long, at the slowest node"`
+	UsedBytes uint64    `json:"used_bytes" doc:"state and log of the node that has most"`
+	FreeBytes uint64    `json:"free_bytes" doc:"free disk of the node that has least; 0 if unknown"`
+}
+
+type trendAnswer struct {
+	Step    int64        `json:"step_ms" doc:"the time that a point covers"`
+	Points  []trendPoint `json:"points" doc:"the oldest first; the last step is under way, and steps in which no node ran are missing"`
+	Missing []string     `json:"missing" doc:"ids of the nodes that did not answer; the points lack their numbers"`
+}
+
+// trend shows saves, their latency and the disks over the last day.
+func (s *Server) trend(ctx context.Context, _ *struct{}) (*trendAnswer, error) {
+	found, err := callNode(ctx, hawserv1.NewClusterClient(s.node).Trend, &hawserv1.TrendRequest{})
+	if err != nil {
+		return nil, err
+	}
+	out := &trendAnswer{Step: found.GetStep().AsDuration().Milliseconds(), Points: []trendPoint{}, Missing: append([]string{}, found.GetMissing()...)}
+	for _, p := range found.GetPoints() {
+		out.Points = append(out.Points, trendPoint{
+			Time: time.Unix(p.GetUnixSeconds(), 0).UTC(), Saves: p.GetSaves(), SaveP99: float64(p.GetSaveP99Micros()) / 1000,
+			UsedBytes: p.GetUsedBytes(), FreeBytes: p.GetFreeBytes(),
+		})
+	}
+	return out, nil
+}
+
+type momentsRequest struct {
+	Since     string `query:"since" doc:"begin at a time such as 2026-01-31T03:00:00Z, or an age such as 1h ago"`
+	Until     string `query:"until" doc:"end before such a time"`
+	Namespace string `query:"namespace" doc:"only what concerns agents of this namespace"`
+	Agent     string `query:"agent" doc:"only what concerns this agent; a name that ends with a slash: all below it"`
+	After     uint64 `query:"after" doc:"the sequence of the last moment of the page before"`
+	Limit     uint64 `query:"limit" doc:"the most moments, up to 1000; default: 100"`
+}
+
+type momentsAnswer struct {
+	Moments []jsonview.Moment `json:"moments" doc:"the oldest first"`
+	More    bool              `json:"more" doc:"whether there are others: ask for those after the last sequence"`
+}
+
+// moments lists the cluster's history of automatic events.
+func (s *Server) moments(ctx context.Context, in *momentsRequest) (*momentsAnswer, error) {
+	q := client.HistoryQuery{After: in.After, Namespace: in.Namespace, Agent: in.Agent}
+	var err error
+	if q.Since, err = timeOrAge("since", in.Since); err != nil {
+		return nil, err
+	}
+	if q.Before, err = timeOrAge("until", in.Until); err != nil {
+		return nil, err
+	}
+	limit := paged{Limit: in.Limit}.size()
+	out := &momentsAnswer{Moments: []jsonview.Moment{}}
+	for m, err := range s.client.Cluster().History(ctx, q) {
+		if err != nil {
+			return nil, err
+		}
+		if len(out.Moments) == limit {
+			out.More = true
+			break
+		}
+		out.Moments = append(out.Moments, jsonview.OfMoment(m))
+	}
+	return out, nil
+}
+
+// timeOrAge parses a time, or an age relative to now. An empty text gives the zero time.
+func timeOrAge(name, text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	if age, err := time.ParseDuration(text); err == nil {
+		return time.Now().Add(-age), nil
+	}
+	at, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return at, invalid(name, "is neither a time such as 2026-01-31T08:00:00Z nor an age such as 1h")
+	}
+	return at, nil
+}
+
+type limitsAnswer struct {
+	Limited []jsonview.Limited `json:"limited"`
+}
+
+func (s *Server) limits(ctx context.Context, _ *struct{}) (*limitsAnswer, error) {
+	found, err := s.client.Cluster().Limits(ctx)
+	return &limitsAnswer{jsonview.All(found, jsonview.OfLimited)}, err
+}
+
+type limitsRequest struct {
+	space
+	Identity *string `query:"identity" doc:"an identity, in place of the namespace"`
+}
+
+type setLimitsRequest struct {
+	limitsRequest
+	Limits jsonview.LimitValues `body:"json"`
+}
+
+func (s *Server) setLimits(ctx context.Context, in *setLimitsRequest) (*nothing, error) {
+	return nil, s.changeLimits(ctx, in.limitsRequest, hawser.Limits(in.Limits))
+}
+
+func (s *Server) removeLimits(ctx context.Context, in *limitsRequest) (*nothing, error) {
+	return nil, s.changeLimits(ctx, *in, hawser.Limits{})
+}
+
+func (s *Server) changeLimits(ctx context.Context, of limitsRequest, l hawser.Limits) error {
+	if of.Identity != nil {
+		if *of.Identity == "" {
+			return invalid("identity", "is empty: name one, or leave it out for the limits of a namespace")
+		}
+		return s.client.Cluster().LimitIdentity(ctx, *of.Identity, l)
+	}
+	return s.client.Cluster().LimitNamespace(ctx, of.client.Namespace(), l)
 }

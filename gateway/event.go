@@ -108,7 +108,7 @@ func (s *stream) write(w http.ResponseWriter, _ *http.Request) {
 		case len(batch.Events) == 0: // a heartbeat for both ends
 			fmt.Fprintf(&text, "id: %s\n\n", batch.Cursor)
 		}
-		_ = control.SetWriteDeadline(time.Now().Add(patience)) // fails in tests without a real connection
+		_ = control.SetWriteDeadline(time.Now().Add(ioTimeout)) // fails in tests without a real connection
 		if _, writeErr := w.Write(text.Bytes()); writeErr != nil || control.Flush() != nil || err != nil {
 			return
 		}

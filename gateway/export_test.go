@@ -4,4 +4,4 @@
 package gateway
 
 // SetRoom replaces the bound on the memory for states, before the server gets a request.
-func (s *Server) SetRoom(bytes int) { s.states = newLoad(maxStates, bytes) }
+func (s *Server) SetRoom(bytes int) { s.states = newStateLimiter(maxStates, bytes) }

@@ -18,8 +18,8 @@ import (
 const (
 	// maxScanned limits the agents that one request scans, and maxGroups limits the groups in a
 	// response.
-	mostLooked = 20_000
-	mostGroups = 1_000
+	maxScanned = 20_000
+	maxGroups  = 1_000
 	// largestAgents is the number of largest agents that are listed with the groups.
 	largestAgents = 50
 	// sizesShown is the number of recent versions whose sizes show an agent's growth.
@@ -65,7 +65,7 @@ type groupsAnswer struct {
 func (s *Server) groups(ctx context.Context, in *groupsRequest) (*groupsAnswer, error) {
 	out := &groupsAnswer{Groups: []group{}, Next: in.Page}
 	places, largest := map[string]int{}, []hawser.Agent{}
-	for looked := 0; looked < mostLooked && len(out.Groups) < mostGroups; {
+	for scanned := 0; scanned < maxScanned && len(out.Groups) < maxGroups; {
 		for a, err := range in.client.Agents(ctx, in.Prefix, in.listOptions(paged{Limit: hawser.MaxPage}, &out.Next)...) {
 			if err != nil {
 				return nil, err
@@ -78,7 +78,7 @@ func (s *Server) groups(ctx context.Context, in *groupsRequest) (*groupsAnswer, 
 			}
 			out.Groups[place].add(a)
 			largest = append(largest, a)
-			looked++
+			scanned++
 		}
 		slices.SortStableFunc(largest, func(a, b hawser.Agent) int { return cmp.Compare(b.StoredSize, a.StoredSize) })
 		largest = largest[:min(len(largest), largestAgents)]

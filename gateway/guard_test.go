@@ -5,11 +5,15 @@ package gateway_test
 
 import (
 	"context"
+	"errors"
 	"net/http"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/gateway"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -85,4 +89,69 @@ func TestGuard_Identify(t *testing.T) {
 			t.Errorf("the probe answers %s %q", got.Status, got.body)
 		}
 	})
+}
+
+// Claim: a page of an allowed origin gets its preflight without a token, and may read answers and
+// errors. It still needs a token for calls. Pages of other origins get nothing.
+func TestOrigins_OnlyAllowedPagesCall(t *testing.T) {
+	const page = "https://app.example"
+	n := hawsertest.StartCluster(t, 1).Node(0)
+	s, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Origins: []string{page}, Identify: func(r *http.Request) (context.Context, error) {
+		if r.Header.Get("Authorization") == "" {
+			return nil, hawser.ErrUnauthenticated
+		}
+		return r.Context(), nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close(t.Context()) }()
+	n.HandleHTTP(s)
+	a := &api{t, "http://" + n.HTTPAddr()}
+	const token, preflight = "Authorization: Bearer x", "Access-Control-Request-Method: PUT"
+	for _, tt := range []struct {
+		method, origin, header string
+		status                 int
+		allowed                string
+	}{
+		{"OPTIONS", page, preflight, 204, page},
+		{"PUT", page, token, 201, page},
+		{"GET", page, token, 200, page},
+		{"GET", page, "Accept: */*", 401, page},
+		{"GET", page, "Host: other.example", 403, page},
+		{"OPTIONS", "https://other.example", preflight, 403, ""},
+		{"PUT", "http://app.example", token, 403, ""},
+		{"GET", page + ".other.example", token, 403, ""},
+		{"GET", "null", token, 403, ""},
+	} {
+		got := a.call(tt.method, "/v1/state/x", "1", "Origin: "+tt.origin, "Sec-Fetch-Site: cross-site", tt.header)
+		if got.StatusCode != tt.status || got.Header.Get("Access-Control-Allow-Origin") != tt.allowed || got.Header.Get("Vary") != "Origin" {
+			t.Errorf("%s from %s with %s: %s %v", tt.method, tt.origin, tt.header, got.Status, got.Header)
+		}
+	}
+}
+
+// Claim: origins get the form that browsers send, and anything else is refused without being repeated.
+func TestParseOrigins(t *testing.T) {
+	got, err := gateway.ParseOrigins([]string{"https://App.Example:443/", "http://localhost:3000", "http://[::1]:80", "http://a:8080"})
+	if want := []string{"https://app.example", "http://localhost:3000", "http://[::1]", "http://a:8080"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v", got, err)
+	}
+	for _, text := range []string{"", "*", "null", "app.example", "https://*.example", "https://a/path", "https://a?b", "ftp://a", "https://", "https://u:secret@a"} {
+		if _, err := gateway.ParseOrigins([]string{text}); !errors.Is(err, hawser.ErrInvalid) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+// Claim: an origin with an internationalized host has the form that browsers send.
+func TestParseOrigins_InternationalHost(t *testing.T) {
+	got, err := gateway.ParseOrigins([]string{"https://Bücher.example:443", "http://straße.example:8080/", "https://xn--bcher-kva.example", "http://[::1]:80"})
+	want := []string{"https://xn--bcher-kva.example", "http://xn--strae-oqa.example:8080", "https://xn--bcher-kva.example", "http://[::1]"}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v", got, err)
+	}
+	if _, err := gateway.ParseOrigins([]string{"https://a\u200d.example"}); !errors.Is(err, hawser.ErrInvalid) {
+		t.Errorf("a host with a misplaced joiner: %v", err)
+	}
 }

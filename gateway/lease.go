@@ -32,7 +32,7 @@ func (s *Server) openLease(ctx context.Context, in *openRequest) (*nothing, erro
 	if ttl == 0 {
 		ttl = hawser.DefaultTTL
 	}
-	_, err := ask(ctx, s.coordination.OpenLease, &hawserv1.OpenLeaseRequest{Lease: in.ID[:], Ttl: durationpb.New(ttl), Instance: cmp.Or(in.Instance, instance)})
+	_, err := callNode(ctx, s.coordination.OpenLease, &hawserv1.OpenLeaseRequest{Lease: in.ID[:], Ttl: durationpb.New(ttl), Instance: cmp.Or(in.Instance, instance)})
 	return nil, err
 }
 
@@ -41,7 +41,7 @@ type endRequest struct {
 }
 
 func (s *Server) endLease(ctx context.Context, in *endRequest) (*nothing, error) {
-	_, err := ask(ctx, s.coordination.EndLease, &hawserv1.EndLeaseRequest{Lease: in.ID[:]})
+	_, err := callNode(ctx, s.coordination.EndLease, &hawserv1.EndLeaseRequest{Lease: in.ID[:]})
 	return nil, err
 }
 
@@ -69,12 +69,12 @@ type loss struct {
 }
 
 // maxRenewed limits the leases in one message to a node.
-const mostRenewed = 4096
+const maxRenewed = 4096
 
 // renew renews leases. The response guarantees that each renewed lease was open after the request
 // arrived, so the caller counts the TTL from the time it sent the request.
 func (s *Server) renew(ctx context.Context, in *renewRequest) (*renewAnswer, error) {
-	if len(in.Renewal.Leases) > mostRenewed {
+	if len(in.Renewal.Leases) > maxRenewed {
 		return nil, invalid("leases", "there are more than 4096; renew them in several requests")
 	}
 	req := &hawserv1.KeepAliveRequest{Sequence: 1}
@@ -88,7 +88,7 @@ func (s *Server) renew(ctx context.Context, in *renewRequest) (*renewAnswer, err
 		}
 		req.Reports = append(req.Reports, m)
 	}
-	resp, err := ask(ctx, s.keepAlive, req)
+	resp, err := callNode(ctx, s.keepAlive, req)
 	if err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ type sessionRequest struct {
 }
 
 func (s *Server) endSession(ctx context.Context, in *sessionRequest) (*nothing, error) {
-	_, err := ask(ctx, s.messages.CloseSession, &hawserv1.CloseSessionRequest{
+	_, err := callNode(ctx, s.messages.CloseSession, &hawserv1.CloseSessionRequest{
 		Namespace: in.client.Namespace(), Session: in.ID[:],
 	})
 	return nil, err
@@ -126,7 +126,7 @@ func (s *Server) inbox(ctx, waiting context.Context, req *hawserv1.InboxRequest)
 
 // inboxLength returns the number of an agent's unconsumed messages.
 func (s *Server) inboxLength(ctx context.Context, id hawser.AgentID) (uint64, error) {
-	resp, err := ask(ctx, s.messages.ListMessages, &hawserv1.ListMessagesRequest{
+	resp, err := callNode(ctx, s.messages.ListMessages, &hawserv1.ListMessagesRequest{
 		Agent: wire.AgentToProto(id), Limit: 1, Read: &hawserv1.ReadOptions{Consistency: hawserv1.Consistency_CONSISTENCY_STALE},
 	})
 	if hawser.CodeOf(err) == hawser.CodeNotFound {

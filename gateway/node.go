@@ -27,7 +27,7 @@ const (
 
 // callNode retries a call until it succeeds, fails permanently or times out. Calls about leases,
 // claims, locks and sessions are idempotent, so retries are safe.
-func ask[Req, Resp any](ctx context.Context, call func(context.Context, Req, ...grpc.CallOption) (Resp, error), req Req) (Resp, error) {
+func callNode[Req, Resp any](ctx context.Context, call func(context.Context, Req, ...grpc.CallOption) (Resp, error), req Req) (Resp, error) {
 	ctx, cancel := context.WithTimeout(ctx, client.DefaultRequestTimeout)
 	defer cancel()
 	for pause := firstPause; ; pause = min(2*pause, longPause) {
@@ -44,11 +44,11 @@ func ask[Req, Resp any](ctx context.Context, call func(context.Context, Req, ...
 
 // poll retries try until it succeeds, fails permanently, or d has passed. try receives a context
 // that ends with the wait.
-func poll[T any](ctx context.Context, s *Server, d millis, look func(waiting context.Context) (T, error)) (T, error) {
+func poll[T any](ctx context.Context, s *Server, d millis, try func(waiting context.Context) (T, error)) (T, error) {
 	waiting, cancel := s.waiting(ctx, d)
 	defer cancel()
 	for {
-		found, err := look(waiting)
+		found, err := try(waiting)
 		if err == nil {
 			return found, nil
 		}

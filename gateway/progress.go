@@ -68,7 +68,7 @@ func (p *progress) answered(err error) {
 	}
 }
 
-func (p *progress) still() time.Duration {
+func (p *progress) stalledFor() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.since.IsZero() {
@@ -106,7 +106,7 @@ func (s *Server) showProgress(_ context.Context, in *progressRequest) (*progress
 	if !ok {
 		return nil, &hawser.Error{Code: hawser.CodeNotFound, Op: "progress", Msg: "this node works on no request with this Progress-Id"}
 	}
-	return &progressAnswer{p.still().Milliseconds()}, nil
+	return &progressAnswer{p.stalledFor().Milliseconds()}, nil
 }
 
 // trackCall is a grpc.UnaryClientInterceptor that records each call in the request's progress.

@@ -53,7 +53,7 @@ func TestProgress(t *testing.T) {
 
 // Claim: a request and a response complete at 10 KB/s, far beyond the server's own timeouts, and so
 // does a response without a body. Method: an in-memory connection with virtual time.
-func TestRoute_SlowLine(t *testing.T) {
+func TestRoute_SlowConnection(t *testing.T) {
 	type upload struct {
 		State []byte `body:"state"`
 	}
@@ -61,7 +61,7 @@ func TestRoute_SlowLine(t *testing.T) {
 	for _, status := range []int{http.StatusOK, http.StatusNoContent} {
 		synctest.Test(t, func(t *testing.T) {
 			echo := on("PUT", "/", "", status, "", func(_ *Server, _ context.Context, in *upload) ([]byte, error) { return in.State, nil })
-			server := http.Server{Handler: echo.handler(&Server{states: newLoad(1, 4*size)}), ReadTimeout: patience, WriteTimeout: patience}
+			server := http.Server{Handler: echo.handler(&Server{states: newStateLimiter(1, 4*size)}), ReadTimeout: ioTimeout, WriteTimeout: ioTimeout}
 			here, there := net.Pipe()
 			connections := make(pipes)
 			go func() { _ = server.Serve(connections) }()

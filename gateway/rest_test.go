@@ -213,7 +213,7 @@ type waitingList struct {
 
 // Claim: a page of waiting items reports how far it scanned, even if it is empty, and the next page
 // continues there. Method: a node scans 5,000 agents per page, and one more agent asks.
-func TestWaiting_SaysHowFar(t *testing.T) {
+func TestWaiting_ReportsScanPosition(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
 		a, conn := serve(t, c, 0), c.Client()

@@ -60,7 +60,7 @@ func on[In, Out any](
 					return
 				}
 				defer leave()
-				held := &share{}
+				held := &reservation{}
 				if _, carries := any(in).(carrier); carries || takes.body != nil {
 					if held, err = s.states.begin(connlimit.CallerOf(r.Context()).Identity); err != nil {
 						fail(w, r, err)
@@ -94,7 +94,7 @@ func on[In, Out any](
 					fail(w, r, err)
 					return
 				}
-				allowWrite(w, patience) // the request's deadline may have passed during a slow upload
+				allowWrite(w, ioTimeout) // the request's deadline may have passed during a slow upload
 				gives.write(w.Header(), reflect.ValueOf(&out).Elem())
 				write(w, r, status, out)
 			})
@@ -122,12 +122,12 @@ func isStream(in any, r *http.Request) bool {
 }
 
 // carrier is implemented by requests that need memory for a state in addition to their body.
-type carrier interface{ carry(s *share) }
+type carrier interface{ carry(s *reservation) }
 
 // carrying implements carrier for the requests that embed it.
-type carrying struct{ share *share }
+type carrying struct{ reservation *reservation }
 
-func (c *carrying) carry(s *share) { c.share = s }
+func (c *carrying) carry(s *reservation) { c.reservation = s }
 
 // writer is implemented by responses that are not JSON.
 type writer interface {

@@ -47,7 +47,7 @@ var held = []hawser.Code{hawser.CodeBusy, hawser.CodeLeaseExpired, hawser.CodeOu
 var routes = []route{
 	on("PUT", "/v1/state/{name...}", "Save", http.StatusCreated, "Save a state as the agent's next version", (*Server).save, append(writes, hawser.CodeKeyframeNeeded)...),
 	on("GET", "/v1/state/{name...}", "Restore", http.StatusOK, "Restore a state: the newest, or another version", (*Server).restore, append(gone, hawser.CodeConflict)...),
-	on("HEAD", "/v1/state/{name...}", "Show", http.StatusOK, "What a GET would answer with, without the state", (*Server).look, append(gone, hawser.CodeConflict)...),
+	on("HEAD", "/v1/state/{name...}", "Show", http.StatusOK, "What a GET would answer with, without the state", (*Server).headState, append(gone, hawser.CodeConflict)...),
 	on("DELETE", "/v1/state/{name...}", "Delete", http.StatusNoContent, "Delete the agent and all of its versions", (*Server).remove, append(writes, hawser.CodeNotFound)...),
 	on("POST", "/v1/undelete/{name...}", "Undelete", http.StatusOK, "Bring back an agent that was deleted, within 7 days", (*Server).undelete,
 		hawser.CodeNotFound, hawser.CodeRefused, hawser.CodeTxnLocked, hawser.CodeOutcomeUnknown),

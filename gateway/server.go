@@ -74,8 +74,8 @@ type Server struct {
 	messages     hawserv1.MessagesClient
 	transactions hawserv1.TransactionsClient
 	mux          *http.ServeMux
-	states       *load
-	pieces       shelf
+	states       *stateLimiter
+	rangeCache   stateCache
 	// tracked maps the Progress-Id of each request in flight to its *progress.
 	tracked sync.Map
 
@@ -115,7 +115,7 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg: cfg, client: c, node: node, coordination: hawserv1.NewCoordinationClient(node), messages: hawserv1.NewMessagesClient(node),
 		transactions: hawserv1.NewTransactionsClient(node),
-		mux:          http.NewServeMux(), states: newLoad(maxStates, maxStateBytes), idle: make(chan struct{}),
+		mux:          http.NewServeMux(), states: newStateLimiter(maxStates, maxStateBytes), idle: make(chan struct{}),
 	}
 	s.closing, s.close = context.WithCancel(context.Background())
 	for _, r := range routes {
@@ -139,7 +139,7 @@ func (s *Server) Close(ctx context.Context) error {
 	case <-s.idle:
 	case <-ctx.Done():
 	}
-	s.pieces.clear()
+	s.rangeCache.clear()
 	return errors.Join(s.client.Close(), s.node.Close())
 }
 
@@ -199,7 +199,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // unknown responds to a request that matches no route.
 func (s *Server) unknown(w http.ResponseWriter, r *http.Request) {
-	answer := &muted{header: w.Header()}
+	answer := &statusRecorder{header: w.Header()}
 	s.mux.ServeHTTP(answer, r) // sets Allow if the path exists
 	w.Header().Del("Content-Length")
 	err := refuse(hawser.CodeUnimplemented, r, "this node has no such route; GET /v1/openapi.json lists its routes")
@@ -210,14 +210,14 @@ func (s *Server) unknown(w http.ResponseWriter, r *http.Request) {
 }
 
 // statusRecorder is a ResponseWriter that records the status and discards the body.
-type muted struct {
+type statusRecorder struct {
 	header http.Header
 	status int
 }
 
-func (m *muted) Header() http.Header         { return m.header }
-func (m *muted) Write(b []byte) (int, error) { return len(b), nil }
-func (m *muted) WriteHeader(status int)      { m.status = status }
+func (m *statusRecorder) Header() http.Header         { return m.header }
+func (m *statusRecorder) Write(b []byte) (int, error) { return len(b), nil }
+func (m *statusRecorder) WriteHeader(status int)      { m.status = status }
 
 // recover responds to a request whose handler panicked. Other requests are unaffected.
 func (s *Server) recover(w http.ResponseWriter, r *http.Request) {

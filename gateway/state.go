@@ -71,11 +71,11 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 
 // contentType returns the option that records a state's content type. It drops the form type, which
 // curl sends by default.
-func contentType(said string) client.SaveOption {
-	if said == "application/x-www-form-urlencoded" {
-		said = ""
+func contentType(declared string) client.SaveOption {
+	if declared == "application/x-www-form-urlencoded" {
+		declared = ""
 	}
-	return client.ContentType(said)
+	return client.ContentType(declared)
 }
 
 const deltaType = "application/vnd.hawser.delta"
@@ -90,7 +90,7 @@ func (s *Server) rebuild(ctx context.Context, a *client.Agent, in *saveRequest) 
 	if err != nil || info.Size > hawser.MaxStateSize || info.BaseSize > hawser.MaxStateSize {
 		return invalid("delta", "the body is none, or of a state that is too large")
 	}
-	if err := in.share.grow(int(info.Size)); err != nil {
+	if err := in.reservation.grow(int(info.Size)); err != nil {
 		return err
 	}
 	base, err := restoreHere(ctx, a, number)
@@ -219,7 +219,7 @@ func (s *Server) find(ctx context.Context, a *client.Agent, in *restoreRequest) 
 	return hawser.Version{}, &hawser.Error{Code: hawser.CodeNotFound, Op: "restore", Key: a.ID().String(), Msg: "no version has these labels"}
 }
 
-func (s *Server) look(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
+func (s *Server) headState(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
 	a := in.agent()
 	v, err := s.find(ctx, a, in)
 	if err != nil {

@@ -5,11 +5,15 @@ package gateway
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 type transactRequest struct {
@@ -89,4 +93,130 @@ func (s *Server) txns(ctx context.Context, in *listRequest) (*txnsAnswer, error)
 	next := in.Page
 	found, err := collect(in.client.Txns(ctx, in.listOptions(in.paged, &next)...), jsonview.OfTransaction)
 	return &txnsAnswer{found, next}, err
+}
+
+type dutiesRequest struct {
+	named
+	Wait millis `query:"wait_ms" doc:"how long to wait until there is something to do, up to 60000"`
+}
+
+// dutiesAnswer lists the votes and acknowledgements that transactions need from an agent.
+type dutiesAnswer struct {
+	Turn *jsonview.Transaction `json:"turn,omitempty" doc:"the transaction in which the agent votes now; missing for none"`
+	jsonview.Payload
+	Head    uint64                 `json:"head" doc:"the number of the agent's newest version, on which the next state is based; 0 for none"`
+	Decided []jsonview.Transaction `json:"decided" doc:"decisions that the agent has not acknowledged, in their order"`
+}
+
+// duties returns an agent's pending vote and acknowledgements, and waits if there are none.
+func (s *Server) duties(ctx context.Context, in *dutiesRequest) (*dutiesAnswer, error) {
+	return poll(ctx, s, in.Wait, func(waiting context.Context) (*dutiesAnswer, error) { return s.awaitDuties(ctx, waiting, in.id) })
+}
+
+// awaitDuties returns an agent's duties as soon as there are any, or when waiting ends.
+func (s *Server) awaitDuties(ctx, waiting context.Context, id hawser.AgentID) (*dutiesAnswer, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := s.transactions.Participate(ctx, &hawserv1.ParticipateRequest{Agent: wire.AgentToProto(id)})
+	if err != nil {
+		return nil, err
+	}
+	m, err := stream.Recv() // the first response is immediate, and may be empty
+	if err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(waiting, cancel)()
+	for {
+		out := viewDuties(m, id)
+		if out.Turn != nil || len(out.Decided) > 0 || waiting.Err() != nil {
+			return out, nil
+		}
+		next, err := stream.Recv()
+		if err != nil && waiting.Err() != nil {
+			return out, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		m = next
+	}
+}
+
+func viewDuties(m *hawserv1.ParticipateResponse, id hawser.AgentID) *dutiesAnswer {
+	out := &dutiesAnswer{Head: m.GetHead().GetNumber(), Decided: jsonview.All(m.GetOpen(), func(t *hawserv1.Transaction) jsonview.Transaction {
+		return jsonview.OfTransaction(wire.TxnFromProto(t))
+	})}
+	turn := wire.TxnFromProto(m.GetTurn())
+	voted := slices.ContainsFunc(turn.Participants, func(p hawser.TxnParticipant) bool { return p.Agent == id && p.Vote != hawser.VoteNone })
+	if m.GetTurn() != nil && !turn.State.Decided() && !voted {
+		out.Turn, out.Payload = new(jsonview.OfTransaction(turn)), jsonview.OfPayload(m.GetPayload())
+	}
+	return out
+}
+
+// inTxn names a transaction of an agent.
+type inTxn struct {
+	named
+	Txn string `query:"txn" required:"true" doc:"the transaction's id"`
+}
+
+func (in *inTxn) txnID() *hawserv1.TransactionID {
+	return wire.TxnIDToProto(hawser.TxnID{Namespace: in.id.Namespace, ID: in.Txn})
+}
+
+type voteStateRequest struct {
+	inTxn
+	writing
+	carrying
+	Acknowledges bool   `query:"acknowledges" doc:"the agent has something to do after the decision, and acknowledges it"`
+	Instance     string `header:"Hawser-Instance" doc:"the process that votes"`
+	Labels       labels `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
+	Schema       string `header:"Hawser-Schema" doc:"what wrote the state, for later readers"`
+	ContentType  string `header:"Content-Type" doc:"what the state is; it is given back with it"`
+	State        []byte `body:"state"`
+}
+
+// voteState votes yes, with the state that the agent gets if the transaction commits.
+func (s *Server) voteState(ctx context.Context, in *voteStateRequest) (*nothing, error) {
+	a := in.agent()
+	return nil, in.perform(ctx, s, hawser.RequestTxn, a, func(writes []client.WriteOption) error {
+		options := withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase())
+		return a.VoteYes(ctx, in.Txn, in.State, !in.Acknowledges, options...)
+	})
+}
+
+type voteRequest struct {
+	inTxn
+	Fence jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the agent votes"`
+	Vote  struct {
+		Yes          bool `json:"yes,omitempty" doc:"the state stays as it is; a no needs a reason"`
+		Acknowledges bool `json:"acknowledges,omitempty" doc:"the agent has something to do after the decision, and acknowledges it"`
+		reason
+	} `body:"json"`
+}
+
+// vote votes without a state.
+func (s *Server) vote(ctx context.Context, in *voteRequest) (*nothing, error) {
+	if !in.Vote.Yes && in.Vote.Reason == "" {
+		return nil, invalid("vote", "a no needs a reason, which the others are told")
+	}
+	_, err := callNode(ctx, s.transactions.Vote, &hawserv1.VoteRequest{
+		Id: in.txnID(), Agent: wire.AgentToProto(in.id), Yes: in.Vote.Yes, Reason: in.Vote.Reason, Fence: uint64(in.Fence), Quiet: in.Vote.Yes && !in.Vote.Acknowledges,
+		Generation: uint64(s.client.Generation()),
+	})
+	return nil, err
+}
+
+type acknowledgeRequest struct {
+	inTxn
+	Committed bool           `query:"committed" doc:"what the agent has done: refused if that was not decided"`
+	Fence     jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the agent acts"`
+}
+
+// acknowledge records that an agent has applied a transaction's decision.
+func (s *Server) acknowledge(ctx context.Context, in *acknowledgeRequest) (*nothing, error) {
+	_, err := callNode(ctx, s.transactions.Acknowledge, &hawserv1.AcknowledgeRequest{
+		Id: in.txnID(), Agent: wire.AgentToProto(in.id), Committed: in.Committed, Fence: uint64(in.Fence), Generation: uint64(s.client.Generation()),
+	})
+	return nil, err
 }

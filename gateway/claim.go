@@ -6,6 +6,8 @@ package gateway
 import (
 	"context"
 
+	"google.golang.org/grpc"
+
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/internal/async"
@@ -63,7 +65,7 @@ func (s *Server) acquire(ctx context.Context, kind hawserv1.ResourceKind, in *ac
 	waiting, cancel := s.waiting(ctx, in.Wait)
 	defer cancel()
 	for {
-		got, err := ask(ctx, s.coordination.Acquire, req)
+		got, err := callNode(ctx, s.coordination.Acquire, req)
 		if err != nil {
 			return nil, err
 		}
@@ -114,7 +116,7 @@ type releaseRequest struct {
 }
 
 func (s *Server) release(ctx context.Context, kind hawserv1.ResourceKind, in *releaseRequest) (*nothing, error) {
-	_, err := ask(ctx, s.coordination.Release, &hawserv1.ReleaseRequest{Resource: in.resource(kind), Lease: in.Lease[:], Token: uint64(in.Fence)})
+	_, err := callNode(ctx, s.coordination.Release, &hawserv1.ReleaseRequest{Resource: in.resource(kind), Lease: in.Lease[:], Token: uint64(in.Fence)})
 	return nil, err
 }
 
@@ -124,4 +126,67 @@ func (s *Server) unclaim(ctx context.Context, in *releaseRequest) (*nothing, err
 
 func (s *Server) unlock(ctx context.Context, in *releaseRequest) (*nothing, error) {
 	return s.release(ctx, locks, in)
+}
+
+type holdingsRequest struct {
+	space
+	paged
+	Prefix string `query:"prefix" doc:"the first segments of the names"`
+}
+
+type holdingsAnswer struct {
+	Holdings []jsonview.Holding `json:"holdings"`
+	Next     string             `json:"next" doc:"the page to ask for next, empty after the last"`
+}
+
+// holdings lists the claims or locks that have holders or waiters.
+func (s *Server) holdings(ctx context.Context, kind hawserv1.ResourceKind, in *holdingsRequest) (*holdingsAnswer, error) {
+	prefix, err := hawser.NewPrefix(in.Prefix)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := callNode(ctx, s.coordination.Holdings, &hawserv1.HoldingsRequest{
+		Kind: kind, Namespace: in.client.Namespace(), Prefix: prefix, Limit: uint32(in.size()), PageToken: in.Page, Read: &hawserv1.ReadOptions{},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &holdingsAnswer{
+		jsonview.All(resp.GetHoldings(), func(h *hawserv1.Holding) jsonview.Holding { return jsonview.OfHolding(wire.HoldingFromProto(h)) }), resp.GetNextPageToken(),
+	}, nil
+}
+
+func (s *Server) claimList(ctx context.Context, in *holdingsRequest) (*holdingsAnswer, error) {
+	return s.holdings(ctx, claims, in)
+}
+
+func (s *Server) lockList(ctx context.Context, in *holdingsRequest) (*holdingsAnswer, error) {
+	return s.holdings(ctx, locks, in)
+}
+
+// holding returns one claim or lock, whether or not it is held.
+func (s *Server) holding(ctx context.Context, kind hawserv1.ResourceKind, in *named) (*jsonview.Holding, error) {
+	resp, err := callNode(ctx, s.observeOnce, &hawserv1.ObserveRequest{Resource: in.resource(kind), Read: &hawserv1.ReadOptions{}})
+	if err != nil {
+		return nil, err
+	}
+	return new(jsonview.OfHolding(wire.HoldingFromProto(resp.GetHolding()))), nil
+}
+
+func (s *Server) showClaim(ctx context.Context, in *named) (*jsonview.Holding, error) {
+	return s.holding(ctx, claims, in)
+}
+
+func (s *Server) showLock(ctx context.Context, in *named) (*jsonview.Holding, error) {
+	return s.holding(ctx, locks, in)
+}
+
+func (s *Server) observeOnce(ctx context.Context, req *hawserv1.ObserveRequest, opts ...grpc.CallOption) (*hawserv1.ObserveResponse, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := s.coordination.Observe(ctx, req, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return stream.Recv()
 }

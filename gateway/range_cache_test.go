@@ -13,15 +13,15 @@ import (
 
 // Claim: all ranges of a state need one restore in total, the cache is bounded, and every entry is
 // eventually evicted.
-func TestShelf(t *testing.T) {
+func TestStateCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const size = shelfBytes / 2
-		var s shelf
+		const size = maxCacheBytes / 2
+		var s stateCache
 		expect := func(what string, number uint64, pieces, want int) {
 			t.Helper()
 			restores := 0
 			for range pieces {
-				if _, err := s.read(t.Context(), shelfKey{number: number}, size, size/100+1, func() (client.Checkpoint, error) {
+				if _, err := s.read(t.Context(), cacheKey{number: number}, size, size/100+1, func() (client.Checkpoint, error) {
 					restores++
 					return client.Checkpoint{State: []byte("x")}, nil
 				}); err != nil {
@@ -36,9 +36,9 @@ func TestShelf(t *testing.T) {
 		expect("a second state", 2, 10, 1)
 		expect("a third state", 3, 10, 1)
 		expect("a state without room", 4, 10, 10)
-		time.Sleep(2 * crowdedTime)
+		time.Sleep(2 * minCacheIdle)
 		expect("after the others paused", 4, 10, 1)
-		time.Sleep(2 * shelfTime)
+		time.Sleep(2 * cacheTTL)
 		if s.mu.Lock(); s.bytes != 0 || len(s.states) != 0 {
 			t.Errorf("%d bytes stay", s.bytes)
 		}

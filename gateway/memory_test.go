@@ -16,7 +16,7 @@ import (
 
 // Claim: every restored state counts against the node's memory limit, including its assembly
 // buffers, even if it is only the base of a save.
-func TestServer_RestoresTakeRoom(t *testing.T) {
+func TestServer_RestoresReserveMemory(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const size = 2 << 20
 		c := simtest.StartCluster(t, 1, simtest.InMemory)

@@ -134,7 +134,7 @@ func fail(w http.ResponseWriter, r *http.Request, err error) {
 	if p.Status == http.StatusUnauthorized {
 		h.Set("WWW-Authenticate", "Bearer")
 	}
-	allowWrite(w, patience) // the request's deadline may have passed during a long wait
+	allowWrite(w, ioTimeout) // the request's deadline may have passed during a long wait
 	w.WriteHeader(p.Status)
 	if r.Method != http.MethodHead {
 		_, _ = w.Write(encode(p)) // the client may have disconnected

@@ -36,7 +36,7 @@ func teach(t *testing.T, agent *client.Agent, count int, latency float64) (odd i
 // Claim: normal sets are not flagged, every outlier is, even after a slow first call, and a lasting
 // change becomes normal. An agent with anomalies is listed even without a version. Invalid sets are
 // rejected.
-func TestMetrics_AreJudged(t *testing.T) {
+func TestMetrics_AreScored(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		cluster.Eventually("the feature level", func() error {

@@ -22,7 +22,7 @@ const (
 	maxStates     = 256
 	maxStateBytes = 1 << 30
 	// maxRequestBytes limits the memory of one request.
-	mostOfOne = maxStateBytes / 4 * 3
+	maxRequestBytes = maxStateBytes / 4 * 3
 	// smallShare reserves a sixteenth of the memory for states of at most one piece.
 	smallShare = 16
 	// maxJSON limits a body that is not a state.
@@ -31,33 +31,33 @@ const (
 	piece = 1 << 20
 	// ioTimeout is the time that a client gets to send the next step bytes of a body, or to read a
 	// short response.
-	patience = 10 * time.Second
-	step     = 64 << 10
+	ioTimeout = 10 * time.Second
+	step      = 64 << 10
 	// longWriteTimeout applies to each step of a long response, because the kernel accepts no more
 	// data until it has sent a megabyte or two.
-	longPatience = time.Minute
+	longWriteTimeout = time.Minute
 	// fastUploadTime is the time, in addition to ioTimeout, within which a body must be on track to
 	// finish in order to keep its full reservation.
-	brisk = time.Minute
+	fastUploadTime = time.Minute
 )
 
 // stateLimiter limits the total resources of requests. One identity may use seven eighths of what
 // the others leave free.
-type load struct {
+type stateLimiter struct {
 	requests, bytes *flowcontrol.Places
 	// large also counts each request's bytes beyond one piece, against a lower limit.
 	large *flowcontrol.Places
 }
 
-func newLoad(requests, bytes int) *load {
+func newStateLimiter(requests, bytes int) *stateLimiter {
 	const weight = 7
-	return &load{flowcontrol.NewPlaces(requests, weight), flowcontrol.NewPlaces(bytes, weight), flowcontrol.NewPlaces(bytes-bytes/smallShare, weight)}
+	return &stateLimiter{flowcontrol.NewPlaces(requests, weight), flowcontrol.NewPlaces(bytes, weight), flowcontrol.NewPlaces(bytes-bytes/smallShare, weight)}
 }
 
 // reservation is the part of a stateLimiter that one request holds. Only the request's goroutine
 // uses it.
-type share struct {
-	load     *load
+type reservation struct {
+	load     *stateLimiter
 	identity string
 	bytes    int
 }
@@ -68,18 +68,18 @@ var errLoad error = &hawser.Error{
 
 // begin admits a request from an identity. The caller must call end on the result, even after an
 // error.
-func (l *load) begin(identity string) (*share, error) {
+func (l *stateLimiter) begin(identity string) (*reservation, error) {
 	if !l.requests.Take(identity, 1) {
-		return &share{}, errLoad
+		return &reservation{}, errLoad
 	}
-	return &share{load: l, identity: identity}, nil
+	return &reservation{load: l, identity: identity}, nil
 }
 
 // beyondPiece returns how many of the bytes that a request holds count as large.
 func beyondPiece(bytes int) int { return max(bytes-piece, 0) }
 
 // grow reserves n more bytes.
-func (s *share) grow(n int) error {
+func (s *reservation) grow(n int) error {
 	if n <= 0 {
 		return nil
 	}
@@ -96,7 +96,7 @@ func (s *share) grow(n int) error {
 }
 
 // shrink releases n bytes that grow reserved.
-func (s *share) shrink(n int) {
+func (s *reservation) shrink(n int) {
 	s.load.large.Release("", beyondPiece(s.bytes)-beyondPiece(s.bytes-n))
 	s.load.bytes.Release(s.identity, n)
 	s.bytes -= n
@@ -104,8 +104,8 @@ func (s *share) shrink(n int) {
 
 // Restoring implements flowcontrol.Room. It reserves no more than a request can get on an idle
 // node, so that every state can be restored.
-func (s *share) Restoring(state, work int) (done func(keeps bool), err error) {
-	all := max(min(state+work, mostOfOne-s.bytes), 0)
+func (s *reservation) Restoring(state, work int) (done func(keeps bool), err error) {
+	all := max(min(state+work, maxRequestBytes-s.bytes), 0)
 	if err := s.grow(all); err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (s *share) Restoring(state, work int) (done func(keeps bool), err error) {
 }
 
 // end releases the whole reservation. It is idempotent.
-func (s *share) end() {
+func (s *reservation) end() {
 	if s.load != nil {
 		s.shrink(s.bytes)
 		s.load.requests.Release(s.identity, 1)
@@ -129,8 +129,8 @@ func (s *share) end() {
 // bufferSize returns the buffer size for a body of which sent bytes have arrived in the time took.
 // A client first gets one piece, and then its announced length. A slow client gets only twice what
 // it has sent, because otherwise a few slow clients could block other large states for hours.
-func roomFor(sent int, announced int64, took time.Duration) int {
-	if sent >= piece && announced > 0 && (took-patience).Seconds() < brisk.Seconds()*float64(sent)/float64(announced) {
+func bufferSize(sent int, announced int64, took time.Duration) int {
+	if sent >= piece && announced > 0 && (took-ioTimeout).Seconds() < fastUploadTime.Seconds()*float64(sent)/float64(announced) {
 		return int(announced) + 1 // one extra byte to detect EOF
 	}
 	return max(2*sent, piece)
@@ -138,7 +138,7 @@ func roomFor(sent int, announced int64, took time.Duration) int {
 
 // readBody reads a body of at most limit bytes, or returns errLoad if memory is unavailable. After
 // an error the read deadline stays set, because the server drains the body before it responds.
-func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]byte, error) {
+func readBody(w http.ResponseWriter, r *http.Request, s *reservation, limit int) ([]byte, error) {
 	if r.ContentLength > int64(limit) {
 		return nil, tooLarge(r, limit)
 	}
@@ -149,7 +149,7 @@ func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]by
 	control, tracked := http.NewResponseController(w), progressOf(r.Context())
 	var body []byte
 	for due, began := 0, time.Now(); ; {
-		if room := min(roomFor(len(body), r.ContentLength, time.Since(began)), expected+1); len(body) == cap(body) || room < cap(body) {
+		if room := min(bufferSize(len(body), r.ContentLength, time.Since(began)), expected+1); len(body) == cap(body) || room < cap(body) {
 			if err := s.grow(room - cap(body)); err != nil {
 				return nil, err
 			}
@@ -157,7 +157,7 @@ func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]by
 			body = append(make([]byte, 0, room), body...)
 		}
 		if len(body) >= due {
-			_ = control.SetReadDeadline(time.Now().Add(patience)) // fails in tests without a real connection
+			_ = control.SetReadDeadline(time.Now().Add(ioTimeout)) // fails in tests without a real connection
 			due = len(body) + step
 		}
 		tracked.wait()
@@ -183,7 +183,7 @@ func writeBody(w http.ResponseWriter, r *http.Request, body []byte) error {
 	tracked := progressOf(r.Context())
 	for next := range slices.Chunk(body, step) {
 		if len(body) > step {
-			allowWrite(w, longPatience)
+			allowWrite(w, longWriteTimeout)
 		}
 		tracked.wait()
 		if _, err := w.Write(next); err != nil {

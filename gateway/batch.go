@@ -230,11 +230,11 @@ func (p *parts) write(w http.ResponseWriter, r *http.Request) {
 		if p.state = nil; i > 0 {
 			head, state, _ = p.fetch(r.Context(), i) // head reports the error
 		}
-		allowWrite(w, longPatience)
+		allowWrite(w, longWriteTimeout)
 		if writeBody(w, r, encode(head)) != nil || writeBody(w, r, state) != nil {
 			return
 		}
-		held := p.request.share
+		held := p.request.reservation
 		held.shrink(max(held.bytes-len(p.last.State), 0))
 	}
 }

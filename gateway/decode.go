@@ -60,7 +60,7 @@ func parametersOf(t reflect.Type) parameters {
 
 // decode fills in from the request. It rejects unknown parameters, because a misspelled
 // precondition would otherwise be ignored silently.
-func (p parameters) decode(w http.ResponseWriter, r *http.Request, in reflect.Value, held *share) error {
+func (p parameters) decode(w http.ResponseWriter, r *http.Request, in reflect.Value, held *reservation) error {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return refuse(hawser.CodeInvalid, r, "the query is malformed: "+err.Error())
@@ -119,7 +119,7 @@ func (p parameters) checkNames(r *http.Request, query url.Values) error {
 	return nil
 }
 
-func (p parameters) readBody(w http.ResponseWriter, r *http.Request, in reflect.Value, held *share) error {
+func (p parameters) readBody(w http.ResponseWriter, r *http.Request, in reflect.Value, held *reservation) error {
 	if encoding := r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
 		return refuse(hawser.CodeInvalid, r, "send the body without Content-Encoding; the node packs states itself")
 	}

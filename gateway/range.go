@@ -21,16 +21,16 @@ import (
 const (
 	// maxCacheBytes limits the total size of the cache, and minCachedSize is the smallest state
 	// that is cached.
-	shelfBytes   = 2 * hawser.MaxStateSize
-	leastShelved = 64 << 10
+	maxCacheBytes = 2 * hawser.MaxStateSize
+	minCachedSize = 64 << 10
 	// A state is evicted after cacheTTL without a reader, or after minCacheIdle if another state
 	// needs the space.
-	shelfTime, crowdedTime = 30 * time.Second, 2 * time.Second
+	cacheTTL, minCacheIdle = 30 * time.Second, 2 * time.Second
 )
 
 // cacheKey identifies a version and its reader. Each reader restores the version once, so that the
 // audit log and the traffic limits count that reader.
-type shelfKey struct {
+type cacheKey struct {
 	agent         hawser.AgentID
 	number        uint64
 	state, reader hawser.Hash
@@ -38,13 +38,13 @@ type shelfKey struct {
 
 // stateCache holds states that are being read in ranges. Its zero value is empty. It is safe for
 // concurrent use.
-type shelf struct {
+type stateCache struct {
 	mu     sync.Mutex // guards the fields below, and used and served of each entry
-	states map[shelfKey]*shelved
+	states map[cacheKey]*cacheEntry
 	bytes  int64
 }
 
-type shelved struct {
+type cacheEntry struct {
 	// ready is closed when cp or err is set.
 	ready chan struct{}
 	cp    client.Checkpoint
@@ -57,7 +57,7 @@ type shelved struct {
 
 // read returns a state of size bytes, of which the caller will send n. It calls restore unless the
 // state is cached. An entry is evicted once it has served as many bytes as its size.
-func (s *shelf) read(ctx context.Context, key shelfKey, size, n int64, restore func() (client.Checkpoint, error)) (client.Checkpoint, error) {
+func (s *stateCache) read(ctx context.Context, key cacheKey, size, n int64, restore func() (client.Checkpoint, error)) (client.Checkpoint, error) {
 	state, isNew := s.find(key, size, n)
 	switch {
 	case state == nil:
@@ -81,23 +81,23 @@ func (s *shelf) read(ctx context.Context, key shelfKey, size, n int64, restore f
 }
 
 // find returns or creates the entry for a state. It returns nil if the cache is full.
-func (s *shelf) find(key shelfKey, size, n int64) (state *shelved, isNew bool) {
+func (s *stateCache) find(key cacheKey, size, n int64) (state *cacheEntry, isNew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if state = s.states[key]; state == nil {
-		if !s.makeRoomLocked(size) {
+		if !s.evictLocked(size) {
 			return nil, false
 		}
-		state, isNew = &shelved{ready: make(chan struct{}), size: size}, true
-		state.expiry = time.AfterFunc(shelfTime, func() { s.remove(key, state) })
+		state, isNew = &cacheEntry{ready: make(chan struct{}), size: size}, true
+		state.expiry = time.AfterFunc(cacheTTL, func() { s.remove(key, state) })
 		if s.states == nil {
-			s.states = map[shelfKey]*shelved{}
+			s.states = map[cacheKey]*cacheEntry{}
 		}
 		s.states[key] = state
 		s.bytes += size
 	}
 	state.used = time.Now()
-	state.expiry.Reset(shelfTime)
+	state.expiry.Reset(cacheTTL)
 	if state.served += n; state.served >= size {
 		s.removeLocked(key, state)
 	}
@@ -106,29 +106,29 @@ func (s *shelf) find(key shelfKey, size, n int64) (state *shelved, isNew bool) {
 
 // evictLocked evicts idle entries and reports whether size bytes fit. It keeps entries in use,
 // because readers that evict each other would need a full restore for every range.
-func (s *shelf) makeRoomLocked(size int64) bool {
+func (s *stateCache) evictLocked(size int64) bool {
 	for key, state := range s.states {
-		if s.bytes+size <= shelfBytes {
+		if s.bytes+size <= maxCacheBytes {
 			break
 		}
 		select {
 		case <-state.ready:
-			if time.Since(state.used) > crowdedTime {
+			if time.Since(state.used) > minCacheIdle {
 				s.removeLocked(key, state)
 			}
 		default:
 		}
 	}
-	return s.bytes+size <= shelfBytes
+	return s.bytes+size <= maxCacheBytes
 }
 
-func (s *shelf) remove(key shelfKey, state *shelved) {
+func (s *stateCache) remove(key cacheKey, state *cacheEntry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.removeLocked(key, state)
 }
 
-func (s *shelf) removeLocked(key shelfKey, state *shelved) {
+func (s *stateCache) removeLocked(key cacheKey, state *cacheEntry) {
 	if s.states[key] == state {
 		state.expiry.Stop()
 		delete(s.states, key)
@@ -137,7 +137,7 @@ func (s *shelf) removeLocked(key shelfKey, state *shelved) {
 }
 
 // clear empties the cache.
-func (s *shelf) clear() {
+func (s *stateCache) clear() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, state := range s.states {
@@ -152,15 +152,15 @@ func (s *Server) restorePiece(ctx context.Context, in *restoreRequest) (*stateAn
 	a := in.agent()
 	v, err := s.find(ctx, a, in)
 	n := min(in.Range.end, v.Size) - in.Range.first
-	if err != nil || v.State != hawser.VersionLive || v.Size < leastShelved || n == v.Size || !keepsRange(in.IfRange, v.Number) {
+	if err != nil || v.State != hawser.VersionLive || v.Size < minCachedSize || n == v.Size || !keepsRange(in.IfRange, v.Number) {
 		return nil, nil //nolint:nilerr,nilnil // the normal restore reports any error
 	}
 	out, err := s.answerState(a, v, in)
 	if err != nil || out.unchanged || n <= 0 {
 		return out, err
 	}
-	caller := sha256.Sum256(fmt.Append(nil, ctx.Value(proofKey{})))
-	cp, err := s.pieces.read(ctx, shelfKey{a.ID(), v.Number, v.SHA256, caller}, v.Size, n, func() (client.Checkpoint, error) {
+	caller := sha256.Sum256(fmt.Append(nil, ctx.Value(credentialsKey{})))
+	cp, err := s.rangeCache.read(ctx, cacheKey{a.ID(), v.Number, v.SHA256, caller}, v.Size, n, func() (client.Checkpoint, error) {
 		whole := &restoreRequest{named: in.named, reading: in.reading, carrying: in.carrying, Version: v.Number}
 		found, err := s.restoreFrom(ctx, whole, client.Checkpoint{}, false)
 		if err != nil {
