@@ -16,7 +16,7 @@ import (
 
 // reverifyBytes is the average number of bytes of an archive that a node verifies again per
 // interval. A small archive is verified in every interval, and a large one in every nth.
-const reread = 256 << 20
+const reverifyBytes = 256 << 20
 
 // isCurrent reports whether f makes a new archive unnecessary: f contains the cluster's current
 // data, uses the node's newest key, and is undamaged.
@@ -63,7 +63,7 @@ func (s *Schedule) check(ctx context.Context, f backupstore.File, secrets encryp
 
 // verify verifies an archive, unless this node has verified it recently.
 func (s *Schedule) verify(ctx context.Context, f backupstore.File, a *snapshot.Archive) error {
-	if at, ok := s.verified[f.Name]; ok && time.Since(at)/time.Duration(1+f.Size/reread) < s.cfg.Every {
+	if at, ok := s.verified[f.Name]; ok && time.Since(at)/time.Duration(1+f.Size/reverifyBytes) < s.cfg.Every {
 		return nil
 	}
 	if err := backupstore.Verify(ctx, a, s.cfg.Rest); err != nil {

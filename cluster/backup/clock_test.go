@@ -21,15 +21,15 @@ var otherHeader = archiveOf(snapshot.Header{Generation: 1, Revision: 21, Created
 
 // stocked returns a shelf with the eight archives of the last two days of a cluster whose clock is
 // ahead of the nodes' own. The next archive is due in an hour.
-func stocked(ahead time.Duration) (s *shelf, names []string) {
-	s = &shelf{files: map[string]*item{}, ahead: ahead}
+func stocked(ahead time.Duration) (s *memLocation, names []string) {
+	s = &memLocation{files: map[string]*item{}, ahead: ahead}
 	for i := range 8 {
 		names = append(names, s.put(time.Now().Add(ahead-5*time.Hour-time.Duration(i)*6*time.Hour)))
 	}
 	return s, names
 }
 
-func (s *shelf) left(names []string) (n int) {
+func (s *memLocation) left(names []string) (n int) {
 	for _, name := range names {
 		if s.has(name) {
 			n++
@@ -87,7 +87,7 @@ func TestSchedule_AllClocksJump(t *testing.T) {
 // Archives from the future are told. They delay no archive, stay, and make no other one go.
 func TestSchedule_ArchivesFromTheFuture(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{files: map[string]*item{}}
+		s := &memLocation{files: map[string]*item{}}
 		var old, future []string
 		for i := range 3 {
 			old = append(old, s.put(time.Now().AddDate(0, 0, -10-i)))
@@ -161,7 +161,7 @@ func TestSchedule_KeepsTheStateOfAnIdleTime(t *testing.T) {
 // An idle cluster writes archives until there are three.
 func TestSchedule_UnchangedFromTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{files: map[string]*item{}, idle: true}
+		s := &memLocation{files: map[string]*item{}, idle: true}
 		n := start(s, 0, 0)
 		defer n.Close()
 		time.Sleep(3 * day)
@@ -175,13 +175,13 @@ func TestSchedule_UnchangedFromTheStart(t *testing.T) {
 // measure nor remove it. One that cannot be measured may be growing, and stays for a day.
 func TestSchedule_Leftovers(t *testing.T) {
 	for name, test := range map[string]struct {
-		s       *shelf
+		s       *memLocation
 		dated   time.Duration
 		removed time.Duration
 	}{
-		"from the future": {&shelf{}, 32 * day, time.Hour},
-		"unmeasured":      {&shelf{unmeasured: errors.New("denied")}, 0, 25 * time.Hour},
-		"stuck":           {&shelf{stuck: true}, 0, 0},
+		"from the future": {&memLocation{}, 32 * day, time.Hour},
+		"unmeasured":      {&memLocation{unmeasured: errors.New("denied")}, 0, 25 * time.Hour},
+		"stuck":           {&memLocation{stuck: true}, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, leftover := test.s, backupstore.Name(cluster, time.Now().Add(-time.Minute))
@@ -203,7 +203,7 @@ func TestSchedule_Leftovers(t *testing.T) {
 func TestSchedule_GrowingUploadStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		name := backupstore.Name(cluster, time.Now())
-		s := &shelf{files: map[string]*item{name: {changed: time.Now().Add(-32 * day)}}}
+		s := &memLocation{files: map[string]*item{name: {changed: time.Now().Add(-32 * day)}}}
 		n := start(s, 1, 0)
 		defer n.Close()
 		for range 60 {

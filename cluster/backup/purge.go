@@ -26,9 +26,9 @@ type Purges interface {
 	Close() error
 }
 
-// round is one pass that removes purged agents from archives. The newest archive contains no agent
+// purgeRound is one pass that removes purged agents from archives. The newest archive contains no agent
 // that was purged before that archive was current, so a round rewrites only the other archives.
-type round struct {
+type purgeRound struct {
 	after   string    // name of the newest archive
 	current time.Time // cluster time at which the newest archive contained all data
 	begun   time.Time
@@ -51,7 +51,7 @@ func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 	if err = errors.Join(err, purges.Close()); err != nil {
 		return err
 	}
-	next := round{after: l.newest().Name, current: s.Status().Current, begun: time.Now(), count: count, clean: map[string]uint64{}, stuck: map[string]error{}}
+	next := purgeRound{after: l.newest().Name, current: s.Status().Current, begun: time.Now(), count: count, clean: map[string]uint64{}, stuck: map[string]error{}}
 	if count > 0 {
 		for _, f := range l.complete {
 			switch {
@@ -67,15 +67,15 @@ func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 	return nil
 }
 
-// takeOut removes purged agents from one archive, and reports whether more archives remain.
+// purgeNextArchive removes purged agents from one archive, and reports whether more archives remain.
 // isCurrent means that the newest archive made a new one unnecessary, which starts a round just as
 // a new archive does.
-func (s *Schedule) takeOut(ctx context.Context, l listing, isCurrent bool) (more bool, err error) {
+func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bool) (more bool, err error) {
 	isNew := s.round.after != l.newest().Name || isCurrent && time.Since(s.round.begun) >= s.cfg.Every
 	if len(s.round.left) == 0 && len(l.past) > 0 && isNew {
 		err = s.beginRound(ctx, l)
 	}
-	defer s.tellRound()
+	defer s.updatePurgeStatus()
 	r := &s.round
 	if err != nil || len(r.left) == 0 {
 		return false, err
@@ -111,8 +111,8 @@ func (s *Schedule) takeOut(ctx context.Context, l listing, isCurrent bool) (more
 	return len(r.left) > 0, nil
 }
 
-// tellRound records the round's progress and problems in the status.
-func (s *Schedule) tellRound() {
+// updatePurgeStatus records the round's progress and problems in the status.
+func (s *Schedule) updatePurgeStatus() {
 	r, text := &s.round, ""
 	if names := slices.Sorted(maps.Keys(r.stuck)); len(names) > 0 {
 		text = fmt.Sprintf("%d archives in %s still have agents that were purged. %s: %v", len(names), s.cfg.To, names[0], r.stuck[names[0]])

@@ -21,7 +21,7 @@ var held = archiveOf(snapshot.Header{Generation: 1, Revision: 10, CreatedAt: tim
 	&snapshot.Agent{ID: hawser.AgentID{Namespace: "default", Name: "purged"}, Head: 2, Floor: 2, Deleted: 1})
 
 // putHeld puts archives with the agent onto the shelf. The newest is an hour old.
-func (s *shelf) putHeld(n int) {
+func (s *memLocation) putHeld(n int) {
 	for i := range n {
 		at := time.Now().Add(-time.Hour - time.Duration(i)*6*time.Hour)
 		s.files[backupstore.Name(cluster, at)] = &item{Buffer: *bytes.NewBuffer(bytes.Clone(held)), shelf: s, complete: true}
@@ -29,7 +29,7 @@ func (s *shelf) putHeld(n int) {
 }
 
 // holding counts the archives with the agent.
-func (s *shelf) holding(t *testing.T) (n int) {
+func (s *memLocation) holding(t *testing.T) (n int) {
 	t.Helper()
 	complete, _, err := backupstore.List(t.Context(), s, cluster)
 	if err != nil {
@@ -65,7 +65,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // the next one goes on. No archive is lost, and what was done is not done again.
 func TestSchedule_Purges(t *testing.T) {
 	testutil.Medium(t)
-	s := &shelf{files: map[string]*item{}, purges: 1, every: 2 * time.Second}
+	s := &memLocation{files: map[string]*item{}, purges: 1, every: 2 * time.Second}
 	s.putHeld(6)
 	nodes := []*node{start(s, 0, 0), start(s, 1, 0)}
 	eventually(t, "the first node begins", func() bool { return nodes[0].works() > 0 })
@@ -100,7 +100,7 @@ func (n *node) works() (rested int) {
 
 // An archive that cannot be written anew stays as it is and is told; the others are done.
 func TestSchedule_PurgesNoDamaged(t *testing.T) {
-	s := &shelf{files: map[string]*item{}, purges: 1, every: 2 * time.Second}
+	s := &memLocation{files: map[string]*item{}, purges: 1, every: 2 * time.Second}
 	s.putHeld(4)
 	complete, _, err := backupstore.List(t.Context(), s, cluster)
 	if err != nil {
@@ -123,7 +123,7 @@ func TestSchedule_PurgesNoDamaged(t *testing.T) {
 // A purge needs no new archive in a cluster that is otherwise unchanged, and reaches archives from the future.
 func TestSchedule_PurgesWhileIdle(t *testing.T) {
 	testutil.Medium(t)
-	s := &shelf{files: map[string]*item{}, every: time.Second, idle: true}
+	s := &memLocation{files: map[string]*item{}, every: time.Second, idle: true}
 	s.putHeld(2)
 	s.files[backupstore.Name(cluster, time.Now().Add(1000*time.Hour))] = &item{Buffer: *bytes.NewBuffer(bytes.Clone(held)), shelf: s, complete: true}
 	s.put(time.Now().Add(-time.Minute))

@@ -12,20 +12,20 @@ import (
 )
 
 const (
-	// catchUp is the max time span of archives, in intervals, that a node removes at once. A
+	// maxPruneIntervals is the max time span of archives, in intervals, that a node removes at once. A
 	// cluster-wide clock error must therefore last for days before it costs most of the archives.
-	catchUp = 4
-	// usualGap is the max number of intervals between two archives, unless the cluster was idle or
+	maxPruneIntervals = 4
+	// maxGapIntervals is the max number of intervals between two archives, unless the cluster was idle or
 	// down.
-	usualGap = 2
-	// maxApart is the largest difference between the node's clock and the cluster's clock that
+	maxGapIntervals = 2
+	// maxClockSkew is the largest difference between the node's clock and the cluster's clock that
 	// causes no warning.
-	maxApart = time.Minute
+	maxClockSkew = time.Minute
 	// An unfinished archive that has not grown for this long counts as abandoned. The second limit
 	// applies if the location does not report the size of unfinished archives.
-	abandoned, abandonedUnseen = 10 * time.Minute, 24 * time.Hour
-	// leastPatience is the min time for which a stalled upload keeps other nodes from writing.
-	leastPatience = 30 * time.Second
+	abandonedAfter, unmeasuredAbandonedAfter = 10 * time.Minute, 24 * time.Hour
+	// minStallTimeout is the min time for which a stalled upload keeps other nodes from writing.
+	minStallTimeout = 30 * time.Second
 )
 
 // earlier returns the earlier of the cluster's time and the node's time. A file counts as too old
@@ -37,15 +37,15 @@ func earlier(cluster time.Time) time.Time {
 	return cluster
 }
 
-// warnOfClocks warns about archives dated in the future, and about skew between the node's clock
+// warnClockSkew warns about archives dated in the future, and about skew between the node's clock
 // and the cluster's clock.
-func (s *Schedule) warnOfClocks(future []backupstore.File, now time.Time) {
-	isApart := time.Since(now).Abs() > maxApart
-	if isApart && !s.isApart {
+func (s *Schedule) warnClockSkew(future []backupstore.File, now time.Time) {
+	hasClockSkew := time.Since(now).Abs() > maxClockSkew
+	if hasClockSkew && !s.hasClockSkew {
 		s.cfg.Logger.Warn("this machine's clock differs from the cluster's; archives get the cluster's time, and go only when both clocks call them old",
 			"clock", time.Now().UTC(), "cluster_clock", now.UTC())
 	}
-	s.isApart = isApart
+	s.hasClockSkew = hasClockSkew
 	text := ""
 	if len(future) > 0 {
 		text = fmt.Sprintf("archives in %s have a date in the future: %d, such as %s", s.cfg.To, len(future), future[0].Name)
@@ -70,7 +70,7 @@ func (s *Schedule) prune(ctx context.Context, l listing, grace time.Duration) er
 		return err
 	}
 	removed, left, err := backupstore.Prune{
-		Before: before, Span: catchUp * s.cfg.Every, Gap: usualGap * s.cfg.Every,
+		Before: before, Span: maxPruneIntervals * s.cfg.Every, Gap: maxGapIntervals * s.cfg.Every,
 		Check: func(f backupstore.File, thorough bool) error { return s.check(ctx, f, secrets, thorough) },
 	}.In(ctx, s.cfg.To, l.past)
 	if removed > 0 {
@@ -93,11 +93,11 @@ type upload struct {
 	warned bool
 }
 
-// tidy removes abandoned unfinished archives, and reports whether an archive is being written. It
+// removeAbandoned removes abandoned unfinished archives, and reports whether an archive is being written. It
 // relies on the growth that this node has observed, because the location has its own clock. A
 // leftover file never blocks this node's writes for long, even if the file cannot be removed.
-func (s *Schedule) tidy(ctx context.Context, unfinished []backupstore.File, now time.Time) (growing bool) {
-	patience := min(max(s.cfg.Every, leastPatience), abandoned)
+func (s *Schedule) removeAbandoned(ctx context.Context, unfinished []backupstore.File, now time.Time) (growing bool) {
+	stallTimeout := min(max(s.cfg.Every, minStallTimeout), abandonedAfter)
 	uploads := make(map[string]upload, len(unfinished))
 	for _, f := range unfinished {
 		u, known := s.uploads[f.Unfinished]
@@ -107,13 +107,13 @@ func (s *Schedule) tidy(ctx context.Context, unfinished []backupstore.File, now 
 		if !known || f.Size > u.size {
 			u = upload{size: f.Size, since: time.Now(), grew: known}
 		}
-		still, dated, limit := time.Since(u.since), earlier(now).Sub(f.Changed), abandoned
+		still, dated, limit := time.Since(u.since), earlier(now).Sub(f.Changed), abandonedAfter
 		if f.Unmeasured != nil {
-			limit = abandonedUnseen
+			limit = unmeasuredAbandonedAfter
 		}
 		switch {
-		case still < patience:
-			growing = growing || u.grew || dated < abandoned
+		case still < stallTimeout:
+			growing = growing || u.grew || dated < abandonedAfter
 		case max(still, dated) >= limit:
 			if err := s.cfg.To.Remove(ctx, f); err == nil {
 				s.cfg.Logger.Info("unfinished archive removed", "to", s.cfg.To.String(), "name", f.Name)

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// mostPause is the max time between two polls of the backup location.
-	mostPause = 5 * time.Minute
-	// looks is the min number of polls between two archives.
-	looks = 20
+	// maxPollInterval is the max time between two polls of the backup location.
+	maxPollInterval = 5 * time.Minute
+	// minPollsPerInterval is the min number of polls between two archives.
+	minPollsPerInterval = 20
 )
 
 // Config configures a [Schedule]. All fields except Keep are required.
@@ -91,9 +91,9 @@ type Schedule struct {
 	// verified maps an archive's name to the time when this node last verified it.
 	verified map[string]time.Time
 	uploads  map[string]upload
-	round    round
-	// isApart is set if the node's clock differed from the cluster's clock at the last poll.
-	isApart bool
+	round    purgeRound
+	// hasClockSkew is set if the node's clock differed from the cluster's clock at the last poll.
+	hasClockSkew bool
 
 	mu     sync.Mutex
 	status Status
@@ -106,12 +106,12 @@ func Start(cfg Config) *Schedule {
 	s := &Schedule{cfg: cfg, pruned: time.Now(), current: time.Now(), verified: map[string]time.Time{}}
 	s.tasks.Go(func(ctx context.Context) {
 		for ctx.Err() == nil {
-			more, err := s.look(ctx)
+			more, err := s.poll(ctx)
 			if ctx.Err() == nil {
-				s.note(err)
+				s.recordResult(err)
 			}
 			if !more {
-				async.Sleep(ctx, s.pause())
+				async.Sleep(ctx, s.pollInterval())
 			}
 		}
 	})
@@ -158,10 +158,12 @@ func (s *Schedule) Overdue() string {
 	return text
 }
 
-func (s *Schedule) pause() time.Duration { return min(s.cfg.Every/looks, mostPause) }
+func (s *Schedule) pollInterval() time.Duration {
+	return min(s.cfg.Every/minPollsPerInterval, maxPollInterval)
+}
 
-// note records the result of a poll.
-func (s *Schedule) note(err error) {
+// recordResult records the result of a poll.
+func (s *Schedule) recordResult(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status.Err = err
@@ -171,9 +173,9 @@ func (s *Schedule) note(err error) {
 	}
 }
 
-// saw records the newest archive, which is zero if there is none. isCurrent means that the archive
+// recordNewest records the newest archive, which is zero if there is none. isCurrent means that the archive
 // contains all current data.
-func (s *Schedule) saw(newest backupstore.File, now time.Time, isCurrent bool) {
+func (s *Schedule) recordNewest(newest backupstore.File, now time.Time, isCurrent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if newest.Name != s.status.Newest.Name {
@@ -203,28 +205,28 @@ func (l listing) newest() backupstore.File {
 	return l.past[0]
 }
 
-// look writes an archive if one is due and it is this node's turn. Otherwise it removes old
+// poll writes an archive if one is due and it is this node's turn. Otherwise it removes old
 // archives, or removes purged agents from one archive. It reports whether it should be called again
 // immediately.
-func (s *Schedule) look(ctx context.Context) (more bool, err error) {
+func (s *Schedule) poll(ctx context.Context) (more bool, err error) {
 	before, able := s.cfg.Turn()
 	if !able {
 		s.due = time.Time{}
-		return false, s.glance(ctx)
+		return false, s.pollOffline(ctx)
 	}
 	l, unfinished, err := s.list(ctx)
 	if err != nil {
 		return false, err
 	}
-	growing := s.tidy(ctx, unfinished, l.now)
+	growing := s.removeAbandoned(ctx, unfinished, l.now)
 	if growing {
 		s.changed = time.Now()
 	}
-	isCurrent, err := s.noteIfDue(ctx, l)
+	isCurrent, err := s.checkDue(ctx, l)
 	if err != nil || growing {
 		return false, err
 	}
-	wait := time.Duration(2*before) * s.pause()
+	wait := time.Duration(2*before) * s.pollInterval()
 	if !s.due.IsZero() && time.Since(s.due) >= wait {
 		err := s.write(ctx)
 		return err == nil, err
@@ -236,12 +238,12 @@ func (s *Schedule) look(ctx context.Context) (more bool, err error) {
 	if len(s.round.left) == 0 && time.Since(s.changed) < wait {
 		return false, nil
 	}
-	return s.takeOut(ctx, l, isCurrent)
+	return s.purgeNextArchive(ctx, l, isCurrent)
 }
 
-// glance records the newest archive while the node cannot reach the cluster. It does not decide
+// pollOffline records the newest archive while the node cannot reach the cluster. It does not decide
 // whether an archive is due or too old.
-func (s *Schedule) glance(ctx context.Context) error {
+func (s *Schedule) pollOffline(ctx context.Context) error {
 	complete, _, err := backupstore.List(ctx, s.cfg.To, s.cfg.Cluster())
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -267,20 +269,20 @@ func (s *Schedule) list(ctx context.Context) (l listing, unfinished []backupstor
 	})
 	var future []backupstore.File
 	future, l.past = backupstore.SplitAt(l.complete, l.now)
-	s.warnOfClocks(future, l.now)
+	s.warnClockSkew(future, l.now)
 	return l, unfinished, nil
 }
 
-// noteIfDue records whether an archive is due, and reports whether the newest archive is old but
+// checkDue records whether an archive is due, and reports whether the newest archive is old but
 // still up to date. Until the location holds backupstore.Spared archives, an archive is due even if
 // the data is unchanged, so that no cluster depends on a single file.
-func (s *Schedule) noteIfDue(ctx context.Context, l listing) (isCurrent bool, err error) {
+func (s *Schedule) checkDue(ctx context.Context, l listing) (isCurrent bool, err error) {
 	newest := l.newest()
 	isOld := newest.Name == "" || l.now.Sub(newest.At) >= s.cfg.Every
 	if isOld && len(l.past) >= backupstore.Spared && (s.due.IsZero() || newest.Name != s.Status().Newest.Name) {
 		isCurrent, err = s.isCurrent(ctx, newest)
 	}
-	s.saw(newest, l.now, isCurrent)
+	s.recordNewest(newest, l.now, isCurrent)
 	if isOld && !isCurrent && err == nil && s.due.IsZero() {
 		s.due = time.Now()
 	}
@@ -315,13 +317,13 @@ func (s *Schedule) write(ctx context.Context) error {
 		// Remove the file. Otherwise it would count as a recent archive and delay the next one.
 		return errors.Join(fmt.Errorf("the new archive cannot be read back: %w", err), s.cfg.To.Remove(ctx, made))
 	}
-	s.saw(made, l.now, false)
-	s.wrote(took)
+	s.recordNewest(made, l.now, false)
+	s.recordWrite(took)
 	s.cfg.Logger.Info("archive written", "to", s.cfg.To.String(), "name", name, "bytes", made.Size, "duration", took.Round(time.Millisecond))
 	return s.prune(ctx, l, 0)
 }
 
-func (s *Schedule) wrote(took time.Duration) {
+func (s *Schedule) recordWrite(took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status.Took = took

@@ -49,8 +49,8 @@ func archiveOf(h snapshot.Header, items ...snapshot.Item) []byte {
 	return b.Bytes()
 }
 
-// shelf is a place in memory, with the clock of the test.
-type shelf struct {
+// memLocation is a place in memory, with the clock of the test.
+type memLocation struct {
 	mu    sync.Mutex
 	files map[string]*item
 	// broken is the error of all calls.
@@ -66,14 +66,14 @@ type shelf struct {
 	unmeasured error
 }
 
-func (s *shelf) set(change func()) {
+func (s *memLocation) set(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change()
 }
 
 // put puts a good archive with a date onto the shelf, and returns its name.
-func (s *shelf) put(at time.Time) string {
+func (s *memLocation) put(at time.Time) string {
 	name := backupstore.Name(cluster, at)
 	s.set(func() {
 		s.files[name] = &item{Buffer: *bytes.NewBuffer(bytes.Clone(archive)), shelf: s, complete: true}
@@ -81,7 +81,7 @@ func (s *shelf) put(at time.Time) string {
 	return name
 }
 
-func (s *shelf) has(name string) (there bool) {
+func (s *memLocation) has(name string) (there bool) {
 	s.set(func() { there = s.files[name] != nil })
 	return there
 }
@@ -97,15 +97,15 @@ func (purges) Close() error { return nil }
 
 type item struct {
 	bytes.Buffer
-	shelf    *shelf
+	shelf    *memLocation
 	complete bool
 	changed  time.Time
 	writes   int64
 }
 
-func (s *shelf) String() string { return "the shelf" }
+func (s *memLocation) String() string { return "the shelf" }
 
-func (s *shelf) List(context.Context) (files []backupstore.File, err error) {
+func (s *memLocation) List(context.Context) (files []backupstore.File, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, i := range s.files {
@@ -118,7 +118,7 @@ func (s *shelf) List(context.Context) (files []backupstore.File, err error) {
 	return files, s.broken
 }
 
-func (s *shelf) Create(_ context.Context, name string) (backupstore.Upload, error) {
+func (s *memLocation) Create(_ context.Context, name string) (backupstore.Upload, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.files[name] != nil {
@@ -128,7 +128,7 @@ func (s *shelf) Create(_ context.Context, name string) (backupstore.Upload, erro
 	return upload{s.files[name], name}, s.broken
 }
 
-func (s *shelf) Open(_ context.Context, name string) (backupstore.Content, error) {
+func (s *memLocation) Open(_ context.Context, name string) (backupstore.Content, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.files[name] == nil {
@@ -137,7 +137,7 @@ func (s *shelf) Open(_ context.Context, name string) (backupstore.Content, error
 	return content{bytes.NewReader(s.files[name].Bytes())}, s.broken
 }
 
-func (s *shelf) Remove(_ context.Context, f backupstore.File) error {
+func (s *memLocation) Remove(_ context.Context, f backupstore.File) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stuck && f.Unfinished != "" {
@@ -189,7 +189,7 @@ type node struct {
 	rested int
 }
 
-func start(s *shelf, before int, takes time.Duration) *node {
+func start(s *memLocation, before int, takes time.Duration) *node {
 	n := &node{before: before, takes: takes}
 	n.Schedule = backup.Start(backup.Config{
 		To: s, Every: cmp.Or(s.every, 6*time.Hour), Keep: 2 * 24 * time.Hour, Logger: slog.New(slog.DiscardHandler),
@@ -242,7 +242,7 @@ func (n *node) set(change func()) {
 }
 
 // count returns the complete archives.
-func (s *shelf) count(t *testing.T) int {
+func (s *memLocation) count(t *testing.T) int {
 	t.Helper()
 	complete, _, err := backupstore.List(t.Context(), s, cluster)
 	if err != nil {
@@ -255,7 +255,7 @@ func (s *shelf) count(t *testing.T) int {
 // next one does, without a second archive for the same time.
 func TestSchedule_OneNodeWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{files: map[string]*item{}}
+		s := &memLocation{files: map[string]*item{}}
 		nodes := []*node{start(s, 0, 40*time.Minute), start(s, 1, 0), start(s, 2, 0)}
 		written := func(want ...uint64) {
 			t.Helper()
@@ -292,7 +292,7 @@ func TestSchedule_OneNodeWrites(t *testing.T) {
 // removed. An archive with a time to come counts for nothing.
 func TestSchedule_Unfinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{files: map[string]*item{
+		s := &memLocation{files: map[string]*item{
 			backupstore.Name(cluster, time.Now()):                        {changed: time.Now()},
 			backupstore.Name(cluster, time.Now().Add(1000*24*time.Hour)): {complete: true},
 		}}
@@ -311,9 +311,9 @@ func TestSchedule_Unfinished(t *testing.T) {
 
 // Archives are removed when they are too old. Where none can be written, that is told after a
 // while, with the reason, and the last good ones stay.
-func TestSchedule_KeepsAndComplains(t *testing.T) {
+func TestSchedule_PrunesAndReportsOverdue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{files: map[string]*item{}}
+		s := &memLocation{files: map[string]*item{}}
 		n := start(s, 0, 0)
 		defer n.Close()
 		time.Sleep(10*24*time.Hour + time.Hour)

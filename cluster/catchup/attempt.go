@@ -59,10 +59,10 @@ type survey struct {
 }
 
 const (
-	// surveyTime is the timeout for polling all members.
-	surveyTime = 3 * time.Second
-	// sayEvery is the interval at which a fetch logs its progress.
-	sayEvery = 10 * time.Second
+	// surveyTimeout is the timeout for polling all members.
+	surveyTimeout = 3 * time.Second
+	// logInterval is the interval at which a fetch logs its progress.
+	logInterval = 10 * time.Second
 )
 
 var (
@@ -93,7 +93,7 @@ func (c *CatchUp) isBusy() bool {
 
 func (c *CatchUp) ask(ctx context.Context, request LogRequest) survey {
 	s := survey{logs: map[string]Log{}}
-	for a := range async.PollEach(ctx, surveyTime, c.cfg.Members.IDs(), func(ctx context.Context, id string) (Log, error) {
+	for a := range async.PollEach(ctx, surveyTimeout, c.cfg.Members.IDs(), func(ctx context.Context, id string) (Log, error) {
 		return c.cfg.Members.Log(ctx, id, request)
 	}) {
 		if a.Err != nil {
@@ -118,12 +118,12 @@ func (c *CatchUp) attempt(ctx context.Context, failures int, needed func(survey)
 	if !needed(s) {
 		return nil
 	}
-	node, err := c.choose(s, failures)
+	node, err := c.chooseSource(s, failures)
 	if err != nil {
 		return err
 	}
 	c.cfg.Logger.Info("fetching the state of another member", "source", node, "leader", s.leading, "log_begins", s.leader.First)
-	keeping := c.keep(ctx)
+	keeping := c.retainLogs(ctx)
 	defer keeping()
 	_, applied := c.cfg.Reach()
 	m, dir, err := c.fetch.fetch(ctx, node, max(s.leader.First, applied+1))
@@ -138,13 +138,13 @@ func (c *CatchUp) attempt(ctx context.Context, failures int, needed func(survey)
 	if !s.leader.reaches(m.Meta.Index) {
 		return fmt.Errorf("the log of %s begins at %d by now, after the checkpoint at %d: %w", s.leading, s.leader.First, m.Meta.Index, errOvertaken)
 	}
-	return c.adopt(ctx, dir, m.Meta)
+	return c.install(ctx, dir, m.Meta)
 }
 
-// choose returns the member to fetch from. It prefers the source of a partial fetch, and then the
+// chooseSource returns the member to fetch from. It prefers the source of a partial fetch, and then the
 // follower with the newest state. After each failure it moves to the next member.
-func (c *CatchUp) choose(s survey, failures int) (string, error) {
-	if m := c.fetch.readManifest(); m != nil && failures < patience {
+func (c *CatchUp) chooseSource(s survey, failures int) (string, error) {
+	if m := c.fetch.readManifest(); m != nil && failures < maxSourceFailures {
 		switch _, answers := s.logs[m.Source]; {
 		case answers:
 			return m.Source, nil
@@ -178,16 +178,16 @@ func number(b bool) int {
 	return 0
 }
 
-// keep periodically asks the members to retain their logs, and reports the fetch's progress to
+// retainLogs periodically asks the members to retain their logs, and reports the fetch's progress to
 // them, until the returned function is called.
-func (c *CatchUp) keep(ctx context.Context) (end func()) {
+func (c *CatchUp) retainLogs(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var done sync.WaitGroup
 	done.Go(func() {
-		for said := time.Now(); async.Sleep(ctx, keepEvery); {
+		for said := time.Now(); async.Sleep(ctx, retainInterval); {
 			p := c.Progress()
 			c.ask(ctx, LogRequest{Keep: true, From: p.Index, Progress: p})
-			if time.Since(said) >= sayEvery {
+			if time.Since(said) >= logInterval {
 				said = time.Now()
 				c.cfg.Logger.Info("fetching the state of another member goes on", "progress", p.String())
 			}
@@ -196,7 +196,7 @@ func (c *CatchUp) keep(ctx context.Context) (end func()) {
 	return func() { cancel(); done.Wait() }
 }
 
-func (c *CatchUp) adopt(ctx context.Context, dir string, meta fsm.Meta) error {
+func (c *CatchUp) install(ctx context.Context, dir string, meta fsm.Meta) error {
 	if err := c.cfg.Adopt(ctx, dir, meta); err != nil {
 		return err
 	}

@@ -19,21 +19,21 @@ import (
 )
 
 const (
-	// attempts is the max number of consecutive attempts without progress.
-	attempts = 6
-	// patience is the number of failed attempts after which a partial fetch gives up on its source
+	// maxAttempts is the max number of consecutive attempts without progress.
+	maxAttempts = 6
+	// maxSourceFailures is the number of failed attempts after which a partial fetch gives up on its source
 	// and tries another member.
-	patience = 4
+	maxSourceFailures = 4
 	// maxSkips is the max number of the leader's offers that are declined as unnecessary after a
 	// checkpoint was installed.
 	maxSkips = 3
 
-	// stall is the max time for which a source may send nothing.
-	stall = 30 * time.Second
+	// stallTimeout is the max time for which a source may send nothing.
+	stallTimeout = 30 * time.Second
 	// firstBackoff is the delay after the first failed attempt. It doubles up to 8 s.
 	firstBackoff = 500 * time.Millisecond
-	// keepEvery is the interval at which members are asked to retain their logs.
-	keepEvery = 2 * time.Second
+	// retainInterval is the interval at which members are asked to retain their logs.
+	retainInterval = 2 * time.Second
 )
 
 // Config configures a [CatchUp].
@@ -105,7 +105,7 @@ func (c *CatchUp) Start() { c.tasks.Go(c.run) }
 func (c *CatchUp) Close() { c.tasks.Close() }
 
 // Progress returns the progress of the current fetch.
-func (c *CatchUp) Progress() Progress { return c.fetch.told() }
+func (c *CatchUp) Progress() Progress { return c.fetch.currentProgress() }
 
 // Fetched returns the number of checkpoints installed and bytes received since the node started.
 func (c *CatchUp) Fetched() (checkpoints, bytes int64) {
@@ -154,7 +154,7 @@ func (c *CatchUp) begin(ctx context.Context) {
 			c.catchUp(ctx, false)
 			return
 		case err == nil:
-			c.done()
+			c.cleanUp()
 			return
 		case c.fetch.readManifest() == nil || len(c.wake) > 0 || !async.Sleep(ctx, firstBackoff):
 			return
@@ -177,12 +177,12 @@ func (c *CatchUp) setBusy(busy bool) {
 // catchUp fetches until a checkpoint is installed, none is needed, or the attempts are exhausted.
 // insisted means that the leader has offered its state. The node then fetches even if the leader's
 // log begins early enough, because the two logs may differ.
-func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
+func (c *CatchUp) catchUp(ctx context.Context, offered bool) {
 	c.setBusy(true)
 	defer c.setBusy(false)
 	select {
 	case <-c.wake: // an earlier offer; OnOffer sends none while busy
-		insisted = true
+		offered = true
 	default:
 	}
 	_, applied := c.cfg.Reach()
@@ -190,13 +190,13 @@ func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
 	for failures := 0; ; {
 		err := c.attempt(ctx, failures, func(s survey) bool {
 			_, now := c.cfg.Reach()
-			return c.behind(s) || insisted && now == applied
+			return c.behind(s) || offered && now == applied
 		})
 		if ctx.Err() != nil {
 			return
 		}
 		if err == nil {
-			c.done()
+			c.cleanUp()
 			return
 		}
 		if _, stops := errors.AsType[*halt.Error](err); stops {
@@ -210,8 +210,8 @@ func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
 			}
 		}
 		c.cfg.Logger.Warn("fetching the state of another member was cut short", "failures", failures, "error", err)
-		if failures >= attempts {
-			c.done() // the leader's next offer starts a new fetch
+		if failures >= maxAttempts {
+			c.cleanUp() // the leader's next offer starts a new fetch
 			return
 		}
 		if !async.Sleep(ctx, backoff) {
@@ -221,8 +221,8 @@ func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
 	}
 }
 
-// done removes the fetch directory.
-func (c *CatchUp) done() {
+// cleanUp removes the fetch directory.
+func (c *CatchUp) cleanUp() {
 	if err := c.fetch.remove(); err != nil {
 		c.cfg.Logger.Warn("could not remove a fetched checkpoint", "dir", c.cfg.Dir, "error", err)
 	}

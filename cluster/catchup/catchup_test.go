@@ -101,7 +101,7 @@ func run(t *testing.T, size int, f func(t *testing.T, n *net, dir string)) {
 // member that does not lead, while logs are kept for it, and tells the leader
 // that it needs none; a leader that comes back for a good reason is taken
 // seriously again.
-func TestCatchUp_FetchesAndTellsTheLeader(t *testing.T) {
+func TestCatchUp_FetchesAndDeclinesOffer(t *testing.T) {
 	run(t, 1000, func(t *testing.T, n *net, dir string) {
 		c := behind(n, dir, 20)
 		if got := c.OnOffer(); got {
@@ -170,7 +170,7 @@ func TestCatchUp_NotNeeded(t *testing.T) {
 func TestCatchUp_SourceDies(t *testing.T) {
 	for _, returns := range []bool{true, false} {
 		t.Run(fmt.Sprintf("returns: %v", returns), func(t *testing.T) {
-			run(t, 2*chunk, func(t *testing.T, n *net, dir string) {
+			run(t, 2*chunkSize, func(t *testing.T, n *net, dir string) {
 				c := behind(n, dir, 20)
 				chunks := 0
 				n.chunk = func(node, _ string, _ int64, b []byte) ([]byte, error) {
@@ -191,7 +191,7 @@ func TestCatchUp_SourceDies(t *testing.T) {
 				if from := map[bool]string{true: "a", false: "b"}[returns]; true {
 					n.states[from].same(t, filepath.Join(dir, "state1"))
 				}
-				if again := bytes - n.states["a"].bytes(); returns && again != 0 || !returns && again != 3*chunk {
+				if again := bytes - n.states["a"].bytes(); returns && again != 0 || !returns && again != 3*chunkSize {
 					t.Errorf("%d bytes came in vain", again)
 				}
 			})
@@ -202,7 +202,7 @@ func TestCatchUp_SourceDies(t *testing.T) {
 // A node that is stopped in the middle goes on when it is started again,
 // without the leader's insisting.
 func TestCatchUp_Restart(t *testing.T) {
-	run(t, 2*chunk, func(t *testing.T, n *net, dir string) {
+	run(t, 2*chunkSize, func(t *testing.T, n *net, dir string) {
 		chunks, reached := 0, make(chan struct{})
 		n.chunk = func(_, _ string, _ int64, b []byte) ([]byte, error) {
 			if chunks++; chunks == 4 {
@@ -289,13 +289,13 @@ func TestCatchUp_FetchesAgainIfTheLogDoesNotReach(t *testing.T) {
 // files. So each fetch is shorter than the one before, and no table comes twice.
 func TestCatchUp_KeepsItsFilesWhileTheLogOvertakes(t *testing.T) {
 	run(t, 1000, func(t *testing.T, n *net, dir string) {
-		const overtaken = attempts + 2
+		const overtaken = maxAttempts + 2
 		index := uint64(50)
 		n.manifest = func(*Manifest) {
 			if index == 50+overtaken {
 				return
 			}
-			time.Sleep(busyFor) // the source may now drop the checkpoint before this one
+			time.Sleep(evictAfter) // the source may now drop the checkpoint before this one
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			index++
@@ -306,7 +306,7 @@ func TestCatchUp_KeepsItsFilesWhileTheLogOvertakes(t *testing.T) {
 		c := behind(n, dir, 20)
 		c.Start()
 		defer c.Close()
-		time.Sleep(overtaken * busyFor)
+		time.Sleep(overtaken * evictAfter)
 		within(t, "adoption", func() bool { return len(c.adopts()) == 1 })
 		want := n.states["a"].bytes() + overtaken*int64(len(n.states["a"]["CURRENT"]))
 		if _, bytes := c.Fetched(); bytes != want {

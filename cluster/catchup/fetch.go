@@ -79,7 +79,7 @@ var errTooMuch = errors.New("the source sends more than it declared")
 // contains all files, durable and verified. After any error, fetch may be retried with the same
 // node or another one.
 func (f *fetcher) fetch(ctx context.Context, node string, minIndex uint64) (*Manifest, string, error) {
-	f.tell(Progress{Source: node})
+	f.setProgress(Progress{Source: node})
 	have := f.readManifest()
 	id := ""
 	if have != nil && have.Source == node && have.Meta.Index >= minIndex {
@@ -97,7 +97,7 @@ func (f *fetcher) fetch(ctx context.Context, node string, minIndex uint64) (*Man
 	}
 	done := int64(0)
 	for i := range m.Files {
-		if err := f.file(ctx, m, &m.Files[i], done); err != nil {
+		if err := f.fetchFile(ctx, m, &m.Files[i], done); err != nil {
 			return nil, "", fmt.Errorf("fetch %s of checkpoint at %d from %s: %w", m.Files[i].Name, m.Meta.Index, node, err)
 		}
 		done += m.Files[i].Size
@@ -110,9 +110,9 @@ func (f *fetcher) fetch(ctx context.Context, node string, minIndex uint64) (*Man
 
 func (f *fetcher) files() string { return filepath.Join(f.dir, "files") }
 
-func (f *fetcher) tell(p Progress) { f.progress.Store(&p) }
+func (f *fetcher) setProgress(p Progress) { f.progress.Store(&p) }
 
-func (f *fetcher) told() Progress {
+func (f *fetcher) currentProgress() Progress {
 	if p := f.progress.Load(); p != nil {
 		return *p
 	}
@@ -127,11 +127,11 @@ func (f *fetcher) step(name string) error {
 }
 
 func (f *fetcher) askManifest(ctx context.Context, node, id string, minIndex uint64) (*Manifest, error) {
-	ctx, alive, cancel := withStall(ctx, stall)
+	ctx, alive, cancel := withStall(ctx, stallTimeout)
 	defer cancel()
 	m, err := f.remote.Manifest(ctx, node, id, minIndex, func(prepared, total int64) {
 		alive()
-		f.tell(Progress{Source: node, Done: prepared, Total: total})
+		f.setProgress(Progress{Source: node, Done: prepared, Total: total})
 	})
 	if err != nil {
 		return nil, fmt.Errorf("ask %s for a checkpoint: %w", node, err)

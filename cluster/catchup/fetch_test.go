@@ -27,7 +27,7 @@ var errCut = errors.New("cut here")
 // A fetch that is cut at every single chunk, by a connection that breaks, gets
 // every byte once and ends with the source's files.
 func TestFetch_ResumesAtEveryChunk(t *testing.T) {
-	state := tables(7, 4, 3*chunk+100, 1)
+	state := tables(7, 4, 3*chunkSize+100, 1)
 	n := newNet(t, map[string]content{"a": state})
 	f := n.fetcher(filepath.Join(t.TempDir(), "fetch"))
 	broken := true
@@ -61,7 +61,7 @@ func TestFetch_ResumesAtEveryChunk(t *testing.T) {
 func TestFetch_SurvivesAKillAtEveryStep(t *testing.T) {
 	for _, sourceDies := range []bool{false, true} {
 		t.Run(fmt.Sprintf("source dies: %v", sourceDies), func(t *testing.T) {
-			state := tables(7, 3, chunk+10, 1)
+			state := tables(7, 3, chunkSize+10, 1)
 			n := newNet(t, map[string]content{"a": state})
 			steps := map[string]int{}
 			for kill := 0; ; kill++ {
@@ -153,8 +153,8 @@ func TestFetch_RefusesWhatIsNotDeclared(t *testing.T) {
 
 // Bytes on the disk that are wrong after a restart, as after a power cut, are
 // noticed and fetched again; the other files are not. A stray file goes.
-func TestFetch_DamagedBeginningIsFetchedAgain(t *testing.T) {
-	state := tables(7, 3, 2*chunk, 1)
+func TestFetch_DamagedPrefixIsFetchedAgain(t *testing.T) {
+	state := tables(7, 3, 2*chunkSize, 1)
 	n := newNet(t, map[string]content{"a": state})
 	dir := filepath.Join(t.TempDir(), "fetch")
 	f := n.fetcher(dir)
@@ -169,7 +169,7 @@ func TestFetch_DamagedBeginningIsFetchedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	damaged := filepath.Join(dir, "files", "000001.sst")
-	if err := os.WriteFile(damaged, make([]byte, 2*chunk), 0o600); err != nil {
+	if err := os.WriteFile(damaged, make([]byte, 2*chunkSize), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "files", "000009.sst"), []byte("stray"), 0o600); err != nil {
@@ -182,7 +182,7 @@ func TestFetch_DamagedBeginningIsFetchedAgain(t *testing.T) {
 	}
 	state.same(t, files)
 	// The damaged table, what was missing of the last one, and CURRENT.
-	if got, want := f.received.Load(), int64(3*chunk+len(state["CURRENT"])); got != want {
+	if got, want := f.received.Load(), int64(3*chunkSize+len(state["CURRENT"])); got != want {
 		t.Errorf("%d bytes came, not %d", got, want)
 	}
 }
@@ -216,10 +216,10 @@ func TestFetch_KeepsWhatTwoCheckpointsShare(t *testing.T) {
 // A full disk ends the attempt, before it begins where that can be seen, and
 // what is there is kept.
 func TestFetch_FullDisk(t *testing.T) {
-	state := tables(7, 3, chunk, 1)
+	state := tables(7, 3, chunkSize, 1)
 	n := newNet(t, map[string]content{"a": state})
 	f := n.fetcher(filepath.Join(t.TempDir(), "fetch"))
-	f.free = func() (uint64, error) { return 2 * chunk, nil }
+	f.free = func() (uint64, error) { return 2 * chunkSize, nil }
 	if _, _, err := f.fetch(t.Context(), "a", 1); err == nil || !strings.Contains(err.Error(), "make room") {
 		t.Fatal(err)
 	}

@@ -99,9 +99,9 @@ func (f *fetcher) remove() error {
 	return errors.Join(f.fs.RemoveAll(f.manifestPath()), f.fs.RemoveAll(f.dir))
 }
 
-// file fetches the missing part of one file and verifies the whole file. If the bytes already on
+// fetchFile fetches the missing part of one file and verifies the whole file. If the bytes already on
 // disk are wrong, as after a power failure, it fetches the file again.
-func (f *fetcher) file(ctx context.Context, m *Manifest, file *File, before int64) error {
+func (f *fetcher) fetchFile(ctx context.Context, m *Manifest, file *File, before int64) error {
 	path := filepath.Join(f.files(), file.Name)
 	if f.verified[file.Name] == *file {
 		if size, err := f.keys.Size(f.fs, path); err == nil && size == file.Size {
@@ -110,7 +110,7 @@ func (f *fetcher) file(ctx context.Context, m *Manifest, file *File, before int6
 	}
 	delete(f.verified, file.Name)
 	err := f.fill(ctx, m, file, before)
-	if errors.Is(err, errBadBeginning) {
+	if errors.Is(err, errBadPrefix) {
 		if err = f.fs.Remove(path); err == nil {
 			err = f.fill(ctx, m, file, before)
 		}
@@ -126,9 +126,9 @@ func (f *fetcher) file(ctx context.Context, m *Manifest, file *File, before int6
 }
 
 var (
-	// errBadBeginning means that a resumed file does not match its checksum.
-	errBadBeginning = errors.New("what was fetched earlier is damaged")
-	errWrongBytes   = errors.New("the checksum does not match")
+	// errBadPrefix means that a resumed file does not match its checksum.
+	errBadPrefix  = errors.New("what was fetched earlier is damaged")
+	errWrongBytes = errors.New("the checksum does not match")
 )
 
 // fill completes a file and verifies it.
@@ -140,7 +140,7 @@ func (f *fetcher) fill(ctx context.Context, m *Manifest, file *File, before int6
 	}
 	defer func() { err = errors.Join(err, dst.Close()) }()
 	at := offset
-	f.tell(Progress{Source: m.Source, Index: m.Meta.Index, Done: before + at, Total: m.Bytes()})
+	f.setProgress(Progress{Source: m.Source, Index: m.Meta.Index, Done: before + at, Total: m.Bytes()})
 	total := m.Bytes()
 	take := func(b []byte) error {
 		if int64(len(b)) > file.Size-at {
@@ -152,7 +152,7 @@ func (f *fetcher) fill(ctx context.Context, m *Manifest, file *File, before int6
 		_, _ = sum.Write(b)
 		at += int64(len(b))
 		f.received.Add(int64(len(b)))
-		f.tell(Progress{Source: m.Source, Index: m.Meta.Index, Done: before + at, Total: total})
+		f.setProgress(Progress{Source: m.Source, Index: m.Meta.Index, Done: before + at, Total: total})
 		return f.step("chunk")
 	}
 	if at < file.Size {
@@ -166,14 +166,14 @@ func (f *fetcher) fill(ctx context.Context, m *Manifest, file *File, before int6
 	case got == file.Sum:
 		return dst.Sync()
 	case offset > 0:
-		return errBadBeginning
+		return errBadPrefix
 	}
 	return fmt.Errorf("%d bytes came, and they are not those of %s: %w", file.Size, file.Name, errWrongBytes)
 }
 
 // read reads a file from the source, starting at offset. It fails if the transfer stalls.
 func (f *fetcher) read(ctx context.Context, m *Manifest, file *File, offset int64, take func([]byte) error) error {
-	ctx, alive, cancel := withStall(ctx, stall)
+	ctx, alive, cancel := withStall(ctx, stallTimeout)
 	defer cancel()
 	return f.remote.Read(ctx, m.Source, m.ID, file.Name, offset, func(b []byte) error {
 		alive()

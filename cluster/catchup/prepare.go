@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// chunk is the number of bytes read and sent at a time.
-	chunk = 256 << 10
+	// chunkSize is the number of bytes read and sent at a time.
+	chunkSize = 256 << 10
 	// lockName is the file that the engine creates when it reads a checkpoint's metadata. It is not
 	// part of the checkpoint.
 	lockName = "LOCK"
@@ -144,7 +144,7 @@ func (s *Source) hashFile(ctx context.Context, o *offer, f *File) (sum [sha256.S
 	defer func() { _ = src.Close() }()
 	h, in := sha256.New(), io.NewSectionReader(src, 0, f.Size)
 	for left := f.Size; left > 0; {
-		n := min(left, chunk)
+		n := min(left, chunkSize)
 		if err := s.hash.Wait(ctx, n); err != nil {
 			return sum, err
 		}
@@ -180,9 +180,9 @@ func (s *Source) Read(ctx context.Context, id, name string, offset int64, send f
 		return &hawser.Error{Code: hawser.CodeNotFound, Op: "read checkpoint", Key: name, Err: err}
 	}
 	defer func() { _ = src.Close() }()
-	buf := make([]byte, chunk)
+	buf := make([]byte, chunkSize)
 	for offset < f.Size {
-		b := buf[:min(chunk, f.Size-offset)]
+		b := buf[:min(chunkSize, f.Size-offset)]
 		if err := s.sending.Wait(ctx, int64(len(b))); err != nil {
 			return err
 		}

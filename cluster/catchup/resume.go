@@ -32,7 +32,7 @@ func (f *fetcher) resume(file *File, have io.Writer) (target, int64, error) {
 			if err == nil {
 				return complete{there}, n, nil
 			}
-			return nil, 0, errors.Join(errBadBeginning, err, there.Close())
+			return nil, 0, errors.Join(errBadPrefix, err, there.Close())
 		}
 		if err := there.Close(); err != nil {
 			return nil, 0, err

@@ -27,10 +27,10 @@ import (
 const maxCheckpoints = 2
 
 const (
-	// shareFor is the max age at which a checkpoint is reused for another request.
-	shareFor = time.Minute
-	// busyFor is the idle time after which a checkpoint may be evicted for a new one.
-	busyFor = 30 * time.Second
+	// maxShareAge is the max age at which a checkpoint is reused for another request.
+	maxShareAge = time.Minute
+	// evictAfter is the idle time after which a checkpoint may be evicted for a new one.
+	evictAfter = 30 * time.Second
 	// expiry is the idle time after which a checkpoint is removed.
 	expiry = 10 * time.Minute
 )
@@ -124,8 +124,8 @@ func (s *Source) Close() error {
 	return s.cfg.FS.RemoveAll(s.cfg.Dir)
 }
 
-// tellEvery is the interval at which Manifest reports the progress of a preparation.
-const tellEvery = time.Second
+// progressInterval is the interval at which Manifest reports the progress of a preparation.
+const progressInterval = time.Second
 
 // Manifest returns the manifest of the checkpoint id, if that still exists. Otherwise it returns
 // that of a recent or new checkpoint at minIndex or later. During the preparation it reports
@@ -133,12 +133,12 @@ const tellEvery = time.Second
 //
 // Errors match hawser.ErrOverloaded if the max number of checkpoints is in use, and
 // hawser.ErrUnavailable if the state has not reached minIndex.
-func (s *Source) Manifest(ctx context.Context, id string, minIndex uint64, telling func(prepared, total int64) error) (*Manifest, error) {
+func (s *Source) Manifest(ctx context.Context, id string, minIndex uint64, onProgress func(prepared, total int64) error) (*Manifest, error) {
 	o, err := s.find(id, minIndex)
 	if err != nil {
 		return nil, err
 	}
-	tick := time.NewTicker(tellEvery)
+	tick := time.NewTicker(progressInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -149,7 +149,7 @@ func (s *Source) Manifest(ctx context.Context, id string, minIndex uint64, telli
 			return o.manifest, o.err
 		case <-tick.C:
 			s.touch(o)
-			if err := telling(o.prepared.Load(), o.total.Load()); err != nil {
+			if err := onProgress(o.prepared.Load(), o.total.Load()); err != nil {
 				return nil, err
 			}
 		case <-s.tasks.Context().Done():
@@ -175,12 +175,12 @@ func (s *Source) find(id string, minIndex uint64) (*offer, error) {
 		return o, nil
 	}
 	for _, o := range s.offered {
-		if now.Sub(o.made) <= shareFor && o.mayServe(minIndex) {
+		if now.Sub(o.made) <= maxShareAge && o.mayServe(minIndex) {
 			o.read = now
 			return o, nil
 		}
 	}
-	if err := s.makeRoomLocked(now); err != nil {
+	if err := s.evictLocked(now); err != nil {
 		return nil, err
 	}
 	o := &offer{id: newID(), done: make(chan struct{}), made: now, read: now}
@@ -201,9 +201,9 @@ func newID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// makeRoomLocked evicts the least recently read checkpoint if the limit is reached. It fails if
+// evictLocked evicts the least recently read checkpoint if the limit is reached. It fails if
 // that checkpoint is still in use.
-func (s *Source) makeRoomLocked(now time.Time) error {
+func (s *Source) evictLocked(now time.Time) error {
 	if len(s.offered) < maxCheckpoints {
 		return nil
 	}
@@ -213,7 +213,7 @@ func (s *Source) makeRoomLocked(now time.Time) error {
 			idle = o
 		}
 	}
-	if isClosed(idle.done) && now.Sub(idle.read) >= busyFor {
+	if isClosed(idle.done) && now.Sub(idle.read) >= evictAfter {
 		s.dropLocked(idle)
 		return nil
 	}

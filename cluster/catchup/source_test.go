@@ -174,7 +174,7 @@ func TestSource_Refuses(t *testing.T) {
 func TestSource_IsThrottled(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		const size, rate = 40 * chunk, 10 * chunk
+		const size, rate = 40 * chunkSize, 10 * chunkSize
 		s, err := NewSource(SourceConfig{Dir: filepath.Join(dir, "send"), BytesPerSecond: rate, Checkpoint: tables(1, 1, size, 1).checkpoint})
 		if err != nil {
 			t.Fatal(err)

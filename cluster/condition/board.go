@@ -13,9 +13,9 @@ import (
 	"time"
 )
 
-// calm is how long a condition must be absent before it ends, so that a flapping condition counts
+// clearDelay is how long a condition must be absent before it ends, so that a flapping condition counts
 // only once.
-const calm = 30 * time.Second
+const clearDelay = 30 * time.Second
 
 // Kind describes one type of condition.
 type Kind struct {
@@ -78,8 +78,8 @@ type Board struct {
 	// quickly.
 	Told func(c Condition, ended bool)
 
-	mu   sync.Mutex
-	held map[key]*state
+	mu         sync.Mutex
+	conditions map[key]*state
 }
 
 type key struct{ name, node string }
@@ -87,14 +87,14 @@ type key struct{ name, node string }
 type state struct {
 	Condition
 	seen time.Time
-	// counts is set once the condition has lasted for Kind.After and has been logged.
-	counts bool
-	// gone is set while the condition is absent but has not yet ended.
-	gone bool
+	// reported is set once the condition has lasted for Kind.After and has been logged.
+	reported bool
+	// absent is set while the condition is absent but has not yet ended.
+	absent bool
 }
 
 // NewBoard returns an empty Board.
-func NewBoard(log *slog.Logger) *Board { return &Board{log: log, held: map[key]*state{}} }
+func NewBoard(log *slog.Logger) *Board { return &Board{log: log, conditions: map[key]*state{}} }
 
 // Tell reports all current findings of kind k. Each node may appear at most once.
 func (b *Board) Tell(k Kind, found ...Finding) {
@@ -104,44 +104,44 @@ func (b *Board) Tell(k Kind, found ...Finding) {
 	for _, f := range found {
 		b.seenLocked(k, f, now)
 	}
-	for id, s := range b.held {
+	for id, s := range b.conditions {
 		if id.name != k.Name || s.seen.Equal(now) {
 			continue
 		}
-		if s.gone = true; now.Sub(s.seen) < calm && s.counts {
+		if s.absent = true; now.Sub(s.seen) < clearDelay && s.reported {
 			continue
 		}
-		delete(b.held, id)
-		if s.counts {
+		delete(b.conditions, id)
+		if s.reported {
 			b.log.Info("condition ended", "condition", k.Name, "about", s.Node, "lasted", s.seen.Sub(s.Since).Round(time.Second))
-			b.tellLocked(s, true)
+			b.notifyLocked(s, true)
 		}
 	}
 }
 
 func (b *Board) seenLocked(k Kind, f Finding, now time.Time) {
 	id := key{k.Name, f.Node}
-	s := b.held[id]
+	s := b.conditions[id]
 	switch {
 	case s == nil && f.Stale:
 		return
 	case s == nil:
 		s = &state{Condition: Condition{Since: now}}
-		b.held[id] = s
+		b.conditions[id] = s
 	}
-	s.seen, s.gone = now, false
+	s.seen, s.absent = now, false
 	if !f.Stale {
 		s.Kind, s.Finding = k, f
 	}
-	if s.counts || now.Sub(s.Since) < k.After {
+	if s.reported || now.Sub(s.Since) < k.After {
 		return
 	}
-	s.counts = true
+	s.reported = true
 	b.log.Warn("condition began", "condition", k.Name, "critical", k.Critical, "about", f.Node, "text", s.Text)
-	b.tellLocked(s, false)
+	b.notifyLocked(s, false)
 }
 
-func (b *Board) tellLocked(s *state, ended bool) {
+func (b *Board) notifyLocked(s *state, ended bool) {
 	if b.Told != nil {
 		b.Told(s.Condition, ended)
 	}
@@ -152,9 +152,9 @@ func (b *Board) tellLocked(s *state, ended bool) {
 func (b *Board) Forget(k Kind) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for id := range b.held {
+	for id := range b.conditions {
 		if id.name == k.Name {
-			delete(b.held, id)
+			delete(b.conditions, id)
 		}
 	}
 }
@@ -164,8 +164,8 @@ func (b *Board) Holds() []Condition {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var all []Condition
-	for _, s := range b.held {
-		if s.counts && !s.gone {
+	for _, s := range b.conditions {
+		if s.reported && !s.absent {
 			all = append(all, s.Condition)
 		}
 	}
@@ -181,8 +181,8 @@ func (b *Board) Count(name string) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	n := 0
-	for id, s := range b.held {
-		if id.name == name && s.counts {
+	for id, s := range b.conditions {
+		if id.name == name && s.reported {
 			n++
 		}
 	}

@@ -14,8 +14,8 @@ import (
 
 var slow = Kind{Name: "slow", After: 10 * time.Second}
 
-// tell says for so long, each second, that f holds, or that nothing does.
-func tell(b *Board, lasting time.Duration, f ...Finding) {
+// reportFor says for so long, each second, that f holds, or that nothing does.
+func reportFor(b *Board, lasting time.Duration, f ...Finding) {
 	for ; lasting > 0; lasting -= time.Second {
 		b.Tell(slow, f...)
 		time.Sleep(time.Second)
@@ -31,19 +31,19 @@ func TestBoard_OneLineForTheBeginningAndOneForTheEnd(t *testing.T) {
 		b := NewBoard(slog.New(slog.NewTextHandler(&log, nil)))
 		n1 := Finding{Node: "n1", Text: "is slow"}
 
-		tell(b, 9*time.Second, n1)
-		tell(b, time.Second)
-		tell(b, 9*time.Second, n1)
+		reportFor(b, 9*time.Second, n1)
+		reportFor(b, time.Second)
+		reportFor(b, 9*time.Second, n1)
 		if held := b.Holds(); len(held) != 0 || log.Len() != 0 {
 			t.Fatalf("two short ones made %v and the log %q", held, &log)
 		}
-		tell(b, 5*time.Second, n1)
+		reportFor(b, 5*time.Second, n1)
 		for range 3 {
-			tell(b, calm/2)
+			reportFor(b, clearDelay/2)
 			if held := b.Holds(); len(held) != 0 || b.Count("slow") != 1 {
 				t.Fatalf("while it pauses, people see %v and alerts %d", held, b.Count("slow"))
 			}
-			tell(b, 2*time.Second, n1, Finding{Node: "n2", Text: "is slow"})
+			reportFor(b, 2*time.Second, n1, Finding{Node: "n2", Text: "is slow"})
 		}
 		if held := b.Holds(); len(held) != 1 || held[0].String() != "n1: is slow" || b.Count("slow") != 1 {
 			t.Fatalf("held: %v", held)
@@ -51,7 +51,7 @@ func TestBoard_OneLineForTheBeginningAndOneForTheEnd(t *testing.T) {
 		if lines := strings.Count(log.String(), "condition began"); lines != 1 || strings.Count(log.String(), "\n") != 1 {
 			t.Fatalf("the log has %s", &log)
 		}
-		tell(b, calm+2*time.Second)
+		reportFor(b, clearDelay+2*time.Second)
 		if held := b.Holds(); len(held) != 0 || strings.Count(log.String(), "condition ended") != 1 || strings.Count(log.String(), "\n") != 2 {
 			t.Fatalf("after its end there are %v and the log %s", held, &log)
 		}
@@ -59,16 +59,16 @@ func TestBoard_OneLineForTheBeginningAndOneForTheEnd(t *testing.T) {
 }
 
 // Where nothing new is known, a condition neither begins nor ends.
-func TestBoard_NothingNewIsNoNews(t *testing.T) {
+func TestBoard_StaleFindingChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBoard(slog.New(slog.DiscardHandler))
 		stale := Finding{Node: "n1", Stale: true}
-		tell(b, time.Minute, stale)
+		reportFor(b, time.Minute, stale)
 		if held := b.Holds(); len(held) != 0 {
 			t.Fatalf("out of nothing came %v", held)
 		}
-		tell(b, 11*time.Second, Finding{Node: "n1", Text: "is slow"})
-		tell(b, time.Hour, stale)
+		reportFor(b, 11*time.Second, Finding{Node: "n1", Text: "is slow"})
+		reportFor(b, time.Hour, stale)
 		if held := b.Holds(); len(held) != 1 || held[0].Text != "is slow" {
 			t.Fatalf("an hour without news made %v of it", held)
 		}

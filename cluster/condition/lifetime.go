@@ -13,8 +13,8 @@ const (
 	day = 24 * time.Hour
 	// Renewal is due in the last sixth of a lifetime, but at most 14 days before expiry. Automatic
 	// tools renew earlier, when a third or a fifth is left.
-	lastShare  = 6
-	mostNotice = 14 * day
+	renewalDivisor   = 6
+	maxRenewalNotice = 14 * day
 )
 
 // Lifetime is the validity period of a certificate or a token. Ends is zero if it never expires.
@@ -22,7 +22,7 @@ type Lifetime struct{ Begins, Ends time.Time }
 
 // IsEnding reports whether renewal is due or overdue.
 func (l Lifetime) IsEnding(now time.Time) bool {
-	return !l.Ends.IsZero() && l.Ends.Sub(now) <= min(l.Ends.Sub(l.Begins)/lastShare, mostNotice)
+	return !l.Ends.IsZero() && l.Ends.Sub(now) <= min(l.Ends.Sub(l.Begins)/renewalDivisor, maxRenewalNotice)
 }
 
 // Token is an access token, without its secret.

@@ -17,7 +17,7 @@ func lasting(whole, left time.Duration) Lifetime {
 
 // Claim: the time to renew is a share of the lifetime, and 14 days at most. Nobody is called for a
 // token that is meant to end, or that ended long ago.
-func TestLifetime_EndsByItsShare(t *testing.T) {
+func TestLifetime_RenewalWindow(t *testing.T) {
 	for _, test := range []struct {
 		whole, left       time.Duration
 		ending, near, due bool

@@ -22,14 +22,14 @@ import (
 )
 
 const (
-	// checkEvery is the time between two checks while there are writes.
-	checkEvery = time.Second
-	// askTime is the timeout for polling all voters.
-	askTime = 2 * time.Second
-	// again is the pause before voters are asked again.
-	again = 100 * time.Millisecond
-	// insistences is the max number of retries to send the digest to a node that does not answer.
-	insistences = 60
+	// checkInterval is the time between two checks while there are writes.
+	checkInterval = time.Second
+	// askTimeout is the timeout for polling all voters.
+	askTimeout = 2 * time.Second
+	// retryDelay is the pause before voters are asked again.
+	retryDelay = 100 * time.Millisecond
+	// maxResends is the max number of retries to send the digest to a node that does not answer.
+	maxResends = 60
 )
 
 // Peers provides a Checker's calls to other nodes.
@@ -62,8 +62,8 @@ type Checker struct {
 	wake chan struct{}
 	// held holds the reason for rejecting writes, or nil while writes are accepted.
 	held atomic.Pointer[error]
-	// insisting holds the nodes for which a retry loop is running.
-	insisting sync.Map
+	// resending holds the nodes for which a retry loop is running.
+	resending sync.Map
 
 	mu    sync.Mutex
 	marks marks
@@ -85,8 +85,8 @@ func New(cfg Config) (*Checker, error) {
 
 // Start starts the loops.
 func (c *Checker) Start() {
-	c.tasks.Go(c.inquire)
-	c.tasks.Every(checkEvery, c.confirm)
+	c.tasks.Go(c.resolveMismatches)
+	c.tasks.Every(checkInterval, c.confirm)
 }
 
 // Close stops the loops and waits for them. It may be called without Start.
@@ -218,7 +218,7 @@ func (c *Checker) hold(index uint64) {
 // Propose is the [leader.Job] that proposes the leader's digest in every interval in which a check
 // is due.
 func (c *Checker) Propose(ctx context.Context, t leader.Term) {
-	async.Every(ctx, checkEvery, func() {
+	async.Every(ctx, checkInterval, func() {
 		own, err := c.cfg.Marks()
 		if err != nil || !c.due(own) {
 			return // a machine that failed has stopped the node
@@ -240,32 +240,32 @@ func (c *Checker) due(own fsm.Marks) bool {
 	return own.Applied.Index != 0 && !quiet || c.suspect != 0
 }
 
-// inquire determines which replicas are correct whenever a mismatch is recorded.
-func (c *Checker) inquire(ctx context.Context) {
+// resolveMismatches determines which replicas are correct whenever a mismatch is recorded.
+func (c *Checker) resolveMismatches(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.wake:
 		}
-		for try := 0; c.look(ctx, try); try++ {
-			if !async.Sleep(ctx, again) {
+		for try := 0; c.pollVoters(ctx, try); try++ {
+			if !async.Sleep(ctx, retryDelay) {
 				return
 			}
 		}
 	}
 }
 
-// look polls the voters and acts on the result. It reports whether to poll again.
-func (c *Checker) look(ctx context.Context, try int) (undecidedYet bool) {
-	own, suspect := c.question(try)
+// pollVoters polls the voters and acts on the result. It reports whether to poll again.
+func (c *Checker) pollVoters(ctx context.Context, try int) (undecidedYet bool) {
+	own, suspect := c.digestToPoll(try)
 	if suspect == 0 {
 		return false
 	}
 	voters := c.cfg.Peers.Voters()
 	what, answers := c.ask(voters, own)
 	switch what {
-	case sound:
+	case consistent:
 		c.clear(own.Index, suspect)
 		return false
 	case diverged:
@@ -281,11 +281,11 @@ func (c *Checker) look(ctx context.Context, try int) (undecidedYet bool) {
 	return true
 }
 
-// question returns the digest to poll about, and the index of the mismatch, or 0 if there is none.
+// digestToPoll returns the digest to poll about, and the index of the mismatch, or 0 if there is none.
 // It alternates between the digest at the mismatch and the newest digest, because a voter may have
 // dropped the older one or not have reached the newer one. Either works, because diverged replicas
 // never converge again.
-func (c *Checker) question(try int) (own fsm.Mark, suspect uint64) {
+func (c *Checker) digestToPoll(try int) (own fsm.Mark, suspect uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.suspect == 0 || len(c.marks) == 0 { // the state was replaced
@@ -332,12 +332,12 @@ func (c *Checker) ask(voters []string, own fsm.Mark) (what verdict, answers int)
 	answered := make(chan async.Answer[reply], len(voters))
 	c.tasks.Go(func(ctx context.Context) {
 		defer close(answered)
-		for got := range c.tell(ctx, async.Except(voters, c.cfg.Self), own) {
+		for got := range c.exchange(ctx, async.Except(voters, c.cfg.Self), own) {
 			if got.Value.known {
 				c.logDifference(got, own)
 				answered <- got
 			} else {
-				c.tasks.Go(func(ctx context.Context) { c.insist(ctx, got.Node, own) })
+				c.tasks.Go(func(ctx context.Context) { c.resend(ctx, got.Node, own) })
 			}
 		}
 	})
@@ -362,9 +362,9 @@ type reply struct {
 	known  bool
 }
 
-// tell sends this node's digest to the given nodes, and yields their digests after the same entry.
-func (c *Checker) tell(ctx context.Context, nodes []string, own fsm.Mark) iter.Seq[async.Answer[reply]] {
-	return async.PollEach(ctx, askTime, nodes, func(ctx context.Context, node string) (reply, error) {
+// exchange sends this node's digest to the given nodes, and yields their digests after the same entry.
+func (c *Checker) exchange(ctx context.Context, nodes []string, own fsm.Mark) iter.Seq[async.Answer[reply]] {
+	return async.PollEach(ctx, askTimeout, nodes, func(ctx context.Context, node string) (reply, error) {
 		digest, known, err := c.cfg.Peers.Compare(ctx, node, own)
 		return reply{digest, known && err == nil}, err
 	})
@@ -376,15 +376,15 @@ func (c *Checker) logDifference(got async.Answer[reply], own fsm.Mark) {
 	}
 }
 
-// insist retries sending the digest to a node that did not answer, for a limited time. One retry
+// resend retries sending the digest to a node that did not answer, for a limited time. One retry
 // loop per node is enough, because diverged replicas never converge again.
-func (c *Checker) insist(ctx context.Context, node string, own fsm.Mark) {
-	if _, busy := c.insisting.LoadOrStore(node, true); busy {
+func (c *Checker) resend(ctx context.Context, node string, own fsm.Mark) {
+	if _, busy := c.resending.LoadOrStore(node, true); busy {
 		return
 	}
-	defer c.insisting.Delete(node)
-	for tries := 0; tries < insistences && async.Sleep(ctx, askTime); tries++ {
-		for got := range c.tell(ctx, []string{node}, own) {
+	defer c.resending.Delete(node)
+	for tries := 0; tries < maxResends && async.Sleep(ctx, askTimeout); tries++ {
+		for got := range c.exchange(ctx, []string{node}, own) {
 			if got.Value.known {
 				c.logDifference(got, own)
 				return
@@ -397,7 +397,7 @@ func (c *Checker) insist(ctx context.Context, node string, own fsm.Mark) {
 // returns an error if any differs. Installing a state also installs its digest, for which this node
 // would later vote.
 func (c *Checker) Vet(ctx context.Context, nodes []string, state fsm.Marks) (err error) {
-	for got := range c.tell(ctx, nodes, state.Checked) {
+	for got := range c.exchange(ctx, nodes, state.Checked) {
 		if got.Value.known && got.Value.digest != state.Checked.Digest {
 			err = errors.Join(err, fmt.Errorf("after log entry %d it is not what node %s has", state.Checked.Index, got.Node))
 		}

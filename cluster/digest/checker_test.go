@@ -249,18 +249,18 @@ func TestChecker(t *testing.T) {
 		}},
 		{"a leader that steps down leaves it to the next", func(g *group) {
 			g.apply("a save", nil, "", "", "another")
-			g.check(checkEvery, "ok ok ok")
+			g.check(checkInterval, "ok ok ok")
 			g.stepDown()
 			g.check(time.Minute, "ok ok ok")
 			if g.checks != 1 {
 				g.t.Errorf("%d checks, one of them under the leader", g.checks)
 			}
 			g.lead(1)
-			g.check(checkEvery, "ok ok stopped")
+			g.check(checkInterval, "ok ok stopped")
 		}},
 		{"a follower that differs stops within two intervals", func(g *group) {
 			g.apply("a save", nil, "", "", "another")
-			g.check(2*checkEvery-time.Millisecond, "ok ok ok")
+			g.check(2*checkInterval-time.Millisecond, "ok ok ok")
 			g.check(time.Millisecond, "ok ok stopped")
 			g.apply("a save", nil)
 			g.check(time.Minute, "ok ok stopped")
@@ -313,49 +313,49 @@ func TestChecker(t *testing.T) {
 		}},
 		{"a wrong state that is fetched before it is noticed does not count twice", func(g *group) {
 			g.apply("a save", nil)
-			g.check(3*checkEvery, "ok ok ok")
+			g.check(3*checkInterval, "ok ok ok")
 			g.apply("a save", nil, "another")
 			g.swap(2, 0)
-			g.check(3*checkEvery, "held held held")
+			g.check(3*checkInterval, "held held held")
 			g.apply("a save", nil)
 			g.check(time.Minute, "held held held")
 		}},
 		{"a state that was fetched counts when two others have confirmed it", func(g *group) {
 			g.apply("a save", nil)
-			g.check(3*checkEvery, "ok ok ok")
+			g.check(3*checkInterval, "ok ok ok")
 			for i := range 6 { // every node in turn, twice
 				g.swap(i%3, (i+1)%3)
 				if g.nodes[i%3].checker.votes() {
 					g.t.Fatal("it votes at once")
 				}
 				g.apply("a save", nil)
-				g.check(3*checkEvery, "ok ok ok")
+				g.check(3*checkInterval, "ok ok ok")
 				if !g.nodes[i%3].checker.votes() {
 					g.t.Fatal("it never votes again")
 				}
 			}
 			g.apply("a save", nil, "", "another")
-			g.check(3*checkEvery, "ok stopped ok")
+			g.check(3*checkInterval, "ok stopped ok")
 		}},
 		{"where there is one other voter, it counts after ten checks", func(g *group) {
 			g.set(func() { g.voters = 2 })
 			g.apply("a save", nil)
-			g.check(3*checkEvery, "ok ok ok")
+			g.check(3*checkInterval, "ok ok ok")
 			g.swap(1, 0)
 			for range 9 {
 				g.apply("a save", nil)
-				g.check(checkEvery, "ok ok ok")
+				g.check(checkInterval, "ok ok ok")
 			}
 			if g.nodes[1].checker.votes() {
 				g.t.Error("it votes too soon")
 			}
 			g.set(func() { g.nodes[0].silent = true }) // then it begins anew
 			g.apply("a save", nil)
-			g.check(3*askTime, "ok ok ok")
+			g.check(3*askTimeout, "ok ok ok")
 			g.set(func() { g.nodes[0].silent = false })
 			for range 12 {
 				g.apply("a save", nil)
-				g.check(checkEvery, "ok ok ok")
+				g.check(checkInterval, "ok ok ok")
 			}
 			if !g.nodes[1].checker.votes() {
 				g.t.Error("it never votes")
@@ -369,21 +369,21 @@ func TestChecker(t *testing.T) {
 			g.check(time.Second, "ok ok stopped")
 		}},
 		{"a leader that is told last stops all the same", func(g *group) {
-			g.set(func() { g.nodes[0].delay = askTime / 2 })
+			g.set(func() { g.nodes[0].delay = askTimeout / 2 })
 			g.apply("a save", nil, "another")
-			g.check(2*checkEvery+100*time.Millisecond, "ok ok ok")
-			g.check(askTime, "stopped ok ok")
+			g.check(2*checkInterval+100*time.Millisecond, "ok ok ok")
+			g.check(askTimeout, "stopped ok ok")
 		}},
 		{"a leader that cannot be told for a while stops all the same", func(g *group) {
 			g.set(func() { g.nodes[0].silent = true })
 			g.apply("a save", nil, "another")
 			g.check(20*time.Second, "ok ok ok")
 			g.set(func() { g.nodes[0].silent = false })
-			g.check(2*askTime+100*time.Millisecond, "stopped ok ok")
+			g.check(2*askTimeout+100*time.Millisecond, "stopped ok ok")
 		}},
 		{"one that says another digest stops nobody and holds nothing up", func(g *group) {
 			g.apply("a save", nil)
-			g.check(3*checkEvery, "ok ok ok")
+			g.check(3*checkInterval, "ok ok ok")
 			liar := g.nodes[1].marks.Checked
 			liar.Digest++
 			for range 100 {
@@ -396,13 +396,13 @@ func TestChecker(t *testing.T) {
 		{"a state that is replaced while the node asks is not stopped", func(g *group) {
 			g.set(func() { g.nodes[0].delay, g.nodes[1].delay = time.Second, time.Second })
 			g.apply("a save", nil, "", "", "another")
-			g.check(2*checkEvery+100*time.Millisecond, "ok ok held")
+			g.check(2*checkInterval+100*time.Millisecond, "ok ok held")
 			g.swap(2, 0)
 			g.check(time.Minute, "ok ok ok")
 		}},
 		{"a state is vetted by who has had it", func(g *group) {
 			g.apply("a save", nil)
-			g.check(3*checkEvery, "ok ok ok")
+			g.check(3*checkInterval, "ok ok ok")
 			good, bad := g.nodes[0].marks, g.nodes[0].marks
 			bad.Checked.Digest++
 			unknown := fsm.Marks{Checked: mark(1<<40, "from elsewhere")}

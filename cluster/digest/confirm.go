@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// independent is the number of other voters whose agreement confirms a state immediately. One
+	// minConfirmingVoters is the number of other voters whose agreement confirms a state immediately. One
 	// is not enough, because it may be the state's source.
-	independent = 2
-	// uncontradicted is the number of consecutive polls that confirm a state when only one voter
+	minConfirmingVoters = 2
+	// minUncontestedPolls is the number of consecutive polls that confirm a state when only one voter
 	// agrees. In each poll, all other voters must answer and none may disagree. They would notice a
 	// wrong state within two checks.
-	uncontradicted = 10
+	minUncontestedPolls = 10
 )
 
 // confirm polls the other voters about an installed state that is not yet confirmed.
@@ -45,7 +45,7 @@ func (c *Checker) unconfirmed() (own fsm.Mark, adopted uint64) {
 type answers struct{ same, other, failed int }
 
 func (c *Checker) count(ctx context.Context, own fsm.Mark) (n answers) {
-	for got := range c.tell(ctx, async.Except(c.cfg.Peers.Voters(), c.cfg.Self), own) {
+	for got := range c.exchange(ctx, async.Except(c.cfg.Peers.Voters(), c.cfg.Self), own) {
 		switch {
 		case got.Err != nil:
 			n.failed++
@@ -66,11 +66,11 @@ func (c *Checker) confirmed(adopted uint64, got answers) {
 	switch {
 	case c.adopted != adopted || c.suspect != 0:
 		return
-	case got.other > 0 || got.failed > 0 && got.same < independent || got.same == 0:
+	case got.other > 0 || got.failed > 0 && got.same < minConfirmingVoters || got.same == 0:
 		c.confirmations = 0
 		return
 	}
-	if c.confirmations++; got.same >= independent || c.confirmations >= uncontradicted {
+	if c.confirmations++; got.same >= minConfirmingVoters || c.confirmations >= minUncontestedPolls {
 		c.adopted, c.confirmations = 0, 0
 	}
 }

@@ -9,8 +9,8 @@ type verdict uint8
 const (
 	// undecided means that no majority is known to agree on a digest.
 	undecided verdict = iota
-	// sound means that a majority has this node's digest.
-	sound
+	// consistent means that a majority has this node's digest.
+	consistent
 	// diverged means that a majority has a different digest.
 	diverged
 )
@@ -29,7 +29,7 @@ func byMajority(own uint64, others map[string]uint64, voters int, voting bool) v
 		switch { // at most one digest can have a majority
 		case n <= voters/2:
 		case digest == own:
-			return sound
+			return consistent
 		default:
 			return diverged
 		}

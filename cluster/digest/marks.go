@@ -9,15 +9,15 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// keepMarks is the number of digests that a node remembers. They cover at least four minutes, for
+// maxMarks is the number of digests that a node remembers. They cover at least four minutes, for
 // voters that lag or ask late.
-const keepMarks = 256
+const maxMarks = 256
 
 // marks holds a node's most recent digests, oldest first.
 type marks []fsm.Mark
 
 func (m *marks) add(mark fsm.Mark) {
-	if len(*m) == keepMarks {
+	if len(*m) == maxMarks {
 		*m = append((*m)[:0], (*m)[1:]...)
 	}
 	*m = append(*m, mark)

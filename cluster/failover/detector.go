@@ -19,12 +19,12 @@ import (
 const (
 	// Intervals between checks of the leader: normally, while the leader is suspected, and once the
 	// suspicion has lasted for more than a second.
-	lookEvery    = 50 * time.Millisecond
-	retryEvery   = 20 * time.Millisecond
-	patientEvery = 200 * time.Millisecond
-	patience     = time.Second
-	// falteredFor is the time for which the detector remembers that pings were delayed.
-	falteredFor = 4 * time.Second
+	checkInterval     = 50 * time.Millisecond
+	retryInterval     = 20 * time.Millisecond
+	slowRetryInterval = 200 * time.Millisecond
+	slowRetryAfter    = time.Second
+	// pingDelayWindow is the time for which the detector remembers that pings were delayed.
+	pingDelayWindow = 4 * time.Second
 	// askTimeout is the timeout for polling the other voters.
 	askTimeout = 100 * time.Millisecond
 )
@@ -65,22 +65,22 @@ type Detector struct {
 	wake chan struct{}
 
 	// Only the loop uses the following fields.
-	watched target
-	hangUp  context.CancelFunc // stops maintaining the liveness connection
-	since   time.Time          // start of the suspicion, or zero
-	agreed  time.Time          // when a majority began to agree, or zero
-	jitter  float64
-	stage   policy.Move // last move that was logged
+	watched   target
+	closeConn context.CancelFunc // stops maintaining the liveness connection
+	since     time.Time          // start of the suspicion, or zero
+	agreed    time.Time          // when a majority began to agree, or zero
+	jitter    float64
+	stage     policy.Move // last move that was logged
 
-	mu        sync.Mutex
-	line      policy.Line // state of the connection to the current target
-	of        target
-	mute      time.Time // first ping since the last answer, or zero
-	faltered  time.Time // when pings were last delayed too long, or zero
-	pinging   bool
-	attempted time.Time
-	notes     []string
-	stood     string // reason for the last campaign
+	mu             sync.Mutex
+	line           policy.Line // state of the connection to the current target
+	of             target
+	mute           time.Time // first ping since the last answer, or zero
+	faltered       time.Time // when pings were last delayed too long, or zero
+	pinging        bool
+	attempted      time.Time
+	notes          []string
+	campaignReason string // reason for the last campaign
 }
 
 // target is a leader of a term.
@@ -110,10 +110,10 @@ func (d *Detector) Notes() []string {
 func (d *Detector) Stood() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if time.Since(d.attempted) > falteredFor {
+	if time.Since(d.attempted) > pingDelayWindow {
 		return ""
 	}
-	return d.stood
+	return d.campaignReason
 }
 
 // Answer returns this node's reply to a node that suspects the given leader of the given term.
@@ -128,7 +128,7 @@ func (d *Detector) Answer(leader string, term uint64) policy.Answer {
 func (d *Detector) run(ctx context.Context) {
 	defer func() { d.follow(ctx, target{}) }()
 	for {
-		timer := time.NewTimer(d.look(ctx))
+		timer := time.NewTimer(d.check(ctx))
 		select {
 		case <-ctx.Done():
 			timer.Stop()
@@ -140,8 +140,8 @@ func (d *Detector) run(ctx context.Context) {
 	}
 }
 
-// look makes and executes one decision, and returns the delay before the next check.
-func (d *Detector) look(ctx context.Context) time.Duration {
+// check makes and executes one decision, and returns the delay before the next check.
+func (d *Detector) check(ctx context.Context) time.Duration {
 	standing := d.cfg.Standing()
 	d.follow(ctx, target{standing.Leader, standing.Term})
 	e := d.electorate(standing)
@@ -152,11 +152,11 @@ func (d *Detector) look(ctx context.Context) time.Duration {
 		e.Agreed, e.Jitter = d.agreedFor(), d.jitter
 		election = policy.Elect(e)
 	}
-	d.note(e, election)
+	d.record(e, election)
 	if election.Move == policy.Campaign {
 		d.campaign(ctx, e)
 	}
-	return d.pause(e.Asked, election)
+	return d.nextDelay(e.Asked, election)
 }
 
 // electorate collects the inputs that are available without polling other nodes.
@@ -187,7 +187,7 @@ func (d *Detector) electorate(s consensus.Standing) policy.Electorate {
 		if e.Mute > policy.FaltersAfter {
 			d.faltered = time.Now()
 		}
-		e.Falters = !d.faltered.IsZero() && time.Since(d.faltered) < falteredFor
+		e.Falters = !d.faltered.IsZero() && time.Since(d.faltered) < pingDelayWindow
 	}
 	if e.Attempted = !d.attempted.IsZero(); e.Attempted {
 		e.SinceAttempt = time.Since(d.attempted)
@@ -232,9 +232,9 @@ func (d *Detector) ask(ctx context.Context, e policy.Electorate) (answers []poli
 	return answers
 }
 
-// note tracks the duration of the suspicion and of the agreement, logs each escalation, and updates
+// record tracks the duration of the suspicion and of the agreement, logs each escalation, and updates
 // the notes.
-func (d *Detector) note(e policy.Electorate, election policy.Election) {
+func (d *Detector) record(e policy.Electorate, election policy.Election) {
 	now := time.Now()
 	if suspects, _ := e.Suspects(); !suspects {
 		d.since, d.stage = time.Time{}, policy.Stay
@@ -258,7 +258,7 @@ func (d *Detector) note(e policy.Electorate, election policy.Election) {
 
 func (d *Detector) campaign(ctx context.Context, e policy.Electorate) {
 	d.mu.Lock()
-	d.attempted, d.stood = time.Now(), strings.Join(d.notes, "; ")
+	d.attempted, d.campaignReason = time.Now(), strings.Join(d.notes, "; ")
 	d.mu.Unlock()
 	if err := d.cfg.Campaign(ctx, e.Term); err != nil {
 		d.cfg.Logger.Warn("could not stand for election", "term", e.Term, "error", err)
@@ -267,14 +267,14 @@ func (d *Detector) campaign(ctx context.Context, e policy.Electorate) {
 	d.cfg.Logger.Info("stands for election", "against", e.Leader, "term", e.Term)
 }
 
-func (d *Detector) pause(asked bool, election policy.Election) time.Duration {
+func (d *Detector) nextDelay(asked bool, election policy.Election) time.Duration {
 	switch {
 	case election.Move == policy.Yield:
-		return min(election.After, retryEvery)
+		return min(election.After, retryInterval)
 	case !asked:
-		return lookEvery
-	case !d.since.IsZero() && time.Since(d.since) > patience:
-		return patientEvery
+		return checkInterval
+	case !d.since.IsZero() && time.Since(d.since) > slowRetryAfter:
+		return slowRetryInterval
 	}
-	return retryEvery
+	return retryInterval
 }

@@ -36,9 +36,9 @@ func (d *Detector) follow(ctx context.Context, to target) {
 	if to == d.watched {
 		return
 	}
-	if d.hangUp != nil {
-		d.hangUp()
-		d.hangUp = nil
+	if d.closeConn != nil {
+		d.closeConn()
+		d.closeConn = nil
 	}
 	d.watched = to
 	d.mu.Lock()
@@ -47,13 +47,13 @@ func (d *Detector) follow(ctx context.Context, to target) {
 	if to.leader == "" || to.leader == d.cfg.Self {
 		return
 	}
-	ctx, d.hangUp = context.WithCancel(ctx)
-	d.tasks.Go(func(context.Context) { d.keepLine(ctx, to) })
+	ctx, d.closeConn = context.WithCancel(ctx)
+	d.tasks.Go(func(context.Context) { d.maintainConn(ctx, to) })
 }
 
-// keepLine maintains the liveness connection to a leader. It treats the first process that answers
+// maintainConn maintains the liveness connection to a leader. It treats the first process that answers
 // as the leader's. Until then, a refused dial proves nothing, because the address may be stale.
-func (d *Detector) keepLine(ctx context.Context, to target) {
+func (d *Detector) maintainConn(ctx context.Context, to target) {
 	var leading uint64 // the process that led, once it is known
 	known := false
 	for ctx.Err() == nil {
@@ -61,13 +61,13 @@ func (d *Detector) keepLine(ctx context.Context, to target) {
 		switch {
 		case err == nil && !known:
 			leading, known = line.BootID(), true
-			d.setLine(to, policy.LineUp)
+			d.setConnState(to, policy.LineUp)
 		case err == nil && line.BootID() != leading:
-			d.setLine(to, policy.LineRestarted)
+			d.setConnState(to, policy.LineRestarted)
 		case err == nil:
-			d.setLine(to, policy.LineUp)
+			d.setConnState(to, policy.LineUp)
 		case known && d.cfg.Refused(err):
-			d.setLine(to, policy.LineRefused)
+			d.setConnState(to, policy.LineRefused)
 		}
 		if err != nil {
 			async.Sleep(ctx, redialPause)
@@ -79,7 +79,7 @@ func (d *Detector) keepLine(ctx context.Context, to target) {
 		case <-ctx.Done():
 		}
 		line.Close()
-		d.setLine(to, policy.LineNone)
+		d.setConnState(to, policy.LineNone)
 		if time.Since(opened) < redialPause { // the peer accepts and closes immediately
 			async.Sleep(ctx, redialPause)
 		}
@@ -92,7 +92,7 @@ func (d *Detector) dial(ctx context.Context, leader string) (Line, error) {
 	return d.cfg.Dial(ctx, leader)
 }
 
-func (d *Detector) setLine(to target, line policy.Line) {
+func (d *Detector) setConnState(to target, line policy.Line) {
 	d.mu.Lock()
 	changed := d.of == to && d.line != line
 	if changed {
@@ -138,7 +138,7 @@ func (d *Detector) ping(ctx context.Context, to target) {
 	defer cancel()
 	err := d.cfg.Ping(limit, to.leader)
 	if err != nil { // avoid a busy loop if pings fail immediately
-		async.Sleep(ctx, retryEvery-time.Since(asked))
+		async.Sleep(ctx, retryInterval-time.Since(asked))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -16,9 +16,9 @@ import (
 const (
 	ballastName         = "ballast"
 	defaultBallastBytes = 64 << 20
-	// ballastRoom is the free space, as a multiple of the ballast's size, that is required to
+	// ballastFreeFactor is the free space, as a multiple of the ballast's size, that is required to
 	// recreate the ballast. The margin prevents flapping.
-	ballastRoom = 4
+	ballastFreeFactor = 4
 )
 
 // EnsureBallast maintains the ballast file, which reserves space so that a node on a full disk can
@@ -42,7 +42,7 @@ func (d *Directory) EnsureBallast() (bool, error) {
 		return true, nil
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return false, err
-	case free < ballastRoom*size:
+	case free < ballastFreeFactor*size:
 		return false, nil
 	}
 	return d.makeBallast()
@@ -94,7 +94,7 @@ func (d *Directory) makeBallast() (bool, error) {
 		return true, nil
 	}
 	err = errors.Join(err, d.files.Remove(tmp))
-	if free, _, freeErr := disk.Space(d.files, d.path); freeErr == nil && free < ballastRoom*uint64(d.ballastBytes) {
+	if free, _, freeErr := disk.Space(d.files, d.path); freeErr == nil && free < ballastFreeFactor*uint64(d.ballastBytes) {
 		return false, nil // another writer took the space in the meantime
 	}
 	return false, err

@@ -53,7 +53,7 @@ func faults(addrs, returning []string) []event {
 
 // N nodes that see each other and nothing else found one cluster, and all are
 // its voters.
-func TestFounding_Undisturbed(t *testing.T) {
+func TestBootstrap_NoFaults(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 5, 15} {
 		s := newSim(t, n)
 		if !s.settle() {
@@ -80,7 +80,7 @@ func points(t *testing.T, n int) int {
 // Every single fault at every point of the founding by three nodes, and the
 // loss of the coordinator's disk among them, ends in one cluster or in nodes
 // that say what they wait for. Before BootstrapCluster it always ends in one.
-func TestFounding_OneFaultAnywhere(t *testing.T) {
+func TestBootstrap_OneFaultAnywhere(t *testing.T) {
 	formed, waiting := 0, 0
 	for at := 1; at <= points(t, 3); at++ {
 		for _, e := range faults(newSim(t, 3).addrs, newSim(t, 3).addrs[:1]) {
@@ -114,7 +114,7 @@ func TestFounding_OneFaultAnywhere(t *testing.T) {
 // written, and after it was replicated. Each ends in exactly one cluster: a new
 // one as long as nobody voted under the first, else the first, which takes the
 // empty coordinator in as a new node.
-func TestFounding_CoordinatorLosesItsDisk(t *testing.T) {
+func TestBootstrap_CoordinatorLosesItsDisk(t *testing.T) {
 	seen := map[string]int{}
 	for at := 1; at <= points(t, 3)+6; at++ {
 		s := newSim(t, 3)
@@ -156,7 +156,7 @@ func TestFounding_CoordinatorLosesItsDisk(t *testing.T) {
 
 // The first leader got votes, replicated nothing, and its disk is gone. Those
 // who voted cannot found another cluster, and everybody says why it waits.
-func TestFounding_VotedAndNothingReplicated(t *testing.T) {
+func TestBootstrap_VotedAndNothingReplicated(t *testing.T) {
 	s := newSim(t, 3)
 	for len(s.confs) == 0 {
 		s.step(s.at[s.addrs[0]])
@@ -176,7 +176,7 @@ func TestFounding_VotedAndNothingReplicated(t *testing.T) {
 
 // A coordinator that has its promise but lost its raft state alone does not
 // found its cluster a second time: that would forget votes.
-func TestFounding_CoordinatorLosesRaftStateOnly(t *testing.T) {
+func TestBootstrap_CoordinatorLosesRaftStateOnly(t *testing.T) {
 	s := newSim(t, 3)
 	s.round()
 	s.round()
@@ -193,7 +193,7 @@ func TestFounding_CoordinatorLosesRaftStateOnly(t *testing.T) {
 // A node that replaces another one at a new address joins the cluster, though the others
 // were started with the old address. One that finds the cluster at fewer than most of its
 // addresses does not: they may be wrong.
-func TestFounding_ReplacedAtNewAddress(t *testing.T) {
+func TestBootstrap_ReplacedAtNewAddress(t *testing.T) {
 	s := newSim(t, 3)
 	if !s.settle() {
 		t.Fatal("no cluster", s.log)
@@ -216,7 +216,7 @@ func TestFounding_ReplacedAtNewAddress(t *testing.T) {
 
 // Nodes that were started with different addresses, one address twice, or
 // without --bootstrap-expect found nothing and say who differs.
-func TestFounding_DifferentStartLines(t *testing.T) {
+func TestBootstrap_DifferentInitialPeers(t *testing.T) {
 	s := newSim(t, 3)
 	c := s.at[s.addrs[2]]
 	s.crash(c)
@@ -240,7 +240,7 @@ func TestFounding_DifferentStartLines(t *testing.T) {
 }
 
 // Two founders with one name found nothing, and the coordinator names it.
-func TestFounding_TwoNodesWithOneName(t *testing.T) {
+func TestBootstrap_TwoNodesWithOneName(t *testing.T) {
 	s := newSim(t, 3)
 	c := s.addrs[2]
 	s.crash(s.at[c])
@@ -259,7 +259,7 @@ func TestFounding_TwoNodesWithOneName(t *testing.T) {
 // Every pair of faults at pairs of points (every one with -sim.full), for two
 // nodes and for three, faults of the coordinator and one more node: never two
 // clusters, and nobody waits in silence.
-func TestFounding_TwoFaultsAnywhere(t *testing.T) {
+func TestBootstrap_TwoFaultsAnywhere(t *testing.T) {
 	testutil.Medium(t)
 	for _, n := range []int{2, 3} {
 		runs := 0
@@ -289,7 +289,7 @@ func TestFounding_TwoFaultsAnywhere(t *testing.T) {
 
 // Random schedules of many faults, with nodes whose start lines differ: never
 // two clusters, no promise goes back, nobody waits in silence.
-func TestFounding_RandomFaults(t *testing.T) {
+func TestBootstrap_RandomFaults(t *testing.T) {
 	testutil.Long(t)
 	seed := *simSeed
 	if seed == 0 {
@@ -301,7 +301,7 @@ func TestFounding_RandomFaults(t *testing.T) {
 	}
 	formed := 0
 	for i := range runs {
-		if randomFounding(t, seed+uint64(i)) {
+		if randomBootstrap(t, seed+uint64(i)) {
 			formed++
 		}
 		if t.Failed() {
@@ -314,7 +314,7 @@ func TestFounding_RandomFaults(t *testing.T) {
 	}
 }
 
-func randomFounding(t *testing.T, seed uint64) bool {
+func randomBootstrap(t *testing.T, seed uint64) bool {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 1))
 	n := 2 + rng.IntN(3)

@@ -29,9 +29,9 @@ const safeBit = 1 << 63
 // bootstrap promise.
 func (c ClusterID) HasSafeDefaults() bool { return c.order()&safeBit != 0 }
 
-// mintClusterID returns a new ID that is greater than floor. isSafe marks a cluster with safe
+// newClusterID returns a new ID that is greater than floor. isSafe marks a cluster with safe
 // defaults.
-func mintClusterID(now time.Time, floor ClusterID, isSafe bool) (ClusterID, error) {
+func newClusterID(now time.Time, floor ClusterID, isSafe bool) (ClusterID, error) {
 	order := uint64(max(now.UnixMilli(), 1))
 	if isSafe {
 		order |= safeBit

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// decideEvery is the interval between two decisions. changeTimeout is the timeout of one
+	// decideInterval is the interval between two decisions. changeTimeout is the timeout of one
 	// membership change.
-	decideEvery   = time.Second
-	changeTimeout = 10 * time.Second
+	decideInterval = time.Second
+	changeTimeout  = 10 * time.Second
 )
 
 // ControllerConfig configures a [Controller]. Zero values select the defaults.
@@ -42,9 +42,9 @@ type Controller struct {
 	last  atomic.Pointer[policy.Action]
 
 	// Owned by the loop.
-	term       uint64 // term in which the node leads, or 0
-	leads      time.Time
-	closeSince map[string]time.Time
+	term          uint64 // term in which the node leads, or 0
+	leaderSince   time.Time
+	caughtUpSince map[string]time.Time
 	// since records when this leader first saw each member. A member's silence never counts from
 	// before that time.
 	since map[string]time.Time
@@ -57,8 +57,8 @@ func NewController(cfg ControllerConfig) *Controller {
 	}
 	cfg.Stabilise = orDefault(cfg.Stabilise, policy.DefaultStabilise)
 	cfg.Logger = orDiscard(cfg.Logger)
-	c := &Controller{cfg: cfg, closeSince: map[string]time.Time{}, since: map[string]time.Time{}}
-	c.tasks.Go(func(ctx context.Context) { async.Every(ctx, decideEvery, func() { c.round(ctx) }) })
+	c := &Controller{cfg: cfg, caughtUpSince: map[string]time.Time{}, since: map[string]time.Time{}}
+	c.tasks.Go(func(ctx context.Context) { async.Every(ctx, decideInterval, func() { c.round(ctx) }) })
 	return c
 }
 
@@ -87,26 +87,26 @@ func (c *Controller) round(ctx context.Context) {
 		return
 	}
 	if term := c.cfg.Raft.Term(); term != c.term {
-		c.term, c.leads = term, time.Now()
-		clear(c.closeSince)
+		c.term, c.leaderSince = term, time.Now()
+		clear(c.caughtUpSince)
 		clear(c.since)
 	}
 	conf := c.cfg.Raft.Configuration()
 	action := policy.Decide(c.input(conf))
 	c.last.Store(&action)
-	c.carryOut(ctx, action, conf.Index)
+	c.apply(ctx, action, conf.Index)
 }
 
 func (c *Controller) input(conf Configuration) policy.Input {
 	in := policy.Input{
-		Settled: c.cfg.Raft.CommitIndex() >= conf.Index, LeaderFor: time.Since(c.leads),
+		Settled: c.cfg.Raft.CommitIndex() >= conf.Index, LeaderFor: time.Since(c.leaderSince),
 		Wanted: c.cfg.Wanted, MinVoters: c.cfg.Wanted/2 + 1, Stabilise: c.cfg.Stabilise, ForgetStandby: policy.ForgetStandby,
-		Fresh: min(fresh, c.cfg.Stabilise/2),
+		Fresh: min(maxContactAge, c.cfg.Stabilise/2),
 	}
 	for id := range c.since {
 		if _, member := conf.Find(id); !member {
 			delete(c.since, id)
-			delete(c.closeSince, id)
+			delete(c.caughtUpSince, id)
 		}
 	}
 	for _, s := range conf.Servers {
@@ -123,25 +123,25 @@ func (c *Controller) node(s Server, freshFor time.Duration) policy.Node {
 	if _, known := c.since[s.ID]; !known {
 		c.since[s.ID] = time.Now()
 	}
-	f, told := c.cfg.Progress.Follower(s.ID)
+	f, responded := c.cfg.Progress.Follower(s.ID)
 	n.Silent, n.Lag = time.Since(c.since[s.ID]), f.Lag
-	if told {
+	if responded {
 		n.Silent = min(n.Silent, time.Since(f.Contact))
 	}
-	if !told || n.Silent > freshFor || f.Lag > policy.MaxLag {
-		delete(c.closeSince, s.ID)
+	if !responded || n.Silent > freshFor || f.Lag > policy.MaxLag {
+		delete(c.caughtUpSince, s.ID)
 		return n
 	}
-	if _, known := c.closeSince[s.ID]; !known {
-		c.closeSince[s.ID] = time.Now()
+	if _, known := c.caughtUpSince[s.ID]; !known {
+		c.caughtUpSince[s.ID] = time.Now()
 	}
-	n.CloseFor = time.Since(c.closeSince[s.ID])
+	n.CloseFor = time.Since(c.caughtUpSince[s.ID])
 	return n
 }
 
-// carryOut applies the change. It passes the index of the configuration that the decision was based
+// apply applies the change. It passes the index of the configuration that the decision was based
 // on, so that the change fails if the configuration has changed since.
-func (c *Controller) carryOut(ctx context.Context, action policy.Action, prevIndex uint64) {
+func (c *Controller) apply(ctx context.Context, action policy.Action, prevIndex uint64) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	var err error

@@ -21,7 +21,7 @@ func (f *Founder) coordinate(ctx context.Context, answers []answer, problems []s
 		f.wait(problems...)
 		return false, nil
 	}
-	promise, err := f.promiseOurselves(ctx, answers)
+	promise, err := f.promiseSelf(ctx, answers)
 	if _, stop := errors.AsType[*halt.Error](err); stop {
 		return false, err
 	}
@@ -54,12 +54,12 @@ func (f *Founder) coordinate(ctx context.Context, answers []answer, problems []s
 	return true, MarkStarted(f.cfg.Store)
 }
 
-// promiseOurselves persists and returns this node's own promise. It reuses the existing promise
+// promiseSelf persists and returns this node's own promise. It reuses the existing promise
 // unless another node has since promised to join a newer cluster.
-func (f *Founder) promiseOurselves(ctx context.Context, answers []answer) (*Promise, error) {
+func (f *Founder) promiseSelf(ctx context.Context, answers []answer) (*Promise, error) {
 	s := f.cfg.Store.State()
 	keep := s.Promise != nil && slices.Equal(s.Promise.StartLine, f.cfg.StartLine) && s.Promise.Coordinator == f.cfg.Self
-	floor, ids := s.floor(), map[string]string{f.cfg.Self.Peer: f.cfg.Self.ID}
+	floor, ids := s.maxPromised(), map[string]string{f.cfg.Self.Peer: f.cfg.Self.ID}
 	for _, a := range answers {
 		ids[a.addr] = a.resp.GetNode()
 		if id := a.clusterID(); id.Compare(floor) > 0 {
@@ -73,7 +73,7 @@ func (f *Founder) promiseOurselves(ctx context.Context, answers []answer) (*Prom
 	if keep {
 		next.ClusterID, next.Generation = s.Promise.ClusterID, s.Promise.Generation
 	} else {
-		id, err := mintClusterID(time.Now(), floor, true)
+		id, err := newClusterID(time.Now(), floor, true)
 		if err != nil {
 			return nil, err
 		}
@@ -88,7 +88,7 @@ func (f *Founder) promiseOurselves(ctx context.Context, answers []answer) (*Prom
 
 // promise persists next in place of any earlier promise. The caller must hold the promise lock.
 func (f *Founder) promise(ctx context.Context, next *Promise) error {
-	return f.change(ctx, next.ClusterID, func() error {
+	return f.switchCluster(ctx, next.ClusterID, func() error {
 		if f.cfg.Replica.HasState() {
 			return errHasState
 		}
@@ -97,8 +97,8 @@ func (f *Founder) promise(ctx context.Context, next *Promise) error {
 			case !s.ClusterID.IsZero():
 				return fmt.Errorf("belongs to cluster %s", s.ClusterID.Short())
 			case s.Promise != nil && s.Promise.ClusterID == next.ClusterID:
-			case next.ClusterID.Compare(s.floor()) <= 0:
-				return fmt.Errorf("cluster %s is older than %s, which it promised itself to", next.ClusterID.Short(), s.floor().Short())
+			case next.ClusterID.Compare(s.maxPromised()) <= 0:
+				return fmt.Errorf("cluster %s is older than %s, which it promised itself to", next.ClusterID.Short(), s.maxPromised().Short())
 			case s.Promise != nil:
 				s.refuse(s.Promise.ClusterID)
 			}

@@ -132,7 +132,7 @@ func TestDirectory_Refused(t *testing.T) {
 
 // A directory opens as platforms leave it, and tells that others can use it. A new
 // volume becomes private if it can.
-func TestDirectory_OfPlatform(t *testing.T) {
+func TestDirectory_PlatformModes(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("windows has no such modes")
 	}

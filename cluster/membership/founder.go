@@ -40,10 +40,10 @@ type Replica interface {
 }
 
 const (
-	// foundEvery is the interval between two bootstrap rounds, before jitter. promiseTimeout is the
+	// bootstrapInterval is the interval between two bootstrap rounds, before jitter. promiseTimeout is the
 	// timeout of one call.
-	foundEvery     = 500 * time.Millisecond
-	promiseTimeout = 3 * time.Second
+	bootstrapInterval = 500 * time.Millisecond
+	promiseTimeout    = 3 * time.Second
 )
 
 // FounderConfig configures a [Founder].
@@ -103,7 +103,7 @@ func NewFounder(cfg FounderConfig) (*Founder, error) {
 // ctx is done, and a *halt.Error if the directory must not be used. Call it once, and only if
 // initial peers are configured.
 func (f *Founder) Run(ctx context.Context) error {
-	report := newReporter(f.cfg.Logger, reportEvery, "founding the cluster waits")
+	report := newReporter(f.cfg.Logger, reportInterval, "founding the cluster waits")
 	for {
 		done, err := f.step(ctx)
 		if ctx.Err() != nil {
@@ -113,8 +113,8 @@ func (f *Founder) Run(ctx context.Context) error {
 			f.wait()
 			return err
 		}
-		report.say(f.Waiting())
-		if !async.Sleep(ctx, jitter(foundEvery)) {
+		report.log(f.Waiting())
+		if !async.Sleep(ctx, jitter(bootstrapInterval)) {
 			return ctx.Err()
 		}
 	}
@@ -135,7 +135,7 @@ func (f *Founder) wait(problems ...string) {
 
 // step runs one round, and reports whether the node now belongs to a cluster.
 func (f *Founder) step(ctx context.Context) (bool, error) {
-	if done, err := f.settle(); done || err != nil {
+	if done, err := f.checkStarted(); done || err != nil {
 		return done, err
 	}
 	if len(f.cfg.StartLine) == 0 {
@@ -144,16 +144,16 @@ func (f *Founder) step(ctx context.Context) (bool, error) {
 	answers := f.ask(ctx, &peerpb.PromiseRequest{StartLine: f.cfg.StartLine, Coordinator: f.selfNode()})
 	problems := f.problems(answers)
 	if running := f.running(answers); len(running) > 0 {
-		return f.meet(ctx, running)
+		return f.handleRunningCluster(ctx, running)
 	}
 	if f.cfg.StartLine.coordinator() == f.cfg.Self.Peer {
 		return f.coordinate(ctx, answers, problems)
 	}
-	f.wait(append(problems, f.whatFollowerAwaits())...)
+	f.wait(append(problems, f.followerWaitReason())...)
 	return false, nil
 }
 
-func (f *Founder) whatFollowerAwaits() string {
+func (f *Founder) followerWaitReason() string {
 	at := f.cfg.StartLine.coordinator()
 	if p := f.cfg.Store.State().Promise; p != nil {
 		return fmt.Sprintf("promised to found cluster %s with %s at %s, which has not founded it yet", p.ClusterID.Short(), p.Coordinator.ID, at)
@@ -161,9 +161,9 @@ func (f *Founder) whatFollowerAwaits() string {
 	return fmt.Sprintf("the node at %s, the lowest address, has not asked for a promise yet", at)
 }
 
-// settle reports whether the node already belongs to a cluster. If the node has Raft state, settle
+// checkStarted reports whether the node already belongs to a cluster. If the node has Raft state, settle
 // persists that fact.
-func (f *Founder) settle() (bool, error) {
+func (f *Founder) checkStarted() (bool, error) {
 	if !f.cfg.Replica.HasState() {
 		return !f.cfg.Store.State().ClusterID.IsZero(), nil
 	}
@@ -236,12 +236,12 @@ func (f *Founder) problems(answers []answer) []string {
 		}
 		node := a.resp.GetNode()
 		twin, twice := at[node]
-		namesake, shared := named[NodeName(node)]
+		sameName, shared := named[NodeName(node)]
 		switch {
 		case twice:
 			problems = append(problems, fmt.Sprintf("%s and %s are the same node %s", twin, a.addr, node))
 		case shared:
-			problems = append(problems, fmt.Sprintf("two nodes have the name %q, at %s and %s: give one of them another --name", NodeName(node), namesake, a.addr))
+			problems = append(problems, fmt.Sprintf("two nodes have the name %q, at %s and %s: give one of them another --name", NodeName(node), sameName, a.addr))
 		case len(a.resp.GetStartLine()) == 0:
 			problems = append(problems, fmt.Sprintf("%s (%s) was started without --bootstrap-expect", a.addr, node))
 		case !slices.Equal(a.resp.GetStartLine(), f.cfg.StartLine):
@@ -268,9 +268,9 @@ func (f *Founder) running(answers []answer) []answer {
 	return ours
 }
 
-// meet handles a cluster that is already running on the initial peers. If this node is new to that
+// handleRunningCluster handles a cluster that is already running on the initial peers. If this node is new to that
 // cluster, it asks to join.
-func (f *Founder) meet(ctx context.Context, running []answer) (bool, error) {
+func (f *Founder) handleRunningCluster(ctx context.Context, running []answer) (bool, error) {
 	id, addrs := running[0].clusterID(), []string{}
 	for _, a := range running {
 		if a.clusterID() != id {
@@ -295,16 +295,16 @@ func (f *Founder) meet(ctx context.Context, running []answer) (bool, error) {
 			Err:  fmt.Errorf("%s has state of cluster %s, which only this node (%s) can have founded, and this node has none", running[0].addr, id.Short(), f.cfg.Self.ID),
 			Hint: "move the data directory away and start with an empty one: the node joins again as a new one",
 		}
-	case p != nil && !f.leftAlone():
+	case p != nil && !f.joinDelayElapsed():
 		f.wait(fmt.Sprintf("cluster %s runs at %s; its leader has not called yet", id.Short(), strings.Join(addrs, ", ")))
 		return false, nil
 	}
 	return f.joinRunning(ctx, id, addrs)
 }
 
-// leftAlone reports whether the cluster that this node promised to join has run for JoinAfter
+// joinDelayElapsed reports whether the cluster that this node promised to join has run for JoinAfter
 // without contacting it. The cluster may then have continued without this node.
-func (f *Founder) leftAlone() bool {
+func (f *Founder) joinDelayElapsed() bool {
 	if f.runsSince.IsZero() {
 		f.runsSince = time.Now()
 	}
@@ -320,16 +320,16 @@ func (f *Founder) joinRunning(ctx context.Context, id ClusterID, addrs []string)
 			return ctx.Err()
 		}
 		defer f.unlockPromise()
-		return f.change(ctx, joined, accept)
+		return f.switchCluster(ctx, joined, accept)
 	})
 	f.wait(append([]string{fmt.Sprintf("cluster %s runs at these addresses, and this node asks to be taken in", id.Short())}, problems...)...)
 	return err == nil && problems == nil, err
 }
 
-// change runs accept, which switches the node to the cluster id. If that replaces another cluster
+// switchCluster runs accept, which switches the node to the cluster id. If that replaces another cluster
 // ID, change stops Raft for the duration and checks that Raft has no state. The caller must hold
 // the promise lock.
-func (f *Founder) change(ctx context.Context, id ClusterID, accept func() error) error {
+func (f *Founder) switchCluster(ctx context.Context, id ClusterID, accept func() error) error {
 	if current, _ := f.cfg.Store.State().Identity(); !current.IsZero() && current != id {
 		resume, err := f.cfg.Replica.Quiesce(ctx)
 		if err != nil {

@@ -20,7 +20,7 @@ import (
 func (f *Founder) Grant(ctx context.Context, req *peerpb.PromiseRequest, caller string) (*peerpb.PromiseResponse, error) {
 	resp := &peerpb.PromiseResponse{}
 	if len(req.GetMembers()) > 0 {
-		err := f.consider(ctx, req, caller)
+		err := f.tryPromise(ctx, req, caller)
 		if _, stop := errors.AsType[*halt.Error](err); stop {
 			return nil, err
 		}
@@ -42,9 +42,9 @@ func (f *Founder) Grant(ctx context.Context, req *peerpb.PromiseRequest, caller 
 // belongs reports whether the node belongs to a cluster, and therefore may not make promises.
 func (f *Founder) belongs(s State) bool { return !s.ClusterID.IsZero() || f.cfg.Replica.HasState() }
 
-// consider makes the requested promise, or returns the reason for refusing it.
-func (f *Founder) consider(ctx context.Context, req *peerpb.PromiseRequest, caller string) error {
-	next, err := f.asked(req, caller)
+// tryPromise makes the requested promise, or returns the reason for refusing it.
+func (f *Founder) tryPromise(ctx context.Context, req *peerpb.PromiseRequest, caller string) error {
+	next, err := f.validateRequest(req, caller)
 	if err != nil {
 		return err
 	}
@@ -58,8 +58,8 @@ func (f *Founder) consider(ctx context.Context, req *peerpb.PromiseRequest, call
 		return errors.New("has raft state of a cluster")
 	case s.Promise != nil && s.Promise.equal(next):
 		return nil
-	case s.refuses(next.ClusterID), next.ClusterID.Compare(s.floor()) < 0:
-		return fmt.Errorf("promised itself to the newer cluster %s and refuses %s since", s.floor().Short(), next.ClusterID.Short())
+	case s.refuses(next.ClusterID), next.ClusterID.Compare(s.maxPromised()) < 0:
+		return fmt.Errorf("promised itself to the newer cluster %s and refuses %s since", s.maxPromised().Short(), next.ClusterID.Short())
 	}
 	if err := f.dialBack(ctx, next); err != nil {
 		return err
@@ -71,9 +71,9 @@ func (f *Founder) consider(ctx context.Context, req *peerpb.PromiseRequest, call
 	return nil
 }
 
-// asked returns the promise that req asks for, or an error if the promise conflicts with this
+// validateRequest returns the promise that req asks for, or an error if the promise conflicts with this
 // node's configuration.
-func (f *Founder) asked(req *peerpb.PromiseRequest, caller string) (*Promise, error) {
+func (f *Founder) validateRequest(req *peerpb.PromiseRequest, caller string) (*Promise, error) {
 	next, err := promiseFrom(req)
 	self := f.cfg.Self
 	switch {

@@ -14,7 +14,7 @@ import (
 // Random interleavings: several processes, two at one address among them, are
 // stopped and resumed at every call and write, while disks are lost, swapped
 // back and addresses change hands. Never two clusters, no promise goes back.
-func TestFounding_RandomInterleavings(t *testing.T) {
+func TestBootstrap_RandomInterleavings(t *testing.T) {
 	testutil.Long(t)
 	seed := *simSeed
 	if seed == 0 {

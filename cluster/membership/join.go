@@ -25,8 +25,8 @@ const (
 	// with jitter.
 	firstBackoff = 250 * time.Millisecond
 	maxBackoff   = 5 * time.Second
-	// reportEvery is the interval between two log lines that explain why a node is waiting.
-	reportEvery = 5 * time.Second
+	// reportInterval is the interval between two log lines that explain why a node is waiting.
+	reportInterval = 5 * time.Second
 )
 
 // JoinConfig configures a [Joiner]. Zero durations select the defaults.
@@ -81,7 +81,7 @@ func newJoiner(cfg JoinConfig) *Joiner {
 // immediately if the node already belongs to a cluster. Raft must not run during the call. Run
 // returns ctx's error when ctx is done, and a *halt.Error if the response cannot be stored.
 func (j *Joiner) Run(ctx context.Context) error {
-	report := newReporter(j.cfg.Logger, reportEvery, "joining the cluster waits")
+	report := newReporter(j.cfg.Logger, reportInterval, "joining the cluster waits")
 	for backoff := firstBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		if !j.cfg.Store.State().ClusterID.IsZero() {
 			return nil
@@ -98,7 +98,7 @@ func (j *Joiner) Run(ctx context.Context) error {
 		}
 		waiting := strings.Join(problems, "; ")
 		j.waiting.Store(&waiting)
-		report.say(waiting)
+		report.log(waiting)
 		if !async.Sleep(ctx, jitter(backoff)) {
 			return ctx.Err()
 		}

@@ -48,9 +48,9 @@ func (m *Manager) Promote(ctx context.Context, node string, expect uint64) error
 		return err
 	}
 	m.awaitContact(ctx, conf)
-	f, told := m.progress.Follower(server.ID)
+	f, responded := m.progress.Follower(server.ID)
 	switch {
-	case !told || !inContact(m.progress, server.ID):
+	case !responded || !inContact(m.progress, server.ID):
 		return refused("promote", server.ID, "the leader has no contact with it")
 	case f.Lag > m.maxLag:
 		return refused("promote", server.ID, "it is %d entries behind; promote it when it is at most %d behind", f.Lag, m.maxLag)

@@ -12,7 +12,7 @@ import (
 )
 
 // Marks only go up, and are there after a restart, also when the text became shorter.
-func TestMarks_Last(t *testing.T) {
+func TestMarks_Persist(t *testing.T) {
 	dir := t.TempDir()
 	m, err := OpenMarks(disk.OS, dir)
 	if err != nil {
@@ -41,7 +41,7 @@ func TestMarks_Last(t *testing.T) {
 }
 
 // Bytes that a crash cut or changed count as nothing known, and never as marks.
-func TestMarks_DamagedCountForNothing(t *testing.T) {
+func TestMarks_DamagedFileIsIgnored(t *testing.T) {
 	dir := t.TempDir()
 	m, err := OpenMarks(disk.OS, dir)
 	if err != nil {

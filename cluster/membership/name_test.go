@@ -83,17 +83,17 @@ func TestNewStartLine(t *testing.T) {
 
 // A new cluster id is above the floor even if the clock is behind it, and none
 // is minted where there is no room.
-func TestMintClusterID(t *testing.T) {
+func TestNewClusterID(t *testing.T) {
 	early, late := time.Unix(1000, 0), time.Unix(2000000000, 0)
-	first, err := mintClusterID(late, ClusterID{}, false)
+	first, err := newClusterID(late, ClusterID{}, false)
 	if err != nil || first.IsZero() || first.Compare(ClusterID{}) <= 0 {
 		t.Fatal(first, err)
 	}
-	second, err := mintClusterID(early, first, false)
+	second, err := newClusterID(early, first, false)
 	if err != nil || second.Compare(first) <= 0 || first.Compare(second) >= 0 || second.Compare(second) != 0 {
 		t.Fatal(first, second, err)
 	}
-	safe, err := mintClusterID(early, second, true)
+	safe, err := newClusterID(early, second, true)
 	if err != nil || safe.Compare(second) <= 0 || !safe.HasSafeDefaults() || first.HasSafeDefaults() || second.HasSafeDefaults() {
 		t.Fatal(first, second, safe, err)
 	}
@@ -101,7 +101,7 @@ func TestMintClusterID(t *testing.T) {
 	for i := range last {
 		last[i] = math.MaxUint8
 	}
-	if id, err := mintClusterID(late, last, true); err == nil {
+	if id, err := newClusterID(late, last, true); err == nil {
 		t.Fatal("minted above the last id:", id)
 	}
 	if first.Short() != first.String()[:8] {

@@ -80,7 +80,7 @@ func (f *NodeFile) Update(change func(*State) error) error {
 		return nil
 	}
 	err = disk.WriteFile(f.files, f.path, after)
-	f.late = halt.Full(err) && errors.Is(err, atomicfile.ErrKept) && f.state.sameButBook(next)
+	f.late = halt.Full(err) && errors.Is(err, atomicfile.ErrKept) && f.state.equalExceptBook(next)
 	if err != nil && !f.late {
 		f.broken = &halt.Error{Reason: halt.Directory, Where: f.path, Err: err}
 		if f.halt != nil {

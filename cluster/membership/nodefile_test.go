@@ -136,8 +136,8 @@ func TestState_RefusedIsBounded(t *testing.T) {
 	if err := s.check(); err != nil || len(s.Refused) != maxRefused {
 		t.Fatal(len(s.Refused), err)
 	}
-	if want := (ClusterID{15: 3*maxRefused - 1}); s.floor() != want {
-		t.Fatalf("floor is %s, want %s", s.floor(), want)
+	if want := (ClusterID{15: 3*maxRefused - 1}); s.maxPromised() != want {
+		t.Fatalf("floor is %s, want %s", s.maxPromised(), want)
 	}
 }
 

@@ -63,7 +63,7 @@ type unsynced struct {
 func (u unsynced) Sync() error { return u.err }
 
 // Claim: a node starts in a volume that is mounted on a read-only image, but not below a disk that fails.
-func TestDirectory_ParentTakesNoSyncs(t *testing.T) {
+func TestDirectory_ReadOnlyParent(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("directories are not synced")
 	}

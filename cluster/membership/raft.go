@@ -94,11 +94,11 @@ type Progress interface {
 // Gossip returns a node's liveness according to gossip. It is called often and must not block.
 type Gossip func(id string) policy.Liveness
 
-// fresh is the max age at which contact counts as recent.
-const fresh = 3 * time.Second
+// maxContactAge is the max age at which contact counts as recent.
+const maxContactAge = 3 * time.Second
 
 // inContact reports whether the leader has had recent contact with id.
 func inContact(p Progress, id string) bool {
 	f, ok := p.Follower(id)
-	return ok && time.Since(f.Contact) <= fresh
+	return ok && time.Since(f.Contact) <= maxContactAge
 }

@@ -104,8 +104,8 @@ func (s State) Founder(id string) bool {
 		slices.Contains(s.Promise.voters(), id)
 }
 
-// floor returns the highest cluster ID that the node has ever promised.
-func (s State) floor() ClusterID {
+// maxPromised returns the highest cluster ID that the node has ever promised.
+func (s State) maxPromised() ClusterID {
 	var floor ClusterID
 	if len(s.Refused) > 0 {
 		floor = s.Refused[len(s.Refused)-1]
@@ -137,8 +137,8 @@ func (s State) clone() State {
 	return s
 }
 
-// sameButBook reports whether s and other are equal except for their address books.
-func (s State) sameButBook(other State) bool {
+// equalExceptBook reports whether s and other are equal except for their address books.
+func (s State) equalExceptBook(other State) bool {
 	s.Book, other.Book = nil, nil
 	return reflect.DeepEqual(s, other)
 }

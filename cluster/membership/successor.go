@@ -39,10 +39,10 @@ func CreateSuccessor(files disk.FS, path, name string, before State, generation 
 	}
 	now := time.Now()
 	floor := before.ClusterID
-	if promised := before.floor(); promised.Compare(floor) > 0 {
+	if promised := before.maxPromised(); promised.Compare(floor) > 0 {
 		floor = promised
 	}
-	id, err := mintClusterID(now, floor, before.ClusterID.HasSafeDefaults())
+	id, err := newClusterID(now, floor, before.ClusterID.HasSafeDefaults())
 	if err != nil {
 		return refuse(err, "")
 	}

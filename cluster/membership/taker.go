@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/policy"
 )
 
-// justTaken is the grace period during which a newly added node counts as live without any contact.
-const justTaken = 10 * time.Second
+// joinGracePeriod is the grace period during which a newly added node counts as live without any contact.
+const joinGracePeriod = 10 * time.Second
 
 // TakerConfig configures a [Taker].
 type TakerConfig struct {
@@ -36,15 +36,15 @@ type TakerConfig struct {
 
 // Taker handles the Join calls of other nodes.
 type Taker struct {
-	cfg    TakerConfig
-	taking chan struct{} // capacity 1: serialises joins
-	taken  map[string]time.Time
+	cfg      TakerConfig
+	joinLock chan struct{} // capacity 1: serialises joins
+	joinedAt map[string]time.Time
 }
 
 // NewTaker returns a [Taker].
 func NewTaker(cfg TakerConfig) *Taker {
 	cfg.Logger = orDiscard(cfg.Logger)
-	return &Taker{cfg: cfg, taking: make(chan struct{}, 1), taken: map[string]time.Time{}}
+	return &Taker{cfg: cfg, joinLock: make(chan struct{}, 1), joinedAt: map[string]time.Time{}}
 }
 
 // Take adds the calling node as a standby, or redirects it to the leader. caller is the node's
@@ -62,15 +62,15 @@ func (t *Taker) Take(ctx context.Context, req *peerpb.JoinRequest, caller string
 		return nil, joinError(hawser.CodeInvalid, caller, "asks in the name of %s", node.ID)
 	}
 	if !t.cfg.Raft.IsLeader() {
-		return t.pointToLeader(caller)
+		return t.redirect(caller)
 	}
 	select {
-	case t.taking <- struct{}{}:
-		defer func() { <-t.taking }()
+	case t.joinLock <- struct{}{}:
+		defer func() { <-t.joinLock }()
 	case <-ctx.Done():
 		return nil, joinError(hawser.CodeUnavailable, caller, "another node is being taken in")
 	}
-	if err := t.take(ctx, node, req.GetFeatureLevel()); err != nil {
+	if err := t.addStandby(ctx, node, req.GetFeatureLevel()); err != nil {
 		return nil, err
 	}
 	return t.answer()
@@ -80,7 +80,7 @@ func joinError(code hawser.Code, node, format string, args ...any) error {
 	return &hawser.Error{Code: code, Op: "join", Key: node, Msg: fmt.Sprintf(format, args...)}
 }
 
-func (t *Taker) pointToLeader(caller string) (*peerpb.JoinResponse, error) {
+func (t *Taker) redirect(caller string) (*peerpb.JoinResponse, error) {
 	leader := t.cfg.Raft.Leader()
 	addr, known := t.cfg.Book.Resolve(leader)
 	if leader == "" || leader == t.cfg.Self || !known {
@@ -89,10 +89,10 @@ func (t *Taker) pointToLeader(caller string) (*peerpb.JoinResponse, error) {
 	return &peerpb.JoinResponse{LeaderAddress: addr}, nil
 }
 
-func (t *Taker) take(ctx context.Context, node Address, level uint32) error {
+func (t *Taker) addStandby(ctx context.Context, node Address, level uint32) error {
 	conf := t.cfg.Raft.Configuration()
 	_, member := conf.Find(node.ID)
-	if err := t.refusal(conf, node, level, member); err != nil {
+	if err := t.checkJoin(conf, node, level, member); err != nil {
 		return err
 	}
 	if err := t.cfg.Book.Learn(node); err != nil {
@@ -104,12 +104,12 @@ func (t *Taker) take(ctx context.Context, node Address, level uint32) error {
 	if err := t.cfg.Raft.AddStandby(ctx, node.ID); err != nil {
 		return err
 	}
-	t.taken[node.ID] = time.Now()
+	t.joinedAt[node.ID] = time.Now()
 	t.cfg.Logger.Info("node taken in as a standby", "member", node.ID, "address", node.Peer)
 	return nil
 }
 
-func (t *Taker) refusal(conf Configuration, node Address, level uint32, member bool) error {
+func (t *Taker) checkJoin(conf Configuration, node Address, level uint32, member bool) error {
 	if need := t.cfg.Level(); level < need {
 		return joinError(hawser.CodeRefused, node.ID, "its feature level %d is below the cluster's %d: start it with a newer hawser", level, need)
 	}
@@ -136,12 +136,12 @@ func (t *Taker) live(id string) bool {
 	if id == t.cfg.Self || inContact(t.cfg.Progress, id) {
 		return true
 	}
-	for taken, at := range t.taken {
-		if time.Since(at) > justTaken {
-			delete(t.taken, taken)
+	for taken, at := range t.joinedAt {
+		if time.Since(at) > joinGracePeriod {
+			delete(t.joinedAt, taken)
 		}
 	}
-	_, taken := t.taken[id]
+	_, taken := t.joinedAt[id]
 	return taken || t.cfg.Gossip(id) == policy.Alive
 }
 

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// askEvery is the interval at which the leader polls each member. askTimeout is the timeout of
+	// pollInterval is the interval at which the leader polls each member. pollTimeout is the timeout of
 	// one poll.
-	askEvery   = 500 * time.Millisecond
-	askTimeout = time.Second
+	pollInterval = 500 * time.Millisecond
+	pollTimeout  = time.Second
 )
 
 // TrackerConfig configures a [Tracker].
@@ -36,19 +36,19 @@ type Tracker struct {
 	cfg   TrackerConfig
 	tasks async.Group
 
-	mu     sync.Mutex
-	term   uint64 // the term that the maps below belong to
-	known  map[string]Follower
-	asking map[string]bool
+	mu       sync.Mutex
+	term     uint64 // the term that the maps below belong to
+	known    map[string]Follower
+	inFlight map[string]bool
 }
 
 // NewTracker starts a tracker.
 func NewTracker(cfg TrackerConfig) *Tracker {
 	cfg.Logger = orDiscard(cfg.Logger)
-	t := &Tracker{cfg: cfg, known: map[string]Follower{}, asking: map[string]bool{}}
-	t.tasks.Every(askEvery, func(context.Context) {
+	t := &Tracker{cfg: cfg, known: map[string]Follower{}, inFlight: map[string]bool{}}
+	t.tasks.Every(pollInterval, func(context.Context) {
 		for _, id := range t.due() {
-			t.tasks.Go(func(ctx context.Context) { t.question(ctx, id) })
+			t.tasks.Go(func(ctx context.Context) { t.poll(ctx, id) })
 		}
 	})
 	return t
@@ -85,22 +85,22 @@ func (t *Tracker) due() []string {
 	}
 	var ids []string
 	for _, s := range conf.Servers {
-		if s.ID != t.cfg.Self && !t.asking[s.ID] {
-			t.asking[s.ID] = true
+		if s.ID != t.cfg.Self && !t.inFlight[s.ID] {
+			t.inFlight[s.ID] = true
 			ids = append(ids, s.ID)
 		}
 	}
 	return ids
 }
 
-func (t *Tracker) question(ctx context.Context, id string) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (t *Tracker) poll(ctx context.Context, id string) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	term, last, commit := t.cfg.Raft.Term(), t.cfg.Raft.LastIndex(), t.cfg.Raft.CommitIndex()
 	resp, err := t.cfg.Ask(ctx, id, &peerpb.TermRequest{Leader: t.cfg.Self, Term: term})
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.asking, id)
+	delete(t.inFlight, id)
 	switch {
 	case err != nil:
 		t.cfg.Logger.Debug("member does not tell its term", "member", id, "error", err)

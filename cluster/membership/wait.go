@@ -40,7 +40,7 @@ func newReporter(logger *slog.Logger, every time.Duration, what string) *reporte
 	return &reporter{logger: logger, every: every, what: what}
 }
 
-func (r *reporter) say(waiting string) {
+func (r *reporter) log(waiting string) {
 	changed := waiting != r.last && time.Since(r.at) >= time.Second
 	if waiting == "" || !r.at.IsZero() && !changed && time.Since(r.at) < r.every {
 		return

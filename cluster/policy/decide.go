@@ -23,16 +23,16 @@ const (
 
 // Decide returns the next membership change, if any. It does not modify in.
 func Decide(in Input) Action {
-	c := survey(in)
+	c := classify(in)
 	switch {
 	case !in.Settled:
 		c.note("a change of the configuration is under way")
 		return c.none()
 	case in.LeaderFor < in.Stabilise:
-		c.note("the leader is new: members are judged after %s", short(in.Stabilise))
+		c.note("the leader is new: members are judged after %s", formatDuration(in.Stabilise))
 		return c.none()
 	}
-	for _, rule := range []func(*council) (Action, bool){retireVoter, promote, removeStandby} {
+	for _, rule := range []func(*clusterState) (Action, bool){retireVoter, promote, removeStandby} {
 		if action, ok := rule(c); ok {
 			action.Notes = c.notes
 			return action
@@ -41,8 +41,8 @@ func Decide(in Input) Action {
 	return c.none()
 }
 
-// council is an Input with its nodes grouped by role and liveness.
-type council struct {
+// clusterState is an Input with its nodes grouped by role and liveness.
+type clusterState struct {
 	Input
 	voters, standbys int
 	reachable        int    // voters with recent Raft contact, including the leader
@@ -53,8 +53,8 @@ type council struct {
 	notes            []string
 }
 
-func survey(in Input) *council {
-	c := &council{Input: in}
+func classify(in Input) *clusterState {
+	c := &clusterState{Input: in}
 	for _, n := range in.Nodes {
 		switch {
 		case n.Voter:
@@ -65,7 +65,7 @@ func survey(in Input) *council {
 			c.addStandby(n)
 		}
 	}
-	c.Wanted = max(c.Wanted, odd(c.voters))
+	c.Wanted = max(c.Wanted, floorOdd(c.voters))
 	bySilence := func(a, b Node) int { return cmp.Or(cmp.Compare(b.Silent, a.Silent), cmp.Compare(a.ID, b.ID)) }
 	slices.SortFunc(c.deadVoters, bySilence)
 	slices.SortFunc(c.deadStandbys, bySilence)
@@ -73,7 +73,7 @@ func survey(in Input) *council {
 	return c
 }
 
-func (c *council) addVoter(n Node) {
+func (c *clusterState) addVoter(n Node) {
 	if n.Self || n.Silent <= c.Fresh {
 		c.reachable++
 	}
@@ -85,54 +85,54 @@ func (c *council) addVoter(n Node) {
 	c.noteDisagreement(n, "voter")
 }
 
-func (c *council) addStandby(n Node) {
+func (c *clusterState) addStandby(n Node) {
 	switch {
 	case c.dead(n):
 		c.deadStandbys = append(c.deadStandbys, n)
 	case n.Silent > c.Fresh || n.Gossip == Dead || n.Gossip == Left:
 		c.noteDisagreement(n, "standby")
 	case n.CloseFor < c.Stabilise || n.CloseFor == 0:
-		c.note("standby %s does not follow closely enough yet: %d entries behind, close for %s of %s", n.ID, n.Lag, short(n.CloseFor), short(c.Stabilise))
+		c.note("standby %s does not follow closely enough yet: %d entries behind, close for %s of %s", n.ID, n.Lag, formatDuration(n.CloseFor), formatDuration(c.Stabilise))
 	default:
 		c.ready = append(c.ready, n)
 	}
 }
 
 // dead reports whether n counts as dead. Raft and gossip must agree. All rules use this definition.
-func (c *council) dead(n Node) bool {
+func (c *clusterState) dead(n Node) bool {
 	return !n.Self && n.Silent > c.Stabilise && n.Gossip != Alive && n.Gossip != Suspect
 }
 
-func (c *council) noteDisagreement(n Node, role string) {
+func (c *clusterState) noteDisagreement(n Node, role string) {
 	switch {
 	case n.Self:
 	case n.Silent > c.Stabilise:
-		c.note("%s %s has had no raft contact for %s, but gossip says it is %s: it is not taken for dead", role, n.ID, short(n.Silent), n.Gossip)
+		c.note("%s %s has had no raft contact for %s, but gossip says it is %s: it is not taken for dead", role, n.ID, formatDuration(n.Silent), n.Gossip)
 	case n.Silent > c.Fresh:
-		c.note("%s %s has had no raft contact for %s (gossip: %s); it is taken for dead after %s", role, n.ID, short(n.Silent), n.Gossip, short(c.Stabilise))
+		c.note("%s %s has had no raft contact for %s (gossip: %s); it is taken for dead after %s", role, n.ID, formatDuration(n.Silent), n.Gossip, formatDuration(c.Stabilise))
 	case n.Gossip == Dead || n.Gossip == Left:
-		c.note("gossip says that %s %s is %s, but raft had contact %s ago: nothing is done on gossip alone", role, n.ID, n.Gossip, short(n.Silent))
+		c.note("gossip says that %s %s is %s, but raft had contact %s ago: nothing is done on gossip alone", role, n.ID, n.Gossip, formatDuration(n.Silent))
 	}
 }
 
-func (c *council) note(format string, args ...any) {
+func (c *clusterState) note(format string, args ...any) {
 	c.notes = append(c.notes, fmt.Sprintf(format, args...))
 }
 
-func (c *council) none() Action { return Action{Notes: c.notes} }
+func (c *clusterState) none() Action { return Action{Notes: c.notes} }
 
 // quorum is the majority of n voters.
 func quorum(n int) int { return n/2 + 1 }
 
-// odd returns the largest odd number that is at most n. A cluster with n voters keeps that many,
+// floorOdd returns the largest odd number that is at most n. A cluster with n voters keeps that many,
 // because an operator promoted them and fewer voters would tolerate fewer failures. The even count
 // above it occurs temporarily while a voter is replaced.
-func odd(n int) int { return n - 1 + n%2 }
+func floorOdd(n int) int { return n - 1 + n%2 }
 
 // retireVoter demotes one dead voter if there are more voters than wanted, as is the case after its
 // replacement was promoted. The node stays a standby in case its machine is only slow to start. If
 // it has rejoined under another ID, it is removed instead.
-func retireVoter(c *council) (Action, bool) {
+func retireVoter(c *clusterState) (Action, bool) {
 	if len(c.deadVoters) == 0 || c.voters <= max(c.Wanted, c.MinVoters, 1) {
 		return Action{}, false
 	}
@@ -142,7 +142,7 @@ func retireVoter(c *council) (Action, bool) {
 		return Action{}, false
 	}
 	action := Action{Kind: Demote, Node: dead.ID, Reason: fmt.Sprintf(
-		"voter %s has been dead for %s, and %d voters remain without it", dead.ID, short(dead.Silent), c.voters-1)}
+		"voter %s has been dead for %s, and %d voters remain without it", dead.ID, formatDuration(dead.Silent), c.voters-1)}
 	if next, ok := c.successor(dead); ok {
 		action.Kind = Remove
 		action.Reason += "; it returned as " + next.ID
@@ -151,7 +151,7 @@ func retireVoter(c *council) (Action, bool) {
 }
 
 // successor returns the member that rejoined under a dead node's name.
-func (c *council) successor(dead Node) (Node, bool) {
+func (c *clusterState) successor(dead Node) (Node, bool) {
 	i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Name == dead.Name && n.ID != dead.ID && !c.dead(n) })
 	if i < 0 {
 		return Node{}, false
@@ -160,7 +160,7 @@ func (c *council) successor(dead Node) (Node, bool) {
 }
 
 // promote promotes one standby if there are too few live voters.
-func promote(c *council) (Action, bool) {
+func promote(c *clusterState) (Action, bool) {
 	if c.live >= c.Wanted {
 		if len(c.deadVoters) == 0 && c.voters%2 == 0 {
 			c.note("%d voters tolerate no more failures than %d: remove one, or add one and promote it", c.voters, c.voters-1)
@@ -185,7 +185,7 @@ func promote(c *council) (Action, bool) {
 
 // choose selects the standby to promote. It prefers one that rejoined under a dead voter's name,
 // and then the one with the least lag.
-func (c *council) choose() (Node, string) {
+func (c *clusterState) choose() (Node, string) {
 	for _, dead := range c.deadVoters {
 		for _, n := range c.ready {
 			if n.Name == dead.Name {
@@ -194,30 +194,30 @@ func (c *council) choose() (Node, string) {
 		}
 	}
 	if len(c.deadVoters) > 0 {
-		return c.ready[0], fmt.Sprintf("; %s has been dead for %s", c.deadVoters[0].ID, short(c.deadVoters[0].Silent))
+		return c.ready[0], fmt.Sprintf("; %s has been dead for %s", c.deadVoters[0].ID, formatDuration(c.deadVoters[0].Silent))
 	}
 	return c.ready[0], ""
 }
 
 // removeStandby removes a standby that has been dead for longer than ForgetStandby, or that has
 // rejoined under another ID.
-func removeStandby(c *council) (Action, bool) {
+func removeStandby(c *clusterState) (Action, bool) {
 	for _, dead := range c.deadStandbys {
 		if next, ok := c.successor(dead); ok {
 			return Action{Kind: Remove, Node: dead.ID, Reason: fmt.Sprintf("standby %s returned as %s", dead.ID, next.ID)}, true
 		}
 		if dead.Silent > c.ForgetStandby && c.LeaderFor >= c.Stabilise {
-			return Action{Kind: Remove, Node: dead.ID, Reason: fmt.Sprintf("standby %s has been dead for %s", dead.ID, short(dead.Silent))}, true
+			return Action{Kind: Remove, Node: dead.ID, Reason: fmt.Sprintf("standby %s has been dead for %s", dead.ID, formatDuration(dead.Silent))}, true
 		}
-		c.note("standby %s has been dead for %s; it is removed after %s", dead.ID, short(dead.Silent), short(c.ForgetStandby))
+		c.note("standby %s has been dead for %s; it is removed after %s", dead.ID, formatDuration(dead.Silent), formatDuration(c.ForgetStandby))
 	}
 	for _, dead := range c.deadVoters {
-		c.note("voter %s has been dead for %s", dead.ID, short(dead.Silent))
+		c.note("voter %s has been dead for %s", dead.ID, formatDuration(dead.Silent))
 	}
 	return Action{}, false
 }
 
-func short(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	if d < time.Second {
 		return d.Round(time.Millisecond).String()
 	}

@@ -192,7 +192,7 @@ func unsafe(in Input, got Action) string {
 // Carried out step by step, with all dead nodes staying dead and all standbys
 // catching up, decisions come to an end, at the wanted number of live voters if
 // there are nodes enough, and at an odd one.
-func TestDecide_Ends(t *testing.T) {
+func TestDecide_Converges(t *testing.T) {
 	for seed := range uint64(5000) {
 		rng := rand.New(rand.NewPCG(seed, 9))
 		short := []string{"n1", "n2", "n3"}

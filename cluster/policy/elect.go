@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// attemptPause is the min time between two campaigns of one node.
-	attemptPause = time.Second
+	// minCampaignInterval is the min time between two campaigns of one node.
+	minCampaignInterval = time.Second
 	// yieldStep staggers campaigns. The second-best candidate waits between one and two steps, and
 	// each later candidate waits one step longer.
 	yieldStep = 50 * time.Millisecond
-	// standing is how long other voters wait for a node that has started a campaign but has not yet
+	// campaignGracePeriod is how long other voters wait for a node that has started a campaign but has not yet
 	// raised its term, because its disk is slow or it is short of CPU. Two candidates in one term
 	// split the vote, and Raft then waits for its own timeouts.
-	standing = 300 * time.Millisecond
+	campaignGracePeriod = 300 * time.Millisecond
 )
 
 // Log identifies the last entry of a node's log. Raft elects a node only if its log is at least as
@@ -107,7 +107,7 @@ func Elect(e Electorate) Election {
 	if !suspects {
 		return d
 	}
-	if why := e.barred(); why != "" {
+	if why := e.ineligibleReason(); why != "" {
 		d.note("this node does not stand for election: %s", why)
 		return d
 	}
@@ -127,13 +127,13 @@ func (d *Election) note(format string, args ...any) {
 func (e Electorate) Majority(n int) bool { return n >= quorum(len(e.Voters)) }
 
 // MayLead reports whether the node could campaign if the leader were dead.
-func (e Electorate) MayLead() bool { return e.barred() == "" }
+func (e Electorate) MayLead() bool { return e.ineligibleReason() == "" }
 
 // Stands reports whether the node has just started to campaign.
-func (e Electorate) Stands() bool { return e.Attempted && e.SinceAttempt < standing }
+func (e Electorate) Stands() bool { return e.Attempted && e.SinceAttempt < campaignGracePeriod }
 
-// barred returns the reason why the node must not campaign, or "" if it may.
-func (e Electorate) barred() string {
+// ineligibleReason returns the reason why the node must not campaign, or "" if it may.
+func (e Electorate) ineligibleReason() string {
 	switch {
 	case !slices.Contains(e.Voters, e.Self):
 		return "it is not a voter of the latest configuration"
@@ -141,8 +141,8 @@ func (e Electorate) barred() string {
 		return "it is receiving the state"
 	case e.Role != Follower:
 		return "raft does already"
-	case e.Attempted && e.SinceAttempt < attemptPause:
-		return fmt.Sprintf("it did %s ago", short(e.SinceAttempt))
+	case e.Attempted && e.SinceAttempt < minCampaignInterval:
+		return fmt.Sprintf("it did %s ago", formatDuration(e.SinceAttempt))
 	}
 	return ""
 }
@@ -152,7 +152,7 @@ func (e Electorate) barred() string {
 func (e Electorate) tally(d *Election) {
 	agree, votes, better := 1, 1, 0
 	var against, stands []string
-	for _, a := range e.counted() {
+	for _, a := range e.validAnswers() {
 		switch {
 		case a.Term > e.Term:
 			d.note("%s is in term %d already: another one stands for election, or leads", a.Voter, a.Term)
@@ -187,11 +187,11 @@ func (e Electorate) tally(d *Election) {
 		return
 	}
 	if len(stands) > 0 {
-		d.Move, d.After = Yield, standing
+		d.Move, d.After = Yield, campaignGracePeriod
 		d.note("%s stands for election", strings.Join(stands, ", "))
 		return
 	}
-	if wait := e.yield(better); e.Agreed < wait {
+	if wait := e.yieldDelay(better); e.Agreed < wait {
 		d.Move, d.After = Yield, wait-e.Agreed
 		d.note("%d voters go first", better)
 		return
@@ -199,16 +199,16 @@ func (e Electorate) tally(d *Election) {
 	d.Move = Campaign
 }
 
-// yield returns how long to delay a campaign, given the number of better candidates.
-func (e Electorate) yield(better int) time.Duration {
+// yieldDelay returns how long to delay a campaign, given the number of better candidates.
+func (e Electorate) yieldDelay(better int) time.Duration {
 	if better == 0 {
 		return 0
 	}
 	return time.Duration(better)*yieldStep + time.Duration(e.Jitter*float64(yieldStep))
 }
 
-// counted returns the valid answers: at most one from each other voter.
-func (e Electorate) counted() []Answer {
+// validAnswers returns the valid answers: at most one from each other voter.
+func (e Electorate) validAnswers() []Answer {
 	var counted []Answer
 	for _, a := range e.Answers {
 		if a.Voter != e.Self && slices.Contains(e.Voters, a.Voter) &&

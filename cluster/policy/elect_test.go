@@ -309,7 +309,7 @@ func checkCampaign(t *testing.T, e Electorate) {
 // the others wait for it, for longer than they would yield to one that has not
 // begun; two that stand in one term would elect nobody. Then they stand
 // themselves.
-func TestElect_WaitsForOneThatStands(t *testing.T) {
+func TestElect_WaitsForActiveCandidate(t *testing.T) {
 	for _, c := range []struct {
 		since time.Duration
 		want  Move

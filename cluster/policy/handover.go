@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// handOverAfter is how long a command must be pending before the leader counts as degraded. A
+	// transferThreshold is how long a command must be pending before the leader counts as degraded. A
 	// disk stall of one second does not reach it.
-	handOverAfter = 2 * time.Second
-	// handOverPause is the min time that a node leads before a transfer, so that leadership does
+	transferThreshold = 2 * time.Second
+	// minLeaderDuration is the min time that a node leads before a transfer, so that leadership does
 	// not keep rotating while all nodes are degraded.
-	handOverPause = 3 * time.Second
+	minLeaderDuration = 3 * time.Second
 	// slowAppend is the append latency at which a node's log is too slow for it to lead.
 	slowAppend = 500 * time.Millisecond
 	// A voter counts as reachable if it answered within freshContact. If gossip, which has other
@@ -52,7 +52,7 @@ type Successor struct {
 // the leader should continue. Raft alone keeps any leader whose heartbeats arrive, however slow it
 // is (hashicorp/raft#503 is the extreme case).
 func HandOver(t Tenure) (to, reason string) {
-	if t.Waiting < handOverAfter || t.Leading < handOverPause {
+	if t.Waiting < transferThreshold || t.Leading < minLeaderDuration {
 		return "", ""
 	}
 	well, furthest := 0, uint64(0)

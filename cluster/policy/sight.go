@@ -107,7 +107,7 @@ func (s Sight) Suspects() (suspects bool, reason string) {
 	case gossipGone && silent:
 		return false, fmt.Sprintf("gossip says it is %s, %s; it is asked directly", s.Gossip, s.contact())
 	case gossipGone:
-		return false, fmt.Sprintf("gossip says it is %s, but raft had contact %s ago", s.Gossip, short(s.Silent))
+		return false, fmt.Sprintf("gossip says it is %s, but raft had contact %s ago", s.Gossip, formatDuration(s.Silent))
 	case silent && s.Mute >= MuteAfter:
 		return false, fmt.Sprintf("%s and it does not answer, but gossip says it is %s: raft's own timeout decides", s.contact(), s.Gossip)
 	}
@@ -118,7 +118,7 @@ func (s Sight) contact() string {
 	if !s.Heard {
 		return "raft never had contact"
 	}
-	return fmt.Sprintf("raft has had no contact for %s", short(s.Silent))
+	return fmt.Sprintf("raft has had no contact for %s", formatDuration(s.Silent))
 }
 
 // Shares reports whether this node agrees with another node that suspects the given leader of the

@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// asker polls voters for the current round, with at most one request in flight per voter. If a
+// poller polls voters for the current round, with at most one request in flight per voter. If a
 // voter still has an older request in flight, it is polled again once that request ends. The older
 // answer does not count.
-type asker struct {
+type poller struct {
 	ask      func(ctx context.Context, voter string, term uint64) (Answer, error)
 	onAnswer func(voter string, a Answer)
 	timeout  time.Duration
 	wg       sync.WaitGroup
 
-	mu     sync.Mutex
-	round  *round              // current round, or nil
-	asking map[string]struct{} // voters with a request in flight
-	quick  string              // last voter that answered within its round
+	mu       sync.Mutex
+	round    *round              // current round, or nil
+	inFlight map[string]struct{} // voters with a request in flight
+	quick    string              // last voter that answered within its round
 }
 
 // round is one poll of the voters. Its channel can buffer one reply per voter, so senders never
@@ -43,7 +43,7 @@ type reply struct {
 
 // begin makes r the current round and polls the given number of voters, starting with the one that
 // last answered in time.
-func (a *asker) begin(ctx context.Context, r *round, voters int) {
+func (a *poller) begin(ctx context.Context, r *round, voters int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.round = r
@@ -59,7 +59,7 @@ func (a *asker) begin(ctx context.Context, r *round, voters int) {
 }
 
 // askRest polls all voters that r has not polled yet.
-func (a *asker) askRest(ctx context.Context, r *round) {
+func (a *poller) askRest(ctx context.Context, r *round) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if r.all {
@@ -72,7 +72,7 @@ func (a *asker) askRest(ctx context.Context, r *round) {
 }
 
 // end ends the current round. Later answers do not count.
-func (a *asker) end() {
+func (a *poller) end() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.round = nil
@@ -80,23 +80,23 @@ func (a *asker) end() {
 
 // askLocked polls voter i of r, unless that voter has a request in flight or was already polled in
 // this round. It reports whether it sent a request.
-func (a *asker) askLocked(ctx context.Context, r *round, i int) bool {
+func (a *poller) askLocked(ctx context.Context, r *round, i int) bool {
 	voter := r.voters[i]
-	if _, open := a.asking[voter]; open || r.asked[i] || ctx.Err() != nil {
+	if _, open := a.inFlight[voter]; open || r.asked[i] || ctx.Err() != nil {
 		return false
 	}
 	r.asked[i] = true
-	a.asking[voter] = struct{}{}
+	a.inFlight[voter] = struct{}{}
 	a.wg.Go(func() {
-		reply := a.question(ctx, voter, r.term)
+		reply := a.request(ctx, voter, r.term)
 		r.replies <- reply
 		a.answered(ctx, r, voter, reply.err == nil)
 	})
 	return true
 }
 
-// question polls a voter once, and passes a valid answer to onAnswer.
-func (a *asker) question(ctx context.Context, voter string, term uint64) reply {
+// request polls a voter once, and passes a valid answer to onAnswer.
+func (a *poller) request(ctx context.Context, voter string, term uint64) reply {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	answer, err := a.ask(ctx, voter, term)
@@ -108,10 +108,10 @@ func (a *asker) question(ctx context.Context, voter string, term uint64) reply {
 
 // answered marks a voter's request as finished. If a newer round needs that voter, answered polls
 // it again.
-func (a *asker) answered(ctx context.Context, of *round, voter string, well bool) {
+func (a *poller) answered(ctx context.Context, of *round, voter string, well bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.asking, voter)
+	delete(a.inFlight, voter)
 	if well && a.round == of {
 		a.quick = voter
 	}

@@ -28,12 +28,12 @@ type Machine interface {
 const (
 	// roundTimeout is the timeout of a round and of each request in it.
 	roundTimeout = 500 * time.Millisecond
-	// patience is the time that a round waits for the first voters before it polls the rest.
-	patience = 5 * time.Millisecond
+	// hedgeDelay is the time that a round waits for the first voters before it polls the rest.
+	hedgeDelay = 5 * time.Millisecond
 	// leaderTimeout is the timeout of one ReadIndexAtLeader call.
 	leaderTimeout = 2 * time.Second
-	// idleRound is the interval at which a leader runs a round even without readers.
-	idleRound = time.Second
+	// idleRoundInterval is the interval at which a leader runs a round even without readers.
+	idleRoundInterval = time.Second
 	// maxWaiting is the max number of callers that wait for one round.
 	maxWaiting = 65536
 )

@@ -11,9 +11,9 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// gatherer batches concurrent callers into runs of a function. One run executes at a time, and
+// batcher batches concurrent callers into runs of a function. One run executes at a time, and
 // serves exactly the callers that were waiting when it began.
-type gatherer struct {
+type batcher struct {
 	op         string
 	maxWaiting int
 	wake       chan struct{} // capacity 1; if it is full, the loop will run again
@@ -32,14 +32,14 @@ type batch struct {
 	err     error
 }
 
-func newGatherer(op string, maxWaiting int) *gatherer {
-	return &gatherer{op: op, maxWaiting: maxWaiting, wake: make(chan struct{}, 1)}
+func newBatcher(op string, maxWaiting int) *batcher {
+	return &batcher{op: op, maxWaiting: maxWaiting, wake: make(chan struct{}, 1)}
 }
 
 // wait returns the result of the first run that begins after the call.
-func (g *gatherer) wait(ctx context.Context) (uint64, error) {
+func (g *batcher) wait(ctx context.Context) (uint64, error) {
 	if err := ctx.Err(); err != nil {
-		return 0, ended(g.op, err)
+		return 0, contextError(g.op, err)
 	}
 	b, err := g.join()
 	if err != nil {
@@ -50,11 +50,11 @@ func (g *gatherer) wait(ctx context.Context) (uint64, error) {
 		return b.index, b.err
 	case <-ctx.Done():
 		g.leave(b)
-		return 0, ended(g.op, ctx.Err())
+		return 0, contextError(g.op, ctx.Err())
 	}
 }
 
-func (g *gatherer) join() (*batch, error) {
+func (g *batcher) join() (*batch, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed {
@@ -74,14 +74,14 @@ func (g *gatherer) join() (*batch, error) {
 	return g.next, nil
 }
 
-func (g *gatherer) leave(b *batch) {
+func (g *batcher) leave(b *batch) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	b.callers--
 }
 
 // take closes the batch to further callers and returns it. It returns nil if no caller is waiting.
-func (g *gatherer) take() *batch {
+func (g *batcher) take() *batch {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	b := g.next
@@ -93,7 +93,7 @@ func (g *gatherer) take() *batch {
 }
 
 // serve runs f for each batch of callers until ctx is done.
-func (g *gatherer) serve(ctx context.Context, f func(context.Context) (uint64, error)) {
+func (g *batcher) serve(ctx context.Context, f func(context.Context) (uint64, error)) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -105,7 +105,7 @@ func (g *gatherer) serve(ctx context.Context, f func(context.Context) (uint64, e
 }
 
 // run runs f once if any caller is waiting.
-func (g *gatherer) run(ctx context.Context, f func(context.Context) (uint64, error)) {
+func (g *batcher) run(ctx context.Context, f func(context.Context) (uint64, error)) {
 	b := g.take()
 	if b == nil {
 		return
@@ -115,7 +115,7 @@ func (g *gatherer) run(ctx context.Context, f func(context.Context) (uint64, err
 }
 
 // close fails the waiting callers and rejects later ones. The loop must have stopped.
-func (g *gatherer) close() {
+func (g *batcher) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.closed = true
@@ -130,8 +130,8 @@ func closedError(op string) error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "this node is stopping; ask another one"}
 }
 
-// ended returns the error for a caller whose context is done.
-func ended(op string, cause error) error {
+// contextError returns the error for a caller whose context is done.
+func contextError(op string, cause error) error {
 	code := hawser.CodeDeadline
 	if errors.Is(cause, context.Canceled) {
 		code = hawser.CodeCanceled

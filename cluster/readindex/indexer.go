@@ -19,9 +19,9 @@ const op = "read index"
 // describes the protocol. It is safe for concurrent use.
 type Indexer struct {
 	cfg    Config
-	asker  *asker
-	leader *gatherer   // callers of LeaderIndex
-	remote *gatherer   // callers while this node is not the leader
+	poller *poller
+	leader *batcher    // callers of LeaderIndex
+	remote *batcher    // callers while this node is not the leader
 	loops  async.Group // joined before the asker's goroutines
 	// samples carries the requests of Sample. It is unbuffered, so either the loop accepts a
 	// request or the caller gives up.
@@ -35,9 +35,9 @@ func New(cfg Config) (*Indexer, error) {
 	}
 	x := &Indexer{
 		cfg:     cfg,
-		asker:   &asker{ask: cfg.Ask, onAnswer: cfg.OnAnswer, timeout: roundTimeout, asking: make(map[string]struct{})},
-		leader:  newGatherer(op, maxWaiting),
-		remote:  newGatherer(op, maxWaiting),
+		poller:  &poller{ask: cfg.Ask, onAnswer: cfg.OnAnswer, timeout: roundTimeout, inFlight: make(map[string]struct{})},
+		leader:  newBatcher(op, maxWaiting),
+		remote:  newBatcher(op, maxWaiting),
 		samples: make(chan sampleRequest),
 	}
 	x.loops.Go(x.serveLeader)
@@ -49,7 +49,7 @@ func New(cfg Config) (*Indexer, error) {
 // and waits for them. It may be called more than once.
 func (x *Indexer) Close() {
 	x.loops.Close()
-	x.asker.wg.Wait()
+	x.poller.wg.Wait()
 	x.leader.close()
 	x.remote.close()
 }
@@ -73,7 +73,7 @@ func (x *Indexer) Wait(ctx context.Context) error {
 	}
 	err = x.cfg.Machine.Wait(ctx, index)
 	if cause := ctx.Err(); cause != nil && errors.Is(err, cause) {
-		return ended("wait for the state machine", cause)
+		return contextError("wait for the state machine", cause)
 	}
 	return err
 }
@@ -107,7 +107,7 @@ func (x *Indexer) askLeader(ctx context.Context) (uint64, error) {
 
 // serveLeader runs rounds for callers, for the tick and for Sample.
 func (x *Indexer) serveLeader(ctx context.Context) {
-	tick := time.NewTicker(idleRound)
+	tick := time.NewTicker(idleRoundInterval)
 	defer tick.Stop()
 	for {
 		select {

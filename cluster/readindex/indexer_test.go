@@ -160,7 +160,7 @@ func TestIndexer_OnlyInTheReadyTerm(t *testing.T) {
 // with answers on the way that voters gave before they elected another leader,
 // does not serve a read that begins after that leader committed: answers to
 // older questions do not count.
-func TestIndexer_AnswersToOlderQuestionsProveNothing(t *testing.T) {
+func TestIndexer_IgnoresAnswersToOlderRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
 		defer x.Close()
@@ -273,7 +273,7 @@ func TestIndexer_SlowVoter(t *testing.T) {
 		for i := range 100 {
 			r := x.read(t.Context(), x.LeaderIndex)
 			r.want(t, hawser.CodeOK)
-			if r.took > 2*time.Millisecond && (i > 0 || r.took > patience+2*time.Millisecond) {
+			if r.took > 2*time.Millisecond && (i > 0 || r.took > hedgeDelay+2*time.Millisecond) {
 				t.Fatalf("read %d took %v", i, r.took)
 			}
 			if _, open := x.asked("b"); open > 1 {

@@ -14,12 +14,12 @@ import (
 
 // round runs one round for the callers that have already arrived.
 func (x *Indexer) round(ctx context.Context) (uint64, error) {
-	return x.confirm(ctx, patience)
+	return x.confirm(ctx, hedgeDelay)
 }
 
 // confirm returns the commit index once a majority has confirmed that this node leads. Correctness
 // depends on the order of its steps; see the package comment.
-func (x *Indexer) confirm(ctx context.Context, patience time.Duration) (uint64, error) {
+func (x *Indexer) confirm(ctx context.Context, hedgeAfter time.Duration) (uint64, error) {
 	ready := x.cfg.ReadyTerm()
 	if ready == 0 || x.cfg.Term() != ready {
 		return 0, notLeader("this node does not lead, or not yet")
@@ -31,7 +31,7 @@ func (x *Indexer) confirm(ctx context.Context, patience time.Duration) (uint64, 
 		}
 		return r.Term == ready, nil
 	}
-	if err := x.poll(ctx, ready, patience, confirmed); err != nil {
+	if err := x.poll(ctx, ready, hedgeAfter, confirmed); err != nil {
 		return 0, err
 	}
 	if x.cfg.Term() != ready {
@@ -43,7 +43,7 @@ func (x *Indexer) confirm(ctx context.Context, patience time.Duration) (uint64, 
 // poll returns nil once counts has accepted the answers of a majority, including this node. It
 // first polls only as many voters as it needs, and polls the rest after a failure or after the
 // given delay. An error from counts aborts the poll.
-func (x *Indexer) poll(ctx context.Context, term uint64, patience time.Duration, counts func(reply) (bool, error)) error {
+func (x *Indexer) poll(ctx context.Context, term uint64, hedgeAfter time.Duration, counts func(reply) (bool, error)) error {
 	voters := slices.Clone(x.cfg.Voters())
 	missing := len(voters)/2 + 1
 	others := slices.DeleteFunc(voters, func(v string) bool { return v == x.cfg.Self })
@@ -57,12 +57,12 @@ func (x *Indexer) poll(ctx context.Context, term uint64, patience time.Duration,
 	timeout := time.NewTimer(roundTimeout)
 	defer timeout.Stop()
 	needed := missing
-	if patience == 0 {
+	if hedgeAfter == 0 {
 		needed = len(others)
 	}
-	x.asker.begin(ctx, r, needed)
-	defer x.asker.end()
-	late := time.NewTimer(patience)
+	x.poller.begin(ctx, r, needed)
+	defer x.poller.end()
+	late := time.NewTimer(hedgeAfter)
 	defer late.Stop()
 	for open := len(others); missing > 0; {
 		if open < missing {
@@ -74,7 +74,7 @@ func (x *Indexer) poll(ctx context.Context, term uint64, patience time.Duration,
 		case <-timeout.C:
 			return noMajority(fmt.Sprintf("no majority of the voters answered within %v", roundTimeout))
 		case <-late.C:
-			x.asker.askRest(ctx, r)
+			x.poller.askRest(ctx, r)
 		case answer := <-r.replies:
 			open--
 			counted := false
@@ -87,7 +87,7 @@ func (x *Indexer) poll(ctx context.Context, term uint64, patience time.Duration,
 			if counted {
 				missing--
 			} else {
-				x.asker.askRest(ctx, r)
+				x.poller.askRest(ctx, r)
 			}
 		}
 	}
@@ -111,13 +111,13 @@ func (x *Indexer) Sample(ctx context.Context, term uint64) error {
 	case <-x.loops.Context().Done():
 		return closedError("ask the voters")
 	case <-ctx.Done():
-		return ended("ask the voters", ctx.Err())
+		return contextError("ask the voters", ctx.Err())
 	}
 	select {
 	case err := <-request.done:
 		return err
 	case <-ctx.Done():
-		return ended("ask the voters", ctx.Err())
+		return contextError("ask the voters", ctx.Err())
 	}
 }
 

@@ -73,7 +73,7 @@ func Compare(ctx context.Context, files disk.FS, dirs []string, scratch string, 
 			return nil, err
 		}
 	}
-	slices.SortStableFunc(c.Nodes, byWorth)
+	slices.SortStableFunc(c.Nodes, byCompleteness)
 	for len(c.Nodes) > 0 {
 		best := c.Nodes[0]
 		_, err := best.Machine.Digest(ctx)
@@ -126,12 +126,12 @@ func isDamage(err error) bool {
 	return ok && stopped.Reason == halt.Damaged
 }
 
-// byWorth orders nodes best first: by the term of the last entry, and then by its index. On a tie,
+// byCompleteness orders nodes best first: by the term of the last entry, and then by its index. On a tie,
 // it prefers a directory that a node can start from. A state that diverged from the majority comes
 // last.
-func byWorth(a, b *Node) int {
+func byCompleteness(a, b *Node) int {
 	return cmp.Or(
-		cmp.Compare(rank(a.differed()), rank(b.differed())),
+		cmp.Compare(rank(a.diverged()), rank(b.diverged())),
 		cmp.Compare(b.Term, a.Term), cmp.Compare(b.Last, a.Last),
 		cmp.Compare(rank(a.Damage != nil), rank(b.Damage != nil)),
 		cmp.Compare(rank(a.Closed != nil), rank(b.Closed != nil)),
@@ -167,7 +167,7 @@ func (c *Comparison) Loss() (Loss, error) {
 		if apart {
 			l.Apart = append(l.Apart, n)
 		}
-		whole[n.ID] = whole[n.ID] || !apart && n.Damage == nil && n.asLeft()
+		whole[n.ID] = whole[n.ID] || !apart && n.Damage == nil && n.isUpToDate()
 		for id, mark := range membership.ReadMarks(n.files, n.dir.Path) {
 			if mark.Index > max(best.Last, l.Known) {
 				l.Known, l.Witness = mark.Index, id

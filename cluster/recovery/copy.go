@@ -16,12 +16,12 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// parts lists the files and folders of a data directory that hold the state and the log.
-var parts = []string{"state", "wal", "log.db", "mark", "swap-intent"}
+// dataPaths lists the files and folders of a data directory that hold the state and the log.
+var dataPaths = []string{"state", "wal", "log.db", "mark", "swap-intent"}
 
-// copyParts copies the state and log files that exist in from to the directory to.
-func copyParts(ctx context.Context, files disk.FS, from, to string) error {
-	for _, part := range parts {
+// copyData copies the state and log files that exist in from to the directory to.
+func copyData(ctx context.Context, files disk.FS, from, to string) error {
+	for _, part := range dataPaths {
 		err := disk.Walk(files, filepath.Join(from, part), func(path string, entry fs.DirEntry) error {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)

@@ -7,6 +7,6 @@ import "slices"
 
 // Among compares directories that are open.
 func Among(nodes ...*Node) *Comparison {
-	slices.SortStableFunc(nodes, byWorth)
+	slices.SortStableFunc(nodes, byCompleteness)
 	return &Comparison{Nodes: nodes}
 }

@@ -40,14 +40,14 @@ func (c *Comparison) Found(path, name string) (Founded, error) {
 	if err := best.fill(dir); err != nil {
 		return Founded{}, errors.Join(fmt.Errorf("make the data directory %s: %w", path, err), dir.Discard())
 	}
-	if err := giveLike(best.files, dir.Path, best.dir.Path); err != nil {
+	if err := chownLike(best.files, dir.Path, best.dir.Path); err != nil {
 		return Founded{}, errors.Join(err, dir.Discard())
 	}
 	if err := dir.Finish(); err != nil {
 		return Founded{}, err
 	}
 	f := Founded{Dir: dir.Path, Node: dir.State.Node, Cluster: dir.State.ClusterID, Generation: dir.State.Generation}
-	if err := giveLike(best.files, dir.Path, best.dir.Path); err != nil { // again, for node.json
+	if err := chownLike(best.files, dir.Path, best.dir.Path); err != nil { // again, for node.json
 		return f, err
 	}
 	return f, c.supersede(f)
@@ -86,7 +86,7 @@ func (c *Comparison) supersede(f Founded) error {
 			errs = append(errs, fmt.Errorf("never start a node with %s again: %w", n.dir.Path, err))
 			continue
 		}
-		errs = append(errs, giveLike(n.files, filepath.Join(n.dir.Path, consensus.QuarantineFile), n.dir.Path))
+		errs = append(errs, chownLike(n.files, filepath.Join(n.dir.Path, consensus.QuarantineFile), n.dir.Path))
 	}
 	return errors.Join(errs...)
 }
@@ -101,13 +101,13 @@ func Superseded(dir, node, how string) error {
 	}
 }
 
-// differed reports whether the node stopped because its state diverged from the majority.
-func (n *Node) differed() bool {
+// diverged reports whether the node stopped because its state diverged from the majority.
+func (n *Node) diverged() bool {
 	return n.Closed != nil && strings.Contains(n.Closed.Error(), halt.Diverged.String())
 }
 
-// asLeft reports whether the directory still holds the data that the node had when it last ran.
-func (n *Node) asLeft() bool {
+// isUpToDate reports whether the directory still holds the data that the node had when it last ran.
+func (n *Node) isUpToDate() bool {
 	closed, ok := errors.AsType[*halt.Error](n.Closed)
 	return !ok || closed.Reason == halt.Superseded
 }

@@ -7,5 +7,5 @@ package recovery
 
 import "github.com/hawserdb/hawser/internal/storage/disk"
 
-// giveLike does nothing on this platform: files belong to the user that runs the program.
-func giveLike(disk.FS, string, string) error { return nil }
+// chownLike does nothing on this platform: files belong to the user that runs the program.
+func chownLike(disk.FS, string, string) error { return nil }

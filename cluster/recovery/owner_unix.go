@@ -13,9 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// giveLike recursively changes the owner of path to the owner of like. It does nothing unless the
+// chownLike recursively changes the owner of path to the owner of like. It does nothing unless the
 // process runs as root, because only root can create files for another user.
-func giveLike(files disk.FS, path, like string) error {
+func chownLike(files disk.FS, path, like string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}

@@ -66,7 +66,7 @@ func (n *Node) rebuild(ctx context.Context, scratch string, logger *slog.Logger)
 	if n.copy, err = disk.MakeTempDir(n.files, scratch, ".hawser-recover-"); err != nil {
 		return err
 	}
-	if err := copyParts(ctx, n.files, n.dir.Path, n.copy); err != nil {
+	if err := copyData(ctx, n.files, n.dir.Path, n.copy); err != nil {
 		return err
 	}
 	if n.Machine, err = fsm.Open(filepath.Join(n.copy, "state"), fsm.Options{FS: n.files, Logger: logger, Keys: n.keys}); err != nil {

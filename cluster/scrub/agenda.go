@@ -13,9 +13,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxAgenda is the max number of agents with new versions awaiting verification. After an overflow,
+// maxQueuedTasks is the max number of agents with new versions awaiting verification. After an overflow,
 // a walk over all agents finds the rest.
-const maxAgenda = 50_000
+const maxQueuedTasks = 50_000
 
 // task is the range of an agent's version numbers to verify.
 type task struct {
@@ -44,11 +44,11 @@ func (t *task) add(v short) {
 	}
 }
 
-// agenda queues the versions that await verification, with one task per agent. A task is due a
+// taskQueue queues the versions that await verification, with one task per agent. A task is due a
 // fixed delay after its first version was added, and includes all versions added since. An agent
 // that saves continuously therefore costs one verification per delay. While the queue is more than
 // half full, its oldest tasks are due immediately.
-type agenda struct {
+type taskQueue struct {
 	delay time.Duration
 
 	mu sync.Mutex
@@ -60,17 +60,17 @@ type agenda struct {
 	missed bool
 }
 
-func newAgenda(delay time.Duration) *agenda {
-	return &agenda{delay: delay, tasks: make(map[hawser.AgentID]*task)}
+func newTaskQueue(delay time.Duration) *taskQueue {
+	return &taskQueue{delay: delay, tasks: make(map[hawser.AgentID]*task)}
 }
 
-// note queues a version. It does not retain the memory of id.
-func (a *agenda) note(id hawser.AgentID, number uint64, now time.Time) {
-	a.noteShort(id, number, short{}, now)
+// add queues a version. It does not retain the memory of id.
+func (a *taskQueue) add(id hawser.AgentID, number uint64, now time.Time) {
+	a.addShort(id, number, short{}, now)
 }
 
-// noteShort is note for a version that may be short.
-func (a *agenda) noteShort(id hawser.AgentID, number uint64, v short, now time.Time) {
+// addShort is note for a version that may be short.
+func (a *taskQueue) addShort(id hawser.AgentID, number uint64, v short, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if t, ok := a.tasks[id]; ok {
@@ -78,7 +78,7 @@ func (a *agenda) noteShort(id hawser.AgentID, number uint64, v short, now time.T
 		t.add(v)
 		return
 	}
-	if len(a.tasks) >= maxAgenda {
+	if len(a.tasks) >= maxQueuedTasks {
 		a.missed = true
 		return
 	}
@@ -89,14 +89,14 @@ func (a *agenda) noteShort(id hawser.AgentID, number uint64, v short, now time.T
 }
 
 // next removes and returns the first task, if it is due.
-func (a *agenda) next(now time.Time) (task, bool) {
+func (a *taskQueue) next(now time.Time) (task, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.order) == 0 {
 		return task{}, false
 	}
 	t := a.tasks[a.order[0]]
-	if t.due.After(now) && len(a.tasks) <= maxAgenda/2 {
+	if t.due.After(now) && len(a.tasks) <= maxQueuedTasks/2 {
 		return task{}, false
 	}
 	delete(a.tasks, t.agent)
@@ -107,7 +107,7 @@ func (a *agenda) next(now time.Time) (task, bool) {
 }
 
 // waiting returns the number of pending tasks, and the time by which the first one is overdue.
-func (a *agenda) waiting(now time.Time) (tasks int, behind time.Duration) {
+func (a *taskQueue) waiting(now time.Time) (tasks int, behind time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.order) > 0 {
@@ -117,7 +117,7 @@ func (a *agenda) waiting(now time.Time) (tasks int, behind time.Duration) {
 }
 
 // takeMissed reports whether any version was dropped since the last call.
-func (a *agenda) takeMissed() bool {
+func (a *taskQueue) takeMissed() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	missed := a.missed
@@ -125,9 +125,9 @@ func (a *agenda) takeMissed() bool {
 	return missed
 }
 
-// room returns the number of agents that can still be queued.
-func (a *agenda) room() int {
+// capacityLeft returns the number of agents that can still be queued.
+func (a *taskQueue) capacityLeft() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return maxAgenda - len(a.tasks)
+	return maxQueuedTasks - len(a.tasks)
 }

@@ -14,15 +14,15 @@ import (
 
 // Claim: an agent that saves all the time costs one task in each delay, with
 // all that came meanwhile, and nobody waits longer than the delay.
-func TestAgenda(t *testing.T) {
+func TestTaskQueue(t *testing.T) {
 	start := time.Unix(1_800_000_000, 0)
-	a := newAgenda(20 * time.Second)
+	a := newTaskQueue(20 * time.Second)
 	tasks := 0
 	for second := range 100 {
 		now := start.Add(time.Duration(second) * time.Second)
-		a.note(agentID("busy"), uint64(second), now)
+		a.add(agentID("busy"), uint64(second), now)
 		if second == 50 {
-			a.note(agentID("once"), 7, now)
+			a.add(agentID("once"), 7, now)
 		}
 		for {
 			next, ok := a.next(now)
@@ -52,36 +52,36 @@ func TestAgenda(t *testing.T) {
 }
 
 // Claim: beyond its bound the agenda notes only that it missed something.
-func TestAgenda_Bound(t *testing.T) {
-	a := newAgenda(0)
+func TestTaskQueue_Bound(t *testing.T) {
+	a := newTaskQueue(0)
 	now := time.Now()
-	for i := range maxAgenda {
-		a.note(agentID(fmt.Sprint(i)), 1, now)
+	for i := range maxQueuedTasks {
+		a.add(agentID(fmt.Sprint(i)), 1, now)
 	}
-	if a.takeMissed() || a.room() != 0 {
+	if a.takeMissed() || a.capacityLeft() != 0 {
 		t.Fatal("full too early")
 	}
-	a.note(agentID("one more"), 1, now)
-	a.note(agentID("0"), 2, now)
+	a.add(agentID("one more"), 1, now)
+	a.add(agentID("0"), 2, now)
 	if !a.takeMissed() || a.takeMissed() {
 		t.Error("what is missed is said once")
 	}
-	for range maxAgenda {
+	for range maxQueuedTasks {
 		if _, ok := a.next(now); !ok {
 			t.Fatal("a task is lost")
 		}
 	}
-	if _, ok := a.next(now); ok || a.room() != maxAgenda {
+	if _, ok := a.next(now); ok || a.capacityLeft() != maxQueuedTasks {
 		t.Error("not empty")
 	}
 }
 
 // Claim: an agenda that is more than half full does not wait for the delay, so that it misses nothing.
-func TestAgenda_HurriesWhenHalfFull(t *testing.T) {
-	a := newAgenda(time.Hour)
+func TestTaskQueue_SkipsDelayWhenHalfFull(t *testing.T) {
+	a := newTaskQueue(time.Hour)
 	now := time.Now()
-	for i := range maxAgenda/2 + 1 {
-		a.note(agentID(fmt.Sprint(i)), 1, now)
+	for i := range maxQueuedTasks/2 + 1 {
+		a.add(agentID(fmt.Sprint(i)), 1, now)
 	}
 	if first, ok := a.next(now); !ok || first.agent != agentID("0") {
 		t.Errorf("got %+v, want the oldest task", first)
@@ -169,20 +169,20 @@ func TestDiagnose(t *testing.T) {
 // Claim: the share of a core that verification takes is a tenth, a third when
 // it is behind, of the time in which it did not wait for others; and its rate in
 // bytes is bounded however fast the disk is.
-func TestRest(t *testing.T) {
+func TestPauseAfter(t *testing.T) {
 	for _, c := range []struct {
 		took  time.Duration
 		done  work
 		share int
 		want  time.Duration
 	}{
-		{10 * time.Millisecond, work{bytes: 1000}, headShare(0), 90 * time.Millisecond},
-		{10 * time.Millisecond, work{bytes: 1000}, headShare(time.Minute), 20 * time.Millisecond},
-		{time.Millisecond, work{bytes: maxRate}, headShare(time.Minute), 999 * time.Millisecond},
-		{time.Minute, work{waited: time.Minute - time.Second}, headShare(0), 9 * time.Second},
+		{10 * time.Millisecond, work{bytes: 1000}, headPauseFactor(0), 90 * time.Millisecond},
+		{10 * time.Millisecond, work{bytes: 1000}, headPauseFactor(time.Minute), 20 * time.Millisecond},
+		{time.Millisecond, work{bytes: maxRate}, headPauseFactor(time.Minute), 999 * time.Millisecond},
+		{time.Minute, work{waited: time.Minute - time.Second}, headPauseFactor(0), 9 * time.Second},
 		{0, work{}, 9, time.Millisecond},
 	} {
-		if got := rest(c.took, c.done, c.share); got != c.want {
+		if got := pauseAfter(c.took, c.done, c.share); got != c.want {
 			t.Errorf("after %s and %+v: %s, want %s", c.took, c.done, got, c.want)
 		}
 	}

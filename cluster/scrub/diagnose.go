@@ -21,8 +21,8 @@ type Report struct {
 	Verified bool
 }
 
-// alike reports whether two nodes have the same bytes.
-func (r Report) alike(other Report) bool {
+// sameBytes reports whether two nodes have the same bytes.
+func (r Report) sameBytes(other Report) bool {
 	return r.SHA256 == other.SHA256 && slices.Equal(r.Sums, other.Sums)
 }
 
@@ -67,7 +67,7 @@ func diagnose(own Report, others map[string]Report, voters int, voting bool) (ve
 	for _, a := range all {
 		alike := 0
 		for _, b := range all {
-			if a.alike(b) {
+			if a.sameBytes(b) {
 				alike++
 			}
 		}

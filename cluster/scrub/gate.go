@@ -16,8 +16,8 @@ const (
 	Large = 8 << 20
 	// window is the number of versions that one Verify call covers. turn is the number of large
 	// contents that it rebuilds before it lets other callers in.
-	window = 64
-	turn   = 8
+	window        = 64
+	batchContents = 8
 )
 
 // Gate limits concurrent rebuilds of large versions. Create one per node with [NewGate]. It is safe
@@ -63,12 +63,12 @@ func (g *Gate) Verify(
 		})
 		return nextIf(more, next), 0, err
 	}
-	all, err := turns(v, id, numbers)
+	all, err := splitBatches(v, id, numbers)
 	if err != nil {
 		return 0, 0, err
 	}
 	for _, some := range all {
-		verdicts, wait, err := g.alone(ctx, v, id, some)
+		verdicts, wait, err := g.verifyExclusive(ctx, v, id, some)
 		waited += wait
 		if err != nil {
 			return 0, waited, err
@@ -89,8 +89,8 @@ func nextIf(more bool, next uint64) uint64 {
 	return 0
 }
 
-// alone verifies versions while holding exclusive access.
-func (g *Gate) alone(ctx context.Context, v GateView, id hawser.AgentID, numbers []uint64) (verdicts []history.Verdict, waited time.Duration, err error) {
+// verifyExclusive verifies versions while holding exclusive access.
+func (g *Gate) verifyExclusive(ctx context.Context, v GateView, id hawser.AgentID, numbers []uint64) (verdicts []history.Verdict, waited time.Duration, err error) {
 	start := time.Now()
 	leave, err := g.enter(ctx)
 	waited = time.Since(start)

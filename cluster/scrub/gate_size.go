@@ -104,9 +104,9 @@ func anyLarge(v GateView, id hawser.AgentID, numbers []uint64) (bool, error) {
 	return false, nil
 }
 
-// turns splits numbers into batches of at most turn contents. Consecutive versions that share a
+// splitBatches splits numbers into batches of at most turn contents. Consecutive versions that share a
 // content, such as rollbacks, count only once.
-func turns(v GateView, id hawser.AgentID, numbers []uint64) (all [][]uint64, err error) {
+func splitBatches(v GateView, id hawser.AgentID, numbers []uint64) (all [][]uint64, err error) {
 	var last table.Place
 	begin, contents := 0, 0
 	for i, number := range numbers {
@@ -118,7 +118,7 @@ func turns(v GateView, id hawser.AgentID, numbers []uint64) (all [][]uint64, err
 		if at == last {
 			continue
 		}
-		if contents == turn {
+		if contents == batchContents {
 			all = append(all, numbers[begin:i])
 			begin, contents = i, 0
 		}

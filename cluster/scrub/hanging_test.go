@@ -126,7 +126,7 @@ func startHanging(t *testing.T, suspects map[hawser.AgentID]Report) (*hanging, *
 	s.Start()
 	t.Cleanup(s.Close)
 	for id := range suspects {
-		s.agenda.note(id, 1, time.Now())
+		s.queue.add(id, 1, time.Now())
 	}
 	return h, s
 }
@@ -144,7 +144,7 @@ func TestScrubber_HangingVoterDelaysNoHead(t *testing.T) {
 		for i := range 60 {
 			id := agentID(fmt.Sprint("a", i))
 			saved[id] = time.Now()
-			s.agenda.note(id, 1, time.Now())
+			s.queue.add(id, 1, time.Now())
 			time.Sleep(10 * time.Second)
 		}
 		time.Sleep(time.Minute)
@@ -168,9 +168,9 @@ func TestScrubber_KeepsUpWithManyAgents(t *testing.T) {
 		const agents = 5000
 		_, s := startHanging(t, nil)
 		for i := range agents {
-			s.agenda.note(agentID(fmt.Sprint("a", i)), 1, time.Now())
+			s.queue.add(agentID(fmt.Sprint("a", i)), 1, time.Now())
 		}
-		time.Sleep(DefaultDelay + idle + time.Second)
+		time.Sleep(DefaultDelay + idlePause + time.Second)
 		if got := s.Stats(); got.Verified != agents {
 			t.Errorf("%+v, want %d verified", got, agents)
 		}

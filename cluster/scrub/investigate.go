@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// askTime is the timeout for one voter's report, which requires a rebuild. Once a majority has
+	// askTimeout is the timeout for one voter's report, which requires a rebuild. Once a majority has
 	// answered, the others get graceTime, because one of them may have a valid copy.
-	askTime   = 30 * time.Second
-	graceTime = 2 * time.Second
-	// repairTime and submitTime are the timeouts of a repair and of a proposal.
-	repairTime = 5 * time.Minute
-	submitTime = 5 * time.Second
+	askTimeout = 30 * time.Second
+	graceTime  = 2 * time.Second
+	// repairTimeout and submitTimeout are the timeouts of a repair and of a proposal.
+	repairTimeout = 5 * time.Minute
+	submitTimeout = 5 * time.Second
 	// maxRepairs is the number of ineffective repairs after which a node stops.
 	maxRepairs = 3
 	// maxAffected limits the agents, and the total number of versions, that are searched for copies
@@ -68,7 +68,7 @@ func (s *Scrubber) investigate(ctx context.Context, version hawser.VersionRef) {
 		s.suspects.settle(version)
 		return
 	case err != nil:
-		s.failed("look into a version", err)
+		s.handleError("look into a version", err)
 		return
 	case own.Verified, own.State != hawser.VersionLive:
 		s.suspects.settle(version)
@@ -100,7 +100,7 @@ func (s *Scrubber) ask(ctx context.Context, voters []string, version hawser.Vers
 	others = map[string]Report{}
 	voting := slices.Contains(voters, s.cfg.Self)
 	what, node = diagnose(own, others, len(voters), voting)
-	for a := range async.PollEach(ctx, askTime, async.Except(voters, s.cfg.Self), func(ctx context.Context, voter string) (Report, error) {
+	for a := range async.PollEach(ctx, askTimeout, async.Except(voters, s.cfg.Self), func(ctx context.Context, voter string) (Report, error) {
 		return s.cfg.Peers.Stored(ctx, voter, version)
 	}) {
 		if a.Err != nil {
@@ -120,7 +120,7 @@ func (s *Scrubber) ask(ctx context.Context, voters []string, version hawser.Vers
 
 // markBad proposes to mark a version as bad, or asks the leader to do so.
 func (s *Scrubber) markBad(ctx context.Context, version hawser.VersionRef, sha hawser.Hash) {
-	ctx, cancel := context.WithTimeout(ctx, submitTime)
+	ctx, cancel := context.WithTimeout(ctx, submitTimeout)
 	defer cancel()
 	if !s.cfg.Leads() {
 		if leader := s.cfg.Peers.Leader(); leader != "" && leader != s.cfg.Self {
@@ -141,7 +141,7 @@ func (s *Scrubber) markBad(ctx context.Context, version hawser.VersionRef, sha h
 	s.counts.bad.Add(1)
 	s.suspects.settle(version)
 	s.cfg.Logger.Error("a version is marked bad: its content is not what its hash says, on a majority of the voters", "version", version)
-	s.failed("look for repetitions of a bad version", s.view(func(v View) error { return s.suspectRepeats(ctx, v, version, sha) }))
+	s.handleError("look for repetitions of a bad version", s.view(func(v View) error { return s.suspectRepeats(ctx, v, version, sha) }))
 }
 
 // suspectRepeats queues the versions that share the content of a bad version: its origin, and the
@@ -178,7 +178,7 @@ func (s *Scrubber) suspectRepeats(ctx context.Context, v View, bad hawser.Versio
 
 // repair replaces the contents that differ from those of a node where the version verifies.
 func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, right Report, node string) {
-	ctx, cancel := context.WithTimeout(ctx, repairTime)
+	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	repaired := 0
 	for i, want := range right.Sums {
@@ -201,7 +201,7 @@ func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, r
 		return
 	}
 	if err != nil {
-		s.failed("look into a repaired version", err)
+		s.handleError("look into a repaired version", err)
 		return
 	}
 	if tries := s.suspects.repaired(version); tries >= maxRepairs {

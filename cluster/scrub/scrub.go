@@ -77,7 +77,7 @@ type Config struct {
 // Scrubber verifies a node's stored versions. Create one with [New].
 type Scrubber struct {
 	cfg      Config
-	agenda   *agenda
+	queue    *taskQueue
 	suspects suspects
 	stop     context.CancelFunc
 	done     sync.WaitGroup
@@ -111,7 +111,7 @@ type Stats struct {
 // New returns a Scrubber. Until Start is called, it only records applied entries.
 func New(cfg Config) *Scrubber {
 	cfg.Delay = cmp.Or(cfg.Delay, DefaultDelay)
-	return &Scrubber{cfg: cfg, agenda: newAgenda(cfg.Delay), inspecting: make(chan struct{}, 1)}
+	return &Scrubber{cfg: cfg, queue: newTaskQueue(cfg.Delay), inspecting: make(chan struct{}, 1)}
 }
 
 // Start starts the loops, which also verify the versions saved shortly before the start.
@@ -119,7 +119,7 @@ func (s *Scrubber) Start() {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.recent.begin()
-	s.pass.ended = time.Now().Add(firstPass - passEvery)
+	s.pass.ended = time.Now().Add(firstPass - passInterval)
 	s.done.Go(func() { s.run(ctx, s.step) })
 	s.done.Go(func() { s.run(ctx, s.suspect) })
 }
@@ -140,7 +140,7 @@ func (s *Scrubber) OnApplied(applied []fsm.Applied) {
 		for i := range a.Results {
 			for _, e := range a.Results[i].Events {
 				if e.Kind == hawser.EventVersionSaved {
-					s.agenda.noteShort(e.Name, e.Number, shortOf(&a.Results[i], e.Name, e.Number), now)
+					s.queue.addShort(e.Name, e.Number, shortOf(&a.Results[i], e.Name, e.Number), now)
 				}
 			}
 		}
@@ -164,13 +164,13 @@ func (s *Scrubber) Stats() Stats {
 		Verified: s.counts.verified.Load(), Bad: s.counts.bad.Load(), Repaired: s.counts.repaired.Load(),
 		Suspects: s.suspects.len(),
 	}
-	st.Pending, st.Behind = s.agenda.waiting(time.Now())
+	st.Pending, st.Behind = s.queue.waiting(time.Now())
 	return st
 }
 
 const (
-	// idle is the pause of a loop that has nothing to do.
-	idle = time.Second
+	// idlePause is the pause of a loop that has nothing to do.
+	idlePause = time.Second
 	// newVersions is the number of a task's newest versions that are verified, including the head.
 	// If an agent saves faster than that, the full pass verifies the rest.
 	newVersions = 8
@@ -202,37 +202,37 @@ func (s *Scrubber) suspect(ctx context.Context) time.Duration {
 	start := time.Now()
 	version, ok := s.suspects.next(start)
 	if !ok {
-		return min(idle, s.cfg.Delay)
+		return min(idlePause, s.cfg.Delay)
 	}
 	s.investigate(ctx, version)
-	return min(idle, time.Since(start))
+	return min(idlePause, time.Since(start))
 }
 
 // step does the most urgent verification and returns the pause before the next step.
 func (s *Scrubber) step(ctx context.Context) time.Duration {
 	start := time.Now()
-	if t, ok := s.agenda.next(start); ok {
-		share, done := headShare(start.Sub(t.due)), work{}
-		s.failed("verify new versions", s.view(func(v View) error { return s.verifyDue(ctx, v, t, start, &done) }))
-		return rest(time.Since(start), done, share)
+	if t, ok := s.queue.next(start); ok {
+		share, done := headPauseFactor(start.Sub(t.due)), work{}
+		s.handleError("verify new versions", s.view(func(v View) error { return s.verifyDue(ctx, v, t, start, &done) }))
+		return pauseAfter(time.Since(start), done, share)
 	}
-	if s.agenda.takeMissed() {
+	if s.queue.takeMissed() {
 		s.recent.begin()
 	}
 	if s.recent.running {
-		s.lookForRecent()
-		return rest(time.Since(start), work{}, passShare)
+		s.queueRecent()
+		return pauseAfter(time.Since(start), work{}, passPauseFactor)
 	}
-	if s.pass.running || start.Sub(s.pass.ended) >= passEvery {
-		done := s.passOn(ctx, start)
-		return rest(time.Since(start), done, passShare)
+	if s.pass.running || start.Sub(s.pass.ended) >= passInterval {
+		done := s.passStep(ctx, start)
+		return pauseAfter(time.Since(start), done, passPauseFactor)
 	}
-	return min(idle, s.cfg.Delay)
+	return min(idlePause, s.cfg.Delay)
 }
 
-// headShare returns the pause after verifying new versions, as a multiple of the time taken. It
+// headPauseFactor returns the pause after verifying new versions, as a multiple of the time taken. It
 // allows a tenth of a core, or a third if the versions are long overdue.
-func headShare(behind time.Duration) int {
+func headPauseFactor(behind time.Duration) int {
 	if behind > DefaultDelay/2 {
 		return 2
 	}
@@ -245,8 +245,8 @@ type work struct {
 	waited time.Duration
 }
 
-// rest returns the pause after a step. took is the step's duration, including any wait at the gate.
-func rest(took time.Duration, done work, share int) time.Duration {
+// pauseAfter returns the pause after a step. took is the step's duration, including any wait at the gate.
+func pauseAfter(took time.Duration, done work, share int) time.Duration {
 	took -= done.waited
 	byRate := time.Duration(done.bytes)*time.Second/maxRate - took
 	return max(time.Duration(share)*took, byRate, time.Millisecond)
@@ -270,7 +270,7 @@ func (s *Scrubber) verifyDue(ctx context.Context, v View, t task, start time.Tim
 		if n == stepTasks || time.Since(start) >= stepTime {
 			break
 		}
-		t, ok = s.agenda.next(start)
+		t, ok = s.queue.next(start)
 	}
 	if contents == nil {
 		return nil
@@ -307,7 +307,7 @@ func (s *Scrubber) verify(ctx context.Context, t task, done *work) {
 		done.waited += waited
 		return err
 	})
-	s.failed("verify new versions", err)
+	s.handleError("verify new versions", err)
 }
 
 func (s *Scrubber) found(v history.Verdict) {
@@ -334,8 +334,8 @@ func (s *Scrubber) view(use func(View) error) error {
 	return err
 }
 
-// failed handles an error of the store. It ignores errors for versions that were removed.
-func (s *Scrubber) failed(doing string, err error) {
+// handleError handles an error of the store. It ignores errors for versions that were removed.
+func (s *Scrubber) handleError(doing string, err error) {
 	_, damaged := errors.AsType[*halt.Error](err)
 	switch {
 	case err == nil, errors.Is(err, hawser.ErrNotFound), errors.Is(err, hawser.ErrVersionGone), errors.Is(err, hawser.ErrUnavailable),

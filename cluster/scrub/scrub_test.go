@@ -38,7 +38,7 @@ func TestScrubber_LieBecomesBad(t *testing.T) {
 			r.scrubbers[finder].Start()
 			if finder != 0 {
 				// The leader finds it too, if it is asked to look.
-				r.scrubbers[0].agenda = newAgenda(time.Hour)
+				r.scrubbers[0].queue = newTaskQueue(time.Hour)
 				r.scrubbers[0].Start()
 			}
 			eventually(t, "the lie is bad everywhere", func() bool {
@@ -243,8 +243,8 @@ func TestScrubber_VerifiesWithoutRecords(t *testing.T) {
 	s := r.scrubbers[0]
 	r.history(agentID("altered"), 1) // segment 1
 	r.history(agentID("altered-base"), 1)
-	s.agenda = newAgenda(time.Millisecond)
-	s.agenda.noteShort(agentID("altered"), 1, short{table.Place{Segment: 1}, r.heads[agentID("altered")].SHA256}, time.Now())
+	s.queue = newTaskQueue(time.Millisecond)
+	s.queue.addShort(agentID("altered"), 1, short{table.Place{Segment: 1}, r.heads[agentID("altered")].SHA256}, time.Now())
 	next := append(slices.Clone(r.bytes[agentID("altered-base")]), "more"...)
 	r.save(agentID("altered-base"), next, sha256.Sum256(next))
 	r.history(agentID("keyframe"), 1)
@@ -264,7 +264,7 @@ func TestScrubber_VerifiesWithoutRecords(t *testing.T) {
 		return noting{v, read}, err
 	}
 	for later := time.Now().Add(time.Hour); s.Stats().Pending > 0; {
-		first, _ := s.agenda.next(later)
+		first, _ := s.queue.next(later)
 		if err := s.view(func(v View) error { return s.verifyDue(t.Context(), v, first, later, &work{}) }); err != nil {
 			t.Fatal(err)
 		}
@@ -279,13 +279,13 @@ func TestScrubber_VerifiesWithoutRecords(t *testing.T) {
 
 // Claim: what was saved before the start, and what could not be noted, is
 // verified too, unless it is old.
-func TestScrubber_LooksForRecent(t *testing.T) {
+func TestScrubber_QueuesRecent(t *testing.T) {
 	r := newReplicas(t, 1)
 	s := r.scrubbers[0]
 	for i := range 10 {
 		r.history(agentID(fmt.Sprint("a", i)), 2)
 	}
-	s.agenda = newAgenda(time.Millisecond) // as after a restart
+	s.queue = newTaskQueue(time.Millisecond) // as after a restart
 	s.Start()
 	eventually(t, "heads verified", func() bool { return s.Stats().Verified == 10 })
 }

@@ -13,10 +13,10 @@ import (
 const (
 	// maxSuspects is the max number of queued suspects. The full pass finds any that did not fit.
 	maxSuspects = 1000
-	// againAfter is the initial delay before an undecided version is investigated again. It doubles
-	// up to againAtMost.
-	againAfter  = 2 * time.Second
-	againAtMost = time.Minute
+	// minRetryDelay is the initial delay before an undecided version is investigated again. It doubles
+	// up to maxRetryDelay.
+	minRetryDelay = 2 * time.Second
+	maxRetryDelay = time.Minute
 )
 
 // suspects is the queue of versions that failed verification on this node or on another. The zero
@@ -47,7 +47,7 @@ func (s *suspects) add(version hawser.VersionRef, now time.Time) bool {
 	if len(s.list) >= maxSuspects {
 		return false
 	}
-	s.list = append(s.list, suspect{version: version, due: now, again: againAfter})
+	s.list = append(s.list, suspect{version: version, due: now, again: minRetryDelay})
 	return true
 }
 
@@ -66,7 +66,7 @@ func (s *suspects) next(now time.Time) (hawser.VersionRef, bool) {
 		return hawser.VersionRef{}, false
 	}
 	first.due = now.Add(first.again)
-	first.again = min(2*first.again, againAtMost)
+	first.again = min(2*first.again, maxRetryDelay)
 	return first.version, true
 }
 

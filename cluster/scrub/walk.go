@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// passEvery is the time from the end of one full pass to the start of the next. firstPass is
+	// passInterval is the time from the end of one full pass to the start of the next. firstPass is
 	// the delay before the first pass.
-	passEvery = 24 * time.Hour
-	firstPass = 10 * time.Minute
-	// passShare is the pause during a pass, as a multiple of the time worked. It allows 3% of a
+	passInterval = 24 * time.Hour
+	firstPass    = 10 * time.Minute
+	// passPauseFactor is the pause during a pass, as a multiple of the time worked. It allows 3% of a
 	// core.
-	passShare = 30
+	passPauseFactor = 30
 	// passVersions and walkAgents are the numbers of versions and of agents visited per view.
 	passVersions = 64
 	walkAgents   = 100
@@ -48,11 +48,11 @@ func (w *walk) isRecent(created time.Time) bool {
 	return created.After(w.began.Add(-recentTime)) && !created.After(w.began)
 }
 
-// lookForRecent queues the heads of agents that saved recently. It covers the saves that OnApplied
+// queueRecent queues the heads of agents that saved recently. It covers the saves that OnApplied
 // missed: those before the start, and those dropped when the queue was full.
-func (s *Scrubber) lookForRecent() {
+func (s *Scrubber) queueRecent() {
 	w := &s.recent
-	room := s.agenda.room()
+	room := s.queue.capacityLeft()
 	if room == 0 {
 		return
 	}
@@ -68,7 +68,7 @@ func (s *Scrubber) lookForRecent() {
 				return err
 			}
 			if a.Version != nil && w.isRecent(a.Version.CreatedAt) {
-				s.agenda.note(id, a.Version.Number, now)
+				s.queue.add(id, a.Version.Number, now)
 			}
 			w.after = id
 		}
@@ -79,12 +79,12 @@ func (s *Scrubber) lookForRecent() {
 	})
 	if err != nil {
 		w.end(now)
-		s.failed("look for new versions", err)
+		s.handleError("look for new versions", err)
 	}
 }
 
-// passOn runs one step of the full pass, which verifies some versions of one agent.
-func (s *Scrubber) passOn(ctx context.Context, now time.Time) (done work) {
+// passStep runs one step of the full pass, which verifies some versions of one agent.
+func (s *Scrubber) passStep(ctx context.Context, now time.Time) (done work) {
 	w := &s.pass
 	if !w.running {
 		w.begin()
@@ -122,7 +122,7 @@ func (s *Scrubber) passOn(ctx context.Context, now time.Time) (done work) {
 	})
 	if err != nil {
 		w.end(now)
-		s.failed("verify all versions", err)
+		s.handleError("verify all versions", err)
 	}
 	return done
 }

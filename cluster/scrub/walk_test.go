@@ -45,13 +45,13 @@ func (a aged) Agent(id hawser.AgentID) (hawser.Agent, error) {
 func (a aged) Close() error { return nil }
 
 // Claim: a look for what was saved shortly before the start finds it at all agents, however long it takes.
-func TestScrubber_LooksForRecentAtManyAgents(t *testing.T) {
+func TestScrubber_QueuesRecentOfManyAgents(t *testing.T) {
 	const agents = 10 * walkAgents
 	looks, saved := 0, time.Now()
 	s := New(Config{View: func() (View, error) { return aged{agents: agents, saved: saved, looks: &looks}, nil }})
 	s.recent.begin()
 	for s.recent.running {
-		s.lookForRecent()
+		s.queueRecent()
 	}
 	if n := s.Stats().Pending; n != agents {
 		t.Errorf("the newest versions of %d agents are verified soon, of %d", n, agents)

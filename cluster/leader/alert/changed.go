@@ -20,8 +20,8 @@ func (f *Finder) OnApplied(applied []fsm.Applied) {
 		for k, command := range applied[i].Commands {
 			events, asks := applied[i].Results[k].Events, mayAsk(command)
 			for j := range events {
-				if e := &events[j]; matters(e, asks) {
-					f.note(e.Name)
+				if e := &events[j]; affectsSignals(e, asks) {
+					f.markChanged(e.Name)
 				}
 			}
 		}
@@ -43,8 +43,8 @@ func mayAsk(command fsm.Command) bool {
 	return true
 }
 
-// matters reports whether an event may change the signals of an agent.
-func matters(e *hawser.Event, mayAsk bool) bool {
+// affectsSignals reports whether an event may change the signals of an agent.
+func affectsSignals(e *hawser.Event, mayAsk bool) bool {
 	switch e.Kind { //nolint:exhaustive // the other kinds change no signal
 	case hawser.EventVersionSaved:
 		return mayAsk || strings.HasPrefix(e.Name.Name, alert.Runs) || strings.HasPrefix(e.Name.Name, alert.Records)
@@ -60,28 +60,28 @@ func matters(e *hawser.Event, mayAsk bool) bool {
 	return false
 }
 
-func (f *Finder) note(id hawser.AgentID) {
+func (f *Finder) markChanged(id hawser.AgentID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
 	case f.changed == nil:
-	case len(f.changed) < mostAgents:
+	case len(f.changed) < maxAgents:
 		f.changed[alert.Subject(id)] = true
 	default:
-		f.hasLost = true
+		f.overflowed = true
 	}
 }
 
-// follow starts recording changed agents in the given map. A nil map stops the recording.
-func (f *Finder) follow(changed map[hawser.AgentID]bool) {
+// trackChanges starts recording changed agents in the given map. A nil map stops the recording.
+func (f *Finder) trackChanges(changed map[hawser.AgentID]bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.changed, f.hasLost = changed, false
+	f.changed, f.overflowed = changed, false
 }
 
 // take dequeues at most [perTick] changed agents, and reports whether any were dropped because the
 // set was full.
-func (f *Finder) take() (ids []hawser.AgentID, hasLost bool) {
+func (f *Finder) take() (ids []hawser.AgentID, overflowed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for id := range f.changed {
@@ -91,6 +91,6 @@ func (f *Finder) take() (ids []hawser.AgentID, hasLost bool) {
 		ids = append(ids, id)
 		delete(f.changed, id)
 	}
-	hasLost, f.hasLost = f.hasLost, false
-	return ids, hasLost
+	overflowed, f.overflowed = f.overflowed, false
+	return ids, overflowed
 }

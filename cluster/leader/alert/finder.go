@@ -25,11 +25,11 @@ import (
 const (
 	// perTick is the max number of agents checked per second for each of the four reasons.
 	perTick = 5000
-	// mostAgents limits both the set of changed agents and the set of agents that need another
+	// maxAgents limits both the set of changed agents and the set of agents that need another
 	// check.
-	mostAgents = 100_000
-	// mostWorkflows limits the number of tracked workflows without a worker.
-	mostWorkflows = 10_000
+	maxAgents = 100_000
+	// maxWorkflows limits the number of tracked workflows without a worker.
+	maxWorkflows = 10_000
 )
 
 // Finder raises and clears signals. Set Tokens and Waits before its first use.
@@ -41,9 +41,9 @@ type Finder struct {
 	// Pacer is the node's pacer for background work. If it is nil, the sweep does not pause.
 	Pacer *flowcontrol.Pacer
 
-	mu      sync.Mutex
-	changed map[hawser.AgentID]bool // nil unless Run is running
-	hasLost bool                    // an agent was dropped because changed was full
+	mu         sync.Mutex
+	changed    map[hawser.AgentID]bool // nil unless Run is running
+	overflowed bool                    // an agent was dropped because changed was full
 }
 
 // term is the Finder's state during one term.
@@ -65,7 +65,7 @@ type absence struct {
 // Run is the [leader.Job] that keeps the signals up to date.
 func (f *Finder) Run(ctx context.Context, t leader.Term) {
 	s := f.begin(t)
-	defer f.follow(nil)
+	defer f.trackChanges(nil)
 	async.Every(ctx, time.Second, func() {
 		if err := s.tick(ctx); err != nil {
 			t.Logger.DebugContext(ctx, "signals were not updated; the next sweep finds them", "error", err)
@@ -75,20 +75,20 @@ func (f *Finder) Run(ctx context.Context, t leader.Term) {
 }
 
 func (f *Finder) begin(t leader.Term) *term {
-	f.follow(map[hawser.AgentID]bool{})
+	f.trackChanges(map[hawser.AgentID]bool{})
 	return &term{Term: t, finder: f, later: map[hawser.AgentID]time.Time{}, missing: map[string]*absence{}}
 }
 
 func (s *term) tick(ctx context.Context) error {
-	changed, hasLost := s.finder.take()
-	if hasLost {
+	changed, overflowed := s.finder.take()
+	if overflowed {
 		s.sweep.next = time.Time{}
 	}
 	v, err := s.View()
 	if err != nil {
 		return err
 	}
-	sets, err := s.look(ctx, v, changed)
+	sets, err := s.check(ctx, v, changed)
 	if err = errors.Join(err, v.Close()); err != nil {
 		return err
 	}
@@ -100,9 +100,9 @@ func (s *term) tick(ctx context.Context) error {
 	return nil
 }
 
-// look returns the commands that update the signals of the tokens and of all agents that are due
+// check returns the commands that update the signals of the tokens and of all agents that are due
 // for a check.
-func (s *term) look(ctx context.Context, v *fsm.View, changed []hawser.AgentID) (sets batches, err error) {
+func (s *term) check(ctx context.Context, v *fsm.View, changed []hawser.AgentID) (sets batches, err error) {
 	if v.State.Level < table.Level3 || v.State.Importing {
 		s.sweep = sweep{}
 		return nil, nil
@@ -134,8 +134,8 @@ func (s *term) look(ctx context.Context, v *fsm.View, changed []hawser.AgentID) 
 		if v.State.Level >= alert.ServiceWait.Level() {
 			s.addServiceWait(id, &found, now)
 		}
-		s.lookAgain(id, found.Again, now)
-		if found.Lock != "" && !s.speaksFor(id, &found, now) {
+		s.scheduleCheck(id, found.Again, now)
+		if found.Lock != "" && !s.carriesNoWorkerSignal(id, &found, now) {
 			found.Due = slices.DeleteFunc(found.Due, isNoWorker)
 		}
 		sets.add(found.Open, found.Due)
@@ -153,21 +153,21 @@ func (s *term) due(now time.Time) (ids []hawser.AgentID) {
 	return ids
 }
 
-// lookAgain schedules the next check of an agent, unless a sweep will reach the agent much earlier.
-func (s *term) lookAgain(id hawser.AgentID, at, now time.Time) {
+// scheduleCheck schedules the next check of an agent, unless a sweep will reach the agent much earlier.
+func (s *term) scheduleCheck(id hawser.AgentID, at, now time.Time) {
 	delete(s.later, id)
-	if !at.IsZero() && at.Sub(now) < 2*sweepEvery && len(s.later) < mostAgents {
+	if !at.IsZero() && at.Sub(now) < 2*sweepInterval && len(s.later) < maxAgents {
 		s.later[id] = at
 	}
 }
 
 func isNoWorker(s alert.Signal) bool { return s.Kind == alert.NoWorker }
 
-// speaksFor reports whether this run carries the signal that its workflow has no worker. The first
+// carriesNoWorkerSignal reports whether this run carries the signal that its workflow has no worker. The first
 // such run gets the signal, after a grace period of [alert.Poll] in which a worker can restart.
-func (s *term) speaksFor(id hawser.AgentID, found *alert.Found, now time.Time) bool {
+func (s *term) carriesNoWorkerSignal(id hawser.AgentID, found *alert.Found, now time.Time) bool {
 	a, isOpen := s.missing[found.Lock], slices.ContainsFunc(found.Open, isNoWorker)
-	if a == nil && len(s.missing) >= mostWorkflows {
+	if a == nil && len(s.missing) >= maxWorkflows {
 		return isOpen
 	}
 	if a == nil || isOpen {
@@ -206,19 +206,19 @@ func (b *batches) add(open, due []alert.Signal) {
 	}
 	for _, s := range due {
 		if isDue[s.Key] = true; !isOpen[s.Key] {
-			set := b.withRoom()
+			set := b.current()
 			set.Begin = append(set.Begin, s)
 		}
 	}
 	for _, s := range open {
 		if !isDue[s.Key] {
-			set := b.withRoom()
+			set := b.current()
 			set.End = append(set.End, s.Key)
 		}
 	}
 }
 
-func (b *batches) withRoom() *alert.Set {
+func (b *batches) current() *alert.Set {
 	if len(*b) == 0 || (*b)[len(*b)-1].Len() == alert.MaxSet {
 		*b = append(*b, &alert.Set{})
 	}

@@ -257,7 +257,7 @@ func TestFinder_PurgeLeavesNoText(t *testing.T) {
 }
 
 // Claim: a look ends with its term. The jobs of the next term, and a node that stops, wait for it.
-func TestFinder_LookEndsWithTheTerm(t *testing.T) {
+func TestFinder_CheckEndsWithTheTerm(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.save("thread", "hawser.asks=Go on?")
 	ctx, stepDown := context.WithCancel(t.Context())
@@ -388,9 +388,9 @@ func TestWorkflowName(t *testing.T) {
 }
 
 // Claim: beside saves the sweep rests between its pieces, and still finds what is in the last one.
-func TestFinder_SweepRests(t *testing.T) {
+func TestFinder_SweepPauses(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
-	l.fill(2 * sweepPiece)
+	l.fill(2 * sweepBatchSize)
 	l.save("zoo", "hawser.asks=Feed?")
 	l.finder.Pacer = &flowcontrol.Pacer{}
 	l.elect()

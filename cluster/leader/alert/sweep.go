@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// sweepEvery is the time from the beginning of one sweep to the next.
-	sweepEvery = time.Hour
-	// sweepPiece is the number of agents that a sweep reads at a time. While the node is busy with
-	// saves, the sweep then pauses sweepShare times as long as the pacer's usual pause.
-	sweepPiece = 250
-	sweepShare = 2
+	// sweepInterval is the time from the beginning of one sweep to the next.
+	sweepInterval = time.Hour
+	// sweepBatchSize is the number of agents that a sweep reads at a time. While the node is busy with
+	// saves, the sweep then pauses sweepPauseFactor times as long as the pacer's usual pause.
+	sweepBatchSize   = 250
+	sweepPauseFactor = 2
 )
 
 // sweep iterates over the open signals and then over all agents. The zero value starts immediately.
@@ -36,7 +36,7 @@ type sweep struct {
 // step returns the next agents that have or may need a signal.
 func (s *sweep) step(ctx context.Context, v *fsm.View, now time.Time, p *flowcontrol.Pacer) (ids []hawser.AgentID, err error) {
 	if v.State.Generation != s.generation || v.State.Level != s.level || !s.inAgents && !now.Before(s.next) { // a restore and an upgrade emit no events
-		*s = sweep{next: now.Add(sweepEvery), generation: v.State.Generation, level: v.State.Level, inSignals: true, inAgents: true}
+		*s = sweep{next: now.Add(sweepInterval), generation: v.State.Generation, level: v.State.Level, inSignals: true, inAgents: true}
 	}
 	if s.inSignals {
 		ids, s.from, err = alert.Agents(v.Tx(), s.from, perTick)
@@ -44,12 +44,12 @@ func (s *sweep) step(ctx context.Context, v *fsm.View, now time.Time, p *flowcon
 			return ids, err
 		}
 	}
-	for left := perTick; s.inAgents && left > 0 && err == nil; left -= sweepPiece {
+	for left := perTick; s.inAgents && left > 0 && err == nil; left -= sweepBatchSize {
 		began := time.Now()
 		var more []hawser.AgentID
-		more, s.from, err = v.MaySignal(s.from, sweepPiece)
+		more, s.from, err = v.MaySignal(s.from, sweepBatchSize)
 		ids, s.inAgents = append(ids, more...), s.from != nil
-		if rest := p.Rest(sweepShare * time.Since(began)); s.inAgents && rest > 0 && !async.Sleep(ctx, rest) {
+		if rest := p.Rest(sweepPauseFactor * time.Since(began)); s.inAgents && rest > 0 && !async.Sleep(ctx, rest) {
 			return nil, ctx.Err()
 		}
 	}

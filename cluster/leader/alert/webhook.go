@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// mostSignals is the max number of signals per request.
-	mostSignals = 100
+	// maxSignals is the max number of signals per request.
+	maxSignals = 100
 	// The pause between two requests starts at one second, which is Slack's rate limit. It doubles
 	// after each failure, up to a minute.
-	firstPause, lastPause = time.Second, time.Minute
+	minPause, maxPause = time.Second, time.Minute
 	// maxRetryAfter limits the wait that a receiver can ask for, because a corrected URL waits for it too.
 	maxRetryAfter = 10 * time.Minute
 )
@@ -44,21 +44,21 @@ func (s *Sender) Failure() string {
 func (s *Sender) Run(ctx context.Context, t leader.Term) {
 	defer s.failure.Store("")
 	var retryAfter time.Duration
-	for pause := firstPause; s.File != "" && async.Sleep(ctx, max(pause, retryAfter)); {
+	for pause := minPause; s.File != "" && async.Sleep(ctx, max(pause, retryAfter)); {
 		err := s.send(ctx, t)
 		retryAfter = 0
 		if rejected, ok := errors.AsType[*statusError](err); ok {
 			retryAfter = min(rejected.retryAfter, maxRetryAfter)
 		}
 		if err == nil || ctx.Err() != nil {
-			pause = firstPause
+			pause = minPause
 			s.failure.Store("")
 			continue
 		}
 		if err.Error() != s.Failure() {
 			t.Logger.WarnContext(ctx, "the webhook has not taken the signals; the node retries", "error", err)
 		}
-		pause = min(2*pause, lastPause)
+		pause = min(2*pause, maxPause)
 		s.failure.Store(err.Error())
 	}
 }
@@ -77,7 +77,7 @@ func (s *Sender) send(ctx context.Context, t leader.Term) error {
 		set.Sent = append(set.Sent, one.Key)
 	}
 	for { // a cluster that refuses writes must not make the receiver get the signals again
-		if _, err := t.Submit(ctx, set); err == nil || !async.Sleep(ctx, firstPause) {
+		if _, err := t.Submit(ctx, set); err == nil || !async.Sleep(ctx, minPause) {
 			return err
 		}
 	}
@@ -90,7 +90,7 @@ func unsent(t leader.Term) (generation uint64, signals []alert.Signal, err error
 	}
 	counts, err := alert.Count(v.Tx())
 	if err == nil && counts.Unsent > 0 && !v.State.Importing {
-		signals, err = alert.Unsent(v.Tx(), mostSignals)
+		signals, err = alert.Unsent(v.Tx(), maxSignals)
 	}
 	return v.State.Generation, signals, errors.Join(err, v.Close())
 }

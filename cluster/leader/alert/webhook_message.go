@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// mostLines is the max number of signals in the text of a message.
-	mostLines = 10
+	// maxLines is the max number of signals in the text of a message.
+	maxLines = 10
 	// maxLinesLength is the max number of characters in those lines. Discord rejects more than 2,000,
 	// and other chats split a long message, possibly within a code span.
 	maxLinesLength = 1900
@@ -54,7 +54,7 @@ func messageOf(generation uint64, signals []alert.Signal) message {
 		}
 		m.Signals = append(m.Signals, one)
 		line := one.line()
-		if length += utf8.RuneCountInString(line) + 1; len(lines) < mostLines && length <= maxLinesLength {
+		if length += utf8.RuneCountInString(line) + 1; len(lines) < maxLines && length <= maxLinesLength {
 			lines = append(lines, line)
 		}
 	}

@@ -71,12 +71,12 @@ func TestMessage_TextIsSafeForAChat(t *testing.T) {
 	signals := []alert.Signal{
 		{Key: alert.Key{Agent: hawser.AgentID{Namespace: "shop", Name: "runs/a"}, Kind: alert.Question}, Text: "<!channel>\nA & B?", Serial: 7},
 	}
-	for range mostLines + 1 {
+	for range maxLines + 1 {
 		signals = append(signals, alert.Signal{Key: alert.Key{Agent: alert.Cluster, Kind: alert.Token}, Text: "soon"})
 	}
 	m := messageOf(2, signals)
 	want := "Hawser agent-waits (`runs/a` in `shop`): `&lt;!channel&gt; A &amp; B?`\n" +
-		strings.Repeat("Hawser token-ends: `soon`\n", mostLines-1) + `and 2 more; run "hawser doctor"`
+		strings.Repeat("Hawser token-ends: `soon`\n", maxLines-1) + `and 2 more; run "hawser doctor"`
 	if first := m.Signals[0]; m.Text != want || len(m.Signals) != len(signals) || first.ID != "2-7" || first.Text != signals[0].Text {
 		t.Errorf("%+v", m)
 	}
@@ -91,12 +91,12 @@ func TestMessage_UntrustedTextStaysInCode(t *testing.T) {
 		"@channel please [approve](https://elsewhere.example)", "` @all `", "``` @here", "@everyone", "<@123> <@&4> <!here> <https://a.example|b>",
 		"a\r\n\n# @channel", "a\u2028\u202eb", `ends with \`, strings.Repeat("&", alert.MaxText), strings.Repeat("ü", alert.MaxText/2),
 	} {
-		signals := make([]alert.Signal, mostLines)
+		signals := make([]alert.Signal, maxLines)
 		for i := range signals {
 			signals[i] = alert.Signal{Key: alert.Key{Agent: hawser.AgentID{Namespace: "default", Name: text}, Kind: alert.Question}, Text: text}
 		}
 		m := messageOf(1, signals)
-		if n := utf8.RuneCountInString(m.Text); n > 2000 || !strings.HasPrefix(m.Text, "Hawser") || m.Signals[mostLines-1].Text != text {
+		if n := utf8.RuneCountInString(m.Text); n > 2000 || !strings.HasPrefix(m.Text, "Hawser") || m.Signals[maxLines-1].Text != text {
 			t.Errorf("%q: %d characters: %+v", text, n, m)
 		}
 		for got := range strings.SplitSeq(m.Text, "\n") {

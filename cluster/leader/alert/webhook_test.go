@@ -113,8 +113,8 @@ func TestSender_HonorsRetryAfter(t *testing.T) {
 		{"Retry-After", "Sat, 01 Jan 2000 00:02:01 GMT", 2 * time.Minute}, // virtual time starts at midnight
 		{"retry-after-ms", "7500", 7500 * time.Millisecond},
 		{"Retry-After", "86400", maxRetryAfter},
-		{"Retry-After", "0", 2 * firstPause},
-		{"Retry-After", "soon", 2 * firstPause},
+		{"Retry-After", "0", 2 * minPause},
+		{"Retry-After", "soon", 2 * minPause},
 	} {
 		s := &Sender{File: fileWith(t, "http://receiver.invalid")}
 		synctest.Test(t, func(t *testing.T) {
@@ -132,8 +132,8 @@ func TestSender_HonorsRetryAfter(t *testing.T) {
 				t.Fatalf("%s: %s: %d requests", tc.name, tc.value, n)
 			}
 			first, second, third := <-receiver.requests, <-receiver.requests, <-receiver.requests
-			if second.Sub(first) != tc.want || third.Sub(second) != 4*firstPause {
-				t.Errorf("%s: %s: waited %v and %v, want %v and %v", tc.name, tc.value, second.Sub(first), third.Sub(second), tc.want, 4*firstPause)
+			if second.Sub(first) != tc.want || third.Sub(second) != 4*minPause {
+				t.Errorf("%s: %s: waited %v and %v, want %v and %v", tc.name, tc.value, second.Sub(first), third.Sub(second), tc.want, 4*minPause)
 			}
 		})
 	}

@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// lookEvery is how often a Compactor checks the store.
-	lookEvery = 3 * time.Second
-	// A Compactor compacts pieceBytes at a time, and then sleeps pieceShare times as long as the
+	// compactCheckInterval is how often a Compactor checks the store.
+	compactCheckInterval = 3 * time.Second
+	// A Compactor compacts pieceBytes at a time, and then sleeps piecePauseFactor times as long as the
 	// piece took. It therefore uses a quarter of one core.
-	pieceBytes = 16 << 20
-	pieceShare = 3
-	// stagger is the max random delay before a compaction. All nodes delete data at the same time,
+	pieceBytes       = 16 << 20
+	piecePauseFactor = 3
+	// maxCompactJitter is the max random delay before a compaction. All nodes delete data at the same time,
 	// and the delay helps to keep a majority responsive.
-	stagger = 8 * time.Second
+	maxCompactJitter = 8 * time.Second
 )
 
 // Store is a node's store. *fsm.Machine implements it.
@@ -45,11 +45,11 @@ type Store interface {
 //
 // Every node runs a Compactor, not only the leader. It owns one goroutine.
 type Compactor struct {
-	store  Store
-	logger *slog.Logger
-	tasks  async.Group
-	runs   atomic.Int64
-	last   sight
+	store   Store
+	logger  *slog.Logger
+	tasks   async.Group
+	runs    atomic.Int64
+	trigger compactTrigger
 }
 
 // StartCompactor starts a Compactor.
@@ -66,9 +66,9 @@ func (c *Compactor) Close() { c.tasks.Close() }
 func (c *Compactor) Runs() int64 { return c.runs.Load() }
 
 func (c *Compactor) run(ctx context.Context) {
-	async.Every(ctx, lookEvery, func() {
+	async.Every(ctx, compactCheckInterval, func() {
 		c.preload(ctx)
-		if err := c.look(ctx); err != nil && ctx.Err() == nil {
+		if err := c.check(ctx); err != nil && ctx.Err() == nil {
 			c.logger.Warn("compacting the store failed", "error", err)
 		}
 	})
@@ -90,12 +90,12 @@ func (c *Compactor) preload(ctx context.Context) {
 	}
 }
 
-func (c *Compactor) look(ctx context.Context) error {
+func (c *Compactor) check(ctx context.Context) error {
 	m, err := c.store.Metrics()
 	if err != nil {
 		return err
 	}
-	switch c.last.next(m) {
+	switch c.trigger.next(m) {
 	case flush:
 		return c.store.Flush()
 	case compact:
@@ -106,7 +106,7 @@ func (c *Compactor) look(ctx context.Context) error {
 }
 
 func (c *Compactor) compact(ctx context.Context, before engine.Metrics) error {
-	if !async.Sleep(ctx, rand.N(stagger)) {
+	if !async.Sleep(ctx, rand.N(maxCompactJitter)) {
 		return nil
 	}
 	start := time.Now()
@@ -119,7 +119,7 @@ func (c *Compactor) compact(ctx context.Context, before engine.Metrics) error {
 		if err := c.store.CompactPiece(ctx, piece); err != nil {
 			return err
 		}
-		if !async.Sleep(ctx, pieceShare*time.Since(began)) {
+		if !async.Sleep(ctx, piecePauseFactor*time.Since(began)) {
 			return nil
 		}
 	}
@@ -128,7 +128,7 @@ func (c *Compactor) compact(ctx context.Context, before engine.Metrics) error {
 		return err
 	}
 	c.runs.Add(1)
-	c.last.done(after)
+	c.trigger.done(after)
 	c.logger.Info("store compacted", "bytes_before", before.DiskBytes, "bytes_after", after.DiskBytes, "duration", time.Since(start).Round(time.Millisecond))
 	return nil
 }
@@ -154,9 +154,9 @@ const (
 	busyShare  = 4
 )
 
-// sight decides when to flush or compact, by comparing the store's metrics with those of the
+// compactTrigger decides when to flush or compact, by comparing the store's metrics with those of the
 // previous check.
-type sight struct {
+type compactTrigger struct {
 	deletes uint64
 	// pending counts the deletes since the last known flush.
 	pending uint64
@@ -166,9 +166,9 @@ type sight struct {
 }
 
 // next records the store's metrics and returns the next action.
-func (s *sight) next(m engine.Metrics) action {
+func (s *compactTrigger) next(m engine.Metrics) action {
 	if m.Deletes < s.deletes { // the store was replaced
-		*s = sight{}
+		*s = compactTrigger{}
 	}
 	fresh := m.Deletes - s.deletes
 	s.deletes = m.Deletes
@@ -188,4 +188,4 @@ func (s *sight) next(m engine.Metrics) action {
 }
 
 // done records the store's metrics after a compaction.
-func (s *sight) done(m engine.Metrics) { s.left, s.pending = m.GarbageBytes, 0 }
+func (s *compactTrigger) done(m engine.Metrics) { s.left, s.pending = m.GarbageBytes, 0 }

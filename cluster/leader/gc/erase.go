@@ -16,14 +16,14 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// eraseEvery is how often the janitor scans for the contents of versions that a user removed.
-const eraseEvery = 10 * time.Second
+// eraseInterval is how often the janitor scans for the contents of versions that a user removed.
+const eraseInterval = 10 * time.Second
 
 // maxStuck is the max number of unerasable runs that the janitor remembers.
 const maxStuck = 1000
 
-// erasing is the state of one scan for removed versions.
-type erasing struct {
+// eraseScan is the state of one scan for removed versions.
+type eraseScan struct {
 	// ended is when the previous scan ended. after is the cursor of the current scan.
 	ended time.Time
 	after table.Place
@@ -37,25 +37,25 @@ type erasing struct {
 // erase frees the bytes of versions that were removed by number, however small the gain. It reports
 // whether more work may remain.
 func (j *Janitor) erase(ctx context.Context) bool {
-	look := &j.erasing
-	if look.after == (table.Place{}) && !look.freed && time.Since(look.ended) < eraseEvery {
+	scan := &j.erasing
+	if scan.after == (table.Place{}) && !scan.freed && time.Since(scan.ended) < eraseInterval {
 		return false
 	}
-	if look.after == (table.Place{}) {
-		look.freed = false
+	if scan.after == (table.Place{}) {
+		scan.freed = false
 	}
 	var list []history.Erasure
 	err := j.view(func(v view) (err error) {
-		list, look.after, err = v.Erasures(look.after)
+		list, scan.after, err = v.Erasures(scan.after)
 		return err
 	})
 	if err != nil {
 		j.term.Logger.Warn("looking for removed versions to erase failed", "error", err)
-		look.after, look.freed, look.ended = table.Place{}, false, time.Now()
+		scan.after, scan.freed, scan.ended = table.Place{}, false, time.Now()
 		return false
 	}
 	for _, e := range list {
-		if look.stuck[e.Segment] == e {
+		if scan.stuck[e.Segment] == e {
 			continue
 		}
 		freed, err := j.eraseRun(ctx, e)
@@ -64,21 +64,21 @@ func (j *Janitor) erase(ctx context.Context) bool {
 		}
 		switch {
 		case errors.Is(err, hawser.ErrTooLarge):
-			look.stick(e)
+			scan.markStuck(e)
 			j.term.Logger.Info("removed versions stay stored until those before them are removed", "agent", e.Agent, "before", e.Next, "error", err)
 		case err != nil: // the scrubber handles versions that cannot be rebuilt
 			j.term.Logger.Warn("a removed version was not erased; trying again", "agent", e.Agent, "before", e.Next, "error", err)
 		}
-		look.freed = look.freed || freed
+		scan.freed = scan.freed || freed
 	}
-	if look.after == (table.Place{}) {
-		look.ended = time.Now()
+	if scan.after == (table.Place{}) {
+		scan.ended = time.Now()
 	}
-	return look.freed || look.after != (table.Place{})
+	return scan.freed || scan.after != (table.Place{})
 }
 
-// stick marks a run to be skipped until it changes.
-func (l *erasing) stick(e history.Erasure) {
+// markStuck marks a run to be skipped until it changes.
+func (l *eraseScan) markStuck(e history.Erasure) {
 	if len(l.stuck) >= maxStuck || l.stuck == nil {
 		l.stuck = make(map[uint64]history.Erasure)
 	}
@@ -93,7 +93,7 @@ func (j *Janitor) eraseRun(ctx context.Context, e history.Erasure) (freed bool, 
 	}
 	start := time.Now()
 	err = j.propose(ctx, c).Err
-	if !async.Sleep(ctx, j.pace.took(time.Since(start))) || errors.Is(err, hawser.ErrRefused) {
+	if !async.Sleep(ctx, j.pace.observe(time.Since(start))) || errors.Is(err, hawser.ErrRefused) {
 		return false, nil
 	}
 	return err == nil, err

@@ -23,8 +23,8 @@ func TestJanitor_Erases(t *testing.T) {
 			{Agent: agentID("a"), Segment: 3, To: 1, Next: 3},
 		}
 		m.start(t)
-		time.Sleep(eraseEvery + turn)
-		m.look(func() {
+		time.Sleep(eraseInterval + tickInterval)
+		m.inspect(func() {
 			if len(m.erasures) != 0 {
 				t.Errorf("left %v", m.erasures)
 			}
@@ -43,8 +43,8 @@ func TestJanitor_LeavesLongDifferences(t *testing.T) {
 		m.erasures = []history.Erasure{{Agent: agentID("a"), Segment: 1, From: 3, To: tooLong, Base: 2, Next: 5}}
 		m.start(t)
 		for tries := 1; tries <= 2; tries++ {
-			time.Sleep(5 * eraseEvery)
-			m.look(func() {
+			time.Sleep(5 * eraseInterval)
+			m.inspect(func() {
 				if m.refused != tries {
 					t.Errorf("tried %d times, want %d", m.refused, tries)
 				}

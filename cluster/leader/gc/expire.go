@@ -19,21 +19,21 @@ const (
 	// that one log entry reclaims.
 	reclaimAgents  = 16
 	reclaimRecords = 256
-	// keptEvents and eventTime are the retention limits of events, by count and by age.
-	keptEvents = 1_000_000
-	eventTime  = time.Hour
-	// expireEvery is how often the janitor checks uploads, tombstones and events.
-	expireEvery = time.Minute
-	// uploadTime is how long an upload may be idle. tombTime is how long the tombstone with a
+	// retainedEvents and eventTTL are the retention limits of events, by count and by age.
+	retainedEvents = 1_000_000
+	eventTTL       = time.Hour
+	// expireInterval is how often the janitor checks uploads, tombstones and events.
+	expireInterval = time.Minute
+	// uploadTTL is how long an upload may be idle. tombstoneTTL is how long the tombstone with a
 	// deleted agent's counters is kept. Both are in cluster time.
-	uploadTime = 10 * time.Minute
-	tombTime   = 30 * 24 * time.Hour
-	// graveTime is how long a deleted agent can be restored, unless the disks are full.
-	graveTime = 7 * 24 * time.Hour
-	// tombsAtOnce is the max number of tombstones or trashed agents that one command removes.
-	tombsAtOnce = 256
-	// sessionsAtOnce is the max number of sessions that one command removes.
-	sessionsAtOnce = 256
+	uploadTTL    = 10 * time.Minute
+	tombstoneTTL = 30 * 24 * time.Hour
+	// trashTTL is how long a deleted agent can be restored, unless the disks are full.
+	trashTTL = 7 * 24 * time.Hour
+	// tombstoneBatchSize is the max number of tombstones or trashed agents that one command removes.
+	tombstoneBatchSize = 256
+	// sessionBatchSize is the max number of sessions that one command removes.
+	sessionBatchSize = 256
 )
 
 // reclaim frees a bounded amount of the storage of deleted agents, and reports whether more may
@@ -58,12 +58,12 @@ func (j *Janitor) reclaim(ctx context.Context) bool {
 // trim removes one batch of events that are past their retention, and reports whether more may
 // remain. A busy cluster produces many batches per minute.
 func (j *Janitor) trim(ctx context.Context) bool {
-	if time.Since(j.trimmed) < expireEvery {
+	if time.Since(j.trimmed) < expireInterval {
 		return false
 	}
 	var before hawser.Revision
 	err := j.view(func(v view) (err error) {
-		before, err = v.EventsToTrim(keptEvents, j.term.Now().Add(-eventTime))
+		before, err = v.EventsToTrim(retainedEvents, j.term.Now().Add(-eventTTL))
 		return err
 	})
 	switch {
@@ -80,21 +80,21 @@ func (j *Janitor) trim(ctx context.Context) bool {
 // expire removes abandoned uploads, old trash, old tombstones and expired sessions. It scans all of
 // them on each call, and reports whether more may remain.
 func (j *Janitor) expire(ctx context.Context) bool {
-	if time.Since(j.expired) < expireEvery {
+	if time.Since(j.expired) < expireInterval {
 		return false
 	}
 	now := j.term.Now()
-	buried := now.Add(-graveTime)
+	trashCutoff := now.Add(-trashTTL)
 	if j.Full != nil && j.Full() {
-		buried = now
+		trashCutoff = now
 	}
 	var uploads [][16]byte
-	var graves, tombs []hawser.AgentID
+	var trashed, tombstones []hawser.AgentID
 	var sessions []inbox.SessionRef
 	err := j.view(func(v view) error {
 		listed, err := v.Uploads(hawser.MaxPage)
 		for _, u := range listed {
-			if now.Sub(u.TouchedAt) > uploadTime {
+			if now.Sub(u.TouchedAt) > uploadTTL {
 				uploads = append(uploads, u.ID)
 			}
 		}
@@ -102,10 +102,10 @@ func (j *Janitor) expire(ctx context.Context) bool {
 			sessions, err = v.ExpiredSessions(now, hawser.MaxPage)
 		}
 		if err == nil {
-			tombs, err = v.Tombs(now.Add(-tombTime), hawser.MaxPage)
+			tombstones, err = v.Tombs(now.Add(-tombstoneTTL), hawser.MaxPage)
 		}
 		if err == nil {
-			graves, err = v.Graves(buried, hawser.MaxPage)
+			trashed, err = v.Graves(trashCutoff, hawser.MaxPage)
 		}
 		return err
 	})
@@ -113,23 +113,23 @@ func (j *Janitor) expire(ctx context.Context) bool {
 		j.term.Logger.Warn("looking for what is over failed", "error", err)
 		return false
 	}
-	more := len(uploads) == hawser.MaxPage || len(tombs) == hawser.MaxPage || len(graves) == hawser.MaxPage || len(sessions) == hawser.MaxPage
+	more := len(uploads) == hawser.MaxPage || len(tombstones) == hawser.MaxPage || len(trashed) == hawser.MaxPage || len(sessions) == hawser.MaxPage
 	for chunk := range slices.Chunk(uploads, 1) { // each may have thousands of parts
-		if !j.submit(ctx, &history.ExpireUploads{Uploads: chunk, Before: now.Add(-uploadTime).UnixNano()}) {
+		if !j.submit(ctx, &history.ExpireUploads{Uploads: chunk, Before: now.Add(-uploadTTL).UnixNano()}) {
 			return false
 		}
 	}
-	for chunk := range slices.Chunk(graves, tombsAtOnce) {
-		if !j.submit(ctx, &history.Bury{Agents: chunk, Before: buried.UnixNano()}) {
+	for chunk := range slices.Chunk(trashed, tombstoneBatchSize) {
+		if !j.submit(ctx, &history.Bury{Agents: chunk, Before: trashCutoff.UnixNano()}) {
 			return false
 		}
 	}
-	for chunk := range slices.Chunk(tombs, tombsAtOnce) {
-		if !j.submit(ctx, &history.PruneTombs{Agents: chunk, Before: now.Add(-tombTime).UnixNano()}) {
+	for chunk := range slices.Chunk(tombstones, tombstoneBatchSize) {
+		if !j.submit(ctx, &history.PruneTombs{Agents: chunk, Before: now.Add(-tombstoneTTL).UnixNano()}) {
 			return false
 		}
 	}
-	for chunk := range slices.Chunk(sessions, sessionsAtOnce) {
+	for chunk := range slices.Chunk(sessions, sessionBatchSize) {
 		if !j.submit(ctx, &inbox.ExpireSessions{Sessions: chunk}) {
 			return false
 		}

@@ -43,15 +43,15 @@ type fakeMachine struct {
 	erasures []history.Erasure
 	refused  int // erasures with too long a delta
 	tombs    []hawser.AgentID
-	// graves are deleted agents that can come back, and since when.
-	graves map[hawser.AgentID]time.Time
+	// trash are deleted agents that can come back, and since when.
+	trash  map[hawser.AgentID]time.Time
 	events uint64
 	// refuse is what every command is answered with, if set.
 	refuse error
 	scans  int
-	// tombLooks counts the looks at all tombs.
-	tombLooks int
-	seen      []fsm.Command
+	// tombstoneScans counts the looks at all tombs.
+	tombstoneScans int
+	seen           []fsm.Command
 }
 
 func newFake() *fakeMachine {
@@ -132,8 +132,8 @@ func (m *fakeMachine) submit(ctx context.Context, c fsm.Command) (fsm.Result, er
 		m.events -= min(m.events, 400_000, uint64(c.Before))
 	case *history.Bury:
 		for _, id := range c.Agents {
-			if m.graves[id].UnixNano() < c.Before {
-				delete(m.graves, id)
+			if m.trash[id].UnixNano() < c.Before {
+				delete(m.trash, id)
 			}
 		}
 	case *history.PruneTombs:
@@ -166,8 +166,8 @@ func (m *fakeMachine) prune(c *history.Prune) fsm.Result {
 	return res
 }
 
-// look waits until the janitor has nothing to do for now, and shows the machine.
-func (m *fakeMachine) look(show func()) {
+// inspect waits until the janitor has nothing to do for now, and shows the machine.
+func (m *fakeMachine) inspect(show func()) {
 	synctest.Wait()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -288,7 +288,7 @@ func (v fakeView) ExpiredSessions(time.Time, int) ([]inbox.SessionRef, error) { 
 
 func (v fakeView) Graves(before time.Time, _ int) (list []hawser.AgentID, _ error) {
 	v.locked(func(m *fakeMachine) {
-		for id, at := range m.graves {
+		for id, at := range m.trash {
 			if at.Before(before) {
 				list = append(list, id)
 			}
@@ -299,7 +299,7 @@ func (v fakeView) Graves(before time.Time, _ int) (list []hawser.AgentID, _ erro
 
 func (v fakeView) Tombs(_ time.Time, limit int) (list []hawser.AgentID, _ error) {
 	v.locked(func(m *fakeMachine) {
-		m.tombLooks++
+		m.tombstoneScans++
 		list = slices.Clone(m.tombs[:min(limit, len(m.tombs))])
 	})
 	return list, nil

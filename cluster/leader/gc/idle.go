@@ -15,11 +15,11 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// expireTogether is the max number of agents that one log entry deletes.
-const expireTogether = 16
+// expireBatchSize is the max number of agents that one log entry deletes.
+const expireBatchSize = 16
 
-// idleLook is the state of one scan for agents that have been idle for too long.
-type idleLook struct {
+// idleScan is the state of one scan for agents that have been idle for too long.
+type idleScan struct {
 	// ended is when the previous scan ended. last is the cursor of the current scan.
 	ended time.Time
 	last  hawser.AgentID
@@ -31,17 +31,17 @@ type idleLook struct {
 
 // expireAgents deletes agents that have expired, and reports whether there may be more.
 func (j *Janitor) expireAgents(ctx context.Context) bool {
-	look := &j.idle
+	scan := &j.idle
 	start := time.Now()
 	var list []history.Expire
 	var more bool
 	err := j.view(func(v view) (err error) {
 		stamp := v.RetentionStamp()
-		if look.last.IsZero() && stamp == look.stamp && time.Since(look.ended) < passEvery {
+		if scan.last.IsZero() && stamp == scan.stamp && time.Since(scan.ended) < passInterval {
 			return errNothing
 		}
-		look.stamp = stamp
-		list, look.last, more, err = v.Expired(look.last, scanAgents, j.term.Now())
+		scan.stamp = stamp
+		list, scan.last, more, err = v.Expired(scan.last, scanAgents, j.term.Now())
 		return err
 	})
 	if errors.Is(err, errNothing) {
@@ -51,13 +51,13 @@ func (j *Janitor) expireAgents(ctx context.Context) bool {
 		j.term.Logger.Warn("looking for expired agents failed", "error", err)
 	}
 	if err != nil || !more {
-		if look.deleted > 0 {
-			j.term.Logger.Info("agents expired", "agents", look.deleted)
+		if scan.deleted > 0 {
+			j.term.Logger.Info("agents expired", "agents", scan.deleted)
 		}
-		*look = idleLook{ended: time.Now(), stamp: look.stamp}
+		*scan = idleScan{ended: time.Now(), stamp: scan.stamp}
 		return false
 	}
-	for some := range slices.Chunk(list, expireTogether) {
+	for some := range slices.Chunk(list, expireBatchSize) {
 		commands := make([]fsm.Command, len(some))
 		for i := range some {
 			some[i].Nonce = hawser.NewNonce()
@@ -66,12 +66,12 @@ func (j *Janitor) expireAgents(ctx context.Context) bool {
 		results, _ := j.submitAll(ctx, commands)
 		for _, res := range results {
 			if res.Err == nil {
-				look.deleted++
+				scan.deleted++
 			}
 		}
 		if ctx.Err() != nil {
 			return false
 		}
 	}
-	return async.Sleep(ctx, shareOfTime*time.Since(start))
+	return async.Sleep(ctx, pauseFactor*time.Since(start))
 }

@@ -21,21 +21,21 @@ func TestJanitor_ExpiresAgents(t *testing.T) {
 			m.idle[agentID(fmt.Sprintf("idle%04d", i))] = true
 		}
 		m.start(t)
-		time.Sleep(passEvery / 2)
-		m.look(func() {
+		time.Sleep(passInterval / 2)
+		m.inspect(func() {
 			if len(m.idle) != 0 {
 				t.Errorf("%d agents are left", len(m.idle))
 			}
 			m.idle[agentID("later")] = true
 		})
-		time.Sleep(passEvery / 4)
-		m.look(func() {
+		time.Sleep(passInterval / 4)
+		m.inspect(func() {
 			if len(m.idle) != 1 {
 				t.Error("it looked again at once")
 			}
 		})
-		time.Sleep(passEvery)
-		m.look(func() {
+		time.Sleep(passInterval)
+		m.inspect(func() {
 			if len(m.idle) != 0 {
 				t.Errorf("%d agents are left", len(m.idle))
 			}

@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// turn is how often the janitor checks for work.
-const turn = time.Second
+// tickInterval is how often the janitor checks for work.
+const tickInterval = time.Second
 
 // view is the part of an *fsm.View that a Janitor reads.
 type view interface {
@@ -69,9 +69,9 @@ type Janitor struct {
 	// walked is the cursor of the slow walk over all agents. walkedAt is when the last walk ended.
 	walked   hawser.AgentID
 	walkedAt time.Time
-	erasing  erasing
+	erasing  eraseScan
 	// idle is the scan for idle agents.
-	idle idleLook
+	idle idleScan
 	// expired is when uploads and tombstones were last checked. trimmed is when events were last
 	// checked.
 	expired, trimmed time.Time
@@ -101,15 +101,15 @@ func (j *Janitor) Run(ctx context.Context, t leader.Term) {
 }
 
 func (j *Janitor) run(ctx context.Context) {
-	async.Every(ctx, turn, func() {
-		j.raise(ctx)
+	async.Every(ctx, tickInterval, func() {
+		j.raiseLevel(ctx)
 		j.work(ctx)
 	})
 }
 
 // begin starts a term, and discards the pending work of the previous term.
 func (j *Janitor) begin(t leader.Term, open func() (view, error)) {
-	j.term, j.open, j.pace, j.pass, j.rewriting, j.erasing, j.idle = t, open, newPace(j.Pacer), pass{}, nil, erasing{}, idleLook{}
+	j.term, j.open, j.pace, j.pass, j.rewriting, j.erasing, j.idle = t, open, newPace(j.Pacer), pass{}, nil, eraseScan{}, idleScan{}
 }
 
 // work runs all tasks round-robin, one small step at a time, until none has work left. A task that
@@ -146,8 +146,8 @@ func (j *Janitor) view(use func(view) error) error {
 	return err
 }
 
-// raise raises the cluster's feature level to the highest permitted level.
-func (j *Janitor) raise(ctx context.Context) {
+// raiseLevel raises the cluster's feature level to the highest permitted level.
+func (j *Janitor) raiseLevel(ctx context.Context) {
 	level, have := j.Level(), uint32(0)
 	if err := j.view(func(v view) error { have = v.Info().Level; return nil }); err != nil || level <= have {
 		return
@@ -187,7 +187,7 @@ func (j *Janitor) submitAll(ctx context.Context, commands []fsm.Command) ([]fsm.
 			j.term.Logger.Warn("housekeeping was refused", "error", res.Err)
 		}
 	}
-	return results, async.Sleep(ctx, j.pace.took(time.Since(start))) && ok
+	return results, async.Sleep(ctx, j.pace.observe(time.Since(start))) && ok
 }
 
 // propose proposes a command. It returns any proposal error in the result's Err.

@@ -29,19 +29,19 @@ func TestJanitor_StepsDownInTheMiddle(t *testing.T) {
 			m.garbage[agentID(name)] = 5
 		}
 		stepDown := runJob(t, m.janitor().run)
-		time.Sleep(turn + 20*time.Millisecond)
+		time.Sleep(tickInterval + 20*time.Millisecond)
 		stepDown()
 		proposed := 0
-		m.look(func() { proposed = len(m.seen) })
-		time.Sleep(5 * turn)
-		m.look(func() {
+		m.inspect(func() { proposed = len(m.seen) })
+		time.Sleep(5 * tickInterval)
+		m.inspect(func() {
 			if len(m.seen) != proposed || proposed < 2 || len(m.garbage) == 0 {
 				t.Errorf("proposed %d commands as leader and %d after it; left %v", proposed, len(m.seen)-proposed, m.garbage)
 			}
 		})
 		m.start(t)
-		time.Sleep(2 * turn)
-		m.look(func() {
+		time.Sleep(2 * tickInterval)
+		m.inspect(func() {
 			if len(m.garbage) != 0 || m.level != 2 {
 				t.Errorf("left %v, level %d", m.garbage, m.level)
 			}
@@ -59,8 +59,8 @@ func TestJanitor_DoesNotSpinOnFailure(t *testing.T) {
 		m.garbage[agentID("a")] = 1
 		m.refuse = hawser.ErrUnavailable
 		m.start(t)
-		time.Sleep(3*turn + turn/2)
-		m.look(func() {
+		time.Sleep(3*tickInterval + tickInterval/2)
+		m.inspect(func() {
 			if got := len(m.seen); got != 3 {
 				t.Errorf("tried %d times in three turns", got)
 			}
@@ -84,7 +84,7 @@ func TestJanitor_Prunes(t *testing.T) {
 		j := m.start(t)
 		time.Sleep(20 * time.Second)
 		looked := 0
-		m.look(func() {
+		m.inspect(func() {
 			if looked = m.scans; len(m.due) != 0 || j.Stats().Pruned != int64(total) {
 				t.Errorf("%d agents have something due, %d of %d pruned", len(m.due), j.Stats().Pruned, total)
 			}
@@ -94,26 +94,26 @@ func TestJanitor_Prunes(t *testing.T) {
 			for _, r := range c.Ranges {
 				n += r.To - r.From + 1
 			}
-			if n == 0 || n > maxNumbers {
+			if n == 0 || n > maxBatchSize {
 				t.Fatalf("a command removes %d versions", n)
 			}
 		}
 		time.Sleep(30 * time.Second)
-		m.look(func() {
+		m.inspect(func() {
 			if m.scans != looked {
 				t.Errorf("looked %d times more within a minute", m.scans-looked)
 			}
 		})
 		time.Sleep(30 * time.Second)
-		m.look(func() {
+		m.inspect(func() {
 			if m.scans != looked+1 {
 				t.Errorf("looked %d times more after a minute", m.scans-looked)
 			}
 			m.stamp++
 			m.due[agentID("x")] = []history.NumberRange{{From: 3, To: 4}}
 		})
-		time.Sleep(2 * turn)
-		m.look(func() {
+		time.Sleep(2 * tickInterval)
+		m.inspect(func() {
 			if len(m.due) != 0 {
 				t.Error("a change of policy waited for the next pass")
 			}
@@ -128,11 +128,11 @@ func TestJanitor_PolicyChangesInAPass(t *testing.T) {
 		m := newFake()
 		m.due[agentID("a")] = []history.NumberRange{{From: 1, To: 5000}}
 		m.start(t)
-		time.Sleep(turn + 50*time.Millisecond)
+		time.Sleep(tickInterval + 50*time.Millisecond)
 		fakeView{m}.locked(func(m *fakeMachine) { m.stamp++ })
 		time.Sleep(10 * time.Second)
 		commands := of[*history.Prune](m)
-		m.look(func() {
+		m.inspect(func() {
 			if first, last := commands[0].Stamp, commands[len(commands)-1].Stamp; first != 7 || last != 8 || len(m.due) != 0 {
 				t.Errorf("stamps from %d to %d, left %v", first, last, m.due)
 			}
@@ -142,7 +142,7 @@ func TestJanitor_PolicyChangesInAPass(t *testing.T) {
 
 // A pass goes on where it was after a time without room for its commands: if it began anew, the last agents
 // would never have their turn. What it could not remove the next one does.
-func TestJanitor_GoesOnAfterOverload(t *testing.T) {
+func TestJanitor_ResumesAfterOverload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
 		for i := range 20 * scanAgents {
@@ -150,21 +150,21 @@ func TestJanitor_GoesOnAfterOverload(t *testing.T) {
 		}
 		m.start(t)
 		refuse := func(err error) { fakeView{m}.locked(func(m *fakeMachine) { m.refuse = err }) }
-		time.Sleep(turn + 50*time.Millisecond)
+		time.Sleep(tickInterval + 50*time.Millisecond)
 		for range 10 {
 			refuse(hawser.ErrOverloaded)
-			time.Sleep(turn)
+			time.Sleep(tickInterval)
 			refuse(nil)
 			time.Sleep(50 * time.Millisecond)
 		}
 		time.Sleep(20 * time.Second)
-		m.look(func() {
+		m.inspect(func() {
 			if m.scans > 21 || len(m.due) == 0 || len(m.due) > 11*scanAgents {
 				t.Errorf("looked %d times at 100 agents, and %d of 2,000 have something left", m.scans, len(m.due))
 			}
 		})
-		time.Sleep(passEvery)
-		m.look(func() {
+		time.Sleep(passInterval)
+		m.inspect(func() {
 			if len(m.due) > 0 {
 				t.Errorf("%d have something left after the next pass", len(m.due))
 			}
@@ -183,7 +183,7 @@ func TestJanitor_AgentDeletedInAPass(t *testing.T) {
 		j, log := m.janitor(), &bytes.Buffer{}
 		j.term.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		runJob(t, j.run)
-		time.Sleep(turn + 50*time.Millisecond)
+		time.Sleep(tickInterval + 50*time.Millisecond)
 		fakeView{m}.locked(func(m *fakeMachine) {
 			for _, i := range []int{20, 40, 60} {
 				delete(m.due, agentID(fmt.Sprintf("a%04d", i)))
@@ -191,9 +191,9 @@ func TestJanitor_AgentDeletedInAPass(t *testing.T) {
 		})
 		for left := 1; left > 0; {
 			time.Sleep(100 * time.Millisecond)
-			m.look(func() { left = len(m.due) })
+			m.inspect(func() { left = len(m.due) })
 		}
-		m.look(func() {
+		m.inspect(func() {
 			if m.scans != 3 || log.Len() > 0 {
 				t.Errorf("looked %d times for three hundred agents; logged %s", m.scans, log)
 			}
@@ -252,7 +252,7 @@ func TestJanitor_Rewrites(t *testing.T) {
 }
 
 // Agents that expire, or were deleted, by the thousand go several in one entry: each entry waits for disks.
-func TestJanitor_ManyAgentsGoTogether(t *testing.T) {
+func TestJanitor_BatchesAgents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
 		m.idle = map[hawser.AgentID]bool{}
@@ -261,8 +261,8 @@ func TestJanitor_ManyAgentsGoTogether(t *testing.T) {
 			m.garbage[agentID(fmt.Sprintf("deleted%04d", i))] = 1
 		}
 		m.start(t)
-		time.Sleep(turn + 5*time.Second) // one by one it takes 24 s
-		m.look(func() {
+		time.Sleep(tickInterval + 5*time.Second) // one by one it takes 24 s
+		m.inspect(func() {
 			if len(m.idle)+len(m.garbage) > 0 {
 				t.Errorf("%d have not expired, and %d are not reclaimed", len(m.idle), len(m.garbage))
 			}
@@ -284,23 +284,23 @@ func TestJanitor_Expires(t *testing.T) {
 		m.tombs = []hawser.AgentID{agentID("a")}
 		m.events = 2_000_000
 		m.start(t)
-		time.Sleep(uploadTime - turn)
-		m.look(func() {
-			if m.events != keptEvents {
+		time.Sleep(uploadTTL - tickInterval)
+		m.inspect(func() {
+			if m.events != retainedEvents {
 				t.Errorf("%d events are left", m.events)
 			}
 			if len(m.uploads) != 2 || len(m.tombs) != 0 {
 				t.Errorf("uploads %v, tombs %v", m.uploads, m.tombs)
 			}
 		})
-		time.Sleep(2 * expireEvery)
-		m.look(func() {
+		time.Sleep(2 * expireInterval)
+		m.inspect(func() {
 			if len(m.uploads) != 1 || m.uploads[0].ID != [16]byte{2} {
 				t.Errorf("uploads %v", m.uploads)
 			}
 		})
 		for _, c := range of[*history.PruneTombs](m) {
-			if age := time.Since(time.Unix(0, c.Before)); age < tombTime {
+			if age := time.Since(time.Unix(0, c.Before)); age < tombstoneTTL {
 				t.Errorf("tombs of %s ago are removed", age)
 			}
 		}
@@ -309,34 +309,34 @@ func TestJanitor_Expires(t *testing.T) {
 
 // A busy cluster has events to remove by many commands each minute. All tombs, of which there may be a
 // million, are looked at once meanwhile.
-func TestJanitor_TrimsWithoutLookingAtTombs(t *testing.T) {
+func TestJanitor_TrimsWithoutScanningTombstones(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
 		m.events = 41_000_000 // a hundred commands
 		m.start(t)
-		time.Sleep(expireEvery)
-		m.look(func() {
-			if m.events != keptEvents || m.tombLooks != 1 {
-				t.Errorf("%d events are left, and all tombs were looked at %d times", m.events, m.tombLooks)
+		time.Sleep(expireInterval)
+		m.inspect(func() {
+			if m.events != retainedEvents || m.tombstoneScans != 1 {
+				t.Errorf("%d events are left, and all tombs were looked at %d times", m.events, m.tombstoneScans)
 			}
 		})
 	})
 }
 
 // Deleted agents can come back for a week, and not while the disks are full.
-func TestJanitor_Buries(t *testing.T) {
+func TestJanitor_EmptiesTrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
 		var full atomic.Bool
-		m.graves = map[hawser.AgentID]time.Time{agentID("a"): time.Now().Add(5*time.Minute - graveTime), agentID("b"): time.Now()}
+		m.trash = map[hawser.AgentID]time.Time{agentID("a"): time.Now().Add(5*time.Minute - trashTTL), agentID("b"): time.Now()}
 		j := m.janitor()
 		j.Full = full.Load
 		runJob(t, j.run)
 		left := func(want int) {
 			t.Helper()
-			m.look(func() {
-				if len(m.graves) != want {
-					t.Errorf("%d can come back, want %d", len(m.graves), want)
+			m.inspect(func() {
+				if len(m.trash) != want {
+					t.Errorf("%d can come back, want %d", len(m.trash), want)
 				}
 			})
 		}
@@ -345,7 +345,7 @@ func TestJanitor_Buries(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		left(1)
 		full.Store(true)
-		time.Sleep(2 * expireEvery)
+		time.Sleep(2 * expireInterval)
 		left(0)
 	})
 }
@@ -357,16 +357,16 @@ func TestJanitor_SpreadsEmptyScans(t *testing.T) {
 		j.pass.started = time.Now()
 		want := func(when string, share int) {
 			t.Helper()
-			if got := j.restAfterScan(time.Millisecond); got != time.Duration(share)*time.Millisecond {
+			if got := j.pauseAfterScan(time.Millisecond); got != time.Duration(share)*time.Millisecond {
 				t.Errorf("%s: rests %v after a scan of 1 ms", when, got)
 			}
 		}
-		want("without saves", shareOfTime)
+		want("without saves", pauseFactor)
 		j.Pacer.Committed(time.Millisecond)
-		want("beside saves", emptyScanShare)
-		j.pass.started = time.Now().Add(-passEvery)
-		want("in a late pass", emptyScanShare/2)
+		want("beside saves", emptyScanPauseFactor)
+		j.pass.started = time.Now().Add(-passInterval)
+		want("in a late pass", emptyScanPauseFactor/2)
 		j.pass.due = make([]history.Prunable, 1)
-		want("with versions to remove", shareOfTime)
+		want("with versions to remove", pauseFactor)
 	})
 }

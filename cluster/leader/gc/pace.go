@@ -12,51 +12,53 @@ import (
 // The initial value and the bounds of the pace. Removing one version occupies each replica's apply
 // loop for about ten microseconds, and every save waits behind it.
 const (
-	minNumbers   = 16
-	startNumbers = 64
-	maxNumbers   = 128
-	// stepNumbers is how much the batch grows after a fast entry.
-	stepNumbers = 32
-	// tolerated is the extra latency, compared with the fastest entry, that an entry may have
+	minBatchSize     = 16
+	initialBatchSize = 64
+	maxBatchSize     = 128
+	// batchSizeStep is how much the batch grows after a fast entry.
+	batchSizeStep = 32
+	// latencyTolerance is the extra latency, compared with the fastest entry, that an entry may have
 	// before the batch shrinks.
-	tolerated = 6 * time.Millisecond
-	// shareOfTime is the pause between two entries, as a multiple of the last entry's latency. That
+	latencyTolerance = 6 * time.Millisecond
+	// pauseFactor is the pause between two entries, as a multiple of the last entry's latency. That
 	// latency is mostly disk wait.
-	shareOfTime = 1
+	pauseFactor = 1
 	minPause    = 2 * time.Millisecond
 	maxPause    = time.Second
-	// maxHurry is the max factor by which batches grow and pauses shrink when retention falls
+	// maxSpeedup is the max factor by which batches grow and pauses shrink when retention falls
 	// behind. One command may remove at most 512 versions.
-	maxHurry = 4
+	maxSpeedup = 4
 )
 
 // pace adapts the batch size and the pause between log entries to their latency, because any delay
 // that the janitor sees also affects clients. It uses no clock and no goroutine. The zero value is
 // not usable; see newPace.
 type pace struct {
-	numbers int
-	// quickest estimates the latency of an uncontended entry. It drifts upward, so that one
+	batchSize int
+	// minLatency estimates the latency of an uncontended entry. It drifts upward, so that one
 	// unusually fast entry does not count forever.
-	quickest time.Duration
-	// hurry is the speed-up factor. It is 1 normally, and rises to maxHurry when retention falls
+	minLatency time.Duration
+	// speedup is the speed-up factor. It is 1 normally, and rises to maxSpeedup when retention falls
 	// behind.
-	hurry int
+	speedup int
 	// pacer is the node's pacer for background work.
 	pacer *flowcontrol.Pacer
 }
 
-func newPace(p *flowcontrol.Pacer) pace { return pace{numbers: startNumbers, hurry: 1, pacer: p} }
+func newPace(p *flowcontrol.Pacer) pace {
+	return pace{batchSize: initialBatchSize, speedup: 1, pacer: p}
+}
 
-// took records the latency of an entry and returns the pause before the next entry.
-func (p *pace) took(d time.Duration) (pause time.Duration) {
-	p.quickest += p.quickest / 64
-	if p.quickest == 0 || d < p.quickest {
-		p.quickest = d
+// observe records the latency of an entry and returns the pause before the next entry.
+func (p *pace) observe(d time.Duration) (pause time.Duration) {
+	p.minLatency += p.minLatency / 64
+	if p.minLatency == 0 || d < p.minLatency {
+		p.minLatency = d
 	}
-	if d > 2*p.quickest+time.Duration(p.hurry)*tolerated {
-		p.numbers = max(p.numbers*3/4, minNumbers*p.hurry)
+	if d > 2*p.minLatency+time.Duration(p.speedup)*latencyTolerance {
+		p.batchSize = max(p.batchSize*3/4, minBatchSize*p.speedup)
 	} else {
-		p.numbers = min(p.numbers+stepNumbers, maxNumbers*p.hurry)
+		p.batchSize = min(p.batchSize+batchSizeStep, maxBatchSize*p.speedup)
 	}
-	return min(max(max(shareOfTime*d, p.pacer.Rest(d))/time.Duration(p.hurry), minPause), maxPause)
+	return min(max(max(pauseFactor*d, p.pacer.Rest(d))/time.Duration(p.speedup), minPause), maxPause)
 }

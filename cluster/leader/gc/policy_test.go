@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-func TestWorth(t *testing.T) {
+func TestShouldRewrite(t *testing.T) {
 	const kib = 1 << 10
 	for name, c := range map[string]struct {
 		r        history.Rewrite
@@ -34,7 +34,7 @@ func TestWorth(t *testing.T) {
 		"growing, a keyframe":               {history.Rewrite{Dead: 78 * kib, Own: 2 * kib, Rest: 20 * kib, Grows: true}, 40 * kib, 0, true},
 		"grew until a minute ago":           {history.Rewrite{Dead: 58 * kib, Own: 2 * kib, Rest: 20 * kib, Grows: true}, 40 * kib, time.Minute, true},
 	} {
-		if got := worth(c.r, c.keyframe, c.idle); got != c.want {
+		if got := shouldRewrite(c.r, c.keyframe, c.idle); got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}
@@ -43,7 +43,7 @@ func TestWorth(t *testing.T) {
 // Claim: an agent that saves for ever and keeps its last ten versions costs at
 // most twice the bytes that it saves, and its segments hold at most about one
 // keyframe that nobody needs.
-func TestWorth_SavingForEver(t *testing.T) {
+func TestShouldRewrite_ContinuousSaves(t *testing.T) {
 	const keyframe, delta, keep, chain = 20 << 10, 2 << 10, 10, 65
 	var first, tip, saved, rewritten, worst int64 = 0, 0, keyframe, 0, 0
 	for range 10_000 {
@@ -61,7 +61,7 @@ func TestWorth_SavingForEver(t *testing.T) {
 		dead := keyframe + (oldest-first-1)*delta
 		r := history.Rewrite{Dead: dead, Own: delta, Rest: (tip - oldest) * delta, Keyframe: keyframe, Grows: true}
 		worst = max(worst, dead-keyframe)
-		if worth(r, keyframe, time.Second) {
+		if shouldRewrite(r, keyframe, time.Second) {
 			rewritten += keyframe
 			first = oldest
 		}
@@ -76,53 +76,53 @@ func TestWorth_SavingForEver(t *testing.T) {
 func TestPace(t *testing.T) {
 	p := newPace(&flowcontrol.Pacer{})
 	for range 100 {
-		if pause := p.took(3 * time.Millisecond); pause != 3*time.Millisecond {
+		if pause := p.observe(3 * time.Millisecond); pause != 3*time.Millisecond {
 			t.Fatalf("pause of %s", pause)
 		}
 	}
-	if p.numbers != maxNumbers {
-		t.Fatalf("%d numbers when nothing is in the way", p.numbers)
+	if p.batchSize != maxBatchSize {
+		t.Fatalf("%d numbers when nothing is in the way", p.batchSize)
 	}
-	if p.took(20 * time.Millisecond); p.numbers != maxNumbers*3/4 {
-		t.Fatalf("%d numbers after a slow entry", p.numbers)
+	if p.observe(20 * time.Millisecond); p.batchSize != maxBatchSize*3/4 {
+		t.Fatalf("%d numbers after a slow entry", p.batchSize)
 	}
 	for range 20 {
-		p.took(time.Minute)
+		p.observe(time.Minute)
 	}
-	if p.numbers != minNumbers || p.took(time.Minute) != maxPause {
-		t.Fatalf("%d numbers after many", p.numbers)
+	if p.batchSize != minBatchSize || p.observe(time.Minute) != maxPause {
+		t.Fatalf("%d numbers after many", p.batchSize)
 	}
 	slow := newPace(&flowcontrol.Pacer{}) // a slow disk is no reason to stop
 	for range 100 {
-		slow.took(50 * time.Millisecond)
+		slow.observe(50 * time.Millisecond)
 	}
-	if slow.numbers != maxNumbers {
-		t.Errorf("%d numbers where every entry takes 50 ms", slow.numbers)
+	if slow.batchSize != maxBatchSize {
+		t.Errorf("%d numbers where every entry takes 50 ms", slow.batchSize)
 	}
 }
 
 // Claim: a pass that does not end before the next one is due removes more at a time and rests less, up to
 // what one command may remove.
-func TestPace_Hurry(t *testing.T) {
+func TestPace_Speedup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, pass := newPace(&flowcontrol.Pacer{}), pass{started: time.Now()}
 		removed := 0
 		for minute := range 5 {
 			begun := removed
-			for end := time.Now().Add(passEvery); time.Now().Before(end); {
-				p.hurry = pass.hurry()
-				removed += p.numbers
+			for end := time.Now().Add(passInterval); time.Now().Before(end); {
+				p.speedup = pass.speedup()
+				removed += p.batchSize
 				const took = 40 * time.Millisecond // as on a busy cluster
-				time.Sleep(took + p.took(took))
+				time.Sleep(took + p.observe(took))
 			}
-			if rate := (removed - begun) / 60; rate < 1500*min(minute+1, maxHurry) || p.numbers > 512 {
-				t.Errorf("in minute %d of a pass %d versions a second, %d at a time", minute+1, rate, p.numbers)
+			if rate := (removed - begun) / 60; rate < 1500*min(minute+1, maxSpeedup) || p.batchSize > 512 {
+				t.Errorf("in minute %d of a pass %d versions a second, %d at a time", minute+1, rate, p.batchSize)
 			}
 		}
 	})
 }
 
-func TestSight(t *testing.T) {
+func TestCompactTrigger(t *testing.T) {
 	const mib = 1 << 20
 	type step struct {
 		disk, garbage, deletes uint64
@@ -137,7 +137,7 @@ func TestSight(t *testing.T) {
 		"deletes in memory":   {{100 * mib, 0, 50_000, wait}, {100 * mib, 0, 50_010, flush}, {100 * mib, 0, 50_010, wait}},
 		"another store":       {{100 * mib, 0, 50_000, wait}, {100 * mib, 0, 10, wait}},
 	} {
-		var s sight
+		var s compactTrigger
 		for i, st := range steps {
 			if got := s.next(engine.Metrics{DiskBytes: st.disk, GarbageBytes: st.garbage, Deletes: st.deletes}); got != st.want {
 				t.Errorf("%s: step %d: %d, want %d", name, i, got, st.want)
@@ -145,7 +145,7 @@ func TestSight(t *testing.T) {
 		}
 	}
 	// What a compaction could not give back is no reason for another one.
-	var s sight
+	var s compactTrigger
 	s.done(engine.Metrics{DiskBytes: 10 * mib, GarbageBytes: 5 * mib})
 	if got := s.next(engine.Metrics{DiskBytes: 10 * mib, GarbageBytes: 5 * mib}); got != wait {
 		t.Errorf("compacts for ever: %d", got)
@@ -204,13 +204,13 @@ func TestCompactor(t *testing.T) {
 		}
 		s.garbage.Store(8 << 20)
 		s.fail.Store(true)
-		time.Sleep(2 * lookEvery)
+		time.Sleep(2 * compactCheckInterval)
 		s.fail.Store(false)
 		start := time.Now()
 		for c.Runs() == 0 {
 			time.Sleep(time.Millisecond)
 		}
-		if took := time.Since(start); took < 4*time.Second || took > 4*time.Second+stagger+lookEvery+10*time.Millisecond {
+		if took := time.Since(start); took < 4*time.Second || took > 4*time.Second+maxCompactJitter+compactCheckInterval+10*time.Millisecond {
 			t.Errorf("ten pieces of 100 ms took %s", took)
 		}
 		time.Sleep(time.Minute)

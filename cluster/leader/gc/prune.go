@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// passEvery is how often all agents are scanned for versions that retention no longer keeps.
-	passEvery = time.Minute
+	// passInterval is how often all agents are scanned for versions that retention no longer keeps.
+	passInterval = time.Minute
 	// scanAgents is the number of agents scanned per view.
 	scanAgents = 100
-	// emptyScanShare is the pause after a scan that found nothing, as a multiple of the scan's
+	// emptyScanPauseFactor is the pause after a scan that found nothing, as a multiple of the scan's
 	// duration.
-	emptyScanShare = 12
+	emptyScanPauseFactor = 12
 	// maxGroup is the max number of agents that one entry prunes at normal speed. agentCost is the
 	// overhead of each agent, measured in versions.
 	maxGroup  = 32
@@ -47,10 +47,10 @@ type pass struct {
 func (j *Janitor) prune(ctx context.Context) bool {
 	if len(j.pass.due) == 0 {
 		start := time.Now()
-		return j.scan() && async.Sleep(ctx, j.restAfterScan(time.Since(start)))
+		return j.scan() && async.Sleep(ctx, j.pauseAfterScan(time.Since(start)))
 	}
-	j.pace.hurry = j.pass.hurry()
-	group := j.pass.group(j.pace.numbers, maxGroup*j.pace.hurry)
+	j.pace.speedup = j.pass.speedup()
+	group := j.pass.group(j.pace.batchSize, maxGroup*j.pace.speedup)
 	commands := make([]fsm.Command, len(group))
 	for i := range group {
 		commands[i] = &group[i]
@@ -75,14 +75,14 @@ func (j *Janitor) prune(ctx context.Context) bool {
 	return ok && ctx.Err() == nil
 }
 
-// restAfterScan returns the pause after a scan of the given duration. While the node is busy with
+// pauseAfterScan returns the pause after a scan of the given duration. While the node is busy with
 // saves, empty scans are spread over the minute, because scanning a million agents takes seconds of
 // CPU time.
-func (j *Janitor) restAfterScan(took time.Duration) time.Duration {
+func (j *Janitor) pauseAfterScan(took time.Duration) time.Duration {
 	if len(j.pass.due) > 0 || !j.Pacer.IsBusy() {
-		return shareOfTime * took
+		return pauseFactor * took
 	}
-	return emptyScanShare * took / time.Duration(j.pass.hurry())
+	return emptyScanPauseFactor * took / time.Duration(j.pass.speedup())
 }
 
 // scan scans the next agents, ending or starting a pass as necessary. It reports whether more work
@@ -98,7 +98,7 @@ func (j *Janitor) scan() bool {
 			*p = pass{started: p.started, stamp: p.stamp}
 		}
 		if !p.running || p.stamp != stamp {
-			if stamp == p.stamp && time.Since(p.started) < passEvery {
+			if stamp == p.stamp && time.Since(p.started) < passInterval {
 				return errNothing
 			}
 			*p = pass{started: time.Now(), running: true, stamp: stamp}
@@ -117,7 +117,7 @@ func (j *Janitor) scan() bool {
 		return false
 	}
 	for _, item := range p.due {
-		j.noteDeadWeight(item.Agent)
+		j.queueRewrite(item.Agent)
 	}
 	return true
 }
@@ -125,9 +125,9 @@ func (j *Janitor) scan() bool {
 // errNothing aborts a scan that is not due.
 var errNothing = errors.New("nothing to do")
 
-// hurry returns the speed-up factor of the pass. A pass that outlasts the interval between passes
+// speedup returns the speed-up factor of the pass. A pass that outlasts the interval between passes
 // is not keeping up with new saves, and the disks would fill.
-func (p *pass) hurry() int { return min(1+int(time.Since(p.started)/passEvery), maxHurry) }
+func (p *pass) speedup() int { return min(1+int(time.Since(p.started)/passInterval), maxSpeedup) }
 
 // group dequeues the due work for one log entry. The entry costs about numbers versions, and covers
 // at most the given number of agents.

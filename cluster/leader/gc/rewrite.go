@@ -24,12 +24,12 @@ const (
 	maxRewriting = 10_000
 	// walkAgents is the number of agents that the slow walk visits per tick.
 	walkAgents = 20
-	// walkEvery is the time from the end of one walk to the next.
-	walkEvery = 10 * time.Minute
+	// walkInterval is the time from the end of one walk to the next.
+	walkInterval = 10 * time.Minute
 )
 
-// noteDeadWeight queues an agent that is being pruned for a rewrite check.
-func (j *Janitor) noteDeadWeight(id hawser.AgentID) {
+// queueRewrite queues an agent that is being pruned for a rewrite check.
+func (j *Janitor) queueRewrite(id hawser.AgentID) {
 	if n := len(j.rewriting); n < maxRewriting && (n == 0 || j.rewriting[n-1] != id) {
 		j.rewriting = append(j.rewriting, id)
 	}
@@ -37,7 +37,7 @@ func (j *Janitor) noteDeadWeight(id hawser.AgentID) {
 
 // walk queues the next agents of the slow walk over all agents, and reports whether there were any.
 func (j *Janitor) walk(agents int) bool {
-	if j.walked.IsZero() && !j.walkedAt.IsZero() && time.Since(j.walkedAt) < walkEvery {
+	if j.walked.IsZero() && !j.walkedAt.IsZero() && time.Since(j.walkedAt) < walkInterval {
 		return false
 	}
 	var ids []hawser.AgentID
@@ -73,13 +73,13 @@ func (j *Janitor) rewrite(ctx context.Context) bool {
 	id := j.rewriting[0]
 	j.rewriting = j.rewriting[1:]
 	for before, more := uint64(0), true; more && ctx.Err() == nil; more = before != 0 {
-		found, next, idle, err := j.deadWeight(id, before)
+		found, next, idle, err := j.rewriteCandidates(id, before)
 		if err != nil {
 			j.term.Logger.Warn("looking for dead weight failed", "agent", id, "error", err)
 			return true
 		}
 		for _, r := range found {
-			if worth(r, r.Keyframe, idle) && !j.replace(ctx, r, idle) {
+			if shouldRewrite(r, r.Keyframe, idle) && !j.replace(ctx, r, idle) {
 				return true
 			}
 		}
@@ -88,9 +88,9 @@ func (j *Janitor) rewrite(ctx context.Context) bool {
 	return true
 }
 
-// deadWeight returns one page of an agent's rewrite candidates, the cursor of the next page, and
+// rewriteCandidates returns one page of an agent's rewrite candidates, the cursor of the next page, and
 // the time since the agent last saved.
-func (j *Janitor) deadWeight(id hawser.AgentID, before uint64) (found []history.Rewrite, next uint64, idle time.Duration, err error) {
+func (j *Janitor) rewriteCandidates(id hawser.AgentID, before uint64) (found []history.Rewrite, next uint64, idle time.Duration, err error) {
 	err = j.view(func(v view) error {
 		a, err := v.Agent(id)
 		if errors.Is(err, hawser.ErrNotFound) || err == nil && a.Version == nil {
@@ -118,7 +118,7 @@ func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Dura
 	for _, part := range parts {
 		size += int64(len(part))
 	}
-	if !worth(r, size, idle) {
+	if !shouldRewrite(r, size, idle) {
 		return true
 	}
 	if len(parts) > 0 && !j.stage(ctx, content.Upload, parts) {
@@ -126,7 +126,7 @@ func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Dura
 	}
 	start := time.Now()
 	err = j.propose(ctx, &history.Replace{Segment: r.Segment, Position: r.Position, Stamp: r.Stamp, Content: content}).Err
-	if !async.Sleep(ctx, j.pace.took(time.Since(start))) {
+	if !async.Sleep(ctx, j.pace.observe(time.Since(start))) {
 		return false
 	}
 	if err != nil { // usually the segment has changed; a later check finds it again

@@ -79,7 +79,7 @@ func TestJanitor_Shrunken(t *testing.T) {
 
 	j := &Janitor{Pacer: &flowcontrol.Pacer{}}
 	j.begin(leader.Term{Submit: m.submit, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}, func() (view, error) { return m.View() })
-	j.noteDeadWeight(id)
+	j.queueRewrite(id)
 	j.rewrite(t.Context())
 	if s := j.Stats(); s.Rewrites != 1 || s.Freed < int64(len(large)-len(small)) {
 		t.Errorf("%+v", s)

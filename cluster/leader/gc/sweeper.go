@@ -13,9 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// sweepEvery is how often a sweeper checks for transactions past their deadline. The deadline
+// sweepInterval is how often a sweeper checks for transactions past their deadline. The deadline
 // itself aborts a transaction; the sweep only records and announces the abort.
-const sweepEvery = 100 * time.Millisecond
+const sweepInterval = 100 * time.Millisecond
 
 // fullSweep is the number of checks between two full scans. The other checks start where the last
 // empty check ended, to skip the tombstones of removed keys, which the engine steps over one by
@@ -33,9 +33,9 @@ type sweeper struct {
 	term leader.Term
 	// open returns a view of the latest state.
 	open func() (dueView, error)
-	// looks counts the checks. No transaction is due before swept.
-	looks int
-	swept time.Time
+	// checks counts the checks. No transaction is due before swept.
+	checks int
+	swept  time.Time
 }
 
 // Sweep is the [leader.Job] that aborts transactions past their deadline and removes finished
@@ -46,8 +46,8 @@ func Sweep(ctx context.Context, t leader.Term) {
 }
 
 func (s *sweeper) run(ctx context.Context) {
-	async.Every(ctx, sweepEvery, func() {
-		if s.looks++; s.looks%fullSweep == 0 {
+	async.Every(ctx, sweepInterval, func() {
+		if s.checks++; s.checks%fullSweep == 0 {
 			s.swept = time.Time{}
 		}
 		for ctx.Err() == nil && s.sweep(ctx) {

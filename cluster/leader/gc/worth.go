@@ -19,7 +19,7 @@ const (
 	settledShare = 16
 )
 
-// worth reports whether it pays off to replace the dead bytes of r with a keyframe of the given
+// shouldRewrite reports whether it pays off to replace the dead bytes of r with a keyframe of the given
 // stored size. idle is the time since the agent last saved.
 //
 // A segment that has stopped growing is rewritten at most once for its current dead bytes, so a
@@ -27,7 +27,7 @@ const (
 // forever and keeps its last ten versions makes one version dead with each save. In that case a
 // rewrite must free as much as it writes. Each saved byte then costs at most one more byte in the
 // log, and the dead bytes never exceed about one keyframe.
-func worth(r history.Rewrite, keyframe int64, idle time.Duration) bool {
+func shouldRewrite(r history.Rewrite, keyframe int64, idle time.Duration) bool {
 	gain := r.Dead + r.Own - keyframe
 	if gain < minGain {
 		return false

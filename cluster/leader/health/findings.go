@@ -35,7 +35,7 @@ const (
 	// cadenceFactor is the factor by which an interval must differ from the usual interval. quiet
 	// is the shortest silence that is reported.
 	cadenceFactor = 10
-	quiet         = time.Minute
+	minSilence    = time.Minute
 	// Growth requires at least growthSample versions. The state must have grown by a factor of
 	// growthFactor and by growthBytes, and a fraction growthShare of the saves must not have shrunk
 	// it.
@@ -61,7 +61,7 @@ const (
 // and anomalous metrics. Findings are hints for operators and trigger no action.
 func Findings(h History) []hawser.Finding {
 	var found []hawser.Finding
-	for _, detect := range []func(History) (hawser.Finding, bool){silent, hasty, growing, turning, calling, failing, damaged, odd} {
+	for _, detect := range []func(History) (hawser.Finding, bool){detectSilence, detectRapidSaves, detectGrowth, detectStateLoop, detectCallLoop, detectFailures, detectBadVersions, detectAnomalousMetrics} {
 		if f, ok := detect(h); ok {
 			found = append(found, f)
 		}
@@ -83,23 +83,23 @@ func median[T cmp.Ordered](list []T) T {
 	return sorted[len(sorted)/2]
 }
 
-// silent detects an owned agent that has not saved for much longer than usual.
-func silent(h History) (hawser.Finding, bool) {
+// detectSilence detects an owned agent that has not saved for much longer than usual.
+func detectSilence(h History) (hawser.Finding, bool) {
 	pauses := intervals(h.Versions)
 	if !h.Owned || len(pauses) < cadenceSample {
 		return hawser.Finding{}, false
 	}
 	usual, since := median(pauses), h.Versions[0].CreatedAt
-	if silence := h.Now.Sub(since); silence > max(cadenceFactor*usual, quiet) {
+	if silence := h.Now.Sub(since); silence > max(cadenceFactor*usual, minSilence) {
 		return hawser.Finding{
-			Detector: hawser.DetectorCadence, Since: since, What: fmt.Sprintf("no save for %s; it used to save every %s", brief(silence), brief(usual)),
+			Detector: hawser.DetectorCadence, Since: since, What: fmt.Sprintf("no save for %s; it used to save every %s", formatDuration(silence), formatDuration(usual)),
 		}, true
 	}
 	return hawser.Finding{}, false
 }
 
-// hasty detects an agent that saves much more often than it used to.
-func hasty(h History) (hawser.Finding, bool) {
+// detectRapidSaves detects an agent that saves much more often than it used to.
+func detectRapidSaves(h History) (hawser.Finding, bool) {
 	pauses := intervals(h.Versions)
 	if len(pauses) < cadenceSample+recentSample {
 		return hawser.Finding{}, false
@@ -110,12 +110,12 @@ func hasty(h History) (hawser.Finding, bool) {
 	}
 	return hawser.Finding{
 		Detector: hawser.DetectorCadence, Since: h.Versions[recentSample].CreatedAt,
-		What: fmt.Sprintf("it saves every %s; it used to save every %s", brief(now), brief(before)),
+		What: fmt.Sprintf("it saves every %s; it used to save every %s", formatDuration(now), formatDuration(before)),
 	}, true
 }
 
-// growing detects an agent whose state grows with nearly every save.
-func growing(h History) (hawser.Finding, bool) {
+// detectGrowth detects an agent whose state grows with nearly every save.
+func detectGrowth(h History) (hawser.Finding, bool) {
 	n := len(h.Versions)
 	if n < growthSample {
 		return hawser.Finding{}, false
@@ -139,8 +139,8 @@ func growing(h History) (hawser.Finding, bool) {
 	return hawser.Finding{Detector: hawser.DetectorGrowth, Since: first.CreatedAt, What: what}, true
 }
 
-// turning detects an agent that repeatedly saves the same few states.
-func turning(h History) (hawser.Finding, bool) {
+// detectStateLoop detects an agent that repeatedly saves the same few states.
+func detectStateLoop(h History) (hawser.Finding, bool) {
 	if len(h.Versions) < loopVersions {
 		return hawser.Finding{}, false
 	}
@@ -166,8 +166,8 @@ func newest(effects []hawser.Effect, n int) []hawser.Effect {
 	return sorted[:min(n, len(sorted))]
 }
 
-// calling detects an agent that repeats one call, identified by its description and input.
-func calling(h History) (hawser.Finding, bool) {
+// detectCallLoop detects an agent that repeats one call, identified by its description and input.
+func detectCallLoop(h History) (hawser.Finding, bool) {
 	type fingerprint struct {
 		description string
 		input       hawser.Hash
@@ -190,8 +190,8 @@ func calling(h History) (hawser.Finding, bool) {
 	return hawser.Finding{}, false
 }
 
-// failing detects an agent whose recent effects fail often, or much more often than before.
-func failing(h History) (hawser.Finding, bool) {
+// detectFailures detects an agent whose recent effects fail often, or much more often than before.
+func detectFailures(h History) (hawser.Finding, bool) {
 	ended := slices.DeleteFunc(slices.Clone(h.Effects), func(e hawser.Effect) bool { return !e.State.Finished() })
 	ended = newest(ended, errorEffects+usualEffects)
 	recent := ended[:min(errorEffects, len(ended))]
@@ -222,8 +222,8 @@ func failures(effects []hawser.Effect) (failed int, last string) {
 	return failed, last
 }
 
-// damaged detects an agent with versions that are marked as bad.
-func damaged(h History) (hawser.Finding, bool) {
+// detectBadVersions detects an agent with versions that are marked as bad.
+func detectBadVersions(h History) (hawser.Finding, bool) {
 	bad := slices.DeleteFunc(slices.Clone(h.Versions), func(v hawser.Version) bool { return v.State != hawser.VersionBad })
 	if len(bad) == 0 {
 		return hawser.Finding{}, false
@@ -234,8 +234,8 @@ func damaged(h History) (hawser.Finding, bool) {
 	}, true
 }
 
-// brief formats a duration, rounded for display.
-func brief(d time.Duration) string {
+// formatDuration formats a duration, rounded for display.
+func formatDuration(d time.Duration) string {
 	for _, unit := range []time.Duration{time.Second, 100 * time.Millisecond, time.Millisecond} {
 		if d >= 10*unit {
 			return d.Round(unit).String()

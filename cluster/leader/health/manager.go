@@ -21,17 +21,17 @@ import (
 )
 
 const (
-	// lookEvery is how often the loop re-evaluates all instances.
-	lookEvery = time.Second
+	// checkInterval is how often the loop re-evaluates all instances.
+	checkInterval = time.Second
 	// flushPause is the pause between two proposals. Each proposal holds at most maxChanges
 	// changes.
 	flushPause = 100 * time.Millisecond
 	maxChanges = 400
-	// notedAtOnce is the number of reports or agents processed per lock acquisition. It bounds how
+	// lockBatchSize is the number of reports or agents processed per lock acquisition. It bounds how
 	// long OnApplied, and therefore the response to every command, waits for the lock.
-	notedAtOnce = 64
-	// listedFor is how long the sorted names of a listing are cached for its later pages.
-	listedFor = time.Minute
+	lockBatchSize = 64
+	// listCacheTTL is how long the sorted names of a listing are cached for its later pages.
+	listCacheTTL = time.Minute
 )
 
 // View is the part of [fsm.View] that a manager reads.
@@ -63,8 +63,8 @@ type Manager struct {
 	// wake signals that there are changes to propose. It has capacity 1.
 	wake chan struct{}
 
-	// looking is a reusable buffer of the agents being scanned. Only the loop uses it.
-	looking []hawser.AgentID
+	// scanBuf is a reusable buffer of the agents being scanned. Only the loop uses it.
+	scanBuf []hawser.AgentID
 
 	mu    sync.Mutex
 	table *table
@@ -86,8 +86,8 @@ func New(cfg Config) *Manager { return &Manager{cfg: cfg, wake: make(chan struct
 
 // Note records reports from live leases. It does nothing unless the node leads.
 func (m *Manager) Note(reports []Report) {
-	for ; len(reports) > notedAtOnce; reports = reports[notedAtOnce:] {
-		m.note(reports[:notedAtOnce])
+	for ; len(reports) > lockBatchSize; reports = reports[lockBatchSize:] {
+		m.note(reports[:lockBatchSize])
 	}
 	m.note(reports)
 }
@@ -96,7 +96,7 @@ func (m *Manager) note(reports []Report) {
 	if len(reports) == 0 {
 		return
 	}
-	fresh := m.fresh(reports)
+	fresh := m.lookupNewInstances(reports)
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -109,7 +109,7 @@ func (m *Manager) note(reports []Report) {
 		if isNew && hold.State != claim.HoldGranted && hold.State != claim.HoldQueued {
 			continue // the lease neither owns the agent nor waits for it
 		}
-		m.table.note(r, hold.Token, now)
+		m.table.record(r, hold.Token, now)
 	}
 	if len(m.table.changed) > 0 {
 		select {
@@ -119,8 +119,8 @@ func (m *Manager) note(reports []Report) {
 	}
 }
 
-// fresh returns the claim status of each reporting instance that is not yet in the table.
-func (m *Manager) fresh(reports []Report) map[instance]claim.Hold {
+// lookupNewInstances returns the claim status of each reporting instance that is not yet in the table.
+func (m *Manager) lookupNewInstances(reports []Report) map[instance]claim.Hold {
 	m.mu.Lock()
 	var fresh map[instance]claim.Hold
 	for i := range reports {
@@ -269,7 +269,7 @@ func (m *Manager) List(namespace, prefix, after string, limit int) []hawser.Inst
 func (m *Manager) names(namespace, prefix, after string) []string {
 	m.listing.Lock()
 	defer m.listing.Unlock()
-	if o := &m.listed; after == "" || o.namespace != namespace || o.prefix != prefix || time.Since(o.at) > listedFor {
+	if o := &m.listed; after == "" || o.namespace != namespace || o.prefix != prefix || time.Since(o.at) > listCacheTTL {
 		m.listed = order{namespace, prefix, m.below(namespace, prefix), time.Now()}
 	}
 	names := m.listed.names
@@ -302,7 +302,7 @@ func below(name, prefix string) bool {
 
 // Run is the [leader.Job] that replicates health changes and transfers agents to healthy instances.
 func (m *Manager) Run(ctx context.Context, term leader.Term) {
-	ticker := time.NewTicker(lookEvery)
+	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	last := time.Now()
 	for {
@@ -310,7 +310,7 @@ func (m *Manager) Run(ctx context.Context, term leader.Term) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			last = m.look(last)
+			last = m.check(last)
 		case <-m.wake:
 		}
 		for m.flush(ctx, term) {
@@ -318,19 +318,19 @@ func (m *Manager) Run(ctx context.Context, term leader.Term) {
 				return
 			}
 		}
-		for _, y := range m.yielding() {
-			m.handOver(ctx, term, y)
+		for _, y := range m.dueTransfers() {
+			m.transfer(ctx, term, y)
 		}
 	}
 }
 
-// look re-evaluates all instances, to notice those that have stopped reporting. It skips the check
+// check re-evaluates all instances, to notice those that have stopped reporting. It skips the check
 // after this process was paused, because the reports sent during the pause are still unread.
-func (m *Manager) look(last time.Time) (now time.Time) {
-	if now = time.Now(); now.Sub(last) >= 3*lookEvery {
+func (m *Manager) check(last time.Time) (now time.Time) {
+	if now = time.Now(); now.Sub(last) >= 3*checkInterval {
 		return now
 	}
-	m.some(func(t *table, agents []hawser.AgentID) { t.look(agents, now) })
+	m.forEachBatch(func(t *table, agents []hawser.AgentID) { t.reevaluate(agents, now) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.table != nil {
@@ -339,16 +339,16 @@ func (m *Manager) look(last time.Time) (now time.Time) {
 	return now
 }
 
-// some calls f for all agents in the table, in small batches, holding the lock for each batch.
-func (m *Manager) some(f func(t *table, agents []hawser.AgentID)) {
+// forEachBatch calls f for all agents in the table, in small batches, holding the lock for each batch.
+func (m *Manager) forEachBatch(f func(t *table, agents []hawser.AgentID)) {
 	m.mu.Lock()
 	t := m.table
-	m.looking = m.looking[:0]
+	m.scanBuf = m.scanBuf[:0]
 	if t != nil {
-		m.looking = slices.AppendSeq(m.looking, maps.Keys(t.agents))
+		m.scanBuf = slices.AppendSeq(m.scanBuf, maps.Keys(t.agents))
 	}
 	m.mu.Unlock()
-	for agents := range slices.Chunk(m.looking, notedAtOnce) {
+	for agents := range slices.Chunk(m.scanBuf, lockBatchSize) {
 		m.mu.Lock()
 		if m.table == t {
 			f(t, agents)
@@ -365,12 +365,12 @@ func (m *Manager) flush(ctx context.Context, term leader.Term) (more bool) {
 		m.mu.Unlock()
 		return false
 	}
-	changes, due := t.take(time.Now(), maxChanges)
+	changes, due := t.takeChanges(time.Now(), maxChanges)
 	m.mu.Unlock()
 	if len(changes) == 0 {
 		return false
 	}
-	c := &claim.SetHealth{Term: t.term, Changes: m.unknownToLog(changes)}
+	c := &claim.SetHealth{Term: t.term, Changes: m.omitReplicated(changes)}
 	if len(c.Changes) > 0 {
 		if _, err := term.Submit(ctx, c); err != nil { // the next check finds the changes again
 			if ctx.Err() == nil && !errors.Is(err, hawser.ErrNotLeader) && !errors.Is(err, hawser.ErrUnavailable) {
@@ -381,12 +381,12 @@ func (m *Manager) flush(ctx context.Context, term leader.Term) (more bool) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t.told(changes, time.Now())
+	t.markReplicated(changes, time.Now())
 	return m.table == t && due
 }
 
-// unknownToLog omits the changes that are already replicated, as happens after a leader change.
-func (m *Manager) unknownToLog(changes []claim.HealthChange) []claim.HealthChange {
+// omitReplicated omits the changes that are already replicated, as happens after a leader change.
+func (m *Manager) omitReplicated(changes []claim.HealthChange) []claim.HealthChange {
 	view, err := m.cfg.View()
 	if err != nil {
 		return changes // the state machine checks too
@@ -398,21 +398,21 @@ func (m *Manager) unknownToLog(changes []claim.HealthChange) []claim.HealthChang
 	})
 }
 
-// yielding returns the owners that should give up their agents.
-func (m *Manager) yielding() (list []yield) {
+// dueTransfers returns the owners that should give up their agents.
+func (m *Manager) dueTransfers() (list []claimTransfer) {
 	now := time.Now()
-	m.some(func(t *table, agents []hawser.AgentID) { list = append(list, t.yielding(agents, now)...) })
+	m.forEachBatch(func(t *table, agents []hawser.AgentID) { list = append(list, t.dueTransfers(agents, now)...) })
 	return list
 }
 
-// handOver transfers an agent from its owner to a healthy waiting instance.
-func (m *Manager) handOver(ctx context.Context, term leader.Term, y yield) {
+// transfer transfers an agent from its owner to a healthy waiting instance.
+func (m *Manager) transfer(ctx context.Context, term leader.Term, y claimTransfer) {
 	to := m.successor(y)
 	if to == "" {
 		return
 	}
 	_, epoch := hawser.SplitToken(y.token)
-	c := &claim.EndClaim{Agent: y.agent, Epoch: epoch, To: to, Reason: bounded("unhealthy: " + y.reason)}
+	c := &claim.EndClaim{Agent: y.agent, Epoch: epoch, To: to, Reason: truncateReason("unhealthy: " + y.reason)}
 	if _, err := term.Submit(ctx, c); err == nil {
 		term.Logger.InfoContext(ctx, "health: an agent was handed over", "agent", y.agent.String(), "to", to, "because", y.reason)
 	} else if ctx.Err() == nil {
@@ -422,7 +422,7 @@ func (m *Manager) handOver(ctx context.Context, term leader.Term, y yield) {
 
 // successor returns the name of the instance that should receive the agent, or "" if it is no
 // longer waiting.
-func (m *Manager) successor(y yield) string {
+func (m *Manager) successor(y claimTransfer) string {
 	view, err := m.cfg.View()
 	if err != nil {
 		return ""
@@ -442,8 +442,8 @@ func (m *Manager) successor(y yield) string {
 
 func closeView(v View) { _ = v.Close() } // the view is read-only
 
-// bounded truncates a reason to [hawser.MaxReason] bytes.
-func bounded(s string) string {
+// truncateReason truncates a reason to [hawser.MaxReason] bytes.
+func truncateReason(s string) string {
 	if len(s) > hawser.MaxReason {
 		s = strings.ToValidUTF8(s[:hawser.MaxReason], "")
 	}

@@ -176,7 +176,7 @@ func expect(t *testing.T, f *fakeMachine, want ...string) {
 
 // Claim: the log is told of changes only: three failures in a row are unhealthy at once, a
 // sample of ten healthy, and what is the same is not told again.
-func TestManager_TellsChanges(t *testing.T) {
+func TestManager_ReplicatesChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
 		f.own("a")
@@ -369,7 +369,7 @@ func TestManager_HandsOver(t *testing.T) {
 
 // Claim: what cannot be recorded is proposed again, and after a pause of this process
 // nobody is taken to be silent who is not.
-func TestManager_Repeats(t *testing.T) {
+func TestManager_Retries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
 		f.own("a")
@@ -382,7 +382,7 @@ func TestManager_Repeats(t *testing.T) {
 		f.mu.Unlock()
 		m.each("x", one)
 		expect(t, f, "a unhealthy (5 failures in a row: broken)")
-		if last := m.look(time.Now().Add(-20 * time.Second)); last.IsZero() || m.State(agentOf("a"), leaseOf("owner of a")) != hawser.HealthUnhealthy {
+		if last := m.check(time.Now().Add(-20 * time.Second)); last.IsZero() || m.State(agentOf("a"), leaseOf("owner of a")) != hawser.HealthUnhealthy {
 			t.Error("it is silent after a pause")
 		}
 	})
@@ -401,9 +401,9 @@ func TestTable_Budget(t *testing.T) {
 	}
 	for i := 0; tb.refused == 0; i++ {
 		r.Agent.Name, r.Lease = fmt.Sprint(i), leaseOf(fmt.Sprint(i))
-		tb.note(&r, 1, now)
+		tb.record(&r, 1, now)
 	}
-	if n := len(tb.agents); n < 25_000 || tb.used > budget+entrySize*2 {
+	if n := len(tb.agents); n < 25_000 || tb.used > memoryBudget+entrySize*2 {
 		t.Errorf("%d instances in %d bytes", n, tb.used)
 	}
 	few := newTable(1)
@@ -411,18 +411,18 @@ func TestTable_Budget(t *testing.T) {
 		r := report(fmt.Sprint(i), "")
 		r.Lease = leaseOf(fmt.Sprint(i))
 		for range 150 {
-			few.note(&r, 1, now)
+			few.record(&r, 1, now)
 		}
 	}
 	few.fit()
-	if few.keep != maxKept || few.used > budget || len(few.find(agentOf("1"), leaseOf("1")).judge.Results()) != maxKept {
+	if few.keep != maxKept || few.used > memoryBudget || len(few.find(agentOf("1"), leaseOf("1")).evaluator.Results()) != maxKept {
 		t.Errorf("of 10,000: %d results are kept, in %d bytes", few.keep, few.used)
 	}
 }
 
 // Claim: who has nothing to do with an agent is not heard; who waits and is granted the
 // agent is its owner from then on.
-func TestManager_WhoIsHeard(t *testing.T) {
+func TestManager_IgnoresUnrelatedLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
 		f.own("a", "passive")
@@ -474,7 +474,7 @@ func TestManager_ManyAgents(t *testing.T) {
 	m.table = newTable(1)
 	for i := range agents {
 		r := report(fmt.Sprintf("crew/%04d", i), "")
-		m.table.note(&r, uint64(i+1), now)
+		m.table.record(&r, uint64(i+1), now)
 	}
 	listed, last := 0, ""
 	for n := page; n == page; {
@@ -498,8 +498,8 @@ func TestManager_ManyAgents(t *testing.T) {
 		t.Errorf("%d agents were listed, %d are left", listed, left)
 	}
 	looked := 0
-	m.some(func(_ *table, agents []hawser.AgentID) {
-		if looked += len(agents); len(agents) > notedAtOnce {
+	m.forEachBatch(func(_ *table, agents []hawser.AgentID) {
+		if looked += len(agents); len(agents) > lockBatchSize {
 			t.Errorf("%d agents in one go", len(agents))
 		}
 	})
@@ -519,6 +519,6 @@ func BenchmarkNote(b *testing.B) {
 	b.ReportAllocs()
 	for i := range b.N {
 		now = now.Add(100 * time.Microsecond)
-		tb.note(&reports[i%len(reports)], 1, now)
+		tb.record(&reports[i%len(reports)], 1, now)
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 const (
 	// A verdict requires at least 50 sets. The leader retrains the forest after every 25 sets.
-	leastSets, relearning = 50, 25
+	minSets, retrainInterval = 50, 25
 	// These constants size a forest, which takes 64 KiB, and the cache of forests.
 	trees, subsample, maxForests = 32, 64, 512
 	// contamination is low, so that a healthy agent is not reported.
@@ -36,12 +36,12 @@ const (
 // derived from those sets, so a new leader is as accurate as the old one. The zero value is ready
 // to use. It is safe for concurrent use.
 type Forests struct {
-	mu   sync.Mutex
-	made map[hawser.AgentID]made
+	mu    sync.Mutex
+	cache map[hawser.AgentID]cachedForest
 }
 
-// made is a cached forest, with Begun and Count of the series that it was trained on.
-type made struct {
+// cachedForest is a cached forest, with Begun and Count of the series that it was trained on.
+type cachedForest struct {
 	forest *iforest.Forest
 	begun  int64
 	count  uint64
@@ -49,28 +49,28 @@ type made struct {
 
 // Judge returns a verdict for each set, and the command that stores the sets.
 func (f *Forests) Judge(view *stored.Tx, agent hawser.AgentID, sets []map[string]float64) ([]hawser.MetricVerdict, *metric.Observe, error) {
-	judge, err := f.of(view, agent)
+	forest, err := f.forestFor(view, agent)
 	if err != nil {
 		return nil, nil, err
 	}
 	verdicts, c := make([]hawser.MetricVerdict, len(sets)), &metric.Observe{Agent: agent}
 	for i, set := range sets {
 		var v iforest.Verdict
-		if judge != nil {
-			v = judge.Judge(iforest.AppendVector(nil, judge.Metrics(), set))
+		if forest != nil {
+			v = forest.Judge(iforest.AppendVector(nil, forest.Metrics(), set))
 		}
-		verdicts[i] = hawser.MetricVerdict{Judged: judge != nil, Odd: v.Why()}
-		if v.Anomaly && far(v) >= c.Far {
-			c.Why, c.Far = v.Why(), far(v)
+		verdicts[i] = hawser.MetricVerdict{Judged: forest != nil, Odd: v.Why()}
+		if v.Anomaly && severity(v) >= c.Far {
+			c.Why, c.Far = v.Why(), severity(v)
 		}
 		c.Sets = append(c.Sets, metric.Set{Odd: v.Anomaly, Values: set})
 	}
 	return verdicts, c, nil
 }
 
-// far returns the severity of an anomaly: the relative deviation of its first cause from the
+// severity returns the severity of an anomaly: the relative deviation of its first cause from the
 // median. It returns the bits of the float, which for positive numbers sort in numeric order.
-func far(v iforest.Verdict) uint64 {
+func severity(v iforest.Verdict) uint64 {
 	if len(v.Causes) == 0 {
 		return 0
 	}
@@ -78,16 +78,16 @@ func far(v iforest.Verdict) uint64 {
 	return math.Float64bits(math.Abs((c.Value - c.Median) / cmp.Or(c.Median, 1)))
 }
 
-// of returns the forest of an agent, or nil if the agent has too few sets.
-func (f *Forests) of(view *stored.Tx, agent hawser.AgentID) (*iforest.Forest, error) {
+// forestFor returns the forest of an agent, or nil if the agent has too few sets.
+func (f *Forests) forestFor(view *stored.Tx, agent hawser.AgentID) (*iforest.Forest, error) {
 	series, err := metric.Of(view, agent)
-	if err != nil || series.Count < leastSets {
+	if err != nil || series.Count < minSets {
 		return nil, err
 	}
 	f.mu.Lock()
-	m, ok := f.made[agent]
+	m, ok := f.cache[agent]
 	f.mu.Unlock()
-	if ok && m.begun == series.Begun && series.Count < m.count+relearning {
+	if ok && m.begun == series.Begun && series.Count < m.count+retrainInterval {
 		return m.forest, nil
 	}
 	usual, err := Usual(view, agent)
@@ -98,27 +98,27 @@ func (f *Forests) of(view *stored.Tx, agent hawser.AgentID) (*iforest.Forest, er
 	if len(names) == 0 {
 		return nil, nil //nolint:nilnil // a missing forest is not an error
 	}
-	cfg := iforest.Config{Metrics: names, MinTrain: leastSets, Trees: trees, Subsample: subsample, Contamination: contamination}
-	m = made{iforest.Train(cfg, vectors, series.Count), series.Begun, series.Count}
+	cfg := iforest.Config{Metrics: names, MinTrain: minSets, Trees: trees, Subsample: subsample, Contamination: contamination}
+	m = cachedForest{iforest.Train(cfg, vectors, series.Count), series.Begun, series.Count}
 	f.keep(agent, m)
 	return m.forest, nil
 }
 
 // keep caches a forest. If the cache is full, it evicts an arbitrary forest.
-func (f *Forests) keep(agent hawser.AgentID, m made) {
+func (f *Forests) keep(agent hawser.AgentID, m cachedForest) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.made == nil {
-		f.made = map[hawser.AgentID]made{}
+	if f.cache == nil {
+		f.cache = map[hawser.AgentID]cachedForest{}
 	}
-	delete(f.made, agent)
-	for other := range f.made {
-		if len(f.made) < maxForests {
+	delete(f.cache, agent)
+	for other := range f.cache {
+		if len(f.cache) < maxForests {
 			break
 		}
-		delete(f.made, other)
+		delete(f.cache, other)
 	}
-	f.made[agent] = m
+	f.cache[agent] = m
 }
 
 // Usual returns the training sets of an agent, oldest first. It omits rare anomalous sets, because
@@ -162,8 +162,8 @@ func extremes(sets []metric.Set) func(metric.Set) bool {
 	}
 }
 
-// odd detects an agent that reported an anomalous set of metrics within the last hour.
-func odd(h History) (hawser.Finding, bool) {
+// detectAnomalousMetrics detects an agent that reported an anomalous set of metrics within the last hour.
+func detectAnomalousMetrics(h History) (hawser.Finding, bool) {
 	s := &h.Metrics
 	if !s.IsOdd(h.Now.UnixNano()) {
 		return hawser.Finding{}, false

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// budget is the max size of the table, in bytes.
-	budget = 64 << 20
+	// memoryBudget is the max size of the table, in bytes.
+	memoryBudget = 64 << 20
 	// minKept and maxKept bound the number of results kept per instance.
 	minKept, maxKept = 10, 100
 	// entrySize is the approximate size of an instance in bytes, excluding results and texts.
@@ -26,35 +26,35 @@ const (
 	maxKeptProblem = 64
 	// An instance that stops reporting becomes unknown after the first timeout, and is dropped
 	// after the second.
-	silence, forgetting = 10 * time.Second, time.Minute
-	// calm is the min time between two replicated changes of an agent, unless its health gets
+	unknownAfter, dropAfter = 10 * time.Second, time.Minute
+	// minChangeInterval is the min time between two replicated changes of an agent, unless its health gets
 	// worse.
-	calm = 5 * time.Second
+	minChangeInterval = 5 * time.Second
 	// handoverPause is the min time between two attempts to take an agent from its owner.
 	handoverPause = 10 * time.Second
 	// maxDescribed is the max number of instances described per agent. The owner comes first.
 	maxDescribed = 16
-	// fresh is the max age of the last report of an instance that receives an agent.
-	fresh = 5 * time.Second
+	// maxReportAge is the max age of the last report of an instance that receives an agent.
+	maxReportAge = 5 * time.Second
 )
 
 // entry is the health state of one instance of an agent.
 type entry struct {
 	lease hawser.LeaseID
 	// token is the claim's fencing token, or 0 while the instance waits.
-	token  uint64
-	judge  *evaluator.Judge
-	report hawser.HealthReport
+	token     uint64
+	evaluator *evaluator.Judge
+	report    hawser.HealthReport
 	// at is the time of the newest report. saved is the time of the agent's last save.
 	at, saved time.Time
 	state     hawser.HealthState
 	// queued is set while the instance is in table.changed.
 	queued bool
-	// told is the state that this leader last replicated, at toldAt. Both are valid only if known
+	// replicated is the state that this leader last replicated, at replicatedAt. Both are valid only if known
 	// is set.
-	told   hawser.HealthState
-	known  bool
-	toldAt time.Time
+	replicated   hawser.HealthState
+	known        bool
+	replicatedAt time.Time
 	// tried is the time of the last attempt to take the agent from it.
 	tried time.Time
 	wait  serviceWait
@@ -98,8 +98,8 @@ func (t *table) find(agent hawser.AgentID, lease hawser.LeaseID) *entry {
 	return nil
 }
 
-// note records a report. For a new instance, token is its claim's token, or 0 if it waits.
-func (t *table) note(r *Report, token uint64, now time.Time) {
+// record records a report. For a new instance, token is its claim's token, or 0 if it waits.
+func (t *table) record(r *Report, token uint64, now time.Time) {
 	e := t.find(r.Agent, r.Lease)
 	if e == nil {
 		if e = t.add(r, token); e == nil {
@@ -112,44 +112,44 @@ func (t *table) note(r *Report, token uint64, now time.Time) {
 			t.waiting[r.Agent] = true
 		}
 	}
-	e.take(r, now)
-	if t.used > budget && t.keep == minKept {
+	e.update(r, now)
+	if t.used > memoryBudget && t.keep == minKept {
 		e.report.Metrics, e.report.LastOdd, e.report.WaitsFor, e.wait.reason = nil, "", "", ""
 	}
-	e.judge.Keep(t.keep)
+	e.evaluator.Keep(t.keep)
 	t.resize(e)
 	t.updateState(r.Agent, e, now)
 }
 
-// take updates the entry from a report.
-func (e *entry) take(r *Report, now time.Time) {
-	e.judge.Expect(r.Limit)
-	e.judge.Step(now, r.Steps)
+// update updates the entry from a report.
+func (e *entry) update(r *Report, now time.Time) {
+	e.evaluator.Expect(r.Limit)
+	e.evaluator.Step(now, r.Steps)
 	if r.Waiting != e.report.Waiting {
 		if r.Waiting {
-			e.judge.Wait(now)
+			e.evaluator.Wait(now)
 		} else {
-			e.judge.Resume(now)
+			e.evaluator.Resume(now)
 		}
 	}
 	problem := r.Problem
 	if len(problem) > maxKeptProblem {
 		problem = strings.ToValidUTF8(problem[:maxKeptProblem], "")
 	}
-	e.judge.Note(evaluator.Result{At: now, Took: r.Took, Problem: problem})
+	e.evaluator.Note(evaluator.Result{At: now, Took: r.Took, Problem: problem})
 	e.report, e.at = r.HealthReport, now
 }
 
 // add creates an entry. It returns nil if the table is full.
 func (t *table) add(r *Report, token uint64) *entry {
-	if t.used+entrySize > budget && t.keep == minKept {
+	if t.used+entrySize > memoryBudget && t.keep == minKept {
 		return nil
 	}
 	j, err := evaluator.New(evaluator.Limits{})
 	if err != nil {
 		return nil // the defaults are valid
 	}
-	e := &entry{lease: r.Lease, token: token, judge: j}
+	e := &entry{lease: r.Lease, token: token, evaluator: j}
 	t.agents[r.Agent] = append(t.agents[r.Agent], e)
 	t.leases[r.Lease] = append(t.leases[r.Lease], r.Agent)
 	return e
@@ -157,7 +157,7 @@ func (t *table) add(r *Report, token uint64) *entry {
 
 // resize recomputes the size of an entry.
 func (t *table) resize(e *entry) {
-	size := entrySize + e.judge.Size() + len(e.report.Problem) + len(e.report.LastOdd) + len(e.report.WaitsFor) + len(e.wait.reason)
+	size := entrySize + e.evaluator.Size() + len(e.report.Problem) + len(e.report.LastOdd) + len(e.report.WaitsFor) + len(e.wait.reason)
 	for _, m := range e.report.Metrics {
 		size += 24 + len(m.Name)
 	}
@@ -167,28 +167,28 @@ func (t *table) resize(e *entry) {
 
 // updateState re-evaluates an instance, and queues the new state if it must be replicated.
 func (t *table) updateState(agent hawser.AgentID, e *entry, now time.Time) {
-	e.state = e.judge.State(now)
-	if now.Sub(e.at) > silence {
+	e.state = e.evaluator.State(now)
+	if now.Sub(e.at) > unknownAfter {
 		e.state = hawser.HealthUnknown
 	}
-	if !e.queued && t.isNews(e) {
+	if !e.queued && t.needsReplication(e) {
 		e.queued = true
 		t.changed = append(t.changed, instance{agent, e.lease})
 	}
 }
 
-// isNews reports whether an owner's state must be replicated. An initial unknown state is not
+// needsReplication reports whether an owner's state must be replicated. An initial unknown state is not
 // replicated, because that would write a change for every owner after each leader change.
-func (t *table) isNews(e *entry) bool {
-	if e.token == 0 || e.known && e.state == e.told {
+func (t *table) needsReplication(e *entry) bool {
+	if e.token == 0 || e.known && e.state == e.replicated {
 		return false
 	}
 	return e.state != hawser.HealthUnknown || e.known
 }
 
-// take dequeues at most limit due changes, and reports whether more may remain. The next full check
+// takeChanges dequeues at most limit due changes, and reports whether more may remain. The next full check
 // finds any change that is not due yet or that fails to be recorded.
-func (t *table) take(now time.Time, limit int) (changes []claim.HealthChange, more bool) {
+func (t *table) takeChanges(now time.Time, limit int) (changes []claim.HealthChange, more bool) {
 	for i, c := range t.changed {
 		if len(changes) == limit {
 			t.changed = slices.Delete(t.changed, 0, i)
@@ -199,8 +199,8 @@ func (t *table) take(now time.Time, limit int) (changes []claim.HealthChange, mo
 			continue
 		}
 		e.queued = false
-		if t.isNews(e) && e.isDue(now) {
-			changes = append(changes, claim.HealthChange{Agent: c.agent, Token: e.token, State: e.state, Reason: e.why(now)})
+		if t.needsReplication(e) && e.isDue(now) {
+			changes = append(changes, claim.HealthChange{Agent: c.agent, Token: e.token, State: e.state, Reason: e.reason(now)})
 		}
 	}
 	t.changed = t.changed[:0]
@@ -209,34 +209,34 @@ func (t *table) take(now time.Time, limit int) (changes []claim.HealthChange, mo
 
 // isDue reports whether a change may be written now.
 func (e *entry) isDue(now time.Time) bool {
-	return !e.known || e.told.Worse(e.state) != e.told || now.Sub(e.toldAt) >= calm
+	return !e.known || e.replicated.Worse(e.state) != e.replicated || now.Sub(e.replicatedAt) >= minChangeInterval
 }
 
-// why returns the reason for the instance's state.
-func (e *entry) why(now time.Time) string {
+// reason returns the reason for the instance's state.
+func (e *entry) reason(now time.Time) string {
 	if e.state == hawser.HealthUnknown {
 		return "no report for " + now.Sub(e.at).Round(time.Second).String()
 	}
-	return bounded(strings.Join(e.judge.Verdict(now).Reasons, "; "))
+	return truncateReason(strings.Join(e.evaluator.Verdict(now).Reasons, "; "))
 }
 
-// told records that the changes were replicated.
-func (t *table) told(changes []claim.HealthChange, now time.Time) {
+// markReplicated records that the changes were replicated.
+func (t *table) markReplicated(changes []claim.HealthChange, now time.Time) {
 	for i := range changes {
 		for _, e := range t.agents[changes[i].Agent] {
 			if e.token == changes[i].Token {
-				e.told, e.known, e.toldAt = changes[i].State, true, now
+				e.replicated, e.known, e.replicatedAt = changes[i].State, true, now
 			}
 		}
 	}
 }
 
-// look re-evaluates the instances of the given agents, and drops those that have not reported for a
+// reevaluate re-evaluates the instances of the given agents, and drops those that have not reported for a
 // minute.
-func (t *table) look(agents []hawser.AgentID, now time.Time) {
+func (t *table) reevaluate(agents []hawser.AgentID, now time.Time) {
 	for _, agent := range agents {
 		for _, e := range slices.Clone(t.agents[agent]) {
-			if now.Sub(e.at) > forgetting {
+			if now.Sub(e.at) > dropAfter {
 				t.forget(agent, e.lease)
 				continue
 			}
@@ -248,9 +248,9 @@ func (t *table) look(agents []hawser.AgentID, now time.Time) {
 // fit adjusts the number of results kept per instance to the memory budget.
 func (t *table) fit() {
 	switch {
-	case t.used > budget*9/10:
+	case t.used > memoryBudget*9/10:
 		t.keep = max(minKept, t.keep*3/4)
-	case t.used < budget/2:
+	case t.used < memoryBudget/2:
 		t.keep = min(maxKept, t.keep*4/3+1)
 	}
 }
@@ -310,38 +310,38 @@ func (t *table) forgetLease(lease hawser.LeaseID) {
 	delete(t.leases, lease)
 }
 
-// yield is a pending transfer of an agent from its owner to a waiting instance.
-type yield struct {
+// claimTransfer is a pending transfer of an agent from its owner to a waiting instance.
+type claimTransfer struct {
 	agent  hawser.AgentID
 	token  uint64
 	to     hawser.LeaseID
 	reason string
 }
 
-// yielding returns the transfers that are due among the given agents. An owner yields if it has
+// dueTransfers returns the transfers that are due among the given agents. An owner yields if it has
 // opted in, is unhealthy, shows no recent sign of recovery, and a healthy instance is waiting.
-func (t *table) yielding(agents []hawser.AgentID, now time.Time) []yield {
-	var list []yield
+func (t *table) dueTransfers(agents []hawser.AgentID, now time.Time) []claimTransfer {
+	var list []claimTransfer
 	for _, agent := range agents {
 		entries := t.agents[agent]
 		for _, e := range entries {
-			if !e.report.Yield || e.token == 0 || e.state != hawser.HealthUnhealthy || e.isBack(now) || now.Sub(e.tried) < handoverPause {
+			if !e.report.Yield || e.token == 0 || e.state != hawser.HealthUnhealthy || e.isRecovering(now) || now.Sub(e.tried) < handoverPause {
 				continue
 			}
-			if to := best(entries, now); to != nil {
+			if to := healthyWaiter(entries, now); to != nil {
 				e.tried = now
-				list = append(list, yield{agent, e.token, to.lease, e.why(now)})
+				list = append(list, claimTransfer{agent, e.token, to.lease, e.reason(now)})
 			}
 		}
 	}
 	return list
 }
 
-// isBack reports whether an unhealthy instance shows a sign of recovery. The newest report must be
+// isRecovering reports whether an unhealthy instance shows a sign of recovery. The newest report must be
 // good. If the instance is unhealthy for lack of steps, it must also have saved since its last
 // step.
-func (e *entry) isBack(now time.Time) bool {
-	v := e.judge.Verdict(now)
+func (e *entry) isRecovering(now time.Time) bool {
+	v := e.evaluator.Verdict(now)
 	switch {
 	case e.report.Problem != "" || v.Failures > 0:
 		return false
@@ -351,10 +351,10 @@ func (e *entry) isBack(now time.Time) bool {
 	return true
 }
 
-// best returns a healthy waiting instance that has reported recently, or nil.
-func best(entries []*entry, now time.Time) *entry {
+// healthyWaiter returns a healthy waiting instance that has reported recently, or nil.
+func healthyWaiter(entries []*entry, now time.Time) *entry {
 	for _, e := range entries {
-		if e.token == 0 && e.state == hawser.HealthHealthy && now.Sub(e.at) < fresh {
+		if e.token == 0 && e.state == hawser.HealthHealthy && now.Sub(e.at) < maxReportAge {
 			return e
 		}
 	}
@@ -368,15 +368,15 @@ func (t *table) describe(agent hawser.AgentID, now time.Time, results bool) []ha
 	})
 	list := make([]hawser.InstanceHealth, 0, min(len(entries), maxDescribed))
 	for _, e := range entries[:min(len(entries), maxDescribed)] {
-		v := e.judge.Verdict(now)
+		v := e.evaluator.Verdict(now)
 		h := hawser.InstanceHealth{
 			Agent: agent, Lease: e.lease, Token: e.token, State: e.state, Reasons: v.Reasons, Trend: v.Trend, Age: now.Sub(e.at), Idle: v.Idle, Report: e.report,
 		}
-		if e.state == hawser.HealthUnknown && now.Sub(e.at) > silence {
-			h.Reasons = []string{e.why(now)}
+		if e.state == hawser.HealthUnknown && now.Sub(e.at) > unknownAfter {
+			h.Reasons = []string{e.reason(now)}
 		}
 		if results {
-			for _, r := range e.judge.Results() {
+			for _, r := range e.evaluator.Results() {
 				h.Results = append(h.Results, hawser.HealthResult{Age: now.Sub(r.At), Problem: r.Problem, Took: r.Took})
 			}
 		}

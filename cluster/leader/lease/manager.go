@@ -135,8 +135,8 @@ func (m *Manager) work(ctx context.Context, term leader.Term) {
 	}
 }
 
-// later schedules a retry of a job.
-func (m *Manager) later(j job) {
+// scheduleRetry schedules a retry of a job.
+func (m *Manager) scheduleRetry(j job) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.table != nil {
@@ -162,7 +162,7 @@ func (m *Manager) propose(ctx context.Context, term leader.Term, j job) {
 	if ctx.Err() == nil && !errors.Is(err, hawser.ErrNotLeader) && !errors.Is(err, hawser.ErrUnavailable) {
 		term.Logger.WarnContext(ctx, "leases: an end was not executed", "err", err)
 	}
-	m.later(j)
+	m.scheduleRetry(j)
 }
 
 // rankings returns rankings for the resources that a lease holds. It omits resources whose waiters
@@ -332,7 +332,7 @@ func (m *Manager) loadLeases(t *table) error {
 		stale := m.table != t
 		for _, l := range leases {
 			if _, gone := t.gone[l.ID]; !stale && !gone && t.leases[l.ID] == nil {
-				t.known(l, m.now())
+				t.addExisting(l, m.now())
 			}
 		}
 		m.mu.Unlock()

@@ -242,7 +242,7 @@ func TestManager_RenewalsAroundTheDeadline(t *testing.T) {
 
 // A new leader gives every lease its full TTL from its own start, whatever was
 // left of it; it goes on with one that had ended in part, at once.
-func TestManager_NewTermStartsAnew(t *testing.T) {
+func TestManager_NewTermResetsTTLs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
 		c.lead(5)
@@ -355,7 +355,7 @@ func TestManager_PausesDoNotCount(t *testing.T) {
 }
 
 // Whatever command ends a claim, its holder is told.
-func TestManager_EveryEndIsTold(t *testing.T) {
+func TestManager_ReportsEveryRevocation(t *testing.T) {
 	for _, command := range []fsm.Command{
 		&claim.EndClaim{}, &history.Save{}, &history.SaveAll{}, &history.Rollback{}, &cut.RollbackCut{}, &history.Delete{},
 	} {

@@ -72,7 +72,7 @@ func (m *Manager) receive(leases []hawser.LeaseID, followed []Followed) (*table,
 // confirm determines which leases are open. Call it after the round.
 func (m *Manager) confirm(ctx context.Context, t *table, leases []hawser.LeaseID) (Renewed, error) {
 	for {
-		r, outcome, err := m.look(t, leases)
+		r, outcome, err := m.status(t, leases)
 		if err != nil || outcome == nil {
 			return r, err
 		}
@@ -84,9 +84,9 @@ func (m *Manager) confirm(ctx context.Context, t *table, leases []hawser.LeaseID
 	}
 }
 
-// look returns the status of the leases. If a lease is closing, it instead returns a channel to
+// status returns the status of the leases. If a lease is closing, it instead returns a channel to
 // wait on before retrying.
-func (m *Manager) look(t *table, leases []hawser.LeaseID) (r Renewed, outcome <-chan struct{}, err error) {
+func (m *Manager) status(t *table, leases []hawser.LeaseID) (r Renewed, outcome <-chan struct{}, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.table != t {

@@ -16,7 +16,7 @@ type table struct {
 	term   uint64
 	leases map[hawser.LeaseID]*lease
 	// endings holds the revoked holds whose holders have not acknowledged the revocation.
-	endings map[holdKey]*ending
+	endings map[holdKey]*revokedHold
 	wheel   wheel
 	hints   hints
 
@@ -40,7 +40,7 @@ type lease struct {
 	// for that.
 	outcome chan struct{}
 	// ended lists the lease's entries in table.endings.
-	ended []*ending
+	ended []*revokedHold
 }
 
 type leaseState uint8
@@ -59,8 +59,8 @@ type holdKey struct {
 	lease    hawser.LeaseID
 }
 
-// ending is a hold that a third party has revoked.
-type ending struct {
+// revokedHold is a hold that a third party has revoked.
+type revokedHold struct {
 	holdKey
 
 	token  uint64
@@ -71,7 +71,7 @@ type ending struct {
 // newTable returns the empty table of a term.
 func newTable(term uint64) *table {
 	return &table{
-		term: term, leases: make(map[hawser.LeaseID]*lease), endings: make(map[holdKey]*ending), hints: newHints(),
+		term: term, leases: make(map[hawser.LeaseID]*lease), endings: make(map[holdKey]*revokedHold), hints: newHints(),
 		loaded: make(chan struct{}), gone: make(map[hawser.LeaseID]struct{}), settled: make(map[holdKey]struct{}),
 	}
 }
@@ -142,7 +142,7 @@ func (t *table) endHold(key holdKey, token uint64, reason string) {
 
 func (t *table) addEnding(l *lease, key holdKey, token uint64, reason string, due time.Duration) {
 	t.settle(key)
-	e := &ending{holdKey: key, token: token, reason: reason, timer: timer{due: due}}
+	e := &revokedHold{holdKey: key, token: token, reason: reason, timer: timer{due: due}}
 	e.timer.ending = e
 	t.endings[key] = e
 	l.ended = append(l.ended, e)
@@ -180,8 +180,8 @@ func (t *table) succeeded(resource hawser.Resource, token uint64) {
 	}
 }
 
-// known adds a lease that existed before the term.
-func (t *table) known(info claim.LeaseInfo, now time.Duration) {
+// addExisting adds a lease that existed before the term.
+func (t *table) addExisting(info claim.LeaseInfo, now time.Duration) {
 	if info.Ended {
 		l := &lease{id: info.ID, state: remaining, timer: timer{due: now}}
 		l.timer.lease = l
@@ -209,7 +209,7 @@ func (t *table) load(ended []claim.EndedHold, now time.Duration) {
 type job struct {
 	term   uint64
 	lease  *lease
-	ending *ending
+	ending *revokedHold
 }
 
 // due closes the leases whose deadlines have passed, and appends the due proposals to jobs.

@@ -22,7 +22,7 @@ type timer struct {
 	dropped bool
 	// Exactly one is set.
 	lease  *lease
-	ending *ending
+	ending *revokedHold
 }
 
 // wheel is a timing wheel that uses the table's clock. The zero value is empty.
@@ -52,12 +52,12 @@ func (w *wheel) advance(now time.Duration, fire func(*timer)) {
 	w.at = max(w.at, target-slots) // visit each slot at most once
 	for w.at < target {
 		w.at++
-		w.look(now, fire)
+		w.processSlot(now, fire)
 	}
 }
 
-// look processes the slot at w.at.
-func (w *wheel) look(now time.Duration, fire func(*timer)) {
+// processSlot processes the slot at w.at.
+func (w *wheel) processSlot(now time.Duration, fire func(*timer)) {
 	slot := w.at % slots
 	timers := w.slots[slot]
 	w.slots[slot] = nil
