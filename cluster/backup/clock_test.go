@@ -19,8 +19,8 @@ const day = 24 * time.Hour
 // otherHeader is the beginning of an archive of another revision.
 var otherHeader = archiveOf(snapshot.Header{Generation: 1, Revision: 21, CreatedAt: time.Unix(1, 0)})[:len(archive)-88]
 
-// stocked returns a shelf with the eight archives of the last two days of a cluster whose clock is
-// ahead of the nodes' own. The next archive is due in an hour.
+// stocked returns a location with eight archives from the last two days, written by a cluster whose
+// clock is ahead of the nodes' clocks. The next archive is due in an hour.
 func stocked(ahead time.Duration) (s *memLocation, names []string) {
 	s = &memLocation{files: map[string]*item{}, ahead: ahead}
 	for i := range 8 {
@@ -38,8 +38,8 @@ func (s *memLocation) left(names []string) (n int) {
 	return n
 }
 
-// A node whose clock is ahead or behind writes when the cluster's clock says so, gives archives that
-// time, and removes none that is young by either clock.
+// A node with a skewed clock schedules and dates archives by the cluster's clock, and removes no
+// archive that is recent by either clock.
 func TestSchedule_OwnClockIsWrong(t *testing.T) {
 	for wrongBy, wantLeft := range map[time.Duration]int{32 * day: 7, -32 * day: 8} {
 		synctest.Test(t, func(t *testing.T) {
@@ -63,8 +63,8 @@ func TestSchedule_OwnClockIsWrong(t *testing.T) {
 	}
 }
 
-// When all clocks jump, which looks like a long downtime, old archives go a few at a time, and
-// the three newest good ones stay. A damaged one does not count among them.
+// When all clocks jump, which looks like a long downtime, old archives are removed a few at a time.
+// The three newest valid archives stay, and a damaged archive does not count among them.
 func TestSchedule_AllClocksJump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, names := stocked(0)
@@ -84,7 +84,8 @@ func TestSchedule_AllClocksJump(t *testing.T) {
 	})
 }
 
-// Archives from the future are told. They delay no archive, stay, and make no other one go.
+// Archives dated in the future are reported and kept. They neither delay a new archive nor cause
+// another to be removed.
 func TestSchedule_ArchivesFromTheFuture(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &memLocation{files: map[string]*item{}}
@@ -102,8 +103,8 @@ func TestSchedule_ArchivesFromTheFuture(t *testing.T) {
 	})
 }
 
-// Nothing is written while nothing changes, nothing is overdue, and the last archives stay. A change,
-// or damage to the newest archive, has one node write the next.
+// While the data is unchanged, no archive is written, none is overdue, and the last archives stay.
+// A change, or damage to the newest archive, makes one node write a new archive.
 func TestSchedule_Unchanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, names := stocked(0)
@@ -131,15 +132,16 @@ func TestSchedule_Unchanged(t *testing.T) {
 		s.set(func() { s.idle = true })
 		time.Sleep(day)
 		want("idle again", 1)
-		// The SHA-256 in the trailer is right of no other header: only a verification sees this.
+		// The trailer's SHA-256 does not match the other header. Only a full verification detects
+		// that.
 		s.set(func() { copy(s.files[nodes[0].Status().Newest.Name].Bytes(), otherHeader) })
 		time.Sleep(7 * time.Hour)
 		want("damaged", 2)
 	})
 }
 
-// A mistake after a long idle time can be undone for as long as any other: the last archive before the
-// mistake stays, although its date is too old.
+// A mistake after a long idle period can be undone for the usual retention time. The last archive
+// before the mistake stays, although its date is too old.
 func TestSchedule_KeepsTheStateOfAnIdleTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, names := stocked(0)
@@ -171,8 +173,9 @@ func TestSchedule_UnchangedFromTheStart(t *testing.T) {
 	})
 }
 
-// A leftover upload delays an archive by minutes, whatever its date, also if the node may neither
-// measure nor remove it. One that cannot be measured may be growing, and stays for a day.
+// A leftover upload delays an archive only by minutes, regardless of its date, even if the node can
+// neither measure nor remove it. An upload that cannot be measured may be growing, and stays for a
+// day.
 func TestSchedule_Leftovers(t *testing.T) {
 	for name, test := range map[string]struct {
 		s       *memLocation
@@ -199,7 +202,7 @@ func TestSchedule_Leftovers(t *testing.T) {
 	}
 }
 
-// A node does not remove an upload that grows, however old the place's clock makes it look.
+// A node does not remove a growing upload, however old the location's clock makes it look.
 func TestSchedule_GrowingUploadStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		name := backupstore.Name(cluster, time.Now())

@@ -15,12 +15,12 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// held is an archive from before the purge of an agent.
+// held is an archive taken before an agent was purged.
 var held = archiveOf(snapshot.Header{Generation: 1, Revision: 10, CreatedAt: time.Unix(1, 0)},
 	&snapshot.Agent{ID: hawser.AgentID{Namespace: "default", Name: "other"}, Head: 1, Floor: 1, Deleted: 1},
 	&snapshot.Agent{ID: hawser.AgentID{Namespace: "default", Name: "purged"}, Head: 2, Floor: 2, Deleted: 1})
 
-// putHeld puts archives with the agent onto the shelf. The newest is an hour old.
+// putHeld stores n archives that contain the agent. The newest is an hour old.
 func (s *memLocation) putHeld(n int) {
 	for i := range n {
 		at := time.Now().Add(-time.Hour - time.Duration(i)*6*time.Hour)
@@ -28,7 +28,7 @@ func (s *memLocation) putHeld(n int) {
 	}
 }
 
-// holding counts the archives with the agent.
+// holding returns the number of archives that contain the agent.
 func (s *memLocation) holding(t *testing.T) (n int) {
 	t.Helper()
 	complete, _, err := backupstore.List(t.Context(), s, cluster)
@@ -50,8 +50,8 @@ func (s *memLocation) holding(t *testing.T) (n int) {
 	return n
 }
 
-// eventually waits until ok is true. Encoders of archives cannot go from one bubble to another,
-// so the tests here run by the real clock.
+// eventually waits until ok returns true. Archive encoders cannot be shared between synctest
+// bubbles, so these tests use the real clock.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(10 * time.Millisecond) {
@@ -61,8 +61,8 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// When there is a new archive, a node takes purged agents out of the older ones. When it is gone,
-// the next one goes on. No archive is lost, and what was done is not done again.
+// After a new archive, a node removes purged agents from the older archives. If that node stops,
+// the next one continues. No archive is lost, and no work is repeated.
 func TestSchedule_Purges(t *testing.T) {
 	testutil.Medium(t)
 	s := &memLocation{files: map[string]*item{}, purges: 1, every: 2 * time.Second}
@@ -79,7 +79,7 @@ func TestSchedule_Purges(t *testing.T) {
 		n := s.count(t)
 		eventually(t, "there are new archives", func() bool { return s.count(t) > n+1 })
 	}
-	round() // for what was new when the last one began
+	round() // for the archive that was newest when the last round began
 	before, _, _ := backupstore.List(t.Context(), s, cluster)
 	round()
 	for _, f := range before {
@@ -92,13 +92,14 @@ func TestSchedule_Purges(t *testing.T) {
 	}
 }
 
-// works returns how often the node has rested while it wrote archives anew.
+// works returns the number of pauses that the node made while it rewrote archives.
 func (n *node) works() (rested int) {
 	n.set(func() { rested = n.rested })
 	return rested
 }
 
-// An archive that cannot be written anew stays as it is and is told; the others are done.
+// An archive that cannot be rewritten is left unchanged and reported. The other archives are
+// rewritten.
 func TestSchedule_PurgesNoDamaged(t *testing.T) {
 	s := &memLocation{files: map[string]*item{}, purges: 1, every: 2 * time.Second}
 	s.putHeld(4)
@@ -120,7 +121,8 @@ func TestSchedule_PurgesNoDamaged(t *testing.T) {
 	}
 }
 
-// A purge needs no new archive in a cluster that is otherwise unchanged, and reaches archives from the future.
+// A purge needs no new archive in an otherwise unchanged cluster, and also covers archives dated in
+// the future.
 func TestSchedule_PurgesWhileIdle(t *testing.T) {
 	testutil.Medium(t)
 	s := &memLocation{files: map[string]*item{}, every: time.Second, idle: true}

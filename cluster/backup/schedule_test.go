@@ -27,8 +27,8 @@ import (
 
 const cluster = "3f2a9c1d"
 
-// archive is one without agents. It is made, and read once, outside of all bubbles: the packer
-// keeps channels for all who use it.
+// archive is an archive without agents. It is created and read once outside all synctest bubbles,
+// because the packer shares channels among its users.
 var archive = archiveOf(snapshot.Header{Generation: 1, Revision: 20, CreatedAt: time.Unix(1, 0)})
 
 func archiveOf(h snapshot.Header, items ...snapshot.Item) []byte {
@@ -49,19 +49,20 @@ func archiveOf(h snapshot.Header, items ...snapshot.Item) []byte {
 	return b.Bytes()
 }
 
-// memLocation is a place in memory, with the clock of the test.
+// memLocation is an in-memory backup location that uses the test's clock.
 type memLocation struct {
 	mu    sync.Mutex
 	files map[string]*item
-	// broken is the error of all calls.
+	// broken, if set, is returned by every call.
 	broken error
 	purges uint64
 	every  time.Duration // 6 hours if it is 0
-	// ahead is how far the cluster's clock is ahead of the nodes' own.
+	// ahead is the offset of the cluster's clock from the nodes' clocks.
 	ahead time.Duration
-	// idle says that the newest archive has all data of the cluster.
+	// idle means that the newest archive contains all of the cluster's data.
 	idle bool
-	// stuck says that unfinished files cannot be removed, unmeasured that their growth cannot be seen.
+	// stuck means that unfinished files cannot be removed. If unmeasured is set, their growth
+	// cannot be observed.
 	stuck      bool
 	unmeasured error
 }
@@ -72,7 +73,7 @@ func (s *memLocation) set(change func()) {
 	change()
 }
 
-// put puts a good archive with a date onto the shelf, and returns its name.
+// put stores a valid archive with the given date, and returns its name.
 func (s *memLocation) put(at time.Time) string {
 	name := backupstore.Name(cluster, at)
 	s.set(func() {
@@ -86,7 +87,7 @@ func (s *memLocation) has(name string) (there bool) {
 	return there
 }
 
-// purges are so many, as a node knows them. The first one was of the agent "purged", at revision 15.
+// purges is a purge count. The first purge removed the agent "purged" at revision 15.
 type purges uint64
 
 func (p purges) Purges() (uint64, error) { return uint64(p), nil }
@@ -181,7 +182,8 @@ func (content) Close() error { return nil }
 // node is a member with a schedule.
 type node struct {
 	*backup.Schedule
-	// before is its turn; below 0 it is not able to write. takes is how long an archive takes it.
+	// before is the node's rank; a negative rank means that it cannot write. takes is the time that
+	// it needs for an archive.
 	mu     sync.Mutex
 	before int
 	takes  time.Duration
@@ -241,7 +243,7 @@ func (n *node) set(change func()) {
 	change()
 }
 
-// count returns the complete archives.
+// count returns the number of complete archives.
 func (s *memLocation) count(t *testing.T) int {
 	t.Helper()
 	complete, _, err := backupstore.List(t.Context(), s, cluster)
@@ -251,8 +253,8 @@ func (s *memLocation) count(t *testing.T) int {
 	return len(complete)
 }
 
-// The first in turn writes each archive, a long one too. When it is gone or cannot write, the
-// next one does, without a second archive for the same time.
+// The first-ranked node writes every archive, including slow ones. If it is down or cannot write,
+// the next node takes over without duplicating an archive.
 func TestSchedule_OneNodeWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &memLocation{files: map[string]*item{}}
@@ -288,8 +290,8 @@ func TestSchedule_OneNodeWrites(t *testing.T) {
 	})
 }
 
-// What a dead node left unfinished keeps others from writing for some minutes, then it is
-// removed. An archive with a time to come counts for nothing.
+// A dead node's unfinished archive blocks other writers for some minutes, and is then removed. An
+// archive dated in the future is ignored.
 func TestSchedule_Unfinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &memLocation{files: map[string]*item{
@@ -309,8 +311,8 @@ func TestSchedule_Unfinished(t *testing.T) {
 	})
 }
 
-// Archives are removed when they are too old. Where none can be written, that is told after a
-// while, with the reason, and the last good ones stay.
+// Archives are removed when they are too old. If no archive can be written, the failure and its
+// reason are eventually reported, and the last valid archives stay.
 func TestSchedule_PrunesAndReportsOverdue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &memLocation{files: map[string]*item{}}

@@ -26,7 +26,7 @@ type node struct {
 	last, applied uint64
 	adopted       []fsm.Meta
 	halts         []error
-	// refuse is what Adopt returns.
+	// refuse is the error that Adopt returns.
 	refuse error
 }
 
@@ -42,7 +42,7 @@ func (n *node) adopts() []fsm.Meta {
 	return slices.Clone(n.adopted)
 }
 
-// behind returns a node with a fetch directory, that applied an index.
+// behind returns a node with a fetch directory and the given applied index.
 func behind(net *net, dir string, applied uint64) *node {
 	n := &node{last: applied, applied: applied}
 	n.CatchUp = New(Config{
@@ -62,8 +62,8 @@ func behind(net *net, dir string, applied uint64) *node {
 	return n
 }
 
-// three are two members with a state at 50, of which "b" leads with a log from
-// 40, and a third, "c", which has nothing.
+// three returns three members. Two have a state at index 50, and of those "b" leads with a log from
+// 40. The third, "c", has no state.
 func three(t *testing.T, size int) *net {
 	t.Helper()
 	n := newNet(t, map[string]content{"a": tables(50, 3, size, 1), "b": tables(50, 3, size, 2), "c": {}})
@@ -97,10 +97,9 @@ func run(t *testing.T, size int, f func(t *testing.T, n *net, dir string)) {
 	})
 }
 
-// A node whose log the leader's does not reach back to fetches the state from a
-// member that does not lead, while logs are kept for it, and tells the leader
-// that it needs none; a leader that comes back for a good reason is taken
-// seriously again.
+// A node that is too far behind for the leader's log fetches the state from a follower while the
+// logs are retained, and then declines the leader's offer. A later, justified offer starts a new
+// fetch.
 func TestCatchUp_FetchesAndDeclinesOffer(t *testing.T) {
 	run(t, 1000, func(t *testing.T, n *net, dir string) {
 		c := behind(n, dir, 20)
@@ -139,8 +138,8 @@ func (n *node) node(f func()) {
 	f()
 }
 
-// A node that the leader's log reaches back to fetches nothing, and what an
-// earlier fetch left goes; a founder is one.
+// A node that can continue from the leader's log, such as a bootstrapping node, fetches nothing and
+// removes any earlier fetch.
 func TestCatchUp_NotNeeded(t *testing.T) {
 	for name, c := range map[string]struct {
 		applied uint64
@@ -164,9 +163,8 @@ func TestCatchUp_NotNeeded(t *testing.T) {
 	}
 }
 
-// A source that dies in the middle is waited for; when it comes back without
-// the checkpoint nothing is fetched twice; when it stays away another one is
-// asked.
+// If the source dies during a fetch, the node waits for it. If it returns without the checkpoint,
+// nothing is fetched twice. If it stays down, the node asks another member.
 func TestCatchUp_SourceDies(t *testing.T) {
 	for _, returns := range []bool{true, false} {
 		t.Run(fmt.Sprintf("returns: %v", returns), func(t *testing.T) {
@@ -199,8 +197,8 @@ func TestCatchUp_SourceDies(t *testing.T) {
 	}
 }
 
-// A node that is stopped in the middle goes on when it is started again,
-// without the leader's insisting.
+// A node that is stopped during a fetch resumes at its next start, without an offer from the
+// leader.
 func TestCatchUp_Restart(t *testing.T) {
 	run(t, 2*chunkSize, func(t *testing.T, n *net, dir string) {
 		chunks, reached := 0, make(chan struct{})
@@ -227,8 +225,8 @@ func TestCatchUp_Restart(t *testing.T) {
 	})
 }
 
-// Attempts that bring nothing end, and leave nothing behind. The leader's next offer starts a new
-// fetch, which succeeds when the cause is gone.
+// Attempts without progress stop and leave no files. The leader's next offer starts a new fetch,
+// which succeeds once the cause is gone.
 func TestCatchUp_GivesUpUntilTheNextOffer(t *testing.T) {
 	for name, spoil := range map[string]func(*net, *node){
 		"no leader":   func(n *net, _ *node) { n.logs["b"] = Log{First: 40, Last: 50, Applied: 50} },
@@ -269,7 +267,7 @@ func TestCatchUp_GivesUpUntilTheNextOffer(t *testing.T) {
 	}
 }
 
-// If the leader's log does not reach back to a checkpoint that was taken over, the node fetches a newer one.
+// If the leader's log does not reach back to an installed checkpoint, the node fetches a newer one.
 func TestCatchUp_FetchesAgainIfTheLogDoesNotReach(t *testing.T) {
 	run(t, 1000, func(t *testing.T, n *net, dir string) {
 		c := behind(n, dir, 20)
@@ -315,7 +313,7 @@ func TestCatchUp_KeepsItsFilesWhileTheLogOvertakes(t *testing.T) {
 	})
 }
 
-// An error of the stores while a checkpoint is taken over stops the node.
+// A storage error during the installation of a checkpoint stops the node.
 func TestCatchUp_Halts(t *testing.T) {
 	run(t, 1000, func(t *testing.T, n *net, dir string) {
 		c := behind(n, dir, 20)
@@ -329,7 +327,6 @@ func TestCatchUp_Halts(t *testing.T) {
 	})
 }
 
-// Progress is told in words.
 func TestProgress_String(t *testing.T) {
 	for want, p := range map[string]Progress{
 		"":                        {},

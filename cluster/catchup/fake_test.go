@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// content is the files of a made-up engine.
+// content holds the files of a fake engine.
 type content map[string][]byte
 
 // tables returns an engine at index with n tables of size bytes, from seed.
@@ -41,7 +41,7 @@ func (c content) bytes() (sum int64) {
 	return sum
 }
 
-// checkpoint is SourceConfig.Checkpoint of it.
+// checkpoint implements SourceConfig.Checkpoint.
 func (c content) checkpoint(dir string) (fsm.Meta, error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return fsm.Meta{}, err
@@ -54,7 +54,7 @@ func (c content) checkpoint(dir string) (fsm.Meta, error) {
 	return readMeta(dir)
 }
 
-// readMeta is fsm.ReadMeta for it. Like the engine it leaves a lock behind.
+// readMeta fakes fsm.ReadMeta. Like the engine, it leaves a lock file behind.
 func readMeta(dir string) (m fsm.Meta, err error) {
 	b, err := os.ReadFile(filepath.Join(dir, "CURRENT"))
 	if err != nil {
@@ -65,7 +65,7 @@ func readMeta(dir string) (m fsm.Meta, err error) {
 	return m, errors.Join(err, os.WriteFile(filepath.Join(dir, lockName), nil, 0o600))
 }
 
-// same demands that dir holds exactly c.
+// same asserts that dir holds exactly c.
 func (c content) same(t *testing.T, dir string) {
 	t.Helper()
 	got := content{}
@@ -94,7 +94,7 @@ func (c content) same(t *testing.T, dir string) {
 	}
 }
 
-// net is the other members: their sources and logs, and what goes wrong.
+// net fakes the other members, with their sources, logs and faults.
 type net struct {
 	t  *testing.T
 	mu sync.Mutex
@@ -103,9 +103,9 @@ type net struct {
 	sources map[string]*Source
 	logs    map[string]Log
 	asked   []LogRequest
-	// chunk may change or refuse what is sent.
+	// chunk may modify or reject a chunk before it is sent.
 	chunk func(node, file string, offset int64, b []byte) ([]byte, error)
-	// manifest may change what is sent.
+	// manifest may modify a manifest before it is sent.
 	manifest func(*Manifest)
 }
 

@@ -24,8 +24,8 @@ import (
 
 var errCut = errors.New("cut here")
 
-// A fetch that is cut at every single chunk, by a connection that breaks, gets
-// every byte once and ends with the source's files.
+// A fetch whose connection breaks at every chunk receives each byte once, and ends with the
+// source's files.
 func TestFetch_ResumesAtEveryChunk(t *testing.T) {
 	state := tables(7, 4, 3*chunkSize+100, 1)
 	n := newNet(t, map[string]content{"a": state})
@@ -55,9 +55,9 @@ func TestFetch_ResumesAtEveryChunk(t *testing.T) {
 	}
 }
 
-// A process that is killed after any durable step or chunk goes on at its next
-// start, also when the source was restarted meanwhile and has lost the
-// checkpoint, and ends with the source's files, having fetched each byte once.
+// A process that is killed after any durable step or chunk resumes at its next start, even if the
+// source has restarted and lost the checkpoint. It ends with the source's files, and fetches each
+// byte once.
 func TestFetch_SurvivesAKillAtEveryStep(t *testing.T) {
 	for _, sourceDies := range []bool{false, true} {
 		t.Run(fmt.Sprintf("source dies: %v", sourceDies), func(t *testing.T) {
@@ -103,8 +103,8 @@ func TestFetch_SurvivesAKillAtEveryStep(t *testing.T) {
 	}
 }
 
-// What a broken or hostile source sends is refused, nothing outside the
-// directory is written, and a good source is fetched from afterwards.
+// Invalid data from a broken or hostile source is rejected, nothing is written outside the
+// directory, and a later fetch from a good source succeeds.
 func TestFetch_RefusesWhatIsNotDeclared(t *testing.T) {
 	for name, c := range map[string]struct {
 		chunk    func(string, string, int64, []byte) ([]byte, error)
@@ -151,8 +151,8 @@ func TestFetch_RefusesWhatIsNotDeclared(t *testing.T) {
 	}
 }
 
-// Bytes on the disk that are wrong after a restart, as after a power cut, are
-// noticed and fetched again; the other files are not. A stray file goes.
+// Bytes that are corrupt after a restart, as after a power failure, are detected and fetched again.
+// Other files are not fetched again, and a stray file is removed.
 func TestFetch_DamagedPrefixIsFetchedAgain(t *testing.T) {
 	state := tables(7, 3, 2*chunkSize, 1)
 	n := newNet(t, map[string]content{"a": state})
@@ -181,14 +181,14 @@ func TestFetch_DamagedPrefixIsFetchedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	state.same(t, files)
-	// The damaged table, what was missing of the last one, and CURRENT.
+	// The damaged table, the missing part of the last table, and CURRENT.
 	if got, want := f.received.Load(), int64(3*chunkSize+len(state["CURRENT"])); got != want {
 		t.Errorf("%d bytes came, not %d", got, want)
 	}
 }
 
-// A new checkpoint of the source costs what changed: tables that both have
-// stay. Another source has other tables, and all of them are fetched.
+// A new checkpoint from the same source transfers only the changed tables. Another source has
+// different tables, and all of them are fetched.
 func TestFetch_KeepsWhatTwoCheckpointsShare(t *testing.T) {
 	first, second := tables(7, 3, 1000, 1), tables(9, 4, 1000, 1)
 	n := newNet(t, map[string]content{"a": first, "b": tables(9, 4, 1000, 2)})
@@ -213,8 +213,7 @@ func TestFetch_KeepsWhatTwoCheckpointsShare(t *testing.T) {
 	n.states["b"].same(t, dir)
 }
 
-// A full disk ends the attempt, before it begins where that can be seen, and
-// what is there is kept.
+// A full disk ends the attempt, in advance if possible, and the fetched files are kept.
 func TestFetch_FullDisk(t *testing.T) {
 	state := tables(7, 3, chunkSize, 1)
 	n := newNet(t, map[string]content{"a": state})
@@ -248,7 +247,7 @@ func TestFetch_FullDisk(t *testing.T) {
 	}
 }
 
-// silent is a source that never says anything.
+// silent is a source that never responds.
 type silent struct{ m *Manifest }
 
 func (s silent) Manifest(ctx context.Context, _, _ string, _ uint64, _ func(int64, int64)) (*Manifest, error) {
@@ -264,8 +263,7 @@ func (s silent) Read(ctx context.Context, _, _, _ string, _ int64, _ func([]byte
 	return context.Cause(ctx)
 }
 
-// A source that says nothing for the stall limit is given up, whatever it was
-// asked for.
+// Every call to a source fails after the stall timeout if the source sends nothing.
 func TestFetch_GivesUpASilentSource(t *testing.T) {
 	for name, m := range map[string]*Manifest{"manifest": nil, "file": goodManifest()} {
 		t.Run(name, func(t *testing.T) {

@@ -20,8 +20,8 @@ func goodManifest() *Manifest {
 	}
 }
 
-// What a source declares is refused unless it can be a checkpoint: above all
-// names outside the list, and sizes that cannot be.
+// Check rejects manifests that cannot describe a checkpoint, especially unknown file names and
+// impossible sizes.
 func TestManifest_Check(t *testing.T) {
 	if err := goodManifest().Check(); err != nil {
 		t.Fatal(err)
@@ -54,8 +54,8 @@ func TestManifest_Check(t *testing.T) {
 	}
 }
 
-// Whatever bytes are read as a manifest: an error, or one that passes Check and
-// is written as the same bytes.
+// Decoding arbitrary bytes either fails, or yields a manifest that passes Check and encodes to the
+// same bytes.
 func FuzzManifest(f *testing.F) {
 	f.Add(goodManifest().encode()[:60])
 	good := goodManifest().encode()
@@ -75,7 +75,7 @@ func FuzzManifest(f *testing.F) {
 	})
 }
 
-// resum makes the checksum at the end of b right, so that fuzzing gets past it.
+// resum corrects the checksum at the end of b, so that fuzzing gets past it.
 func resum(b []byte) []byte {
 	if len(b) < 32 {
 		return b
@@ -85,7 +85,7 @@ func resum(b []byte) []byte {
 	return append(m[:len(m)-32], sum[:]...)
 }
 
-// Every flipped bit and every cut of a stored manifest is noticed.
+// Every flipped bit and every truncation of a stored manifest is detected.
 func TestManifest_DamageIsNoticed(t *testing.T) {
 	good := goodManifest().encode()
 	if m, err := decodeManifest(good); err != nil || m.Sum() != goodManifest().Sum() {

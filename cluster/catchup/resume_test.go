@@ -11,11 +11,11 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// encrypting are the keys of the nodes that fetch; nil leaves what they fetch plain.
+// encrypting holds the keys of the fetching nodes. Nil disables encryption.
 var encrypting *encryption.Keys
 
-// Claim: a node whose files are encrypted fetches as others do, each byte once, from one whose files
-// are not. Method: the tests of that, with keys.
+// Claim: a node with encrypted files fetches each byte once from a node without encryption. Method:
+// rerun the fetch tests with keys.
 func TestFetch_Encrypted(t *testing.T) {
 	testutil.Medium(t)
 	secrets, err := encryption.ParseSecrets([]byte("hawser-secret-1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8"))

@@ -20,7 +20,7 @@ import (
 
 func quiet(int64, int64) error { return nil }
 
-// counted is a source whose checkpoints are counted; each is at a higher index.
+// counted returns a source that counts its checkpoints. Each checkpoint has a higher index.
 func counted(t *testing.T, dir string, cfg SourceConfig) (*Source, *atomic.Int64) {
 	t.Helper()
 	var made atomic.Int64
@@ -35,7 +35,7 @@ func counted(t *testing.T, dir string, cfg SourceConfig) (*Source, *atomic.Int64
 	return s, &made
 }
 
-// checkpoints returns how many checkpoints lie on the disk.
+// checkpoints returns the number of checkpoints on disk.
 func checkpoints(t *testing.T, s *Source) int {
 	t.Helper()
 	entries, err := os.ReadDir(s.cfg.Dir)
@@ -45,9 +45,8 @@ func checkpoints(t *testing.T, s *Source) int {
 	return len(entries)
 }
 
-// Those who ask at about the same time share a checkpoint; later ones get a new
-// one; there are two at most, and one that is being read does not give way; one
-// that nobody reads any more is removed.
+// Requests at about the same time share a checkpoint, and later ones get a new one. At most two
+// checkpoints exist. One that is being read is not evicted, and an idle one is removed.
 func TestSource_KeepsFewCheckpoints(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -109,7 +108,7 @@ func TestSource_KeepsFewCheckpoints(t *testing.T) {
 	})
 }
 
-// A source that is made removes what an earlier one left.
+// A new source removes the files of an earlier one.
 func TestSource_RemovesLeftovers(t *testing.T) {
 	dir := t.TempDir()
 	left := filepath.Join(dir, "send", "old", "000001.sst")
@@ -126,8 +125,7 @@ func TestSource_RemovesLeftovers(t *testing.T) {
 	}
 }
 
-// A state that has not come far enough, or is not there, or cannot be read, is
-// an error, and nothing stays.
+// A state that is too old, missing or unreadable causes an error and leaves no files.
 func TestSource_Refuses(t *testing.T) {
 	s, _ := counted(t, t.TempDir(), SourceConfig{})
 	defer func() { _ = s.Close() }()
@@ -169,8 +167,8 @@ func TestSource_Refuses(t *testing.T) {
 	}
 }
 
-// What all fetchers get together, and what is hashed for them, is held to the
-// rate; whoever waits is told that the preparation goes on.
+// Sending to all fetchers together, and hashing for them, are rate-limited. Waiting callers receive
+// progress reports.
 func TestSource_IsThrottled(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 var slow = Kind{Name: "slow", After: 10 * time.Second}
 
-// reportFor says for so long, each second, that f holds, or that nothing does.
+// reportFor reports the findings, which may be empty, once per second for the given duration.
 func reportFor(b *Board, lasting time.Duration, f ...Finding) {
 	for ; lasting > 0; lasting -= time.Second {
 		b.Tell(slow, f...)
@@ -22,9 +22,8 @@ func reportFor(b *Board, lasting time.Duration, f ...Finding) {
 	}
 }
 
-// A condition counts once it has held for as long as its kind says, and until it
-// has been gone for a while. The log has one line for its beginning and one for
-// its end, also if it comes and goes between.
+// A condition is active once it has lasted for its kind's delay, and until it has been absent for a
+// while. The log gets one line when it begins and one when it ends, even if it flaps in between.
 func TestBoard_OneLineForTheBeginningAndOneForTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -58,7 +57,7 @@ func TestBoard_OneLineForTheBeginningAndOneForTheEnd(t *testing.T) {
 	})
 }
 
-// Where nothing new is known, a condition neither begins nor ends.
+// A stale finding neither begins nor ends a condition.
 func TestBoard_StaleFindingChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBoard(slog.New(slog.DiscardHandler))

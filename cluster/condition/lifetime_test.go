@@ -10,13 +10,13 @@ import (
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
-// lasting returns a lifetime of which so much is left at noon.
+// lasting returns a lifetime with the given total length and the given time left at noon.
 func lasting(whole, left time.Duration) Lifetime {
 	return Lifetime{Begins: noon.Add(left - whole), Ends: noon.Add(left)}
 }
 
-// Claim: the time to renew is a share of the lifetime, and 14 days at most. Nobody is called for a
-// token that is meant to end, or that ended long ago.
+// Claim: the renewal window is a fraction of the lifetime, and at most 14 days. Tokens that are
+// meant to expire, or that expired long ago, raise no alert.
 func TestLifetime_RenewalWindow(t *testing.T) {
 	for _, test := range []struct {
 		whole, left       time.Duration

@@ -39,7 +39,7 @@ type group struct {
 	checks   int
 }
 
-// node is one replica. What it does with an entry is a text.
+// node is one replica. A string represents the effect of each entry.
 type node struct {
 	id      string
 	marks   fsm.Marks
@@ -47,7 +47,7 @@ type node struct {
 	halted  error
 	silent  bool
 	delay   time.Duration
-	// slow nodes are behind: they apply when they are told to.
+	// A slow node lags, and applies entries only on request.
 	slow   bool
 	behind []func()
 }
@@ -83,7 +83,7 @@ func newGroup(t *testing.T, n int) *group {
 	return g
 }
 
-// lead has a node lead, which nobody else does.
+// lead makes the given node the only leader.
 func (g *group) lead(node int) {
 	ctx, stepDown := context.WithCancel(g.t.Context())
 	g.set(func() { g.leader, g.stepDown = node, stepDown })
@@ -97,13 +97,13 @@ func (g *group) submit(_ context.Context, c fsm.Command) (fsm.Result, error) {
 	return fsm.Result{}, nil
 }
 
-// lock returns what unlocks it.
+// lock locks the group and returns the unlock function.
 func (g *group) lock() (unlock func()) {
 	g.mu.Lock()
 	return g.mu.Unlock
 }
 
-// set changes something of the nodes.
+// set runs change while holding the lock.
 func (g *group) set(change func()) {
 	defer g.lock()()
 	change()
@@ -116,7 +116,7 @@ func (g *group) close() {
 	}
 }
 
-// apply has all replicas apply one entry, each to its own effect.
+// apply applies one entry on all replicas, each with its own effect.
 func (g *group) apply(effect string, check *fsm.CheckDigest, others ...string) {
 	defer g.lock()()
 	g.index++
@@ -185,7 +185,7 @@ func (p groupPeers) Compare(ctx context.Context, id string, own fsm.Mark) (uint6
 	return digest, known, nil
 }
 
-// swap has a node take over the state of another one.
+// swap installs the donor's state on a node.
 func (g *group) swap(node, donor int) {
 	g.t.Helper()
 	g.set(func() { g.nodes[node].marks = g.nodes[donor].marks })
@@ -194,7 +194,7 @@ func (g *group) swap(node, donor int) {
 	}
 }
 
-// check waits and says how each node is: "ok", "held" or "stopped".
+// check waits, and then asserts each node's status: "ok", "held" or "stopped".
 func (g *group) check(after time.Duration, want string) {
 	g.t.Helper()
 	time.Sleep(after)
@@ -349,7 +349,7 @@ func TestChecker(t *testing.T) {
 			if g.nodes[1].checker.votes() {
 				g.t.Error("it votes too soon")
 			}
-			g.set(func() { g.nodes[0].silent = true }) // then it begins anew
+			g.set(func() { g.nodes[0].silent = true }) // the count restarts
 			g.apply("a save", nil)
 			g.check(3*askTimeout, "ok ok ok")
 			g.set(func() { g.nodes[0].silent = false })

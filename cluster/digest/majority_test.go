@@ -40,7 +40,7 @@ func TestByMajority(t *testing.T) {
 	}
 }
 
-// What is asked about may be as old as the newest maxMarks checks.
+// The digests of the newest maxMarks checks can be looked up.
 func TestMarks(t *testing.T) {
 	var m marks
 	for i := range uint64(3 * maxMarks) {

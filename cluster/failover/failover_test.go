@@ -18,16 +18,16 @@ import (
 
 var errRefused = errors.New("refused")
 
-// world is what a detector on n2 sees of n1, which leads n1, n2 and n3.
+// world is the view of a detector on n2, in a cluster of n1, n2 and n3 that n1 leads.
 type world struct {
 	mu       sync.Mutex
 	refused  bool
 	boot     uint64
 	lines    []*fakeLine
 	gossip   policy.Liveness
-	answered map[string]float64 // the part of probes, 1 for who is not there
+	answered map[string]float64 // fraction of probes answered; 1 for missing keys
 	contact  time.Time
-	beating  bool // raft has contact all the time
+	beating  bool // Raft has continuous contact
 	mute     bool
 	agrees   bool
 	standing consensus.Standing
@@ -58,7 +58,7 @@ func (w *world) do(f func()) {
 	f()
 }
 
-// kill ends the process of n1: lines close.
+// kill ends the process of n1, which closes its connections.
 func (w *world) kill() {
 	w.do(func() {
 		w.refused, w.beating, w.contact = true, false, time.Now()
@@ -133,9 +133,9 @@ func (w *world) start(t *testing.T) *Detector {
 	return d
 }
 
-// Claim: each way in which a leader goes leads to an election in its time, and
-// what only looks like it leads to none. Method: five seconds of quiet, the
-// fault, ten seconds; the clock is synthetic.
+// Claim: each kind of leader failure causes an election within its expected time, and false
+// symptoms cause none. Method: five quiet seconds, the fault, and ten more seconds, in virtual
+// time.
 func TestDetector_Faults(t *testing.T) {
 	const never = time.Duration(-1)
 	for name, c := range map[string]struct {
@@ -223,8 +223,8 @@ func TestDetector_Faults(t *testing.T) {
 	}
 }
 
-// Claim: a refused dial means nothing before the leader's process was ever
-// reached: the address may be an old one.
+// Claim: a refused dial proves nothing until the leader's process has been reached once, because
+// the address may be stale.
 func TestDetector_AddressThatWasNeverRight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
@@ -237,8 +237,8 @@ func TestDetector_AddressThatWasNeverRight(t *testing.T) {
 	})
 }
 
-// Claim: a node tells others what it sees itself, and follows the next leader
-// from the beginning.
+// Claim: a node answers other nodes from its own view, and starts from scratch with the next
+// leader.
 func TestDetector_AnswersAndFollows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()

@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// node stands for the proposer of a node: it tells the term, and commands hang until
-// their context ends, or are refused.
+// node fakes a node's proposer. It reports the term, and either rejects commands or blocks them
+// until their context is done.
 type node struct {
 	sync.Mutex
 
@@ -65,9 +65,9 @@ func (n *node) start(jobs Jobs) *Runner {
 	return Start(Config{Await: n.await, Submit: n.submit, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}, jobs)
 }
 
-// Claim: a job runs while its node leads, once a term and with its number; stepping
-// down, another term and Close end it in the middle of a command; no job begins before
-// all of the last term have returned.
+// Claim: a job runs once per term while its node leads, and receives the term number. Stepping
+// down, a new term and Close each interrupt it, even during a command. No job starts before all
+// jobs of the previous term have returned.
 func TestRunner_JobsEndWithTheTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
@@ -120,7 +120,8 @@ func TestRunner_JobsEndWithTheTerm(t *testing.T) {
 	})
 }
 
-// Claim: a command without an answer takes 5 s, and a refusal by the machine is an error.
+// Claim: an unanswered command times out after 5 s, and a rejection by the state machine is an
+// error.
 func TestTerm_Submit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &node{}

@@ -27,9 +27,9 @@ type event struct {
 	do   func(*sim)
 }
 
-// faults returns the faults at addrs. Only at the addresses of returning may a
-// disk that was replaced come back: if a majority of them did, two clusters
-// whose founders have nothing in common would both be whole.
+// faults returns the faults at addrs. A replaced disk may come back only at the addresses in
+// returning. If a majority of the disks came back, two clusters with disjoint members would both be
+// intact.
 func faults(addrs, returning []string) []event {
 	var all []event
 	for _, addr := range addrs {
@@ -51,8 +51,7 @@ func faults(addrs, returning []string) []event {
 	return all
 }
 
-// N nodes that see each other and nothing else found one cluster, and all are
-// its voters.
+// N nodes that can reach each other bootstrap one cluster, in which all of them vote.
 func TestBootstrap_NoFaults(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 5, 15} {
 		s := newSim(t, n)
@@ -68,7 +67,7 @@ func TestBootstrap_NoFaults(t *testing.T) {
 	}
 }
 
-// points returns how many points an undisturbed founding of n nodes has.
+// points returns the number of fault points in a fault-free bootstrap of n nodes.
 func points(t *testing.T, n int) int {
 	t.Helper()
 	s := newSim(t, n)
@@ -77,9 +76,9 @@ func points(t *testing.T, n int) int {
 	return s.point
 }
 
-// Every single fault at every point of the founding by three nodes, and the
-// loss of the coordinator's disk among them, ends in one cluster or in nodes
-// that say what they wait for. Before BootstrapCluster it always ends in one.
+// Any single fault at any point of a three-node bootstrap, including the loss of the coordinator's
+// disk, ends in one cluster or in nodes that report why they wait. A fault before BootstrapCluster
+// always ends in one cluster.
 func TestBootstrap_OneFaultAnywhere(t *testing.T) {
 	formed, waiting := 0, 0
 	for at := 1; at <= points(t, 3); at++ {
@@ -109,11 +108,10 @@ func TestBootstrap_OneFaultAnywhere(t *testing.T) {
 	}
 }
 
-// The coordinator loses its disk at each step, for good: before any promise,
-// after its own, after each other one, after the first configuration was
-// written, and after it was replicated. Each ends in exactly one cluster: a new
-// one as long as nobody voted under the first, else the first, which takes the
-// empty coordinator in as a new node.
+// The coordinator permanently loses its disk at each step: before any promise, after its own, after
+// each other one, after the first configuration was written, and after it was replicated. Each case
+// ends in exactly one cluster. That is a new cluster if no node voted under the first one.
+// Otherwise it is the first cluster, which adds the empty coordinator as a new node.
 func TestBootstrap_CoordinatorLosesItsDisk(t *testing.T) {
 	seen := map[string]int{}
 	for at := 1; at <= points(t, 3)+6; at++ {
@@ -154,8 +152,8 @@ func TestBootstrap_CoordinatorLosesItsDisk(t *testing.T) {
 	}
 }
 
-// The first leader got votes, replicated nothing, and its disk is gone. Those
-// who voted cannot found another cluster, and everybody says why it waits.
+// The first leader received votes, replicated nothing, and lost its disk. The nodes that voted
+// cannot bootstrap another cluster, and every node reports why it waits.
 func TestBootstrap_VotedAndNothingReplicated(t *testing.T) {
 	s := newSim(t, 3)
 	for len(s.confs) == 0 {
@@ -174,8 +172,8 @@ func TestBootstrap_VotedAndNothingReplicated(t *testing.T) {
 	}
 }
 
-// A coordinator that has its promise but lost its raft state alone does not
-// found its cluster a second time: that would forget votes.
+// A coordinator that still has its promise but has lost its Raft state does not bootstrap its
+// cluster again, because that would forget votes.
 func TestBootstrap_CoordinatorLosesRaftStateOnly(t *testing.T) {
 	s := newSim(t, 3)
 	s.round()
@@ -190,9 +188,9 @@ func TestBootstrap_CoordinatorLosesRaftStateOnly(t *testing.T) {
 	}
 }
 
-// A node that replaces another one at a new address joins the cluster, though the others
-// were started with the old address. One that finds the cluster at fewer than most of its
-// addresses does not: they may be wrong.
+// A replacement node at a new address joins the cluster, although the others were started with the
+// old address. It does not join if the cluster runs at only a minority of its addresses, because
+// they may be wrong.
 func TestBootstrap_ReplacedAtNewAddress(t *testing.T) {
 	s := newSim(t, 3)
 	if !s.settle() {
@@ -214,8 +212,8 @@ func TestBootstrap_ReplacedAtNewAddress(t *testing.T) {
 	}
 }
 
-// Nodes that were started with different addresses, one address twice, or
-// without --bootstrap-expect found nothing and say who differs.
+// Nodes that were started with different addresses, with a duplicate address, or without
+// --bootstrap-expect do not bootstrap, and report which node differs.
 func TestBootstrap_DifferentInitialPeers(t *testing.T) {
 	s := newSim(t, 3)
 	c := s.at[s.addrs[2]]
@@ -239,7 +237,7 @@ func TestBootstrap_DifferentInitialPeers(t *testing.T) {
 	}
 }
 
-// Two founders with one name found nothing, and the coordinator names it.
+// Two nodes with the same name do not bootstrap, and the coordinator reports the name.
 func TestBootstrap_TwoNodesWithOneName(t *testing.T) {
 	s := newSim(t, 3)
 	c := s.addrs[2]
@@ -256,9 +254,9 @@ func TestBootstrap_TwoNodesWithOneName(t *testing.T) {
 	}
 }
 
-// Every pair of faults at pairs of points (every one with -sim.full), for two
-// nodes and for three, faults of the coordinator and one more node: never two
-// clusters, and nobody waits in silence.
+// Injects pairs of faults at pairs of points (all pairs with -sim.full), for two and three nodes,
+// at the coordinator and one more node. There are never two clusters, and no node waits without a
+// reason.
 func TestBootstrap_TwoFaultsAnywhere(t *testing.T) {
 	testutil.Medium(t)
 	for _, n := range []int{2, 3} {
@@ -287,8 +285,8 @@ func TestBootstrap_TwoFaultsAnywhere(t *testing.T) {
 	}
 }
 
-// Random schedules of many faults, with nodes whose start lines differ: never
-// two clusters, no promise goes back, nobody waits in silence.
+// Runs random schedules of many faults, with nodes whose initial peers differ. There are never two
+// clusters, no promise decreases, and no node waits without a reason.
 func TestBootstrap_RandomFaults(t *testing.T) {
 	testutil.Long(t)
 	seed := *simSeed
@@ -329,7 +327,7 @@ func randomBootstrap(t *testing.T, seed uint64) bool {
 		back = append(back, s.addrs[i])
 	}
 	events := faults(s.addrs, back)
-	if rng.IntN(3) == 0 { // somebody was started with fewer addresses
+	if rng.IntN(3) == 0 { // one node was started with fewer addresses
 		addr := s.addrs[rng.IntN(n)]
 		d := s.at[addr].d
 		s.crash(s.at[addr])

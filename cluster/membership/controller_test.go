@@ -23,8 +23,8 @@ func startController(raft *fakeRaft, members *fakeMembers) *Controller {
 	return NewController(ControllerConfig{Self: n1, Raft: raft, Progress: members, Gossip: members.liveness})
 }
 
-// A voter that dies is replaced by the standby after the stabilisation time, one step a second and
-// not a moment before, and removed when it has been away for an hour.
+// The standby replaces a dead voter after the stabilisation time and not earlier, at one step per
+// second. The dead node is removed after an hour.
 func TestController_ReplacesDeadVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		raft, members := newFakeRaft(n1, n2, n3), newFakeMembers(n2, n3, n4)
@@ -51,8 +51,8 @@ func TestController_ReplacesDeadVoter(t *testing.T) {
 	})
 }
 
-// A node that comes back with an empty disk is not taken for dead before its first answer, and so
-// not removed in favour of the voter whose name it has.
+// A node that rejoins with an empty disk does not count as dead before its first answer. It is
+// therefore not removed in favour of the old voter with the same name.
 func TestController_WaitsForANewMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		raft, members := newFakeRaft(n1, n2, n3), newFakeMembers(n2, n3)
@@ -74,9 +74,9 @@ func TestController_WaitsForANewMember(t *testing.T) {
 	})
 }
 
-// Nothing happens during a rolling reboot, when only one of raft and gossip
-// misses a node, while a configuration is under way, on a follower, or on a
-// leader that is new; a standby's time of following begins again after a break.
+// The controller does nothing during a rolling reboot, if only Raft or only gossip misses a node,
+// while a configuration change is in progress, on a follower, or on a new leader. A standby's
+// caught-up time restarts after an interruption.
 func TestController_LeavesAlone(t *testing.T) {
 	for name, script := range map[string]func(*fakeRaft, *fakeMembers){
 		"rolling reboot": func(_ *fakeRaft, m *fakeMembers) {
@@ -171,8 +171,8 @@ func TestController_RetriesAndCloses(t *testing.T) {
 	})
 }
 
-// Answers count only in the leader's own term and from the node asked; a
-// member that does not answer delays nobody and is asked once at a time.
+// Answers count only in the leader's own term and from the polled node. An unresponsive member
+// delays no other poll, and has one poll in flight at a time.
 func TestTracker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		raft := newFakeRaft(n1, n2, n3)
@@ -222,7 +222,7 @@ func TestTracker(t *testing.T) {
 	})
 }
 
-// Each manual operation, by name and by id.
+// Covers each manual operation, by name and by ID.
 func TestManager(t *testing.T) {
 	testutil.Medium(t)
 	const old = "n3-0000000f"

@@ -31,7 +31,7 @@ func openDirectory(t *testing.T, path, name string) *Directory {
 	return d
 }
 
-// A directory is made private with an id of its own, which it keeps.
+// A new directory is private and gets its own ID, which it keeps.
 func TestDirectory_NewAndReopened(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a", "data")
 	d := openDirectory(t, path, "n1")
@@ -59,8 +59,7 @@ func TestDirectory_NewAndReopened(t *testing.T) {
 	}
 }
 
-// What cannot be used is refused with words that name what is there and what
-// was asked, and is left as it was.
+// An unusable directory is left unchanged, and the error names the actual and the requested values.
 func TestDirectory_Refused(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -130,8 +129,8 @@ func TestDirectory_Refused(t *testing.T) {
 	}
 }
 
-// A directory opens as platforms leave it, and tells that others can use it. A new
-// volume becomes private if it can.
+// A directory opens with the modes that platforms set, and reports that other users have access. A
+// new volume is made private if possible.
 func TestDirectory_PlatformModes(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("windows has no such modes")
@@ -189,8 +188,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A directory in use is refused, naming the file and the process to stop, also
-// within one process; a process that is killed leaves no lock behind.
+// A directory in use is rejected, even within one process, with an error that names the file and
+// the process to stop. A killed process leaves no lock behind.
 func TestDirectory_InUse(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	d := openDirectory(t, dir, "n1")
@@ -222,8 +221,8 @@ func TestDirectory_InUse(t *testing.T) {
 	must(t, openDirectory(t, dir, "n1").Close())
 }
 
-// A node that had raft state and lost a part of it does not start; one that
-// never had any may miss everything.
+// A node that had Raft state and lost part of it does not start. A node that never had any may lack
+// all files.
 func TestDirectory_Require(t *testing.T) {
 	d := openDirectory(t, t.TempDir(), "n1")
 	must(t, d.Require("wal", "stable.db"))
@@ -238,7 +237,7 @@ func TestDirectory_Require(t *testing.T) {
 	}
 }
 
-// A node without a cluster that finds raft state has somebody else's files.
+// A node without a cluster that finds Raft state has another node's files.
 func TestMarkStarted_Foreign(t *testing.T) {
 	d := openDirectory(t, t.TempDir(), "n1")
 	if he, ok := errors.AsType[*halt.Error](MarkStarted(d.Node())); !ok || he.Reason != halt.Directory {
@@ -246,8 +245,8 @@ func TestMarkStarted_Foreign(t *testing.T) {
 	}
 }
 
-// The ballast is made where there is room, given up where there is none, and
-// made again only when there is plenty.
+// The ballast is created if there is space, released when space runs out, and recreated only when
+// there is ample space.
 func TestDirectory_Ballast(t *testing.T) {
 	d := openDirectory(t, t.TempDir(), "n1")
 	free := uint64(1 << 30)
@@ -268,7 +267,7 @@ func TestDirectory_Ballast(t *testing.T) {
 		if err != nil || got != step.want || (exists() == 1<<20) != step.want || !step.want && exists() != 0 {
 			t.Fatalf("%d free: ballast %v (%d bytes), %v; want %v", free, got, exists(), err, step.want)
 		}
-		left := free // what is set aside is not free, whether it is in the file or not
+		left := free // the reserved space is never free, whether or not the file exists
 		if !step.want {
 			left -= min(left, 1<<20)
 		}
@@ -289,7 +288,7 @@ func TestDirectory_Ballast(t *testing.T) {
 	}
 }
 
-// The ballast's bytes are really taken from the disk.
+// The ballast occupies real disk blocks.
 func TestDirectory_BallastTakesSpace(t *testing.T) {
 	d, err := OpenDirectory(t.TempDir(), "n1", DirectoryOptions{})
 	must(t, err)
@@ -313,7 +312,7 @@ func TestDirectory_BallastTakesSpace(t *testing.T) {
 	}
 }
 
-// withFree is a file system that says of itself that so many bytes are free.
+// withFree is a file system that reports a given number of free bytes.
 type withFree struct {
 	disk.FS
 	free *uint64

@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/policy"
 )
 
-// fakeRaft commits every change at once, unless it is told otherwise.
+// fakeRaft commits every change immediately, unless configured otherwise.
 type fakeRaft struct {
 	mu       sync.Mutex
 	self     string
@@ -26,7 +26,7 @@ type fakeRaft struct {
 	fail     error
 	pending  bool // changes are appended but not committed
 	calls    []string
-	transfer string // who leads after a transfer to ""
+	transfer string // the leader after a transfer to ""
 }
 
 func newFakeRaft(voters ...string) *fakeRaft {
@@ -104,11 +104,10 @@ func (r *fakeRaft) did() []string {
 	return calls
 }
 
-// fakeMembers is Progress and Gossip: who is reached, how far it is, and what
-// gossip says.
+// fakeMembers implements Progress and Gossip.
 type fakeMembers struct {
 	mu     sync.Mutex
-	lag    map[string]uint64 // those that answer
+	lag    map[string]uint64 // lag of the members that answer
 	last   map[string]time.Time
 	gossip map[string]policy.Liveness
 }
@@ -127,7 +126,7 @@ func (m *fakeMembers) alive(id string, lag uint64) {
 	m.lag[id], m.gossip[id] = lag, policy.Alive
 }
 
-// stop ends contact with id; gossip goes on saying what it is told to.
+// stop ends contact with id, and sets its state in gossip.
 func (m *fakeMembers) stop(id string, says policy.Liveness) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -17,12 +17,12 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// grantEnv is a founder at b:1 with the start line a:1, b:1, and the node that
-// answers at a:1.
+// grantEnv is a bootstrapping node at b:1 with the initial peers a:1 and b:1, and a fake node at
+// a:1.
 type grantEnv struct {
 	store  *memStore
 	f      *Founder
-	raft   bool // the founder has raft state
+	raft   bool // the node has Raft state
 	quiets int
 	late   bool // raft state appears while raft is being stopped
 	back   *peerpb.PromiseResponse
@@ -59,17 +59,17 @@ func testRequest(id ClusterID, coordinator string) *peerpb.PromiseRequest {
 	}
 }
 
-// Who gets a promise, who does not, and why.
+// Covers which requests get a promise, and the reasons for refusals.
 func TestGrant(t *testing.T) {
 	const other = "n1-0000000f"
 	for _, tc := range []struct {
 		name   string
-		before *peerpb.PromiseRequest // was promised before
+		before *peerpb.PromiseRequest // an earlier promise
 		set    func(*grantEnv, *peerpb.PromiseRequest)
-		order  byte // of the cluster id asked for; 0 is 5
+		order  byte // of the requested cluster ID; 0 means 5
 		from   string
 		caller string
-		says   string // "" is granted
+		says   string // "" means granted
 	}{
 		{name: "first promise"},
 		{name: "again", before: testRequest(testID(5), n1), set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back = nil }},
@@ -146,8 +146,8 @@ func newGrantEnv(t *testing.T) *grantEnv {
 	return e
 }
 
-// A promise that cannot be stored is an error that stops the node; a probe
-// tells who answers, and changes nothing.
+// A promise that cannot be stored is an error that stops the node. A probe returns the node's
+// identity and changes nothing.
 func TestGrant_StoreFailsAndProbe(t *testing.T) {
 	e := newGrantEnv(t)
 	id := testID(5)
@@ -189,7 +189,7 @@ func FuzzPromiseFrom(f *testing.F) {
 	})
 }
 
-// runNet connects founders that run by themselves, on real data directories.
+// runNet connects nodes that bootstrap concurrently, on real data directories.
 type runNet struct{ founders sync.Map } // address to *Founder
 
 func (n *runNet) at(addr string) *Founder {
@@ -220,9 +220,8 @@ func (n runNode) HasState() bool                          { return n.raft.Load()
 func (n runNode) Quiesce(context.Context) (func(), error) { return func() {}, nil }
 func (n runNode) Bootstrap(voters []string) error         { n.raft.Store(true); return nil }
 
-// Founders that run by themselves on real directories, the last one started
-// late, found one cluster, and only when all are there; Run ends with its
-// context.
+// Concurrent nodes on real directories bootstrap one cluster, but only after the last node has
+// started. Run returns when its context is done.
 func TestFounder_Run(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, done := &runNet{}, make(chan error, 3)

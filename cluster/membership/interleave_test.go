@@ -11,9 +11,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Random interleavings: several processes, two at one address among them, are
-// stopped and resumed at every call and write, while disks are lost, swapped
-// back and addresses change hands. Never two clusters, no promise goes back.
+// Runs random interleavings. Several processes, two of them at one address, are paused and resumed
+// at every call and write, while disks are lost or swapped back and addresses are reassigned. There
+// are never two clusters, and no promise decreases.
 func TestBootstrap_RandomInterleavings(t *testing.T) {
 	testutil.Long(t)
 	seed := *simSeed
@@ -41,7 +41,7 @@ func interleave(t *testing.T, seed uint64) bool {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	s := newSim(t, 2+rng.IntN(2))
 	s.note("seed %d", seed)
-	faulty := 1 + rng.IntN(15) // in a hundred
+	faulty := 1 + rng.IntN(15) // percent
 	a := s.addrs[0]
 	var tasks []*task
 	for range 50 + rng.IntN(250) {
@@ -50,7 +50,7 @@ func interleave(t *testing.T, seed uint64) bool {
 		case roll < faulty/3:
 			s.cut[addr] = !s.cut[addr]
 		case roll < faulty*2/3:
-			// A second process at the coordinator's address, or the other one answers.
+			// Start a second process at the coordinator's address, or switch which one answers.
 			mine := slices.DeleteFunc(slices.Clone(s.procs), func(p *proc) bool { return p.d.addr != a })
 			if len(mine) < 2 {
 				s.start(a, s.newDisk(a))

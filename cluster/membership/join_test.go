@@ -63,12 +63,12 @@ func newTestJoiner(t *testing.T, store Store, d Dialer, addrs ...string) *Joiner
 	return j
 }
 
-// A node asks in turn, follows hints to the leader, goes on while nobody takes
-// it, and has stored what it belongs to when Run returns.
+// A node tries the addresses in order, follows redirects to the leader, and retries until it is
+// added. It has stored its cluster when Run returns.
 func TestJoiner_FollowsHintsAndRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, id, start := newMemStore(n4), ClusterID{1}, time.Now()
-		d := joinDialer{"b:1": pointsTo("c:1"), "c:1": pointsTo("b:1")} // nobody leads; they point at each other
+		d := joinDialer{"b:1": pointsTo("c:1"), "c:1": pointsTo("b:1")} // no leader; they redirect to each other
 		d["a:1"] = func(req *peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
 			if time.Since(start) < 20*time.Second {
 				return nil, errors.New("no leader is known here")
@@ -100,8 +100,8 @@ func TestJoiner_FollowsHintsAndRetries(t *testing.T) {
 	})
 }
 
-// Run ends with its context, and with a store that fails; a cluster that the
-// node promised to leave, or another than its own, does not take it.
+// Run returns when its context is done or its store fails. A node does not join a cluster that it
+// has refused, or a cluster other than its own.
 func TestJoiner_Ends(t *testing.T) {
 	id, other := ClusterID{1}, ClusterID{2}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -165,7 +165,7 @@ func newTakerEnv() *takerEnv {
 	return e
 }
 
-// Who is taken in, who is refused, and with which code and words.
+// Covers which nodes are added, and the codes and messages of rejections.
 func TestTaker(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
@@ -230,7 +230,7 @@ func TestTaker(t *testing.T) {
 	}
 }
 
-// Of two new nodes with one name that come at once, one is taken in.
+// If two new nodes with the same name join at once, only one is added.
 func TestTaker_TwoNewNodesWithOneName(t *testing.T) {
 	e := newTakerEnv()
 	e.taker.cfg.Gossip = func(string) policy.Liveness { return policy.Unknown }
@@ -246,8 +246,8 @@ func TestTaker_TwoNewNodesWithOneName(t *testing.T) {
 	}
 }
 
-// The book is written only when something changed, takes valid entries only,
-// is bounded, and makes room by what members need.
+// The address book is written only after a change, accepts only valid entries, is bounded, and
+// frees space by dropping non-members.
 func TestBook(t *testing.T) {
 	store := newMemStore(n1)
 	b := NewBook(store)

@@ -11,7 +11,8 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Marks only go up, and are there after a restart, also when the text became shorter.
+// Recorded progress never decreases, and survives a restart even if the file's content became
+// shorter.
 func TestMarks_Persist(t *testing.T) {
 	dir := t.TempDir()
 	m, err := OpenMarks(disk.OS, dir)
@@ -40,7 +41,7 @@ func TestMarks_Persist(t *testing.T) {
 	}
 }
 
-// Bytes that a crash cut or changed count as nothing known, and never as marks.
+// A file that a crash truncated or corrupted counts as empty.
 func TestMarks_DamagedFileIsIgnored(t *testing.T) {
 	dir := t.TempDir()
 	m, err := OpenMarks(disk.OS, dir)
@@ -56,7 +57,7 @@ func TestMarks_DamagedFileIsIgnored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for at := range text[:len(text)-1] { // the last byte is a line's end that nobody reads
+	for at := range text[:len(text)-1] { // the final newline is never read
 		changed := append([]byte{}, text...)
 		changed[at] ^= 1
 		for _, bytes := range [][]byte{changed, text[:at]} {

@@ -36,7 +36,7 @@ func TestCheckNodeName(t *testing.T) {
 	}
 }
 
-// One address has one spelling; what nobody can dial is refused.
+// Each address has one canonical form, and addresses that cannot be dialled are rejected.
 func TestCanonicalAddress(t *testing.T) {
 	for in, want := range map[string]string{
 		"127.0.0.1:7421": "127.0.0.1:7421", "Host-A.Example:07421": "host-a.example:7421", "[::1]:7421": "[::1]:7421",
@@ -51,8 +51,8 @@ func TestCanonicalAddress(t *testing.T) {
 	}
 }
 
-// A start line holds the node's own address whether listed or not, and its
-// length is the number of founders expected.
+// The initial peers include the node's own address, whether or not it was listed, and their count
+// must equal the expected number of nodes.
 func TestNewStartLine(t *testing.T) {
 	for _, tc := range []struct {
 		expect int
@@ -81,8 +81,8 @@ func TestNewStartLine(t *testing.T) {
 	}
 }
 
-// A new cluster id is above the floor even if the clock is behind it, and none
-// is minted where there is no room.
+// A new cluster ID is above the floor even if the clock is behind it. Creation fails if no greater
+// ID exists.
 func TestNewClusterID(t *testing.T) {
 	early, late := time.Unix(1000, 0), time.Unix(2000000000, 0)
 	first, err := newClusterID(late, ClusterID{}, false)

@@ -27,8 +27,7 @@ func exampleState() State {
 	}
 }
 
-// What is written is read back, and every bit that flips and every byte that is
-// cut off or added is found.
+// A state survives a round trip, and every flipped bit, truncation and appended byte is detected.
 func TestNodeFile_FindsEveryChangedBit(t *testing.T) {
 	s := exampleState()
 	data, err := encodeState(s)
@@ -55,7 +54,7 @@ func TestNodeFile_FindsEveryChangedBit(t *testing.T) {
 	}
 }
 
-// A state that breaks a rule is neither written nor, with a right checksum, read.
+// An invalid state is neither written nor read, even with a correct checksum.
 func TestState_Rules(t *testing.T) {
 	for name, breakIt := range map[string]func(*State){
 		"format":             func(s *State) { s.Format = 0 },
@@ -98,7 +97,7 @@ func FuzzNodeFile(f *testing.F) {
 	f.Add([]byte(`{"format":99}`))
 	f.Add([]byte(`{"format":1,"refused":["zz"],"book":[{"id":""}]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		// As it is, and as a body with a right checksum.
+		// Try the input as it is, and as a body with a correct checksum.
 		body := append([]byte(checksumPrefix+checksum(data)+checksumSuffix), data...)
 		for _, in := range [][]byte{data, append(body, "}\n"...)} {
 			s, err := decodeState(in)
@@ -125,8 +124,8 @@ func mustEncode(t *testing.T, s State) []byte {
 	return data
 }
 
-// Cluster ids that a node refuses are bounded, the lowest go first, and what
-// is forgotten stays below the floor.
+// The list of refused cluster IDs is bounded. The lowest IDs are dropped first, and stay below the
+// floor.
 func TestState_RefusedIsBounded(t *testing.T) {
 	s := State{Format: format, Node: "n1-00000001"}
 	for i := range 3 * maxRefused {
@@ -141,8 +140,8 @@ func TestState_RefusedIsBounded(t *testing.T) {
 	}
 }
 
-// Claim: where a full disk has no room for node.json, a node goes on with the addresses that
-// it learns, and writes them once there is room; it stops when it must keep a promise.
+// Claim: if the disk is too full for node.json, a node keeps new addresses in memory and writes
+// them once there is space. It stops if it cannot store a promise.
 func TestNodeFile_FullDisk(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip("SKIPPED: there is no /dev/full here")
@@ -190,9 +189,8 @@ func TestNodeFile_FullDisk(t *testing.T) {
 	}
 }
 
-// Updates are durable when they return, an update that changes nothing writes
-// nothing, one that fails changes nothing, and after a failed write the file
-// takes no other: the node is told to stop.
+// An update is durable when it returns. A no-op update writes nothing, and a failed one changes
+// nothing. After a failed write, the file rejects all updates and the node is halted.
 func TestNodeFile_Update(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	var halted []error
@@ -223,11 +221,11 @@ func TestNodeFile_Update(t *testing.T) {
 	if err := d.Node().Update(func(s *State) error { s.learn(Address{ID: "n2-00000002", Peer: "b:1"}); return nil }); err != nil {
 		t.Fatal(err)
 	}
-	got.Book = append(got.Book, Address{ID: "n9-00000009", Peer: "x:1"}) // a caller's copy is its own
+	got.Book = append(got.Book, Address{ID: "n9-00000009", Peer: "x:1"}) // callers get their own copy
 	if s, err := readState(disk.OS, path); err != nil || !reflect.DeepEqual(s, d.Node().State()) || len(s.Book) != 1 {
 		t.Fatalf("the file holds %+v, %v", s, err)
 	}
-	// Something that cannot be replaced by a file.
+	// A directory cannot be replaced by a file.
 	if err := os.Mkdir(path+".tmp", 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simdisk"
 )
 
-// Claim: the node.json that a start finds or makes is still there after a power cut, also in a
-// directory whose parents are new, and wherever the process before was killed.
+// Claim: the node.json that a start finds or creates survives a power failure, even if the
+// directory's parents are new, and no matter where the previous process was killed.
 func TestDirectory_StartCountsWhatIsDurable(t *testing.T) {
 	start := func(d *simdisk.Disk) *NodeFile {
 		dir, err := OpenDirectory("/var/lib/hawser", "n1", DirectoryOptions{FS: d.FS()})
@@ -62,7 +62,8 @@ type unsynced struct {
 
 func (u unsynced) Sync() error { return u.err }
 
-// Claim: a node starts in a volume that is mounted on a read-only image, but not below a disk that fails.
+// Claim: a node starts in a volume that is mounted on a read-only image, but not if syncing the
+// parent fails with a disk error.
 func TestDirectory_ReadOnlyParent(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("directories are not synced")

@@ -11,37 +11,37 @@ import (
 	"testing"
 )
 
-// sim is a network of founders without time or goroutines. Every call, every
-// durable write and both sides of it are points at which a script may crash a
-// process, take its disk, cut its network or let a second process answer at
-// its address while the first is stopped in the middle of a call.
+// sim is a network of bootstrapping nodes without time or goroutines. There is a fault point before
+// and after every call and every durable write. At each point a script may crash a process, take
+// its disk, cut its network, or let a second process answer at its address while the first is
+// paused in a call.
 //
-// Raft is modelled by what matters here: a disk that bootstrapped X, or was
-// replicated to, holds X's configuration and may ask for votes under X; a disk
-// gives a vote only while its identity is X, and has raft state from then on.
+// The Raft model covers only the relevant rules. A disk that bootstrapped X, or received it by
+// replication, holds X's configuration and may request votes under X. A disk grants a vote only
+// while its identity is X, and has Raft state from then on.
 type sim struct {
 	t     *testing.T
 	addrs []string
-	at    map[string]*proc // who answers at an address
+	at    map[string]*proc // the process that answers at each address
 	procs []*proc          // every process that was not crashed, zombies too
 	shelf map[string][]*simDisk
 	cut   map[string]bool // addresses that are isolated
 	disks int
 
 	point   int
-	script  map[int]func(*proc) // what happens at a point; gets the process that is there
+	script  map[int]func(*proc) // the fault at each point; receives the process at that point
 	depth   int
 	elected map[ClusterID]bool
 	confs   map[ClusterID][]string
-	lines   map[ClusterID]string // the start line that a cluster was founded from
+	lines   map[ClusterID]string // the initial peers of each cluster
 	log     []string
 
-	task   *task // that runs now, under interleave; nil otherwise
+	task   *task // the running task during an interleaving, or nil
 	failed string
 }
 
-// task is one step of a process, which stops at every point until it is
-// resumed: so steps of several processes interleave in every way.
+// task is one step of a process. It pauses at every point until it is resumed, so that the steps of
+// several processes can interleave in any order.
 type task struct {
 	resume, stopped chan struct{}
 	done            bool
@@ -75,7 +75,7 @@ type simDisk struct {
 	id    string
 	addr  string
 	state State
-	raft  ClusterID // raft state exists under it; zero: none
+	raft  ClusterID // cluster of the Raft state, or zero if there is none
 	conf  []string  // the configuration, if it has one
 	held  int       // processes that run on it
 }
@@ -115,7 +115,7 @@ func (s *sim) newDisk(addr string) *simDisk {
 	return &simDisk{id: id, addr: addr, state: State{Format: format, Node: id}}
 }
 
-// start runs a process on d at addr, with the whole start line.
+// start runs a process on d at addr, with the full list of initial peers.
 func (s *sim) start(addr string, d *simDisk, line ...string) *proc {
 	s.note("start %s", d.id)
 	if len(line) == 0 {
@@ -140,7 +140,7 @@ func (s *sim) note(format string, args ...any) {
 	s.log = append(s.log, fmt.Sprintf("%d: ", s.point)+fmt.Sprintf(format, args...))
 }
 
-// crash ends p; its disk stays at its address until somebody starts on it.
+// crash stops p. Its disk stays at its address until another process starts on it.
 func (s *sim) crash(p *proc) {
 	if p.crashed {
 		return
@@ -151,14 +151,14 @@ func (s *sim) crash(p *proc) {
 	s.procs = slices.DeleteFunc(s.procs, func(q *proc) bool { return q == p })
 }
 
-// restart crashes who is at addr and starts it again on the same disk.
+// restart crashes the process at addr and starts it again on the same disk.
 func (s *sim) restart(addr string) {
 	p := s.at[addr]
 	s.crash(p)
 	s.start(addr, p.d)
 }
 
-// wipe restarts addr with an empty disk; the old one goes on the shelf.
+// wipe restarts addr with an empty disk, and sets the old disk aside.
 func (s *sim) wipe(addr string) {
 	p := s.at[addr]
 	s.crash(p)
@@ -178,9 +178,9 @@ func (s *sim) swapBack(addr string) {
 	s.start(addr, old[len(old)-1])
 }
 
-// zombie stops who is at addr in the middle of what it does, lets another
-// process on an empty disk (or the one last shelved) answer there for some
-// rounds, and then goes on with the first, which answers again if back is set.
+// zombie pauses the process at addr, and lets another process answer there for some rounds, on an
+// empty disk or the one last set aside. It then resumes the first process, which answers again if
+// back is set.
 func (s *sim) zombie(addr string, rounds int, shelved, back bool) {
 	first := s.at[addr]
 	d := s.newDisk(addr)
@@ -196,11 +196,11 @@ func (s *sim) zombie(addr string, rounds int, shelved, back bool) {
 		second := s.at[addr]
 		s.at[addr] = first
 		s.note("back %s", first.d.id)
-		_ = second // goes on as a zombie: it can call, and nobody can call it
+		_ = second // continues as a zombie, which can make calls but receives none
 	}
 }
 
-// here is a point of the script.
+// here marks a fault point.
 func (s *sim) here(p *proc) {
 	s.point++
 	if t := s.task; t != nil {
@@ -296,10 +296,10 @@ func (s *sim) fail(format string, args ...any) {
 	s.t.Fatal(message)
 }
 
-// check is the claim: of all clusters that were founded from one start line, at
-// most one has a majority of its founders, on disks in service, that could
-// vote under it, and at most one a majority that did. (A start line of one node
-// is left out: two processes that were told to be alone are two clusters.)
+// check verifies the invariant. Among all clusters bootstrapped from one list of initial peers, at
+// most one has a majority of its initial members able to vote on disks in service, and at most one
+// has a majority that did vote. (A list of one node is exempt: two processes that are each
+// configured to run alone are two clusters.)
 func (s *sim) check() {
 	able, ruling := map[string]int{}, map[string]int{}
 	for x, conf := range s.confs {
@@ -330,7 +330,7 @@ func (s *sim) majority(conf []string, is func(*simDisk) bool) bool {
 	return n > len(conf)/2
 }
 
-// inService reports whether id's disk runs, or waits at its address for a restart.
+// inService reports whether id's disk is in use, or waits at its address for a restart.
 func (s *sim) inService(id string, is func(*simDisk) bool) bool {
 	for _, p := range s.procs {
 		if p.d.id == id && is(p.d) {
@@ -345,9 +345,9 @@ func (s *sim) inService(id string, is func(*simDisk) bool) bool {
 	return false
 }
 
-// settle cures the network and steps everybody until nothing changes any more.
-// Zombies end first. It reports whether every node belongs to the one cluster,
-// and fails if somebody waits without saying for what.
+// settle stops the zombies, heals the network, and steps all processes until nothing changes. It
+// reports whether every node belongs to the same cluster, and fails the test if a node waits
+// without a reason.
 func (s *sim) settle() bool {
 	s.t.Helper()
 	clear(s.script)

@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
-// proc is its founder's Store ...
+// State and the next method implement Store.
 
 func (p *proc) State() State { return p.d.state.clone() }
 
@@ -42,7 +42,7 @@ func (p *proc) Update(change func(*State) error) error {
 	return nil
 }
 
-// ... its Replica ...
+// HasState and the next methods implement Replica.
 
 func (p *proc) HasState() bool { return !p.d.raft.IsZero() }
 
@@ -70,7 +70,7 @@ func (p *proc) Bootstrap(voters []string) error {
 	return nil
 }
 
-// ... and its Dialer.
+// call and the next methods implement Dialer.
 
 func (p *proc) call(addr string) (*proc, error) {
 	if p.s.here(p); p.crashed {

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// The nodes of the tables, in a short form: "n1" leads, "n2" and so on are live
-// voters, with a state after a colon.
+// nodes parses the short form used in the test tables. "n1" is the leader, and "n2" and so on are
+// live voters. An optional state follows a colon.
 func nodes(short ...string) []Node {
 	var all []Node
 	for i, s := range short {
@@ -23,9 +23,9 @@ func nodes(short ...string) []Node {
 			switch word {
 			case "standby":
 				n.Voter = false
-			case "dead": // both agree
+			case "dead": // Raft and gossip agree
 				n.Silent, n.Gossip, n.CloseFor = time.Minute, Dead, 0
-			case "forgotten": // dead, and gossip does not list it any more
+			case "forgotten": // dead, and no longer listed by gossip
 				n.Silent, n.Gossip, n.CloseFor = 2*time.Minute, Unknown, 0
 			case "silent": // no raft contact
 				n.Silent, n.CloseFor = time.Minute, 0
@@ -59,7 +59,7 @@ func input(wanted int, short ...string) Input {
 	}
 }
 
-// Each rule, and the cases that a simpler rule would get wrong.
+// Covers each rule, and the cases that a simpler rule would get wrong.
 func TestDecide(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -131,9 +131,9 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// For random inputs: nothing touches the leader or a node that one of raft and
-// gossip sees, no decision leaves fewer voters in reach than a majority, or
-// fewer voters than wanted, and the order of the nodes does not matter.
+// For random inputs, no action affects the leader or a node that Raft or gossip still sees. No
+// action leaves fewer reachable voters than a majority, or fewer voters than wanted. The order of
+// the nodes does not matter.
 func TestDecide_Safe(t *testing.T) {
 	states := []string{"", "dead", "silent", "gossip-dead", "rebooting", "forgotten", "suspect", "standby", "standby dead", "standby lags", "standby long-dead", "standby behind"}
 	kinds := map[Kind]int{}
@@ -189,9 +189,9 @@ func unsafe(in Input, got Action) string {
 	return ""
 }
 
-// Carried out step by step, with all dead nodes staying dead and all standbys
-// catching up, decisions come to an end, at the wanted number of live voters if
-// there are nodes enough, and at an odd one.
+// If decisions are applied one by one, while dead nodes stay dead and standbys catch up, they
+// converge. The result has the wanted number of live voters if there are enough nodes, and never an
+// even number.
 func TestDecide_Converges(t *testing.T) {
 	for seed := range uint64(5000) {
 		rng := rand.New(rand.NewPCG(seed, 9))
@@ -226,7 +226,7 @@ func TestDecide_Converges(t *testing.T) {
 		}
 		reachable := min(in.Wanted, 3+standbys)
 		if dead == 0 && reachable%2 == 0 {
-			reachable-- // an even number is not stopped at
+			reachable-- // never stops at an even number
 		}
 		if live < reachable {
 			t.Errorf("%v wanted %d: ends with %d live voters: %q", short, in.Wanted, live, Decide(in).Notes)

@@ -12,8 +12,7 @@ import (
 	"time"
 )
 
-// follower is what b of the voters a, b and c sees while a leads in term 7 and
-// all is well.
+// follower returns the view of voter b in a healthy cluster of a, b and c, where a leads in term 7.
 func follower(changes ...func(*Electorate)) Electorate {
 	e := Electorate{
 		Sight: Sight{
@@ -30,15 +29,15 @@ func follower(changes ...func(*Electorate)) Electorate {
 func refused(e *Electorate)   { e.Line = LineRefused }
 func restarted(e *Electorate) { e.Line = LineRestarted }
 
-// poor is a leader that has answered half of the probes.
+// poor makes the leader answer only 60% of the probes.
 func poor(e *Electorate) { e.Answered, e.OthersAnswer, e.Falters = 0.6, true, true }
 
-// frozen is a leader that has stopped to do anything, its connections open.
+// frozen makes the leader unresponsive while its connections stay open.
 func frozen(e *Electorate) {
 	e.Gossip, e.Silent, e.Mute = Dead, 900*time.Millisecond, 300*time.Millisecond
 }
 
-// started has heard from no leader yet.
+// started makes the node one that has not heard from any leader yet.
 func started(e *Electorate) {
 	e.Leader, e.Line, e.Gossip, e.Heard, e.Silent = "", LineNone, Unknown, false, 0
 }
@@ -52,7 +51,7 @@ func answeredBy(a Answer) func(*Electorate) {
 	return func(e *Electorate) { e.Asked, e.Answers = true, append(e.Answers, a) }
 }
 
-// five makes it five voters.
+// five sets five voters.
 func five(e *Electorate) { e.Voters = []string{"a", "b", "c", "d", "e"} }
 
 func attempted(ago time.Duration) func(*Electorate) {
@@ -63,15 +62,15 @@ func agreed(d time.Duration) func(*Electorate) { return func(e *Electorate) { e.
 
 var same = Log{7, 100}
 
-// Claim: a leader is voted out when, and only when, the signs agree at a
-// majority of the voters and this voter is the one to go.
+// Claim: a voter campaigns if and only if a majority of the voters suspects the leader and this
+// voter is the best candidate.
 func TestElect(t *testing.T) {
 	type changes = []func(*Electorate)
 	set := func(f func(*Electorate)) func(*Electorate) { return f }
 	for name, c := range map[string]struct {
 		changes changes
 		move    Move
-		note    string // part of a note; "" demands that there is none
+		note    string // substring of a note; "" expects no note
 	}{
 		"all is well":               {},
 		"no leader":                 {changes: changes{refused, set(func(e *Electorate) { e.Leader = "" })}},
@@ -92,7 +91,7 @@ func TestElect(t *testing.T) {
 			changes: changes{frozen, set(func(e *Electorate) { e.Mute = 299 * time.Millisecond })}, note: "it is asked directly",
 		},
 
-		// All were started at once, after a power cut for example.
+		// All nodes started at once, for example after a power failure.
 		"started, and so was the other":         {changes: changes{started, answered("c", true, same)}, move: Campaign, note: "heard from none since it started"},
 		"started, nobody was asked":             {changes: changes{started}, move: Ask, note: "heard from none"},
 		"started, the other's log goes further": {changes: changes{started, answered("c", true, Log{7, 101})}, note: "goes further than its own"},
@@ -102,7 +101,7 @@ func TestElect(t *testing.T) {
 		},
 		"started alone": {changes: changes{started, set(func(e *Electorate) { e.Asked = true })}, note: "1 of 3 voters"},
 
-		// Gossip and raft that disagree; one slow node.
+		// Gossip and Raft disagree, or one node is slow.
 		"gossip cut, raft has contact":         {changes: changes{set(func(e *Electorate) { e.Gossip = Dead })}, note: "but raft had contact"},
 		"gossip cut, raft slow, ping answered": {changes: changes{frozen, set(func(e *Electorate) { e.Mute = 0 })}, note: "it is asked directly"},
 		"raft cut, gossip alive":               {changes: changes{frozen, set(func(e *Electorate) { e.Gossip = Alive })}, note: "raft's own timeout decides"},
@@ -110,14 +109,14 @@ func TestElect(t *testing.T) {
 		"nobody gossips, raft silent":          {changes: changes{frozen, set(func(e *Electorate) { e.Gossip = Unknown })}, note: "raft's own timeout decides"},
 		"never heard of, gossip has forgotten": {changes: changes{set(func(e *Electorate) { e.Heard, e.Gossip = false, Unknown })}},
 
-		// A leader that loses packets, and so many that it is not alone with that.
+		// The leader loses packets, alone or together with other nodes.
 		"poor":                          {changes: changes{poor, answered("c", true, same)}, move: Campaign, note: "it has answered 60 % of the probes"},
 		"poor, the other sees it well":  {changes: changes{poor, answered("c", false, same)}, note: "1 of 3 voters"},
 		"not that poor":                 {changes: changes{poor, set(func(e *Electorate) { e.Answered = 0.7 })}},
 		"short of processor":            {changes: changes{poor, set(func(e *Electorate) { e.Falters = false })}},
 		"poor, as the other voters are": {changes: changes{poor, set(func(e *Electorate) { e.OthersAnswer = false })}},
 
-		// Asymmetric cuts: this node alone cannot reach the leader.
+		// Asymmetric partitions: only this node cannot reach the leader.
 		"cut off alone": {changes: changes{frozen, answered("c", false, same)}, note: "1 of 3 voters take the leader for gone, 2 are needed: c sees what it sees"},
 		"cut off alone, of five": {
 			changes: changes{frozen, five, answered("c", false, same), answered("d", false, same), answered("e", true, same)},
@@ -128,7 +127,7 @@ func TestElect(t *testing.T) {
 			move:    Campaign, note: "dead",
 		},
 
-		// Two suspects at once.
+		// Two voters suspect the leader at once.
 		"the other's log goes further, in index": {changes: changes{refused, answered("c", true, Log{7, 101})}, note: "goes further than its own"},
 		"the other's log goes further, in term":  {changes: changes{refused, answered("c", true, Log{8, 1})}, note: "goes further than its own"},
 		"the other's log ends before":            {changes: changes{refused, answered("c", true, Log{6, 900})}, move: Campaign, note: "refused"},
@@ -151,7 +150,7 @@ func TestElect(t *testing.T) {
 			changes: changes{refused, answered("x", true, same), answered("b", true, same)}, note: "1 of 3 voters",
 		},
 
-		// Who never stands.
+		// Nodes that never campaign.
 		"a standby":                  {changes: changes{refused, set(func(e *Electorate) { e.Self = "s" }), answered("c", true, same)}, note: "not a voter"},
 		"a removed node":             {changes: changes{refused, set(func(e *Electorate) { e.Voters = []string{"a", "c", "d"} }), answered("c", true, same)}, note: "not a voter"},
 		"it fetches the state":       {changes: changes{refused, set(func(e *Electorate) { e.Fetching = true }), answered("c", true, same)}, note: "receiving the state"},
@@ -176,8 +175,8 @@ func TestElect(t *testing.T) {
 	}
 }
 
-// Claim: an asked voter agrees only about the leader and the term in question,
-// as far as it knows.
+// Claim: a polled voter agrees only about the leader and the term in question, based on its own
+// view.
 func TestSight_Shares(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*Electorate)
@@ -206,7 +205,7 @@ func TestSight_Shares(t *testing.T) {
 	}
 }
 
-// world is a random moment of a cluster in which a leads in term 7.
+// world is a random state of a cluster in which a leads in term 7.
 type world struct {
 	voters []string
 	nodes  []Electorate
@@ -240,7 +239,7 @@ func randomWorld(r *rand.Rand) world {
 	return w
 }
 
-// ask lets every voter that a coin spares answer e.
+// ask adds the answers of a random subset of the voters to e.
 func (w world) ask(e Electorate, r *rand.Rand) Electorate {
 	e.Asked = true
 	for _, o := range w.nodes {
@@ -253,10 +252,9 @@ func (w world) ask(e Electorate, r *rand.Rand) Electorate {
 	return e
 }
 
-// Claim: whatever is seen and answered, only a voter that follows, is not
-// installing and has not stood within a second stands; a majority of the voters
-// agrees and has no better log; the decision changes nothing and is the same
-// when it is made again.
+// Claim: for any input, a node campaigns only if it is a voting follower that is not installing a
+// checkpoint and has not campaigned within a second. A majority must agree and have no better log.
+// The decision is deterministic and does not modify its input.
 func TestElect_RandomSafety(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	moves := map[Move]int{}
@@ -305,10 +303,9 @@ func checkCampaign(t *testing.T, e Electorate) {
 	}
 }
 
-// Claim: while the first has told raft to stand and its term has not risen yet,
-// the others wait for it, for longer than they would yield to one that has not
-// begun; two that stand in one term would elect nobody. Then they stand
-// themselves.
+// Claim: while the best candidate has started a campaign but has not yet raised its term, the
+// others wait for longer than their usual yield delay, to avoid a split vote. After that they
+// campaign themselves.
 func TestElect_WaitsForActiveCandidate(t *testing.T) {
 	for _, c := range []struct {
 		since time.Duration
@@ -326,8 +323,8 @@ func TestElect_WaitsForActiveCandidate(t *testing.T) {
 	}
 }
 
-// Claim: voters that all see the same and ask each other send exactly one to
-// stand at once, the one with the best log.
+// Claim: if all voters have the same view and poll each other, only the one with the best log
+// campaigns immediately.
 func TestElect_OneGoesFirst(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 1_000 {

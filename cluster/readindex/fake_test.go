@@ -14,8 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// cluster is what an Indexer sees: the own node "a" and other voters, each of
-// which answers as its fake says.
+// cluster fakes an Indexer's environment: the local node "a" and the other voters.
 type cluster struct {
 	*Indexer
 
@@ -33,11 +32,11 @@ type cluster struct {
 // node is another voter.
 type node struct {
 	term  uint64
-	delay time.Duration // before it looks at its term
-	back  time.Duration // on the way of its answer
+	delay time.Duration // before it reads its term
+	back  time.Duration // transit time of its answer
 	err   error
-	name  string // under which it answers, "" for its own
-	open  int    // questions under way
+	name  string // ID in its answers; "" for its own
+	open  int    // requests in flight
 	asked int
 }
 
@@ -93,7 +92,7 @@ func (c *cluster) set(v *uint64, to uint64) {
 	*v = to
 }
 
-// asked returns how many questions a voter got, and how many are open.
+// asked returns the number of requests that a voter received, and the number still in flight.
 func (c *cluster) asked(voter string) (all, open int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,7 +145,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Wait is the machine.
+// Wait implements Machine.
 func (c *cluster) Wait(ctx context.Context, index uint64) error {
 	for c.get(&c.applied) < index {
 		if err := pause(ctx, time.Millisecond); err != nil {
@@ -156,7 +155,7 @@ func (c *cluster) Wait(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// reader is a LeaderIndex or Wait under way in its own goroutine.
+// reader is a LeaderIndex or Wait call that runs in its own goroutine.
 type reader struct {
 	done  chan struct{}
 	index uint64

@@ -16,12 +16,12 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a round needs the exact ready term from a majority of the voters, the
-// own node included only if it votes. Any higher term ends leadership.
+// Claim: a round needs the exact ready term from a majority of the voters. The local node counts
+// only if it votes. Any higher term ends leadership.
 func TestIndexer_MajorityRules(t *testing.T) {
 	const ok, down, behind, ahead, other = 5, 0, 4, 6, 99
 	for _, c := range []struct {
-		self  bool // the own node votes
+		self  bool // the local node votes
 		terms []uint64
 		want  hawser.Code
 	}{
@@ -81,8 +81,8 @@ func TestIndexer_MajorityRules(t *testing.T) {
 	}
 }
 
-// Claim: who arrives while a round runs is not served by it but by the next;
-// all who wait are served by one, with the commit index of its beginning.
+// Claim: a caller that arrives during a round is served by the next round. One round serves all
+// waiting callers, with the commit index at its start.
 func TestIndexer_LateCallersWaitForTheNextRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
@@ -121,8 +121,8 @@ func TestIndexer_LateCallersWaitForTheNextRound(t *testing.T) {
 	})
 }
 
-// Claim: not ready, or raft in another term than the ready one before or after
-// the questions, is never served.
+// Claim: no read is served if the node is not ready, or if Raft's term differs from the ready term
+// before or after the poll.
 func TestIndexer_OnlyInTheReadyTerm(t *testing.T) {
 	for name, change := range map[string]func(*cluster){
 		"not ready":         func(c *cluster) { c.ready = 0 },
@@ -156,10 +156,9 @@ func TestIndexer_OnlyInTheReadyTerm(t *testing.T) {
 	}
 }
 
-// Claim: the hole of raft's VerifyLeader is closed. A leader that is cut off,
-// with answers on the way that voters gave before they elected another leader,
-// does not serve a read that begins after that leader committed: answers to
-// older questions do not count.
+// Claim: the Indexer does not have the flaw of hashicorp/raft's VerifyLeader. A partitioned leader
+// may still receive answers that voters sent before they elected another leader. It does not use
+// them for a read that begins after the new leader has committed.
 func TestIndexer_IgnoresAnswersToOlderRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
@@ -178,8 +177,8 @@ func TestIndexer_IgnoresAnswersToOlderRequests(t *testing.T) {
 	})
 }
 
-// Claim: the same, with the round of the held questions given up before: the
-// next round does not take their answers, however they arrive.
+// Claim: delayed answers to an abandoned round do not count for the next round, whenever they
+// arrive.
 func TestIndexer_AnswersOfAnEndedRoundDoNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
@@ -192,16 +191,15 @@ func TestIndexer_AnswersOfAnEndedRoundDoNotCount(t *testing.T) {
 		}
 		x.change("c", func(n *node) { n.err = errDown })
 		late := x.read(t.Context(), x.LeaderIndex)
-		late.want(t, hawser.CodeNotLeader) // b was asked anew
+		late.want(t, hawser.CodeNotLeader) // b was polled again
 		if all, _ := x.asked("b"); all != 2 {
 			t.Errorf("b was asked %d times, want 2", all)
 		}
 	})
 }
 
-// Claim: whatever delays, elections and failures do, a LeaderIndex that returns
-// covers every write that was committed before it began; a newer leader's
-// writes are never missed.
+// Claim: under any delays, elections and failures, a successful LeaderIndex covers every write
+// committed before the call, including a newer leader's writes.
 func TestIndexer_RandomSchedulesNeverStale(t *testing.T) {
 	served := 0
 	for seed := range 200 {
@@ -287,8 +285,8 @@ func TestIndexer_SlowVoter(t *testing.T) {
 	})
 }
 
-// Claim: a round asks only as many voters as it needs, and the others when one of these is down,
-// behind or another node.
+// Claim: a round polls only as many voters as it needs. It polls the rest if one of them is down,
+// is behind, or answers as another node.
 func TestIndexer_AsksNoMoreThanItNeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c", "d", "e")
@@ -312,8 +310,8 @@ func TestIndexer_AsksNoMoreThanItNeeds(t *testing.T) {
 	})
 }
 
-// Claim: without a majority in time a round ends after roundTimeout, and a
-// caller's own end comes first.
+// Claim: without a majority, a round ends after roundTimeout. A caller's own deadline takes
+// precedence.
 func TestIndexer_Bounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
@@ -339,7 +337,7 @@ func TestIndexer_Bounded(t *testing.T) {
 	})
 }
 
-// Claim: a single voter asks nobody.
+// Claim: a single voter sends no requests.
 func TestIndexer_SingleVoterAsksNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a")
@@ -352,8 +350,7 @@ func TestIndexer_SingleVoterAsksNobody(t *testing.T) {
 	})
 }
 
-// Claim: a leader asks every voter each second without readers; another node
-// asks nobody.
+// Claim: a leader polls every voter each second even without readers. A follower sends no polls.
 func TestIndexer_Tick(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
@@ -405,8 +402,8 @@ func TestIndexer_Sample(t *testing.T) {
 	})
 }
 
-// Claim: Close fails those who wait and those who come, ends open questions and
-// joins everything (the bubble would not end otherwise).
+// Claim: Close fails waiting and later callers, cancels requests in flight, and waits for all
+// goroutines (otherwise the synctest bubble would not end).
 func TestIndexer_Close(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
@@ -428,8 +425,8 @@ func TestIndexer_Close(t *testing.T) {
 	})
 }
 
-// Claim: the number of callers that wait for one round is bounded, and one that
-// leaves frees its place.
+// Claim: the number of callers that wait for one round is bounded, and a caller that leaves frees
+// its slot.
 func TestIndexer_MaxWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
@@ -449,7 +446,7 @@ func TestIndexer_MaxWaiting(t *testing.T) {
 	})
 }
 
-// Claim: a configuration that cannot work is refused.
+// Claim: an invalid configuration is rejected.
 func TestNew_ChecksConfig(t *testing.T) {
 	for _, cfg := range []Config{{}, {Self: "a"}} {
 		if _, err := New(cfg); err == nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// wait is the Indexer's Wait in the shape of LeaderIndex. (The cluster's own
-// Wait is the machine's.)
+// wait adapts the Indexer's Wait to the signature of LeaderIndex. (The cluster's own Wait method
+// implements Machine.)
 func (c *cluster) wait(ctx context.Context) (uint64, error) { return 0, c.Indexer.Wait(ctx) }
 
 // Claim: on the leader, Wait returns once the machine has applied the index of
@@ -37,8 +37,8 @@ func TestWait_OnTheLeader(t *testing.T) {
 	})
 }
 
-// Claim: elsewhere, Wait waits for the leader's index, never for the node's own
-// commit index; who arrives while a question is under way waits for the next.
+// Claim: on a follower, Wait waits for the leader's index, never for the node's own commit index. A
+// caller that arrives while a request is in flight waits for the next request.
 func TestWait_OnAFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
@@ -130,8 +130,7 @@ func TestWait_Fails(t *testing.T) {
 	}
 }
 
-// Claim: a node that loses leadership while it asks the voters goes on to ask
-// the new leader.
+// Claim: a node that loses leadership while it polls the voters then asks the new leader.
 func TestWait_LeadershipMovesMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")

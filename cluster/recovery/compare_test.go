@@ -23,9 +23,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// scatter runs a cluster whose nodes die one after the other, with saves before each death, until
-// one more would leave no majority; then all die. It returns the data directories and the last
-// acknowledged revision.
+// scatter runs a cluster and kills its nodes one by one, saving before each kill, until one more
+// kill would lose the majority. It then kills the rest, and returns the data directories and the
+// last acknowledged revision.
 func scatter(t *testing.T, n int) (dirs []string, acknowledged hawser.Revision) {
 	t.Helper()
 	c := hawsertest.StartCluster(t, n)
@@ -57,7 +57,7 @@ func scatter(t *testing.T, n int) (dirs []string, acknowledged hawser.Revision) 
 	}
 }
 
-// subsets returns every subset of all but the empty one.
+// subsets returns every non-empty subset of all.
 func subsets[T any](all []T) (found [][]T) {
 	for mask := 1; mask < 1<<len(all); mask++ {
 		var some []T
@@ -71,9 +71,9 @@ func subsets[T any](all []T) (found [][]T) {
 	return found
 }
 
-// wantBest checks what a comparison says of a subset: it takes the directory that has most, and
-// says that nothing is lost exactly when too few voters are absent to have acknowledged anything
-// alone. That is then true.
+// wantBest checks the comparison of a subset. It must pick the most complete directory. It must
+// report no loss exactly when the absent voters are too few to have acknowledged an entry on their
+// own, and that report must be correct.
 func wantBest(t *testing.T, c *recovery.Comparison, voters int, acknowledged hawser.Revision) {
 	t.Helper()
 	best := c.Best().Machine.Info().Revision
@@ -99,8 +99,8 @@ func wantBest(t *testing.T, c *recovery.Comparison, voters int, acknowledged haw
 	}
 }
 
-// Claim: from every subset of five directories the best is taken, and what is said to be lost is
-// true.
+// Claim: for every subset of five directories, the best one is picked and the reported loss is
+// correct.
 func TestCompare_EverySubsetOfFive(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -123,8 +123,8 @@ func TestCompare_EverySubsetOfFive(t *testing.T) {
 	}
 }
 
-// Claim: from every subset of three directories a new cluster can be made, which has all that the
-// best one has and takes the place of the old one; the old directories are closed, by name.
+// Claim: every subset of three directories can bootstrap a replacement cluster with all data of the
+// best directory. The old directories are quarantined with an error that names them.
 func TestFound_EverySubsetOfThree(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -177,8 +177,8 @@ func TestFound_EverySubsetOfThree(t *testing.T) {
 	}
 }
 
-// Claim: directories that cannot be used are named, with what to do, and nothing is made; damaged
-// ones are left out.
+// Claim: an unusable directory causes an error that names it and gives a remedy, and nothing is
+// created. Damaged directories are skipped.
 func TestCompare_UnusableDirectories(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -225,8 +225,8 @@ func TestCompare_UnusableDirectories(t *testing.T) {
 	}
 }
 
-// Claim: a directory that the released version 4d792ae left can be recovered. It was one of three
-// nodes that were killed, with three saves and a message.
+// Claim: a directory written by release 0.0.1 can be recovered. It belonged to one of three killed
+// nodes, and holds three saves and a message.
 func TestFound_ReleasedDirectory(t *testing.T) {
 	t.Parallel()
 	found, err := recovery.Compare(t.Context(), disk.OS, []string{compat.Data(t, "4d792ae")}, t.TempDir(), nil, nil)

@@ -5,7 +5,7 @@ package recovery
 
 import "slices"
 
-// Among compares directories that are open.
+// Among compares directories that are already open.
 func Among(nodes ...*Node) *Comparison {
 	slices.SortStableFunc(nodes, byCompleteness)
 	return &Comparison{Nodes: nodes}

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// recoverFrom makes the directory of node i the first of a new cluster, at the same place.
+// recoverFrom bootstraps a new cluster from the directory of node i, at the same path.
 func recoverFrom(t *testing.T, c *hawsertest.Cluster, i int) {
 	t.Helper()
 	dir := c.Config(i).DataDir
@@ -35,10 +35,10 @@ func recoverFrom(t *testing.T, c *hawsertest.Cluster, i int) {
 	}
 }
 
-// Claim: after the loss of two nodes of three, versions, messages, effects, cuts, claims and open
-// transactions are there again, and programs go on by themselves. The lost nodes are refused
-// when they come back together, although they are a majority of the old cluster, and replace the
-// missing voters once their directories are empty.
+// Claim: after the loss of two of three nodes, recovery restores versions, messages, effects, cuts,
+// claims and open transactions, and clients resume on their own. The lost nodes are rejected when
+// they return together, although they are a majority of the old cluster. Once their directories are
+// empty, they replace the missing voters.
 func TestRecover_EverythingButTheLostNodes(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -70,7 +70,7 @@ func TestRecover_EverythingButTheLostNodes(t *testing.T) {
 	over := make(chan struct{})
 	go func() {
 		defer close(over)
-		_, _ = c.Client().Transact(transacting, client.Txn{ID: "open", Participants: []client.TxnTask{{Agent: "planner"}}, Timeout: hawser.MaxTxnTimeout}) // nobody votes
+		_, _ = c.Client().Transact(transacting, client.Txn{ID: "open", Participants: []client.TxnTask{{Agent: "planner"}}, Timeout: hawser.MaxTxnTimeout}) // no participant votes
 	}()
 	c.Eventually("the transaction is open", func() error { _, err := c.Client().Txn(ctx, "open"); return err })
 	stop()

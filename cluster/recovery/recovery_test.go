@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Of a node whose log is damaged in the middle, what comes before the damage is there,
-// and the damage is told.
+// If a node's log is damaged in the middle, Open recovers the entries before the damage and reports
+// the damage.
 func TestOpen_DamagedLog(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	for _, agent := range []string{"before", "at-the-damage", "after"} {
@@ -41,7 +41,7 @@ func TestOpen_DamagedLog(t *testing.T) {
 	}
 }
 
-// damage changes a byte of the log where text is.
+// damage changes one byte of the log at the position of text.
 func damage(t *testing.T, dir, text string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "wal", "*.wal"))

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 )
 
-// Claim: an agent that saves all the time costs one task in each delay, with
-// all that came meanwhile, and nobody waits longer than the delay.
+// Claim: an agent that saves continuously costs one task per delay, covering all versions saved in
+// between. No version waits longer than the delay.
 func TestTaskQueue(t *testing.T) {
 	start := time.Unix(1_800_000_000, 0)
 	a := newTaskQueue(20 * time.Second)
@@ -51,7 +51,7 @@ func TestTaskQueue(t *testing.T) {
 	}
 }
 
-// Claim: beyond its bound the agenda notes only that it missed something.
+// Claim: a full queue records only that it dropped a version.
 func TestTaskQueue_Bound(t *testing.T) {
 	a := newTaskQueue(0)
 	now := time.Now()
@@ -76,7 +76,7 @@ func TestTaskQueue_Bound(t *testing.T) {
 	}
 }
 
-// Claim: an agenda that is more than half full does not wait for the delay, so that it misses nothing.
+// Claim: a queue that is more than half full skips the delay, so that it drops nothing.
 func TestTaskQueue_SkipsDelayWhenHalfFull(t *testing.T) {
 	a := newTaskQueue(time.Hour)
 	now := time.Now()
@@ -91,8 +91,7 @@ func TestTaskQueue_SkipsDelayWhenHalfFull(t *testing.T) {
 	}
 }
 
-// Claim: a suspect is asked for again after a time that doubles, until it is
-// settled, and counted once.
+// Claim: a suspect is counted once, and retried with exponential backoff until it is resolved.
 func TestSuspects(t *testing.T) {
 	var s suspects
 	now := time.Now()
@@ -166,9 +165,8 @@ func TestDiagnose(t *testing.T) {
 	}
 }
 
-// Claim: the share of a core that verification takes is a tenth, a third when
-// it is behind, of the time in which it did not wait for others; and its rate in
-// bytes is bounded however fast the disk is.
+// Claim: verification uses a tenth of a core, or a third when it is behind, excluding time spent
+// waiting. Its byte rate is bounded however fast the disk is.
 func TestPauseAfter(t *testing.T) {
 	for _, c := range []struct {
 		took  time.Duration

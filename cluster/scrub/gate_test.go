@@ -23,8 +23,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// fake has versions 1 to n of every agent. It counts who rebuilds one that is
-// large at the same time, and takes a second for each.
+// fake is a view with versions 1 to n of every agent. It counts concurrent rebuilds of large
+// versions, and takes a second for each.
 type fake struct {
 	n     uint64
 	large bool
@@ -77,9 +77,8 @@ func (f *fake) Verify(id hawser.AgentID, from, to uint64, yield func(history.Ver
 	return 0, nil
 }
 
-// Claim: two who rebuild large versions never do so at the same time, and
-// those who rebuild small ones do not wait for them; each gets every version
-// once, in order, and is told how long it waited.
+// Claim: large versions are never rebuilt concurrently, and rebuilds of small versions do not wait
+// for them. Each caller gets every version once, in order, and learns how long it waited.
 func TestGate_Verify(t *testing.T) {
 	for name, c := range map[string]struct {
 		large bool
@@ -119,8 +118,8 @@ func TestGate_Verify(t *testing.T) {
 	}
 }
 
-// Claim: who waits leaves when its context ends, with the cause, and has
-// verified nothing; the one inside goes on, and the next gets in.
+// Claim: a waiting caller returns its context's cause without verifying anything. The current
+// holder continues, and the next caller gets in.
 func TestGate_CancelledLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, f := NewGate(), &fake{n: 1, large: true}
@@ -146,7 +145,7 @@ func TestGate_CancelledLeaves(t *testing.T) {
 	})
 }
 
-// Claim: nobody holds the gate while yield runs, which may wait for others.
+// Claim: the gate is not held while yield runs, because yield may block.
 func TestGate_YieldIsOutside(t *testing.T) {
 	g, f := NewGate(), &fake{n: 1, large: true}
 	_, _, err := g.Verify(t.Context(), f, agentID("a"), 0, 0, func(history.Verdict) bool {
@@ -212,9 +211,9 @@ func (h *recorded) save(state []byte) {
 	h.states = append(h.states, state)
 }
 
-// Claim: a version counts as large when a state on the way to it is, also one
-// whose own version was removed, and not when only others of its agent are; and
-// what is verified is what is there, past whatever was removed.
+// Claim: a version counts as large if an intermediate state is large, even one whose own version
+// was removed. Other large versions of the agent do not count. Verification covers the existing
+// versions and skips removed ones.
 func TestGate_StatesOnTheWay(t *testing.T) {
 	h := newHistory(t)
 	small := make([]byte, 100<<10)
@@ -254,7 +253,7 @@ func TestGate_StatesOnTheWay(t *testing.T) {
 	}
 }
 
-// sparse has live versions of few numbers.
+// sparse is a view in which only a few versions are live.
 type sparse struct {
 	fake
 	live []uint64
@@ -269,8 +268,8 @@ func (s *sparse) Versions(id hawser.AgentID, before uint64, limit int) (versions
 	return versions, nil
 }
 
-// Claim: going on from what is returned finds every live version once, however
-// far apart they are.
+// Claim: continuing from the returned number finds every live version once, however far apart they
+// are.
 func TestNumbers(t *testing.T) {
 	live := []uint64{3, 64, 65, 66, 1000, 1_000_000, 1_000_001, 40_000_000}
 	for number := range uint64(200) {

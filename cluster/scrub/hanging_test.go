@@ -19,9 +19,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// hanging is the view of a node, and its peers, of which one never answers.
-// Versions that are listed by agent do not verify here; at the peer that
-// answers they are what the list says.
+// hanging fakes a node's view and its peers. One peer never answers. The listed agents' versions
+// fail verification on this node, and the responsive peer returns the listed reports.
 type hanging struct {
 	suspects map[hawser.AgentID]Report
 
@@ -131,13 +130,13 @@ func startHanging(t *testing.T, suspects map[hawser.AgentID]Report) (*hanging, *
 	return h, s
 }
 
-// Claim: while a voter does not answer and suspects cannot be decided on, every
-// new head is verified within a minute, and every suspect is asked about.
+// Claim: while an unresponsive voter leaves suspects undecided, every new head is still verified
+// within a minute, and every suspect is investigated.
 func TestScrubber_HangingVoterDelaysNoHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		suspects := map[hawser.AgentID]Report{}
 		for i := range 5 {
-			suspects[agentID(fmt.Sprint("suspect", i))] = Report{Sums: []history.Sum{{Segment: 2}}} // other bytes, as bad
+			suspects[agentID(fmt.Sprint("suspect", i))] = Report{Sums: []history.Sum{{Segment: 2}}} // different bytes, also invalid
 		}
 		h, s := startHanging(t, suspects)
 		saved := map[hawser.AgentID]time.Time{}
@@ -177,8 +176,8 @@ func TestScrubber_KeepsUpWithManyAgents(t *testing.T) {
 	})
 }
 
-// Claim: what a majority says is done soon, although a voter does not answer;
-// it is a moment's chance for that to have what verifies.
+// Claim: a majority's verdict is acted on promptly even if a voter does not answer. That voter gets
+// only a short grace period to present a valid copy.
 func TestScrubber_MajorityIsEnough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		suspects := map[hawser.AgentID]Report{}
@@ -196,7 +195,7 @@ func TestScrubber_MajorityIsEnough(t *testing.T) {
 	})
 }
 
-// Claim: a voter where the version verifies is enough, at once.
+// Claim: one voter with a valid copy decides the verdict immediately.
 func TestScrubber_OneThatVerifiesIsEnough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		id := agentID("altered")

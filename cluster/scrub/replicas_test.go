@@ -25,12 +25,12 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// replicas are machines that apply the same commands, each with a Scrubber;
-// the first leads.
+// replicas is a set of state machines that apply the same commands, each with a Scrubber. The first
+// one leads.
 type replicas struct {
 	t  *testing.T
 	fs vfs.FS
-	// down says which nodes do not answer.
+	// down marks the nodes that do not answer.
 	down []atomic.Bool
 
 	mu       sync.Mutex
@@ -109,7 +109,7 @@ func (r *replicas) apply(c fsm.Command) (res fsm.Result) {
 	return res
 }
 
-// save saves a state that says it has the hash sha, by delta if it can.
+// save saves a state with the declared hash sha, as a delta if possible.
 func (r *replicas) save(id hawser.AgentID, state []byte, sha hawser.Hash) uint64 {
 	r.t.Helper()
 	c := &history.Save{
@@ -144,7 +144,7 @@ func (r *replicas) history(id hawser.AgentID, n int) {
 	}
 }
 
-// alter changes what node i has stored, behind its machine's back.
+// alter modifies the stored data of node i, bypassing its state machine.
 func (r *replicas) alter(i int, change func(key, value []byte) []byte) {
 	r.t.Helper()
 	r.mu.Lock()
@@ -207,7 +207,7 @@ func (r *replicas) state(i int, version hawser.VersionRef) (hawser.VersionState,
 	return described.State, err
 }
 
-// sameEverywhere demands that all machines have the same state.
+// sameEverywhere asserts that all state machines have the same state.
 func (r *replicas) sameEverywhere() {
 	r.t.Helper()
 	var digests []hawser.Hash

@@ -23,10 +23,9 @@ import (
 
 func agentID(name string) hawser.AgentID { return hawser.AgentID{Namespace: "default", Name: name} }
 
-// Claim: a saver that lies about the hash of what it saves is found out by
-// every node, also one that is not the leader; the version becomes bad
-// everywhere and is not served, nothing is saved on top of it, a keyframe is,
-// and the versions before stay what they are.
+// Claim: every node, including followers, detects a save with a wrong hash. The version becomes bad
+// everywhere and is not served. No delta can be saved on top of it, but a keyframe can, and earlier
+// versions are unchanged.
 func TestScrubber_LieBecomesBad(t *testing.T) {
 	for _, finder := range []int{0, 1} {
 		t.Run(fmt.Sprint("node ", finder), func(t *testing.T) {
@@ -37,7 +36,7 @@ func TestScrubber_LieBecomesBad(t *testing.T) {
 			version := hawser.VersionRef{Agent: id, Number: lie}
 			r.scrubbers[finder].Start()
 			if finder != 0 {
-				// The leader finds it too, if it is asked to look.
+				// The leader detects it too when it is asked to check.
 				r.scrubbers[0].queue = newTaskQueue(time.Hour)
 				r.scrubbers[0].Start()
 			}
@@ -79,9 +78,8 @@ func TestScrubber_LieBecomesBad(t *testing.T) {
 	}
 }
 
-// Claim: with a bad version the rollbacks and forks that repeat it become bad, and
-// what it repeats, whichever of them is found first, although nobody has verified
-// them; what was saved on top and is honest does not.
+// Claim: a bad version's origin, rollbacks and forks also become bad, whichever is found first,
+// even though they were never verified. A correct version saved on top of it does not.
 func TestScrubber_RepeatsOfALieAreBad(t *testing.T) {
 	for _, found := range []int{0, 1, 2} {
 		t.Run(fmt.Sprint("found ", found), func(t *testing.T) {
@@ -121,9 +119,9 @@ func TestScrubber_RepeatsOfALieAreBad(t *testing.T) {
 	}
 }
 
-// Claim: a node whose bytes were altered, inline or in a part, finds it by the
-// pass over everything or when the agent saves on top, fetches the right ones
-// and is like the others again; nobody else does anything.
+// Claim: a node with corrupt bytes, inline or in a part, detects them in the full pass or when the
+// agent saves on top. It fetches the correct bytes and matches the other nodes again. No other node
+// acts.
 func TestScrubber_AlteredBytesAreRepaired(t *testing.T) {
 	for name, c := range map[string]struct {
 		alter func(key, value []byte) []byte
@@ -201,8 +199,8 @@ func TestScrubber_WaitsForTheOthers(t *testing.T) {
 	r.sameEverywhere()
 }
 
-// Claim: a node whose record of a version says another hash than those of the
-// majority stops, because its data are damaged.
+// Claim: a node whose record of a version has a different hash than the majority's stops because of
+// damaged data.
 func TestScrubber_StopsWhenItsRecordIsAltered(t *testing.T) {
 	r := newReplicas(t, 3)
 	id := agentID("honest")
@@ -224,7 +222,7 @@ func TestScrubber_StopsWhenItsRecordIsAltered(t *testing.T) {
 	}
 }
 
-// noting is a view that notes the agents whose records are read.
+// noting is a view that records the agents whose records are read.
 type noting struct {
 	View
 
@@ -277,8 +275,8 @@ func TestScrubber_VerifiesWithoutRecords(t *testing.T) {
 	}
 }
 
-// Claim: what was saved before the start, and what could not be noted, is
-// verified too, unless it is old.
+// Claim: recent versions that were saved before the start, or dropped from the queue, are verified
+// too.
 func TestScrubber_QueuesRecent(t *testing.T) {
 	r := newReplicas(t, 1)
 	s := r.scrubbers[0]

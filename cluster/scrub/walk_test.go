@@ -12,7 +12,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// aged is a view of many agents that all saved a minute before the first look. Each look is a minute later.
+// aged is a view of many agents that all saved a minute before the first scan. Each scan advances
+// its time by a minute.
 type aged struct {
 	View
 
@@ -44,7 +45,8 @@ func (a aged) Agent(id hawser.AgentID) (hawser.Agent, error) {
 
 func (a aged) Close() error { return nil }
 
-// Claim: a look for what was saved shortly before the start finds it at all agents, however long it takes.
+// Claim: the walk finds the versions saved shortly before the start for all agents, however long it
+// takes.
 func TestScrubber_QueuesRecentOfManyAgents(t *testing.T) {
 	const agents = 10 * walkAgents
 	looks, saved := 0, time.Now()
@@ -58,7 +60,7 @@ func TestScrubber_QueuesRecentOfManyAgents(t *testing.T) {
 	}
 }
 
-// Claim: the look leaves out versions that are old, and those made after it began, which are noted anyway.
+// Claim: the walk skips old versions, and versions created after it began, which are queued anyway.
 func TestWalk_IsRecent(t *testing.T) {
 	w := walk{began: time.Now()}
 	for age, want := range map[time.Duration]bool{recentTime: false, time.Minute: true, 0: true, -time.Second: false} {

@@ -29,7 +29,7 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// testLeader is a Finder on a real machine. The test moves its clock.
+// testLeader is a Finder on a real state machine. The test controls its clock.
 type testLeader struct {
 	t      testing.TB
 	m      *fsm.Machine
@@ -41,7 +41,7 @@ type testLeader struct {
 	term   *term
 	heads  map[string]uint64
 	fences map[string]uint64
-	// events has the agent and the name of each signal event, with the text of the stored signal.
+	// events holds the agent and the name of each signal event, with the text of the stored signal.
 	events []string
 }
 
@@ -61,7 +61,7 @@ func newTestLeader(tb testing.TB, level uint32) *testLeader {
 	return l
 }
 
-// elect begins a term, which knows nothing of the last one.
+// elect begins a new term with no state from the previous one.
 func (l *testLeader) elect() {
 	l.term = l.finder.begin(leader.Term{
 		View: l.m.View, Now: func() time.Time { return l.now },
@@ -101,7 +101,7 @@ func (l *testLeader) view(read func(*fsm.View) error) {
 	}
 }
 
-// textOf returns the text of the stored signal that an event tells of.
+// textOf returns the text of the stored signal that an event refers to.
 func (l *testLeader) textOf(e hawser.Event) (text string) {
 	l.view(func(v *fsm.View) error {
 		open, err := alert.Of(v.Tx(), e.Name)
@@ -150,7 +150,8 @@ func (l *testLeader) hold(kind hawser.ResourceKind, name string) {
 	l.fences[name] = res.Grant.Token
 }
 
-// after ticks once after a time. It expects the events since the last call, and a number of open signals.
+// after advances the clock by d and runs one tick. It checks the number of open signals, and the
+// events since the last call.
 func (l *testLeader) after(d time.Duration, open uint64, events ...string) {
 	l.t.Helper()
 	l.now = l.now.Add(d)
@@ -177,8 +178,8 @@ func (l *testLeader) after(d time.Duration, open uint64, events ...string) {
 	l.events = nil
 }
 
-// Claim: each question makes one event, across further saves and elections. The same words after an
-// answer are a new question, even if no look came in between.
+// Claim: each question produces one event, across further saves and elections. The same text after
+// an answer is a new question, even if no check ran in between.
 func TestFinder_Questions(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.after(time.Second, 0)
@@ -201,11 +202,11 @@ func TestFinder_Questions(t *testing.T) {
 	l.save("thread")
 	l.after(alert.Poll, 1)
 	l.apply(&history.Delete{Agent: named("runs/a"), Request: l.request("runs/a")})
-	l.elect() // before a look
+	l.elect() // before a check
 	l.after(time.Second, 0)
 }
 
-// Claim: each question in an inbox that nobody reads is a signal, until a save consumes it.
+// Claim: each question in an unread inbox raises a signal, until a save consumes it.
 func TestFinder_Messages(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.after(time.Second, 0)
@@ -233,7 +234,8 @@ func TestFinder_Messages(t *testing.T) {
 	l.after(alert.Poll, 1)
 }
 
-// Claim: after a purge and one look, no event and no other record quotes what the agent asked or was asked.
+// Claim: after a purge and one check, no event or other record quotes a question from or to the
+// agent.
 func TestFinder_PurgeLeavesNoText(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.after(time.Second, 0)
@@ -256,7 +258,8 @@ func TestFinder_PurgeLeavesNoText(t *testing.T) {
 	})
 }
 
-// Claim: a look ends with its term. The jobs of the next term, and a node that stops, wait for it.
+// Claim: a check stops when its term ends. The next term's jobs and a node's shutdown both wait for
+// it.
 func TestFinder_CheckEndsWithTheTerm(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.save("thread", "hawser.asks=Go on?")
@@ -328,7 +331,7 @@ func TestFinder_QuarantineAndToken(t *testing.T) {
 	l.after(time.Second, 0)
 }
 
-// Claim: ordinary saves leave nothing to look at, and the sweep resumes across its pages.
+// Claim: ordinary saves queue no checks, and the sweep resumes across its pages.
 func TestFinder_ManyAgents(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.fill(perTick + 10)
@@ -373,7 +376,8 @@ func TestWorkersLock(t *testing.T) {
 	}
 }
 
-// Claim: a person sees the name of a workflow without the version of the run's format, and the lock keeps it.
+// Claim: the displayed name of a workflow omits the version of the run's format, and the lock name
+// keeps it.
 func TestWorkflowName(t *testing.T) {
 	for label, want := range map[string]string{
 		"v3:jobs:order": "jobs:order", "v12::order": "order", "v3:order": "v3:order", "v3:v2:order": "v2:order", "vx:a:b": "vx:a:b", ":order": "order", "order": "order",
@@ -387,7 +391,8 @@ func TestWorkflowName(t *testing.T) {
 	}
 }
 
-// Claim: beside saves the sweep rests between its pieces, and still finds what is in the last one.
+// Claim: while saves are running, the sweep pauses between batches, and still finds the signals in
+// the last batch.
 func TestFinder_SweepPauses(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.fill(2 * sweepBatchSize)
@@ -400,7 +405,7 @@ func TestFinder_SweepPauses(t *testing.T) {
 		for tries := 0; ; tries++ { // a busy machine may take longer than the pacer remembers a commit
 			l.finder.Pacer.Committed(time.Millisecond)
 			_, err := new(sweep).step(ended, v, l.now, l.finder.Pacer)
-			if errors.Is(err, context.Canceled) { // only a rest looks at the context
+			if errors.Is(err, context.Canceled) { // only a pause checks the context
 				return nil
 			}
 			if tries == 1000 {

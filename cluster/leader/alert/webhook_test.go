@@ -22,7 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// counter is a receiver without a network. It takes every request.
+// counter is an in-memory receiver that accepts and counts every request.
 type counter struct{ atomic.Int64 }
 
 func (c *counter) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 )
 
-// The janitor erases the contents of removed versions in the turn after it finds them: long
-// ones in parts, and the start of a segment by a keyframe.
+// The janitor erases the contents of removed versions in the tick after it finds them. It stages
+// large contents in parts, and replaces the start of a segment with a keyframe.
 func TestJanitor_Erases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -36,7 +36,7 @@ func TestJanitor_Erases(t *testing.T) {
 	})
 }
 
-// The janitor tries a content that it cannot erase once, and again when more versions are gone.
+// The janitor tries an unerasable content once, and retries it after more versions are removed.
 func TestJanitor_LeavesLongDifferences(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()

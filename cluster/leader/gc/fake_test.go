@@ -24,32 +24,31 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// fakeMachine does what the janitor asks for, roughly as the machine does.
+// fakeMachine executes the janitor's commands, roughly as the state machine does.
 type fakeMachine struct {
 	mu    sync.Mutex
 	level uint32
 	stamp uint64
-	// garbage has agents with so many reclaim turns left, due the numbers
-	// that retention does not keep, dead the rewrites that are worth it and
-	// states what they are about.
+	// garbage maps agents to their remaining reclaim steps. due holds the version numbers that
+	// retention does not keep. dead holds the worthwhile rewrites, and states holds their contents.
 	garbage map[hawser.AgentID]int
 	due     map[hawser.AgentID][]history.NumberRange
 	dead    map[hawser.AgentID]history.Rewrite
 	states  map[hawser.AgentID][]byte
 	uploads []history.Upload
-	// idle agents have expired.
+	// idle holds the expired agents.
 	idle map[hawser.AgentID]bool
-	// erasures are left after removes.
+	// erasures lists the runs that removals left behind.
 	erasures []history.Erasure
 	refused  int // erasures with too long a delta
 	tombs    []hawser.AgentID
-	// trash are deleted agents that can come back, and since when.
+	// trash maps restorable deleted agents to their deletion times.
 	trash  map[hawser.AgentID]time.Time
 	events uint64
-	// refuse is what every command is answered with, if set.
+	// refuse, if set, is the error of every command.
 	refuse error
 	scans  int
-	// tombstoneScans counts the looks at all tombs.
+	// tombstoneScans counts the scans of all tombstones.
 	tombstoneScans int
 	seen           []fsm.Command
 }
@@ -63,14 +62,14 @@ func newFake() *fakeMachine {
 
 func agentID(name string) hawser.AgentID { return hawser.AgentID{Namespace: "default", Name: name} }
 
-// janitor returns one that has just come to lead.
+// janitor returns a Janitor at the start of a term.
 func (m *fakeMachine) janitor() *Janitor {
 	j := &Janitor{Garbage: m.garbageAgents, Level: func() uint32 { return 2 }, Pacer: &flowcontrol.Pacer{}}
 	j.begin(leader.Term{Submit: m.submit, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}, func() (view, error) { return fakeView{m}, nil })
 	return j
 }
 
-// start starts one, which leads until the test ends.
+// start starts a Janitor that leads until the test ends.
 func (m *fakeMachine) start(t *testing.T) *Janitor {
 	t.Helper()
 	j := m.janitor()
@@ -78,7 +77,8 @@ func (m *fakeMachine) start(t *testing.T) *Janitor {
 	return j
 }
 
-// runJob runs a job until the returned function is called, which joins it, or the test ends.
+// runJob runs a job until the test ends or the returned function is called. That function waits for
+// the job.
 func runJob(t *testing.T, run func(context.Context)) (stepDown func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -166,7 +166,7 @@ func (m *fakeMachine) prune(c *history.Prune) fsm.Result {
 	return res
 }
 
-// inspect waits until the janitor has nothing to do for now, and shows the machine.
+// inspect waits until the janitor is idle, and then calls show.
 func (m *fakeMachine) inspect(show func()) {
 	synctest.Wait()
 	m.mu.Lock()
@@ -186,7 +186,7 @@ func of[T fsm.Command](m *fakeMachine) (list []T) {
 	return list
 }
 
-// fakeView shows the machine as it is, not as it was.
+// fakeView is a live view of the fake machine, not a snapshot.
 type fakeView struct{ m *fakeMachine }
 
 func (v fakeView) locked(use func(m *fakeMachine)) {
@@ -305,7 +305,7 @@ func (v fakeView) Tombs(_ time.Time, limit int) (list []hawser.AgentID, _ error)
 	return list, nil
 }
 
-// EventsToTrim wants events gone as long as there are some of before.
+// EventsToTrim asks for a trim as long as old events remain.
 func (v fakeView) EventsToTrim(keep uint64, _ time.Time) (trim hawser.Revision, _ error) {
 	v.locked(func(m *fakeMachine) {
 		if m.events > keep {

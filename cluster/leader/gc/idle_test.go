@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// All agents that have expired go, over several views, and the next look is a minute later.
+// All expired agents are deleted, across several views, and the next scan follows a minute later.
 func TestJanitor_ExpiresAgents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()

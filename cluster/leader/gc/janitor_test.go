@@ -18,9 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// A leader reclaims everything within two turns, in bounded commands, and
-// raises the level once. If it steps down in the middle it proposes nothing
-// more, and goes on when it leads again.
+// A leader reclaims everything within two ticks, in bounded commands, and raises the level once. If
+// it steps down in the middle, it proposes nothing more, and resumes when it leads again.
 func TestJanitor_StepsDownInTheMiddle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -52,7 +51,7 @@ func TestJanitor_StepsDownInTheMiddle(t *testing.T) {
 	})
 }
 
-// A refused or lost command ends the turn instead of spinning.
+// After a rejected or lost command, the janitor waits for the next tick instead of spinning.
 func TestJanitor_DoesNotSpinOnFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -68,9 +67,8 @@ func TestJanitor_DoesNotSpinOnFailure(t *testing.T) {
 	})
 }
 
-// A pass removes all that is due, from many agents and from large ones, in
-// commands that the machine takes and with pauses between them; then nothing is
-// looked at until the minute is over or a policy has changed.
+// A pass removes all due versions, from many agents and from large ones, in valid commands with
+// pauses between them. No further scan runs until the minute is over or a policy changes.
 func TestJanitor_Prunes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -121,8 +119,8 @@ func TestJanitor_Prunes(t *testing.T) {
 	})
 }
 
-// A policy that changes in the middle of a pass ends it: what it found is
-// refused, and the next one goes by the new policy.
+// A policy change ends the current pass. Its pending removals are rejected, and the next pass uses
+// the new policy.
 func TestJanitor_PolicyChangesInAPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -140,8 +138,8 @@ func TestJanitor_PolicyChangesInAPass(t *testing.T) {
 	})
 }
 
-// A pass goes on where it was after a time without room for its commands: if it began anew, the last agents
-// would never have their turn. What it could not remove the next one does.
+// After an overload, a pass resumes where it stopped; a restart would starve the last agents. The
+// next pass removes the versions that were skipped.
 func TestJanitor_ResumesAfterOverload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -172,8 +170,8 @@ func TestJanitor_ResumesAfterOverload(t *testing.T) {
 	})
 }
 
-// An agent that is deleted in the middle of a pass neither ends nor delays it,
-// and is no reason for a warning.
+// Deleting an agent in the middle of a pass neither ends nor delays the pass, and causes no
+// warning.
 func TestJanitor_AgentDeletedInAPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -201,10 +199,9 @@ func TestJanitor_AgentDeletedInAPass(t *testing.T) {
 	})
 }
 
-// Agents that were pruned, and in time all others, are looked at for dead
-// weight; the keyframe that is proposed gives the version back, in parts when
-// it is large; what is not worth it is left alone. In true time, because the
-// codec's goroutines outlive a bubble.
+// Pruned agents, and eventually all others, are checked for dead bytes. The proposed keyframe
+// decodes to the version, and is split into parts if it is large. Segments with too little gain are
+// left alone. The test uses real time, because the codec's goroutines outlive a synctest bubble.
 func TestJanitor_Rewrites(t *testing.T) {
 	m := newFake()
 	large := make([]byte, 2*record.MaxInline+1)
@@ -251,7 +248,8 @@ func TestJanitor_Rewrites(t *testing.T) {
 	}
 }
 
-// Agents that expire, or were deleted, by the thousand go several in one entry: each entry waits for disks.
+// When thousands of agents expire or are deleted, several share one log entry, because each entry
+// waits for the disks.
 func TestJanitor_BatchesAgents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -275,8 +273,8 @@ func TestJanitor_BatchesAgents(t *testing.T) {
 	})
 }
 
-// Uploads go ten minutes after their last part and not before, tombs are asked
-// for with their time.
+// Uploads are removed ten minutes after their last part and not earlier. Tombstones are queried
+// with their cutoff time.
 func TestJanitor_Expires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -307,8 +305,8 @@ func TestJanitor_Expires(t *testing.T) {
 	})
 }
 
-// A busy cluster has events to remove by many commands each minute. All tombs, of which there may be a
-// million, are looked at once meanwhile.
+// A busy cluster needs many commands per minute to trim events. Meanwhile the tombstones, possibly
+// a million, are scanned only once.
 func TestJanitor_TrimsWithoutScanningTombstones(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -323,7 +321,7 @@ func TestJanitor_TrimsWithoutScanningTombstones(t *testing.T) {
 	})
 }
 
-// Deleted agents can come back for a week, and not while the disks are full.
+// Deleted agents can be restored for a week, unless the disks are full.
 func TestJanitor_EmptiesTrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -350,7 +348,8 @@ func TestJanitor_EmptiesTrash(t *testing.T) {
 	})
 }
 
-// Claim: only scans that find nothing rest longer, only beside saves, and less so in a pass that is late.
+// Claim: only empty scans pause longer, only while saves are running, and less so in a pass that is
+// late.
 func TestJanitor_SpreadsEmptyScans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newFake().janitor()

@@ -40,9 +40,8 @@ func TestShouldRewrite(t *testing.T) {
 	}
 }
 
-// Claim: an agent that saves for ever and keeps its last ten versions costs at
-// most twice the bytes that it saves, and its segments hold at most about one
-// keyframe that nobody needs.
+// Claim: an agent that saves forever and keeps its last ten versions costs at most twice the bytes
+// that it saves. Its segments hold at most about one keyframe of dead bytes.
 func TestShouldRewrite_ContinuousSaves(t *testing.T) {
 	const keyframe, delta, keep, chain = 20 << 10, 2 << 10, 10, 65
 	var first, tip, saved, rewritten, worst int64 = 0, 0, keyframe, 0, 0
@@ -71,8 +70,8 @@ func TestShouldRewrite_ContinuousSaves(t *testing.T) {
 	}
 }
 
-// Claim: entries shrink when they take longer than the quickest did, down to a
-// limit, grow again when they do not, and the pause follows what they take.
+// Claim: batches shrink, down to a limit, when entries are slower than the fastest one, and grow
+// again otherwise. The pause follows the entries' latency.
 func TestPace(t *testing.T) {
 	p := newPace(&flowcontrol.Pacer{})
 	for range 100 {
@@ -101,8 +100,8 @@ func TestPace(t *testing.T) {
 	}
 }
 
-// Claim: a pass that does not end before the next one is due removes more at a time and rests less, up to
-// what one command may remove.
+// Claim: a pass that is still running when the next one is due uses larger batches and shorter
+// pauses, up to the limit of one command.
 func TestPace_Speedup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, pass := newPace(&flowcontrol.Pacer{}), pass{started: time.Now()}
@@ -144,7 +143,7 @@ func TestCompactTrigger(t *testing.T) {
 			}
 		}
 	}
-	// What a compaction could not give back is no reason for another one.
+	// Garbage that a compaction could not free does not trigger another compaction.
 	var s compactTrigger
 	s.done(engine.Metrics{DiskBytes: 10 * mib, GarbageBytes: 5 * mib})
 	if got := s.next(engine.Metrics{DiskBytes: 10 * mib, GarbageBytes: 5 * mib}); got != wait {
@@ -184,8 +183,8 @@ func (s *fakeStore) CompactPiece(context.Context, engine.Range) error {
 	return nil
 }
 
-// Claim: garbage is compacted once, with pauses of three times the work; a
-// failure is tried again; Close ends it in the middle.
+// Claim: garbage is compacted once, with pauses three times as long as the work. A failure is
+// retried, and Close interrupts a compaction.
 func TestCompactor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeStore{}

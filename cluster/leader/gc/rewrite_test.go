@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: building a keyframe takes no second state besides what it is packed to.
-// Method: all that is allocated for a state that packs to little is less than it.
+// Claim: building a keyframe needs no second copy of the state besides the packed form. Method: for
+// a highly compressible state, the total allocation is smaller than the state.
 func TestJanitor_KeyframeMemory(t *testing.T) {
 	testutil.Medium(t)
 	m := newFake()

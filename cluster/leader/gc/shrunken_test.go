@@ -22,7 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// machine is a true one that commands are applied to at once.
+// machine is a real state machine that applies commands immediately.
 type machine struct {
 	*fsm.Machine
 	t     *testing.T
@@ -59,8 +59,8 @@ func (m *machine) must(c fsm.Command) fsm.Result {
 	return res
 }
 
-// Claim: the dead weight of a state that has shrunk is freed, though it is no
-// more than the one keyframe that it began with, and the version stays what it is.
+// Claim: when a state has shrunk, its dead bytes are freed even if they are only the initial
+// keyframe, and the version is unchanged.
 func TestJanitor_Shrunken(t *testing.T) {
 	m, id := newMachine(t), agentID("a")
 	large := make([]byte, 100<<10)

@@ -18,13 +18,13 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// dues stands for the machine: what is due, and when. Its lock guards all that the
-// test and the sweeper share.
+// dues fakes the state machine's due transactions and their deadlines. Its lock guards everything
+// that the test and the sweeper share.
 type dues struct {
 	sync.Mutex
 
 	at, swept map[string]time.Time
-	looked    []time.Time // from where
+	looked    []time.Time // start of each scan
 }
 
 func (d *dues) DueTxns(from, now time.Time) (ids []hawser.TxnID, _ error) {
@@ -66,8 +66,8 @@ func (d *dues) sweptAt(id string) (time.Time, bool) {
 
 func (*dues) Close() error { return nil }
 
-// What is due is swept within a tenth of a second, what became due in the past
-// within a second, and nothing once the node has stepped down.
+// A due transaction is swept within 100 ms, and one with a deadline before the last scan within a
+// second. Nothing is swept after the node has stepped down.
 func TestSweeper_SweepsWhatIsDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &dues{at: map[string]time.Time{}, swept: map[string]time.Time{}}

@@ -12,13 +12,13 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// story builds a history, the oldest first.
+// story builds a History, oldest entries first.
 type story struct{ h History }
 
 func newStory() *story { return &story{History{Now: time.Unix(1_700_000_000, 0), Owned: true}} }
 
-// saves adds n versions, one each pause, of sizes and states as given; nil is another
-// state of 1 kB each.
+// saves adds n versions at intervals of pause. size and state determine each version; by default,
+// each is a distinct state of 1 kB.
 func (s *story) saves(n int, pause time.Duration, size func(i int) int64, state func(i int) byte) *story {
 	for i := range n {
 		s.h.Now = s.h.Now.Add(pause)
@@ -59,7 +59,7 @@ func done(i int) hawser.Effect {
 	return hawser.Effect{State: hawser.EffectDone, Description: fmt.Sprintf("call %d", i)}
 }
 
-// failedOnce returns effects of which one in n has failed.
+// failedOnce returns a generator of effects in which every nth effect has failed.
 func failedOnce(n int) func(int) hawser.Effect {
 	return func(i int) hawser.Effect {
 		e := done(i)
@@ -70,8 +70,7 @@ func failedOnce(n int) func(int) hawser.Effect {
 	}
 }
 
-// Claim: each detector finds what it is for, and none finds anything in a history in
-// which that is nearly so.
+// Claim: each detector finds its anomaly, and finds nothing in a history just below its threshold.
 func TestFindings(t *testing.T) {
 	second := time.Second
 	for name, c := range map[string]struct {

@@ -22,18 +22,18 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// fakeMachine holds claims, and does what is submitted.
+// fakeMachine holds claims and applies the submitted commands.
 type fakeMachine struct {
 	mu       sync.Mutex
 	holdings map[hawser.AgentID]*hawser.Holding
-	// told are the changes of the log, as "agent state (reason)".
+	// The replicated changes, formatted as "agent state (reason)".
 	told    []string
 	ended   []claim.EndClaim
 	refuse  error
 	entries int
-	// hang: commands get no answer.
+	// hang makes commands block without a response.
 	hang bool
-	// stepDown ends the leader's job and joins it.
+	// stepDown stops the leader's job and waits for it.
 	stepDown func()
 }
 
@@ -115,7 +115,7 @@ func (f *fakeMachine) own(name string, waiting ...string) {
 	f.holdings[agentOf(name)] = h
 }
 
-// start returns a manager that leads, in a bubble.
+// start returns a leading manager. Call it in a synctest bubble.
 func start(t *testing.T) (*Manager, *fakeMachine) {
 	t.Helper()
 	f := &fakeMachine{holdings: map[hawser.AgentID]*hawser.Holding{}, stepDown: func() {}}
@@ -124,7 +124,7 @@ func start(t *testing.T) (*Manager, *fakeMachine) {
 	return m, f
 }
 
-// lead has it lead in a term, until the next one or the end of the test.
+// lead makes the manager lead in a term, until the next term or the end of the test.
 func (m *Manager) lead(t *testing.T, f *fakeMachine, term uint64) {
 	t.Helper()
 	f.stepDown()
@@ -139,22 +139,22 @@ func (m *Manager) apply(c fsm.Command, res fsm.Result) {
 	m.OnApplied([]fsm.Applied{{Commands: []fsm.Command{c}, Results: []fsm.Result{res}}})
 }
 
-// report is of the owner of an agent.
+// report returns a report from an agent's owner.
 func report(name, problem string) Report {
 	return Report{
 		Agent: agentOf(name), Lease: leaseOf("owner of " + name), HealthReport: hawser.HealthReport{Problem: problem},
 	}
 }
 
-// waits is the same of an instance that waits for it.
+// waits returns a report from an instance that waits for the agent.
 func waits(name, instance, problem string) Report {
 	r := report(name, problem)
 	r.Lease, r.Waiting = leaseOf(instance), true
 	return r
 }
 
-// each reports every second, for as many seconds as results has letters: "." is good, "x"
-// is not.
+// each sends one report per second for each character of results: "." is a success and "x" is a
+// failure.
 func (m *Manager) each(results string, f func(problem string) []Report) {
 	for _, c := range results {
 		problem := ""
@@ -174,8 +174,8 @@ func expect(t *testing.T, f *fakeMachine, want ...string) {
 	}
 }
 
-// Claim: the log is told of changes only: three failures in a row are unhealthy at once, a
-// sample of ten healthy, and what is the same is not told again.
+// Claim: only changes are replicated. Three consecutive failures make an owner unhealthy
+// immediately, ten good results make it healthy, and an unchanged state is not replicated again.
 func TestManager_ReplicatesChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
@@ -191,15 +191,15 @@ func TestManager_ReplicatesChanges(t *testing.T) {
 		expect(t, f, "a degrading")
 		m.each("x", one)
 		expect(t, f, "a unhealthy (3 failures in a row: broken)")
-		m.each(".", one) // for the better: not at once
+		m.each(".", one) // improvements are delayed
 		expect(t, f)
 		m.each(".....", one)
 		expect(t, f, "a healthy")
 	})
 }
 
-// Claim: a new leader knows nothing, says so, and writes nothing that the log knows
-// already; it needs a full streak of its own.
+// Claim: a new leader reports every state as unknown, and does not replicate states that the log
+// already has. It needs to see a full streak itself.
 func TestManager_NewLeaderKnowsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
@@ -232,8 +232,8 @@ func TestManager_NewLeaderKnowsNothing(t *testing.T) {
 	})
 }
 
-// Claim: a leader that steps down while a change is being recorded records nothing more;
-// when it leads again it judges anew.
+// Claim: a leader that steps down while a change is being recorded records nothing more. When it
+// leads again, it evaluates from scratch.
 func TestManager_StepsDownInTheMiddle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
@@ -253,8 +253,8 @@ func TestManager_StepsDownInTheMiddle(t *testing.T) {
 	})
 }
 
-// Claim: one that reports no more is unknown after 10 s, and forgotten after a minute;
-// one whose lease has ended, or whose claim has, is forgotten at once.
+// Claim: an instance that stops reporting is unknown after 10 s, and dropped after a minute. It is
+// dropped immediately when its lease or its claim ends.
 func TestManager_Silence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
@@ -291,8 +291,8 @@ func TestManager_Silence(t *testing.T) {
 	})
 }
 
-// Claim: an owner that stands still is unhealthy by its own limit, one that has said that
-// it waits is not.
+// Claim: an owner that makes no progress within its own limit is unhealthy, unless it has reported
+// that it is waiting.
 func TestManager_Progress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
@@ -318,9 +318,8 @@ func TestManager_Progress(t *testing.T) {
 	})
 }
 
-// Claim: an agent is taken from an unhealthy owner that has asked for that, and given to
-// a healthy instance that waits; not to one that is not healthy; and a fresh sign of life
-// vetoes it.
+// Claim: an agent is transferred from an unhealthy owner that has opted in to a healthy waiting
+// instance, and never to an unhealthy one. A recent sign of life vetoes the transfer.
 func TestManager_HandsOver(t *testing.T) {
 	for name, c := range map[string]struct {
 		results  string // of the owner
@@ -367,8 +366,8 @@ func TestManager_HandsOver(t *testing.T) {
 	}
 }
 
-// Claim: what cannot be recorded is proposed again, and after a pause of this process
-// nobody is taken to be silent who is not.
+// Claim: a change that fails to be recorded is proposed again. After a pause of this process, no
+// reporting instance counts as silent.
 func TestManager_Retries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
@@ -388,13 +387,13 @@ func TestManager_Retries(t *testing.T) {
 	})
 }
 
-// Claim: whatever is reported takes no more than the budget: fewer results are kept of
-// many, and at last new ones are not taken.
+// Claim: the table stays within its memory budget. With many instances it keeps fewer results for
+// each, and finally rejects new instances.
 func TestTable_Budget(t *testing.T) {
 	testutil.Medium(t)
 	tb := newTable(1)
 	now := time.Unix(1_700_000_000, 0)
-	tb.keep = minKept // as after many looks
+	tb.keep = minKept // as after many checks
 	r := report("a", "")
 	for i := range hawser.MaxMetrics {
 		r.Metrics = append(r.Metrics, hawser.Metric{Name: fmt.Sprintf("%064d", i)})
@@ -420,8 +419,8 @@ func TestTable_Budget(t *testing.T) {
 	}
 }
 
-// Claim: who has nothing to do with an agent is not heard; who waits and is granted the
-// agent is its owner from then on.
+// Claim: reports from a lease that neither owns nor awaits the agent are ignored. A waiter that is
+// granted the agent becomes its owner.
 func TestManager_IgnoresUnrelatedLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
@@ -466,8 +465,9 @@ func TestManager_Lists(t *testing.T) {
 	})
 }
 
-// Claim: a list of thousands of agents has each once, also when some are forgotten between its pages, and
-// whoever looks at all of them lets the machine go on after a few: the answers to all saves wait for it.
+// Claim: a listing of thousands of agents contains each one once, even if some are dropped between
+// pages. A scan of all agents releases the lock after each small batch, because the responses to
+// all saves wait for that lock.
 func TestManager_ManyAgents(t *testing.T) {
 	const agents, page = 3000, 100
 	m, now := New(Config{}), time.Now()

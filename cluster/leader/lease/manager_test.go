@@ -21,11 +21,11 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 )
 
-// cluster stands for the log and the machine.
+// cluster fakes the log and the state machine.
 type cluster struct {
 	t *testing.T
 	m *Manager
-	// job is the leader's, until stepDown, which joins it.
+	// job is the current term. stepDown stops the job and waits for it.
 	job      leader.Term
 	stepDown func()
 
@@ -35,12 +35,12 @@ type cluster struct {
 	ended   []claim.EndedHold
 	waiters []hawser.Waiter
 	health  map[hawser.LeaseID]hawser.HealthState
-	// submitted are the commands with the times at which they came; fail is what
-	// they get, more what the next end says.
+	// submitted records the commands and their arrival times. fail is the error that they get, and
+	// more is the More flag of the next lease end.
 	submitted []submission
 	fail      error
 	more      bool
-	hang      bool // what is submitted gets no answer
+	hang      bool // submitted commands get no response
 	round     func(context.Context) error
 }
 
@@ -74,22 +74,22 @@ func (c *cluster) apply(cmd fsm.Command, res fsm.Result) {
 	c.m.OnApplied([]fsm.Applied{{Commands: []fsm.Command{cmd}, Results: []fsm.Result{res}}})
 }
 
-// set changes what the others read.
+// set runs change while holding the lock.
 func (c *cluster) set(change func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change()
 }
 
-// nth returns a command that was submitted.
+// nth returns the nth submitted command.
 func (c *cluster) nth(n int) fsm.Command {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.submitted[n].command
 }
 
-// lead has the node lead in a term, until the next one or the end of the test. It
-// returns when the leases of before are known.
+// lead makes the node lead in a term, until the next term or the end of the test. It returns once
+// the existing leases are loaded.
 func (c *cluster) lead(term uint64) {
 	c.stepDown()
 	c.set(func() { c.term = term })
@@ -124,7 +124,7 @@ func (c *cluster) submit(ctx context.Context, cmd fsm.Command) (fsm.Result, erro
 	return res, err
 }
 
-// ends returns when commands came, since then.
+// ends returns the arrival times of the commands, relative to since.
 func (c *cluster) ends(since time.Time) (after []time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -176,8 +176,8 @@ func within(t *testing.T, got []time.Duration, want time.Duration) {
 	}
 }
 
-// A lease that nobody renews ends a TTL after it was opened, under the term of
-// the leader; one that is renewed a TTL after the receipt of the last renewal.
+// A lease that is never renewed ends one TTL after it was opened, under the leader's term. A
+// renewed lease ends one TTL after the last renewal was received.
 func TestManager_ExpiresATTLAfterTheLastRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -201,9 +201,9 @@ func TestManager_ExpiresATTLAfterTheLastRenewal(t *testing.T) {
 	})
 }
 
-// A renewal that was received before the deadline, and whose round ends after
-// it, is acknowledged; one that comes while the end is being proposed waits for
-// what becomes of that, and is refused when the lease has ended.
+// A renewal received before the deadline is acknowledged, even if its round ends after the
+// deadline. A renewal received while the lease's end is being proposed waits for the outcome, and
+// is rejected once the lease has ended.
 func TestManager_RenewalsAroundTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -218,7 +218,7 @@ func TestManager_RenewalsAroundTheDeadline(t *testing.T) {
 			c.round = func(context.Context) error { return nil }
 			c.fail = errors.New("no majority")
 		})
-		time.Sleep(400 * time.Millisecond) // closing now, and its end is repeated
+		time.Sleep(400 * time.Millisecond) // now closing, and its end is being retried
 		done := make(chan Renewed)
 		go func() {
 			r, err := c.m.Renew(t.Context(), []hawser.LeaseID{l1}, nil)
@@ -240,8 +240,8 @@ func TestManager_RenewalsAroundTheDeadline(t *testing.T) {
 	})
 }
 
-// A new leader gives every lease its full TTL from its own start, whatever was
-// left of it; it goes on with one that had ended in part, at once.
+// A new leader gives every lease a full TTL from the start of its term, regardless of the time that
+// was left. It immediately resumes ending a partly ended lease.
 func TestManager_NewTermResetsTTLs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -265,8 +265,8 @@ func TestManager_NewTermResetsTTLs(t *testing.T) {
 	})
 }
 
-// A leader that steps down while it ends a lease tells those who wait for what becomes of
-// it, and proposes nothing more. When it leads again the lease has its full TTL.
+// A leader that steps down while it ends a lease wakes the callers that wait for the outcome, and
+// proposes nothing more. When it leads again, the lease has its full TTL.
 func TestManager_StepsDownInTheMiddle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -302,7 +302,7 @@ func TestManager_StepsDownInTheMiddle(t *testing.T) {
 	})
 }
 
-// Another leader's start ends the table: renewals are refused, nothing more is
+// Another node's LeaderStart discards the table: renewals are rejected, and nothing more is
 // proposed.
 func TestManager_AnotherLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -338,8 +338,8 @@ func TestManager_LeaderChangesDuringTheRound(t *testing.T) {
 	})
 }
 
-// A tick that is late by more than 100 ms moves every deadline by as much: time
-// in which this process could receive nothing does not count.
+// A tick that is more than 100 ms late extends every deadline by the same amount, because the
+// paused process could not receive renewals.
 func TestManager_PausesDoNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -354,7 +354,7 @@ func TestManager_PausesDoNotCount(t *testing.T) {
 	})
 }
 
-// Whatever command ends a claim, its holder is told.
+// A holder learns that its claim was revoked, regardless of the command that revoked it.
 func TestManager_ReportsEveryRevocation(t *testing.T) {
 	for _, command := range []fsm.Command{
 		&claim.EndClaim{}, &history.Save{}, &history.SaveAll{}, &history.Rollback{}, &cut.RollbackCut{}, &history.Delete{},
@@ -371,10 +371,9 @@ func TestManager_ReportsEveryRevocation(t *testing.T) {
 	}
 }
 
-// A hold that somebody else has ended goes to the successor when the holder's
-// deadline has passed as it stood at the end, though the lease lives on; the
-// holder is told of it with every renewal. One that is acknowledged before
-// needs nothing.
+// A revoked hold passes to the successor once the holder's deadline at the time of the revocation
+// has passed, even though the lease stays alive. Every renewal reports the revocation to the
+// holder. An acknowledged revocation needs no proposal.
 func TestManager_EndedHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -415,7 +414,7 @@ func TestManager_EndedHolds(t *testing.T) {
 	})
 }
 
-// An end that leaves something is repeated until nothing is left.
+// If ending a lease leaves holds behind, the command is repeated until none is left.
 func TestManager_EndsInPieces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -429,8 +428,7 @@ func TestManager_EndsInPieces(t *testing.T) {
 	})
 }
 
-// Who follows the agent further is ranked before who waits longer, and after
-// whom the priority puts first; who does better is ranked between those.
+// Waiters are ranked by priority, then by health, then by followed version, and then by age.
 func TestManager_Ranking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -458,7 +456,7 @@ func TestManager_Ranking(t *testing.T) {
 		c.set(func() {
 			c.waiters = []hawser.Waiter{{Lease: first, Priority: 1}, {Lease: second}, {Lease: third}, {Lease: fourth}}
 			c.health = map[hawser.LeaseID]hawser.HealthState{
-				first: hawser.HealthUnhealthy, second: hawser.HealthHealthy, third: hawser.HealthDegrading, // the fourth says nothing
+				first: hawser.HealthUnhealthy, second: hawser.HealthHealthy, third: hawser.HealthDegrading, // the fourth does not report
 			}
 		})
 		if got, want := c.m.Ranking(claimed), []hawser.LeaseID{first, second, fourth, third}; !slices.Equal(got, want) {

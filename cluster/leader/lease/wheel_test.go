@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A timer fires once, not before it is due, and at most a tick after that was
-// noticed, however far ahead it is and however often it was moved.
+// A timer fires exactly once, never early and at most a tick late, however far ahead it is set and
+// however often it is moved.
 func TestWheel_FiresWhenDue(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var w wheel
@@ -56,7 +56,7 @@ func TestWheel_FiresWhenDue(t *testing.T) {
 	}
 }
 
-// What was dropped does not fire and does not stay.
+// A dropped timer does not fire, and leaves the wheel.
 func TestWheel_ForgetsWhatWasDropped(t *testing.T) {
 	var w wheel
 	for i := range 1000 {
