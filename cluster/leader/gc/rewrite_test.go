@@ -4,10 +4,23 @@
 package gc
 
 import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"log/slog"
+	"math/rand/v2"
 	"runtime"
 	"testing"
+	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/leader"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
@@ -30,5 +43,80 @@ func TestJanitor_KeyframeMemory(t *testing.T) {
 	}
 	if got := after.TotalAlloc - before.TotalAlloc; got > 40<<20 {
 		t.Errorf("%d bytes for a state of 64 MiB", got)
+	}
+}
+
+// machine is a real state machine that applies commands immediately.
+type machine struct {
+	*fsm.Machine
+	t     *testing.T
+	index uint64
+}
+
+func newMachine(t *testing.T) *machine {
+	t.Helper()
+	m, err := fsm.Open("state", fsm.Options{FS: vfs.NewMem(), MemTableBytes: 1 << 20, CacheBytes: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { m.Close() })
+	return &machine{Machine: m, t: t}
+}
+
+func (m *machine) submit(_ context.Context, c fsm.Command) (fsm.Result, error) {
+	m.t.Helper()
+	m.index++
+	batch := fsm.AppendBatch(nil, fsm.BatchID{}, int64(m.index), [][]byte{fsm.AppendCommand(nil, c)})
+	out, err := m.Apply([]fsm.Entry{{Index: m.index, Term: 1, Kind: fsm.EntryCommand, Data: batch}})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return out[0].Results[0], out[0].Results[0].Err
+}
+
+func (m *machine) must(c fsm.Command) fsm.Result {
+	m.t.Helper()
+	res, err := m.submit(m.t.Context(), c)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return res
+}
+
+// Claim: when a state has shrunk, its dead bytes are freed even if they are only the initial
+// keyframe, and the version is unchanged.
+func TestJanitor_Shrunken(t *testing.T) {
+	m, id := newMachine(t), agentID("a")
+	large := make([]byte, 100<<10)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
+	small := large[5000:6000]
+	delta, ok := record.EncodeDelta(large, small)
+	if !ok {
+		t.Fatal("no delta")
+	}
+	first := m.must(&history.Save{Agent: id, SHA256: sha256.Sum256(large), Content: record.EncodeKeyframe(large)})
+	m.must(&history.Save{
+		Agent: id, Request: history.Request{Nonce: hawser.Nonce{1}, Seen: 1}, SHA256: sha256.Sum256(small), Size: uint64(len(small)), Content: delta,
+		Base: &history.Base{Number: 1, SHA256: first.Version.SHA256},
+	})
+	m.must(&history.Prune{Agent: id, Ranges: []history.NumberRange{{From: 1, To: 1}}})
+
+	j := &Janitor{Pacer: &flowcontrol.Pacer{}}
+	j.begin(leader.Term{Submit: m.submit, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}, func() (view, error) { return m.View() })
+	j.queueRewrite(id)
+	j.rewrite(t.Context())
+	if s := j.Stats(); s.Rewrites != 1 || s.Freed < int64(len(large)-len(small)) {
+		t.Errorf("%+v", s)
+	}
+	v, err := m.View()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer v.Close()
+	if _, got, err := v.Materialise(id, 2); err != nil || !bytes.Equal(got, small) {
+		t.Errorf("%d bytes, %v", len(got), err)
+	}
+	if info, _, err := v.Segment(1); err != nil || len(info.Entries) != 1 || info.Entries[0].Bytes > 1100 {
+		t.Errorf("%+v, %v", info, err)
 	}
 }

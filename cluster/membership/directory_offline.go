@@ -1,0 +1,225 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package membership
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"runtime"
+	"syscall"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+)
+
+// InspectDirectory runs the checks of [OpenDirectory], and those of [Directory.Require] for files,
+// without changing anything. It uses the operating system's file system, and works while a node
+// runs in the directory. The state is empty if the directory is new. The second result is the
+// directory itself if it exists, otherwise its nearest existing ancestor, or "" if that cannot be
+// determined.
+func InspectDirectory(path, name string, files ...string) (state State, there string, err error) {
+	path, err = filepath.Abs(path)
+	if err != nil {
+		return State{}, "", &halt.Error{Reason: halt.Directory, Where: path, Err: err}
+	}
+	there, info, err := nearest(path)
+	if err == nil {
+		err = checkAccess(there, true)
+	}
+	if err != nil {
+		return State{}, there, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: "name another with --data-dir, or give this user the right to read and write there"}
+	}
+	if there != path {
+		return State{}, there, nil
+	}
+	if err := inspectMode(path, info); err != nil {
+		return State{}, there, err
+	}
+	node, err := readNodeFile(disk.OS, path, name, nil)
+	if err != nil {
+		return State{}, there, err
+	}
+	d := &Directory{files: disk.OS, path: path, node: node}
+	return node.state, there, errors.Join(d.Require(files...), checkFiles(path))
+}
+
+// nearest returns path if it exists, and otherwise its nearest existing ancestor.
+func nearest(path string) (string, fs.FileInfo, error) {
+	for {
+		info, err := disk.OS.Stat(path)
+		above := filepath.Dir(path)
+		switch {
+		case errors.Is(err, fs.ErrNotExist) && above != path:
+			path = above
+		case err != nil:
+			return "", nil, err
+		case !info.IsDir():
+			return "", nil, fmt.Errorf("%s is not a directory", path)
+		default:
+			return path, info, nil
+		}
+	}
+}
+
+// inspectMode returns the error that makePrivate would return for the directory's mode.
+func inspectMode(path string, info fs.FileInfo) error {
+	mode := info.Mode().Perm()
+	if runtime.GOOS == "windows" || mode&0o002 == 0 {
+		return nil
+	}
+	entries, err := disk.OS.ReadDir(path)
+	if err != nil {
+		return &halt.Error{Reason: halt.Directory, Where: path, Err: err}
+	}
+	if isNew(entries) && mayChangeMode(info) {
+		return nil
+	}
+	return openToAll(path, mode)
+}
+
+// checkFiles returns an error for the first file in a data directory that the current user cannot
+// access, as happens after a start as root. It tolerates files that disappear during the walk.
+func checkFiles(dir string) error {
+	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error { //nolint:forbidigo // permissions exist only on the real file system
+		if entry != nil && entry.Name() == lostAndFound {
+			return fs.SkipDir
+		}
+		if err == nil {
+			err = checkAccess(path, entry.IsDir())
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return &halt.Error{Reason: halt.Directory, Where: dir, Err: err, Hint: "run this as the user of the node, and give that user all files there (chown -R)"}
+	}
+	return nil
+}
+
+// Stopped is the data directory of a stopped node, locked until Close.
+type Stopped struct {
+	Path  string
+	State State
+	lock  disk.File
+}
+
+// OpenStopped locks the data directory at path, so that its node cannot start, and reads node.json.
+// It changes only the process ID in the lock file. Errors are of type *halt.Error, as for
+// [OpenDirectory].
+func OpenStopped(files disk.FS, path string) (*Stopped, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return nil, &halt.Error{Reason: halt.Directory, Where: path, Err: err}
+	}
+	state, err := readState(files, filepath.Join(path, nodeFileName))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return nil, &halt.Error{
+			Reason: halt.Directory, Where: path, Err: fmt.Errorf("it is no data directory of a node: there is no %s", nodeFileName),
+			Hint: "name the directory that the node was started with",
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	lock, err := lockDirectory(files, path)
+	if err != nil && !errors.Is(err, syscall.EROFS) { // no node can run on a read-only disk
+		return nil, err
+	}
+	return &Stopped{Path: path, State: state, lock: lock}, nil
+}
+
+// Close unlocks the directory.
+func (s *Stopped) Close() error {
+	if s.lock == nil {
+		return nil
+	}
+	return s.lock.Close()
+}
+
+// Successor is a new data directory for the first node of a cluster that replaces another cluster.
+// It has no node.json until [Successor.Finish], so no node can start from a partial directory.
+type Successor struct {
+	Path string
+	// State is the node's identity. Its cluster ID and generation are new, and greater than those
+	// of the old cluster.
+	State State
+	files disk.FS
+	lock  disk.File
+}
+
+// CreateSuccessor creates a data directory for the named node at path, which must be empty or not
+// exist. before is the newest state of the replaced cluster, and generation is the generation which
+// that cluster has reached. Errors are of type *halt.Error.
+func CreateSuccessor(files disk.FS, path, name string, before State, generation uint64) (*Successor, error) {
+	refuse := func(err error, hint string) (*Successor, error) {
+		return nil, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: hint}
+	}
+	if err := CheckNodeName(name); err != nil {
+		return refuse(err, "")
+	}
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return refuse(err, "")
+	}
+	now := time.Now()
+	floor := before.ClusterID
+	if promised := before.maxPromised(); promised.Compare(floor) > 0 {
+		floor = promised
+	}
+	id, err := newClusterID(now, floor, before.ClusterID.HasSafeDefaults())
+	if err != nil {
+		return refuse(err, "")
+	}
+	if _, err := makePrivate(files, path); err != nil {
+		return nil, err
+	}
+	entries, err := files.ReadDir(path)
+	if err != nil {
+		return refuse(err, "")
+	}
+	if !isNew(entries) {
+		return refuse(errors.New("it is not empty"), "name a new directory")
+	}
+	lock, err := lockDirectory(files, path)
+	if err != nil {
+		return nil, err
+	}
+	return &Successor{Path: path, files: files, lock: lock, State: State{
+		Format: format, Node: newNodeID(name), ClusterID: id, Started: true,
+		Generation: max(generation+1, uint64(max(now.Unix(), 1))),
+	}}, nil
+}
+
+// Finish durably writes node.json and unlocks the directory, so that the node can start from it.
+func (s *Successor) Finish() error {
+	data, err := encodeState(s.State)
+	if err == nil {
+		err = syncParents(s.files, s.Path)
+	}
+	if err == nil {
+		err = disk.WriteFile(s.files, filepath.Join(s.Path, nodeFileName), data)
+	}
+	if err != nil {
+		return errors.Join(&halt.Error{Reason: halt.Directory, Where: s.Path, Err: err}, s.Discard())
+	}
+	return s.lock.Close()
+}
+
+// Discard removes the directory's contents, but not the directory itself.
+func (s *Successor) Discard() error {
+	errs := []error{s.lock.Close()}
+	entries, err := s.files.ReadDir(s.Path)
+	errs = append(errs, err)
+	for _, entry := range entries {
+		if entry.Name() != lostAndFound {
+			errs = append(errs, s.files.RemoveAll(filepath.Join(s.Path, entry.Name())))
+		}
+	}
+	return errors.Join(errs...)
+}
