@@ -30,7 +30,7 @@ const (
 // Config configures a [Schedule]. All fields except Keep are required.
 type Config struct {
 	To backupstore.Place
-	// Every is the time between the starts of two archives. Keep is how long archives are retained;
+	// Every is the time between the starts of two archives. Keep is the retention time of archives;
 	// 0 retains all of them.
 	Every, Keep time.Duration
 	// Cluster returns the part of the archive names that identifies the cluster.
@@ -62,7 +62,7 @@ type Status struct {
 	Current time.Time
 	// Ahead describes the archives dated in the future. It is empty if there are none.
 	Ahead string
-	// Took is how long this node took to write its last archive.
+	// Took is the time that this node took to write its last archive.
 	Took time.Duration
 	// Written and Failed count this node's archives and failures since it started.
 	Written, Failed uint64

@@ -45,7 +45,7 @@ type Config struct {
 	FS disk.FS
 	// Members provides access to the other members.
 	Members Members
-	// Reach returns the replica's last index and its applied index. The last index is that of the
+	// Reach returns the replica's last index and its applied index. The last index comes from the
 	// log or the state machine, whichever is greater.
 	Reach func() (last, applied uint64)
 	// Adopt replaces the node's state with the verified checkpoint in dir. It stops Raft while it
@@ -175,7 +175,7 @@ func (c *CatchUp) setBusy(busy bool) {
 }
 
 // catchUp fetches until a checkpoint is installed, none is needed, or the attempts are exhausted.
-// insisted means that the leader has offered its state. The node then fetches even if the leader's
+// offered means that the leader has offered its state. The node then fetches even if the leader's
 // log begins early enough, because the two logs may differ.
 func (c *CatchUp) catchUp(ctx context.Context, offered bool) {
 	c.setBusy(true)

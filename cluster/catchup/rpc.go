@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// filesPerMessage is how many files of a manifest go in one message.
+// filesPerMessage is the number of a manifest's files per message.
 const filesPerMessage = 4096
 
 // SendManifest answers a Checkpoint call with a manifest of s. Errors carry

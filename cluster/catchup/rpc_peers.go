@@ -80,7 +80,7 @@ type fetchReport struct {
 	received time.Time
 }
 
-// fetchReportTTL is how long [RPCServer.Notes] lists a fetch after its last report.
+// fetchReportTTL is the time for which [RPCServer.Notes] lists a fetch after its last report.
 const fetchReportTTL = 15 * time.Second
 
 // Log implements peerpb.PeerServer.

@@ -120,7 +120,7 @@ func TestRPC_RefusesBadLists(t *testing.T) {
 	}
 }
 
-// An error says why the call ended, not what the transport makes of it.
+// An error reports the cause that ended the call, not the transport's translation of it.
 func TestRPC_SaysWhyItEnded(t *testing.T) {
 	_, client, _ := serve(t, 3)
 	ctx, cancel := context.WithCancelCause(t.Context())

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// clearDelay is how long a condition must be absent before it ends, so that a flapping condition counts
-// only once.
+// clearDelay is the time for which a condition must be absent before it ends, so that a flapping
+// condition counts only once.
 const clearDelay = 30 * time.Second
 
 // Kind describes one type of condition.
@@ -25,7 +25,7 @@ type Kind struct {
 	Critical bool
 	// Help describes when the condition applies.
 	Help string
-	// After is how long the condition must last before it is reported.
+	// After is the time for which the condition must last before it is reported.
 	After time.Duration
 	// Follows describes the consequence if no operator intervenes.
 	Follows string

@@ -59,8 +59,8 @@ type FounderConfig struct {
 	// FeatureLevel is reported to the cluster if the node joins an existing one.
 	FeatureLevel uint32
 	Logger       *slog.Logger
-	// JoinAfter is the time that a founder waits for a running cluster to contact it before it asks
-	// to join (default 15 s).
+	// JoinAfter is the time that a bootstrapping node waits for a running cluster to contact it
+	// before it asks to join (default 15 s).
 	JoinAfter time.Duration
 }
 

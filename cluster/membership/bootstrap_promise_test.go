@@ -190,7 +190,7 @@ func FuzzPromiseFrom(f *testing.F) {
 }
 
 // runNet connects nodes that bootstrap concurrently, on real data directories.
-type runNet struct{ founders sync.Map } // address to *Founder
+type runNet struct{ founders sync.Map } // nodes by address
 
 func (n *runNet) at(addr string) *Founder {
 	f, _ := n.founders.Load(addr)

@@ -16,7 +16,7 @@
 //
 // # Bootstrap
 //
-// N nodes, the founders, are started with the same initial peers: a list of N peer addresses
+// N nodes, the initial members, are started with the same initial peers: a list of N peer addresses
 // ([StartLine]). The node with the lowest address coordinates. It asks which node answers at each
 // address. It waits until all N answer, none belongs to a cluster, and all have the same initial
 // peers. Then it durably promises to join a new cluster ID, and asks every other node for the same
@@ -38,13 +38,13 @@
 // foreign node.
 //
 // Invariant: among all cluster IDs ever bootstrapped from one list of initial peers, at most one
-// has a majority of its founders able to vote. Suppose that X < Y were both bootstrapped, and that
-// a node m voted under X and is a founder of Y. Promises increase, so m promised X before Y. It had
-// no Raft state when it promised Y, and never ran Raft under X afterwards, so it cannot have voted
-// under X. Hence no node that voted under X is a founder of Y, and a majority of X's founders has
-// lost its disks. (If a majority of the disks was set aside, and returns after another cluster was
-// bootstrapped on empty disks, both clusters can run. The nodes cannot distinguish that case from
-// lost disks.)
+// has a majority of its initial members able to vote. Suppose that X < Y were both bootstrapped,
+// and that a node m voted under X and is an initial member of Y. Promises increase, so m promised X
+// before Y. It had no Raft state when it promised Y, and never ran Raft under X afterwards, so it
+// cannot have voted under X. Hence no node that voted under X is an initial member of Y, and a
+// majority of X's initial members has lost its disks. (If a majority of the disks was set aside,
+// and returns after another cluster was bootstrapped on empty disks, both clusters can run. The
+// nodes cannot distinguish that case from lost disks.)
 //
 // # Goroutines
 //

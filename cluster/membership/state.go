@@ -27,8 +27,8 @@ type State struct {
 	Format int `json:"format"`
 	// Node is the ServerID. It is generated with the directory and never changes.
 	Node string `json:"node"`
-	// ClusterID is the cluster that the node belongs to, because it joined or has Raft state as a
-	// founder. It is zero until then, and never changes afterwards.
+	// ClusterID is the cluster that the node belongs to, because it joined or has Raft state as an
+	// initial member. It is zero until then, and never changes afterwards.
 	ClusterID ClusterID `json:"cluster_id"`
 	// Generation is the cluster's generation. It is zero if and only if ClusterID is zero.
 	Generation uint64 `json:"generation"`
@@ -51,9 +51,9 @@ type Promise struct {
 	// StartLine lists the initial peer addresses that the node was started with, in ascending
 	// order.
 	StartLine []string `json:"start_line"`
-	// Members lists the founders, in the order of their addresses.
+	// Members lists the initial members, in the order of their addresses.
 	Members []Address `json:"members"`
-	// Coordinator is the founder at the lowest address.
+	// Coordinator is the initial member at the lowest address.
 	Coordinator Address `json:"coordinator"`
 }
 
@@ -117,7 +117,7 @@ func (s State) maxPromised() ClusterID {
 }
 
 // refuse records that the node must never run Raft under id again. When the list is full, it drops
-// the lowest IDs. Those stay below floor, so they cannot be promised either.
+// the lowest IDs. Those stay below maxPromised, so they cannot be promised either.
 func (s *State) refuse(id ClusterID) {
 	at, found := slices.BinarySearchFunc(s.Refused, id, ClusterID.Compare)
 	if found {

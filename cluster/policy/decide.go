@@ -51,7 +51,8 @@ type Node struct {
 	// Silent is the time since the leader's last Raft contact with the node. Without any contact,
 	// it counts from the start of the leadership or from the node's joining, whichever is later.
 	Silent time.Duration
-	// CloseFor is how long the node has been continuously caught up, or 0 if it is not caught up.
+	// CloseFor is the time for which the node has been continuously caught up, or 0 if it is not
+	// caught up.
 	CloseFor time.Duration
 	// Lag is the number of entries by which the node was behind at its last report.
 	Lag    uint64
@@ -63,18 +64,18 @@ type Input struct {
 	Nodes []Node
 	// Settled is set if the latest configuration is committed.
 	Settled bool
-	// LeaderFor is how long the node has led continuously.
+	// LeaderFor is the time for which the node has led continuously.
 	LeaderFor time.Duration
 	// Wanted is the target number of live voters, at least 1. If the cluster has more voters, it
 	// keeps them.
 	Wanted int
 	// MinVoters is the lower bound on the number of voters after a removal.
 	MinVoters int
-	// Stabilise is how long a state must last before the leader acts on it.
+	// Stabilise is the time for which a state must last before the leader acts on it.
 	Stabilise time.Duration
 	// Fresh is the max age at which Raft contact counts as recent. It is well below Stabilise.
 	Fresh time.Duration
-	// ForgetStandby is how long a standby must be dead before it is removed.
+	// ForgetStandby is the time for which a standby must be dead before it is removed.
 	ForgetStandby time.Duration
 }
 
@@ -121,12 +122,12 @@ type Action struct {
 
 // The leader's membership controller uses these values to fill in an [Input].
 const (
-	// DefaultStabilise is how long a voter must be dead, and a standby must be caught up, before
-	// the standby replaces the voter.
+	// DefaultStabilise is the time for which a voter must be dead, and a standby must be caught up,
+	// before the standby replaces the voter.
 	DefaultStabilise = 30 * time.Second
 	// MaxLag is the max number of entries by which a caught-up standby may lag.
 	MaxLag = 256
-	// ForgetStandby is how long a standby must be dead to be removed.
+	// ForgetStandby is the time for which a standby must be dead to be removed.
 	ForgetStandby = time.Hour
 )
 

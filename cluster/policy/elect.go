@@ -17,9 +17,9 @@ const (
 	// yieldStep staggers campaigns. The second-best candidate waits between one and two steps, and
 	// each later candidate waits one step longer.
 	yieldStep = 50 * time.Millisecond
-	// campaignGracePeriod is how long other voters wait for a node that has started a campaign but has not yet
-	// raised its term, because its disk is slow or it is short of CPU. Two candidates in one term
-	// split the vote, and Raft then waits for its own timeouts.
+	// campaignGracePeriod is the time for which other voters wait for a node that has started a
+	// campaign but has not yet raised its term, because its disk is slow or it is short of CPU. Two
+	// candidates in one term split the vote, and Raft then waits for its own timeouts.
 	campaignGracePeriod = 300 * time.Millisecond
 )
 
@@ -62,7 +62,7 @@ type Electorate struct {
 	// campaign.
 	Attempted    bool
 	SinceAttempt time.Duration
-	// Agreed is how long a majority has agreed that the leader is dead.
+	// Agreed is the time for which a majority has agreed that the leader is dead.
 	Agreed time.Duration
 	// Jitter is a random number in [0, 1). It stays the same while Agreed grows.
 	Jitter float64

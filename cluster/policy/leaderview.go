@@ -15,7 +15,7 @@ const (
 	// fsync can keep a healthy leader silent for longer, so silence alone is not enough to suspect
 	// it.
 	SilentAfter = 600 * time.Millisecond
-	// MuteAfter is how long pings must go unanswered.
+	// MuteAfter is the time for which pings must go unanswered.
 	MuteAfter = 300 * time.Millisecond
 	// WellAnswered is the min fraction of gossip probes that a well-connected node answers.
 	WellAnswered = 0.8
@@ -69,8 +69,8 @@ type Sight struct {
 	// Silent is the age of the last Raft contact. Heard is false if there has been no contact.
 	Silent time.Duration
 	Heard  bool
-	// Mute is how long all pings have gone unanswered. It is 0 after an answer, and if no ping was
-	// sent.
+	// Mute is the time for which all pings have gone unanswered. It is 0 after an answer, and if no
+	// ping was sent.
 	Mute time.Duration
 	// Answered is the fraction of recent gossip probes that the leader answered. OthersAnswer is
 	// set if this node and the well-connected voters form a majority without the leader.

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// transferThreshold is how long a command must be pending before the leader counts as degraded. A
-	// disk stall of one second does not reach it.
+	// transferThreshold is the time for which a command must be pending before the leader counts as
+	// degraded. A disk stall of one second does not reach it.
 	transferThreshold = 2 * time.Second
 	// minLeaderDuration is the min time that a node leads before a transfer, so that leadership does
 	// not keep rotating while all nodes are degraded.
@@ -24,7 +24,8 @@ const (
 
 // Tenure holds a leader's measurements of itself and of the other voters.
 type Tenure struct {
-	// Leading is how long the node has led. Waiting is the age of its oldest in-flight command.
+	// Leading is the time since the node became leader. Waiting is the age of its oldest in-flight
+	// command.
 	Leading, Waiting time.Duration
 	// Append is the append latency of the leader's log.
 	Append time.Duration

@@ -19,7 +19,7 @@ import (
 const (
 	// Large is the size in bytes from which a state must be rebuilt exclusively.
 	Large = 8 << 20
-	// window is the number of versions that one Verify call covers. turn is the number of large
+	// window is the number of versions that one Verify call covers. batchContents is the number of large
 	// contents that it rebuilds before it lets other callers in.
 	window        = 64
 	batchContents = 8
@@ -217,7 +217,7 @@ func anyLarge(v GateView, id hawser.AgentID, numbers []uint64) (bool, error) {
 	return false, nil
 }
 
-// splitBatches splits numbers into batches of at most turn contents. Consecutive versions that share a
+// splitBatches splits numbers into batches of at most batchContents contents. Consecutive versions that share a
 // content, such as rollbacks, count only once.
 func splitBatches(v GateView, id hawser.AgentID, numbers []uint64) (all [][]uint64, err error) {
 	var last table.Place

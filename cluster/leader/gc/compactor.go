@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// compactCheckInterval is how often a Compactor checks the store.
+	// compactCheckInterval is the interval at which a Compactor checks the store.
 	compactCheckInterval = 3 * time.Second
 	// A Compactor compacts pieceBytes at a time, and then sleeps piecePauseFactor times as long as the
 	// piece took. It therefore uses a quarter of one core.

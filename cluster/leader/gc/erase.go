@@ -16,7 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// eraseInterval is how often the janitor scans for the contents of versions that a user removed.
+// eraseInterval is the interval at which the janitor scans for the contents of versions that a user
+// removed.
 const eraseInterval = 10 * time.Second
 
 // maxStuck is the max number of unerasable runs that the janitor remembers.

@@ -24,13 +24,13 @@ const (
 	// retainedEvents and eventTTL are the retention limits of events, by count and by age.
 	retainedEvents = 1_000_000
 	eventTTL       = time.Hour
-	// expireInterval is how often the janitor checks uploads, tombstones and events.
+	// expireInterval is the interval at which the janitor checks uploads, tombstones and events.
 	expireInterval = time.Minute
-	// uploadTTL is how long an upload may be idle. tombstoneTTL is how long the tombstone with a
-	// deleted agent's counters is kept. Both are in cluster time.
+	// uploadTTL is the time for which an upload may be idle. tombstoneTTL is the time for which the
+	// tombstone with a deleted agent's counters is kept. Both are in cluster time.
 	uploadTTL    = 10 * time.Minute
 	tombstoneTTL = 30 * 24 * time.Hour
-	// trashTTL is how long a deleted agent can be restored, unless the disks are full.
+	// trashTTL is the time for which a deleted agent can be restored, unless the disks are full.
 	trashTTL = 7 * 24 * time.Hour
 	// tombstoneBatchSize is the max number of tombstones or trashed agents that one command removes.
 	tombstoneBatchSize = 256

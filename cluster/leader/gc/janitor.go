@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// tickInterval is how often the janitor checks for work.
+// tickInterval is the interval between two checks for work.
 const tickInterval = time.Second
 
 // view is the part of an *fsm.View that a Janitor reads.

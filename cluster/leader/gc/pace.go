@@ -15,7 +15,7 @@ const (
 	minBatchSize     = 16
 	initialBatchSize = 64
 	maxBatchSize     = 128
-	// batchSizeStep is how much the batch grows after a fast entry.
+	// batchSizeStep is the amount by which the batch grows after a fast entry.
 	batchSizeStep = 32
 	// latencyTolerance is the extra latency, compared with the fastest entry, that an entry may have
 	// before the batch shrinks.

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// passInterval is how often all agents are scanned for versions that retention no longer keeps.
+	// passInterval is the interval at which all agents are scanned for versions that retention no
+	// longer keeps.
 	passInterval = time.Minute
 	// scanAgents is the number of agents scanned per view.
 	scanAgents = 100

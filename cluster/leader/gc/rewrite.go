@@ -191,7 +191,8 @@ const (
 	// minGain is the min number of bytes that a rewrite must free. It is roughly the cost of a log
 	// entry and the records that the entry changes.
 	minGain = 2 << 10
-	// settledAfter is how long an agent must be idle before its newest segment counts as settled.
+	// settledAfter is the time for which an agent must be idle before its newest segment counts as
+	// settled.
 	settledAfter = 30 * time.Second
 	// A settled segment is rewritten if at least 1/settledShare of it can be freed.
 	settledShare = 16

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// sweepInterval is how often a sweeper checks for transactions past their deadline. The deadline
-// itself aborts a transaction; the sweep only records and announces the abort.
+// sweepInterval is the interval at which a sweeper checks for transactions past their deadline. The
+// deadline itself aborts a transaction; the sweep only records and announces the abort.
 const sweepInterval = 100 * time.Millisecond
 
 // fullSweep is the number of checks between two full scans. The other checks start where the last

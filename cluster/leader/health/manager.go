@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// checkInterval is how often the loop re-evaluates all instances.
+	// checkInterval is the interval at which the loop re-evaluates all instances.
 	checkInterval = time.Second
 	// flushPause is the pause between two proposals. Each proposal holds at most maxChanges
 	// changes.
@@ -30,7 +30,8 @@ const (
 	// lockBatchSize is the number of reports or agents processed per lock acquisition. It bounds how
 	// long OnApplied, and therefore the response to every command, waits for the lock.
 	lockBatchSize = 64
-	// listCacheTTL is how long the sorted names of a listing are cached for its later pages.
+	// listCacheTTL is the time for which the sorted names of a listing are cached for its later
+	// pages.
 	listCacheTTL = time.Minute
 )
 

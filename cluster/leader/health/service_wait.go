@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// LongWait is how long an owner must wait for a service before the wait raises a signal.
+// LongWait is the time for which an owner must wait for a service before the wait raises a signal.
 const LongWait = 30 * time.Second
 
 // IsServiceWait reports whether [hawser.HealthReport.WaitsFor] describes a failure of another system.
