@@ -20,7 +20,7 @@ func All() []Mutant {
 			Name: "leader-unconfirmed", Defect: "a leader that may be deposed reads without asking a majority",
 			By:     []string{"revisions follow real time", "linearizable"},
 			File:   "cluster/readindex/round.go",
-			Change: []string{"if err := x.poll(ctx, ready, patience, confirmed); err != nil {", "if err := error(nil); confirmed == nil && err != nil {"},
+			Change: []string{"if err := x.poll(ctx, ready, hedgeAfter, confirmed); err != nil {", "if err := error(nil); confirmed == nil && err != nil {"},
 			// A partitioned leader steps down before another one is elected.
 			Faults: []string{"pause-leader"},
 		},
