@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// filesPerMessage is the number of a manifest's files per message.
+// filesPerMessage is the max number of a manifest's files per message.
 const filesPerMessage = 4096
 
 // SendManifest answers a Checkpoint call with a manifest of s. Errors carry
@@ -54,8 +54,8 @@ func (s *Source) SendFile(req *peerpb.ReadCheckpointRequest, stream grpc.ServerS
 	})
 }
 
-// AskManifest calls Checkpoint and returns the manifest, whose own sum it has
-// verified, and nothing else.
+// AskManifest calls Checkpoint and returns the manifest. It verifies only the manifest's own
+// checksum; the caller must validate the contents.
 func AskManifest(ctx context.Context, peer peerpb.PeerClient, id string, minIndex uint64, preparing func(prepared, total int64)) (*Manifest, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -93,7 +93,7 @@ func AskManifest(ctx context.Context, peer peerpb.PeerClient, id string, minInde
 	return m, nil
 }
 
-// add takes up files, out of count in all.
+// add appends files to the manifest, which is declared to have count files in total.
 func (m *Manifest) add(files []*peerpb.CheckpointFile, count int) error {
 	if len(files) == 0 || len(m.Files)+len(files) > count {
 		return fmt.Errorf("the list has %d more files after %d of %d", len(files), len(m.Files), count)
@@ -107,7 +107,7 @@ func (m *Manifest) add(files []*peerpb.CheckpointFile, count int) error {
 	return nil
 }
 
-// AskFile calls ReadCheckpoint and hands what comes to take.
+// AskFile calls ReadCheckpoint and passes each chunk to take.
 func AskFile(ctx context.Context, peer peerpb.PeerClient, id, file string, offset int64, take func([]byte) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -129,7 +129,7 @@ func AskFile(ctx context.Context, peer peerpb.PeerClient, id, file string, offse
 	}
 }
 
-// cause prefers why ctx ended to what the transport makes of it.
+// cause returns ctx's cause if ctx is done, and otherwise converts the gRPC error.
 func cause(ctx context.Context, err error) error {
 	if why := context.Cause(ctx); why != nil {
 		return why

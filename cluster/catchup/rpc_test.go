@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
-// server answers with a source, and lets a test spoil what it sends.
+// server serves a source, and lets a test corrupt the responses.
 type server struct {
 	peerpb.UnimplementedPeerServer
 	source *Source
@@ -76,8 +76,7 @@ func serve(t *testing.T, n int) (*server, peerpb.PeerClient, content) {
 	return s, peerpb.NewPeerClient(conn), state
 }
 
-// A manifest of more files than fit in one message, and a file from an offset
-// on, come over the wire as they are.
+// A manifest that spans several messages, and a file read from an offset, arrive unchanged.
 func TestRPC_RoundTrip(t *testing.T) {
 	s, client, state := serve(t, filesPerMessage+10)
 	m, err := AskManifest(t.Context(), client, "", 3, func(int64, int64) {})
@@ -93,12 +92,12 @@ func TestRPC_RoundTrip(t *testing.T) {
 	if err != nil || !bytes.Equal(got, state["000001.sst"][777:]) {
 		t.Fatalf("%v, %d bytes", err, len(got))
 	}
-	if err := AskFile(t.Context(), client, m.ID, "000001.sst", 0, func([]byte) error { return errCut }); err != errCut { //nolint:errorlint // it itself
+	if err := AskFile(t.Context(), client, m.ID, "000001.sst", 0, func([]byte) error { return errCut }); err != errCut { //nolint:errorlint // must be the identical error
 		t.Errorf("got %v", err)
 	}
 }
 
-// A list of files that does not add up is refused, however much is declared.
+// An inconsistent list of files is rejected, whatever count it declares.
 func TestRPC_RefusesBadLists(t *testing.T) {
 	for name, spoil := range map[string]func(*peerpb.CheckpointResponse){
 		"wrong sum":         func(r *peerpb.CheckpointResponse) { r.GetHead().Sha256 = make([]byte, 32) },
@@ -125,7 +124,7 @@ func TestRPC_SaysWhyItEnded(t *testing.T) {
 	_, client, _ := serve(t, 3)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errCut)
-	if _, err := AskManifest(ctx, client, "", 0, func(int64, int64) {}); err == nil || !strings.Contains(err.Error(), "cancel") && err != errCut { //nolint:errorlint // it itself
+	if _, err := AskManifest(ctx, client, "", 0, func(int64, int64) {}); err == nil || !strings.Contains(err.Error(), "cancel") && err != errCut { //nolint:errorlint // must be the identical error
 		t.Errorf("got %v", err)
 	}
 }

@@ -20,7 +20,7 @@ func IsServiceWait(waitsFor string) bool {
 	return !slices.Contains([]string{"", "a message", "an answer", "a transaction"}, waitsFor) && !strings.HasPrefix(waitsFor, "the resolution of ")
 }
 
-// WaitState is what the leader knows about an owner's wait for a service.
+// WaitState is the leader's view of an owner's wait for a service.
 type WaitState uint8
 
 const (
