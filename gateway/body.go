@@ -126,9 +126,9 @@ func (s *reservation) end() {
 	}
 }
 
-// bufferSize returns the buffer size for a body of which sent bytes have arrived in the time took.
-// A client first gets one piece, and then its announced length. A slow client gets only twice what
-// it has sent, because otherwise a few slow clients could block other large states for hours.
+// bufferSize returns the buffer size for a body, given the bytes sent so far and the time that they
+// took. A client first gets one piece, and then its announced length. A slow client gets only twice
+// what it has sent, because otherwise a few slow clients could block other large states for hours.
 func bufferSize(sent int, announced int64, took time.Duration) int {
 	if sent >= piece && announced > 0 && (took-ioTimeout).Seconds() < fastUploadTime.Seconds()*float64(sent)/float64(announced) {
 		return int(announced) + 1 // one extra byte to detect EOF

@@ -55,8 +55,9 @@ type cacheEntry struct {
 	expiry       *time.Timer
 }
 
-// read returns a state of size bytes, of which the caller will send n. It calls restore unless the
-// state is cached. An entry is evicted once it has served as many bytes as its size.
+// read returns a state of size bytes. n is the number of bytes that the caller will send. read
+// calls restore unless the state is cached. An entry is evicted once it has served as many bytes as
+// its size.
 func (s *stateCache) read(ctx context.Context, key cacheKey, size, n int64, restore func() (client.Checkpoint, error)) (client.Checkpoint, error) {
 	state, isNew := s.find(key, size, n)
 	switch {

@@ -42,8 +42,8 @@ type Status struct {
 	// empty if there is none. The agent resumes when the outage ends. An outage does not count as a
 	// problem of this process.
 	WaitsFor string `json:"waits_for,omitempty"`
-	// refused is true if the problem is that the store rejects saves. Another process would have
-	// the same problem.
+	// refused is true if the problem comes from the store rejecting saves. Another process would
+	// have the same problem.
 	refused bool
 	// hangs is true if a step shows no progress.
 	hangs bool
@@ -229,7 +229,7 @@ func (v *statusTracker) stall(reason string) (steps uint64) {
 	return v.status.Steps
 }
 
-// outageProbeTime is how long a retried step may take to find out that the outage continues.
+// outageProbeTime is the time that a retried step gets to find out that the outage continues.
 const outageProbeTime = time.Minute
 
 // isStalledLocked reports whether an outage prevents steps from completing.

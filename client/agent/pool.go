@@ -34,8 +34,8 @@ type Pool[S any] struct {
 	// New returns the configuration and the step of the named agent. The pool determines the Name,
 	// TTL and Priority. Required.
 	New func(name string) (Config[S], Step[S])
-	// TTL is how soon the other members notice that this process is gone and take over its agents.
-	// If zero, hawser.DefaultTTL is used.
+	// TTL is the time after which the other members notice that this process is gone and take over
+	// its agents. If zero, hawser.DefaultTTL is used.
 	TTL time.Duration
 	// OnError is called when an agent's run fails. The agent is restarted after 1 s, with a backoff
 	// of up to a minute. OnError must not block.
@@ -45,11 +45,12 @@ type Pool[S any] struct {
 }
 
 const (
-	// rebalanceInterval is how often a member checks that it runs its share. A membership change
-	// triggers a check at once. While a member has too few agents, it checks again after
+	// rebalanceInterval is the time between a member's checks that it runs its share. A membership
+	// change triggers a check at once. While a member has too few agents, it checks again after
 	// minRebalanceInterval, with backoff.
 	rebalanceInterval, minRebalanceInterval = 2 * time.Second, 50 * time.Millisecond
-	// cleanupInterval is how often a member checks for agents that it no longer needs to hold.
+	// cleanupInterval is the time between a member's checks for agents that it no longer needs to
+	// hold.
 	cleanupInterval = 30 * time.Second
 	// firstRetry is the pause after an agent's first failure, and maxRetry is the longest pause.
 	firstRetry, maxRetry = time.Second, time.Minute

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// reportInterval is how often an instance reports its health.
+	// reportInterval is the time between an instance's health reports.
 	reportInterval = time.Second
-	// anomalyWindow is how long an anomaly stays in the reports.
+	// anomalyWindow is the time for which an anomaly stays in the reports.
 	anomalyWindow = 10 * time.Minute
 )
 
@@ -125,7 +125,7 @@ func (r *runner[S]) recordBadVersion(ctx context.Context, e Event) {
 const noteTimeout = 2 * time.Second
 
 const (
-	// sendInterval is how often the detector's new metric sets are sent to the cluster.
+	// sendInterval is the interval for sending the detector's new metric sets to the cluster.
 	sendInterval = 250 * time.Millisecond
 	// maxUnsent limits the metric sets that wait to be sent. The cluster keeps no more than this
 	// either.

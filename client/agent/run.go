@@ -79,12 +79,13 @@ type Config[S any] struct {
 	// Interval is the longest time that completed steps stay unsaved. If zero, it is 5 minutes.
 	// They are saved even while a later step is still running.
 	Interval time.Duration
-	// TTL is how long the claim outlives this process. If zero, hawser.DefaultTTL is used.
+	// TTL is the time by which the claim outlives this process. If zero, hawser.DefaultTTL is used.
 	TTL time.Duration
 	// Priority ranks this instance among the instances that wait for the agent. Higher values go
 	// first.
 	Priority int32
-	// Grace is how long a step may continue after Run's context ends. If zero, it is 5 seconds.
+	// Grace is the time that a step gets to finish after Run's context ends. If zero, it is 5
+	// seconds.
 	Grace time.Duration
 
 	// StepLimit is how long a step may run, excluding waits for messages, before [HealthHandler]

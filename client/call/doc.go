@@ -17,7 +17,7 @@
 //   - [ClassPermanent]: the policy does not retry.
 //   - [ClassTransient]: the call was not executed. The policy retries after a pause that doubles, with jitter.
 //   - [ClassUnknown]: the call may have been executed. The policy retries, after the plain pause,
-//     only if the caller says that the call is [Idempotent].
+//     only if the caller marks the call as [Idempotent].
 //
 // An unmarked error gets the class of its HTTP status or gRPC code, and is otherwise unknown. The
 // pause is at least as long as the target requests with Retry-After, up to [Config].MaxDelay.

@@ -12,7 +12,7 @@
 //
 // # How it works
 //
-// An instance claims the agent service/instance and saves its address there, so nobody else can
+// An instance claims the agent service/instance and saves its address there, so no other process can
 // change the address. The claim shows that the instance is alive. The claim's heartbeats carry load
 // and health to the cluster's leader, and write no log entry (see docs/resilience.md).
 //

@@ -49,7 +49,7 @@ type finding struct {
 func (f finding) encode() []byte {
 	data, err := json.Marshal(f)
 	if err != nil {
-		panic(err) // a number and two texts can be encoded
+		panic(err) // encoding a number and two strings cannot fail
 	}
 	return data
 }
@@ -57,7 +57,7 @@ func (f finding) encode() []byte {
 // plan is the state of the planner: how many questions it has asked.
 type plan struct{ Asked int }
 
-// ask asks the next question of the next worker.
+// ask sends the next question to the next worker.
 func ask(_ context.Context, t *agent.Turn[plan]) error {
 	if t.State.Asked == questions {
 		return agent.Done
@@ -71,9 +71,8 @@ func ask(_ context.Context, t *agent.Turn[plan]) error {
 // desk is the state of a worker: how many questions it has answered.
 type desk struct{ Answered int }
 
-// study answers a question. The model is asked by an effect: a worker that dies
-// between its answer and the next save gets the same answer when the step is done
-// again, and the model is not asked twice.
+// study answers a question. The model call is an effect, so a worker that dies before its next save
+// gets the recorded answer when the step is repeated. The model is not called twice.
 func study(model func(ctx context.Context, key, question string) (string, error)) agent.Step[desk] {
 	return func(ctx context.Context, t *agent.Turn[desk]) error {
 		m, err := t.Message(ctx)
@@ -109,7 +108,7 @@ func (r report) text() string {
 	return b.String()
 }
 
-// write adds an answer to the report, until it has all.
+// write adds an answer to the report, and finishes when it has all answers.
 func write(ctx context.Context, t *agent.Turn[report]) error {
 	if len(t.State.Findings) == questions {
 		return agent.Done
@@ -127,7 +126,7 @@ func write(ctx context.Context, t *agent.Turn[report]) error {
 	return nil
 }
 
-// standIn is the model: it always says the same.
+// standIn simulates a model with deterministic answers.
 func standIn(_ context.Context, _, question string) (string, error) {
 	return fmt.Sprintf("(%d letters were asked.)", len(question)), nil
 }
@@ -152,7 +151,7 @@ func crew() []string {
 	return all
 }
 
-// gather makes the agents that are not there: messages need somebody to be sent to.
+// gather creates any missing agents, because a message needs an existing recipient.
 func gather(ctx context.Context, c *client.Client) error {
 	for _, name := range crew() {
 		_, err := c.Agent(name).Save(ctx, []byte("{}"), client.ExpectVersion(0))
@@ -163,8 +162,8 @@ func gather(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// superviseAll runs each agent as a process, and brings back those that fail, until
-// the writer is done; then it prints the report.
+// superviseAll runs each agent as a process and restarts failed ones until the writer finishes. It
+// then prints the report.
 func superviseAll(ctx context.Context, c *client.Client, program string) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -176,7 +175,7 @@ func superviseAll(ctx context.Context, c *client.Client, program string) error {
 	for i, name := range crew() {
 		all.Go(func() {
 			if errs[i] = supervise(ctx, c, program, name); errs[i] != nil || name == writer {
-				stop() // the others are not needed any more, or wait for this one in vain
+				stop() // the others are no longer needed, or would wait forever for this one
 			}
 		})
 	}
@@ -202,7 +201,7 @@ func supervise(ctx context.Context, c *client.Client, program, name string) erro
 	if err != nil {
 		return err
 	}
-	defer func() { _ = child.Close() }() //nolint:contextcheck // it ends the process also after ctx has ended
+	defer func() { _ = child.Close() }() //nolint:contextcheck // must stop the process even after ctx has ended
 	fmt.Fprintf(os.Stderr, "%s is process %d\n", name, child.PID())
 	return recovery.Supervise(ctx, recovery.Config{Agent: name, Client: c, Subject: child, StableFor: 1})
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// maxAnswer bounds what a model says.
+// maxAnswer limits the size of a model's answer.
 const maxAnswer = 1 << 20
 
-// model is the one at MODEL_URL, or the stand-in.
+// model returns the model at MODEL_URL, or the stand-in.
 func model() func(ctx context.Context, key, question string) (string, error) {
 	address := os.Getenv("MODEL_URL")
 	if address == "" {
@@ -25,7 +25,7 @@ func model() func(ctx context.Context, key, question string) (string, error) {
 	}
 	policy, err := call.New(call.Config{})
 	if err != nil {
-		panic(err) // the defaults make sense
+		panic(err) // the defaults are valid
 	}
 	c := &http.Client{Transport: policy.Transport(nil)}
 	return func(ctx context.Context, key, question string) (string, error) {

@@ -17,17 +17,16 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// maxReceipt bounds what a bank says.
+// maxReceipt limits the size of a bank's response.
 const maxReceipt = 1 << 10
 
-// bank charges once for each idempotency key, as payment services do. It counts what
-// it is asked for.
+// bank charges once for each idempotency key, as payment services do. It counts its requests.
 type bank struct {
 	mu       sync.Mutex
-	receipts map[string]string // by key; guarded by mu, as what follows
+	receipts map[string]string // by key; mu guards this and the fields below
 	asked    map[string]int    // by key
-	charged  map[string]int    // by order: how often
-	takes    time.Duration     // to answer
+	charged  map[string]int    // number of charges, by order
+	takes    time.Duration     // response time
 }
 
 func newBank() *bank {
@@ -47,7 +46,7 @@ func (b *bank) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, b.receipts[key])
 }
 
-// openBank opens a bank in this process. It says at the end what it has done.
+// openBank starts a bank in this process. done prints a summary of its charges.
 func openBank() (address string, done func(), err error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -72,12 +71,12 @@ func openBank() (address string, done func(), err error) {
 	}, nil
 }
 
-// bankAt is the bank with this address. Until it has answered, nobody knows
-// whether it has charged.
+// bankAt returns a client for the bank at address. Until the bank responds, it is unknown whether
+// it has charged.
 func bankAt(address string) func(ctx context.Context, key string, o order) ([]byte, error) {
 	policy, err := call.New(call.Config{})
 	if err != nil {
-		panic(err) // the defaults make sense
+		panic(err) // the defaults are valid
 	}
 	c := &http.Client{Transport: policy.Transport(nil)}
 	return func(ctx context.Context, key string, o order) ([]byte, error) {

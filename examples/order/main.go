@@ -31,8 +31,7 @@ import (
 	"github.com/hawserdb/hawser/client/recovery"
 )
 
-// The agents. The customer places orders, the clerk has each decided by the other
-// three.
+// The agents. The customer places orders, and the clerk asks the other three to decide each one.
 const (
 	customerName = "order/customer"
 	clerkName    = "order/clerk"
@@ -43,20 +42,20 @@ const (
 
 const (
 	orders = 30
-	// timeLimit is how long the three have to decide on an order.
+	// timeLimit is the time that the three agents get to decide on an order.
 	timeLimit = 10 * time.Second
-	// credit is the highest price in EUR at which an order is taken.
+	// credit is the highest accepted price of an order, in EUR.
 	credit = 100
 )
 
-// initialStock is what there is to sell.
+// initialStock lists the items for sale.
 var initialStock = stock{Left: map[string]int{"rope": 20, "anchor": 8}}
 
 type order struct {
 	ID    string `json:"id"`
 	Item  string `json:"item"`
 	Count int    `json:"count"`
-	Price int    `json:"price"` // of all, in EUR
+	Price int    `json:"price"` // total, in EUR
 }
 
 // nth is the nth order of the customer, from 1.
@@ -71,7 +70,7 @@ func nth(n int) order {
 	return o
 }
 
-// outcome is what became of an order.
+// outcome is the result of an order.
 type outcome struct {
 	Order   order  `json:"order"`
 	Receipt string `json:"receipt,omitempty"`
@@ -81,12 +80,12 @@ type outcome struct {
 func encode(v any) []byte {
 	data, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // numbers, times and texts can be encoded
+		panic(err) // encoding numbers, times and strings cannot fail
 	}
 	return data
 }
 
-// customer places orders, and notes what becomes of them.
+// customer places orders and records their outcomes.
 type customer struct {
 	Placed   int       `json:"placed"`
 	Outcomes []outcome `json:"outcomes"`
@@ -113,20 +112,20 @@ func buy(ctx context.Context, t *agent.Turn[customer]) error {
 	return nil
 }
 
-// clerk has orders decided, one at a time.
+// clerk runs a transaction for each order, one at a time.
 type clerk struct {
 	// Current is the order that is being decided.
 	Current *attempt `json:"current,omitempty"`
 }
 
-// attempt is all that makes a transaction the same one when it is begun again.
+// attempt holds the fields that identify a transaction when it is retried.
 type attempt struct {
 	Order    order     `json:"order"`
 	Deadline time.Time `json:"deadline"`
 }
 
-// take takes an order in one step, and has it decided in the next. What is saved
-// between them is what another process needs to go on with the same transaction.
+// take receives an order in one step, and runs its transaction in the next. The save between the
+// steps lets another process resume the same transaction.
 func take(c *client.Client) agent.Step[clerk] {
 	return func(ctx context.Context, t *agent.Turn[clerk]) error {
 		if t.State.Current == nil {
@@ -149,7 +148,7 @@ func take(c *client.Client) agent.Step[clerk] {
 			return err
 		}
 		if refused == "" {
-			t.Send(paymentName, nil) // there is something to charge
+			t.Send(paymentName, nil) // wake the payment agent
 		} else {
 			t.Send(customerName, encode(outcome{Order: o, Refused: refused}))
 		}
@@ -158,8 +157,8 @@ func take(c *client.Client) agent.Step[clerk] {
 	}
 }
 
-// decide begins the transaction of an order, or joins it, and returns why the order
-// was refused, "" if it was taken.
+// decide starts or joins the transaction of an order. It returns the reason if the order was
+// refused, and "" if it was accepted.
 func decide(ctx context.Context, c *client.Client, a attempt) (refused string, err error) {
 	txn := client.Txn{ID: a.Order.ID, Deadline: a.Deadline}
 	for _, name := range []string{bookName, stockName, paymentName} {
@@ -170,8 +169,8 @@ func decide(ctx context.Context, c *client.Client, a attempt) (refused string, e
 		return aborted.Txn.Reason, nil
 	}
 	if errors.Is(err, hawser.ErrRequestExpired) {
-		// It was over before its deadline, or was never begun. If it was committed, the
-		// book has the order.
+		// The transaction ended before its deadline or never started. If it committed, the book has
+		// the order.
 		found, err := client.RestoreJSON[book](ctx, c.Agent(bookName))
 		if _, taken := found.Orders[a.Order.ID]; err != nil || taken {
 			return "", err
@@ -181,7 +180,7 @@ func decide(ctx context.Context, c *client.Client, a attempt) (refused string, e
 	return "", err
 }
 
-// asked is the order that a transaction is about.
+// asked returns the order in a transaction's request.
 func asked(req client.TxnRequest) (o order, err error) {
 	if err = json.Unmarshal(req.Payload, &o); err != nil || o.Count < 1 {
 		err = client.VoteNo("that is no order")
@@ -189,7 +188,7 @@ func asked(req client.TxnRequest) (o order, err error) {
 	return o, err
 }
 
-// book has the orders that were taken.
+// book holds the accepted orders.
 type book struct {
 	Orders map[string]order `json:"orders"`
 }
@@ -209,7 +208,7 @@ func (b *book) prepare(req client.TxnRequest) error {
 	return nil
 }
 
-// stock is how many of each item there are.
+// stock holds the remaining quantity of each item.
 type stock struct {
 	Left map[string]int `json:"left"`
 }
@@ -226,7 +225,7 @@ func (s *stock) prepare(req client.TxnRequest) error {
 	return nil
 }
 
-// payment has what is to be charged, and what was.
+// payment holds the pending and the completed charges.
 type payment struct {
 	Due  []order   `json:"due"`
 	Paid []outcome `json:"paid"`
@@ -244,13 +243,12 @@ func (p *payment) prepare(req client.TxnRequest) error {
 	return nil
 }
 
-// charge charges what is due: orders that are committed, and no others. What the bank
-// says is an effect under the order's id, so that a process that dies in between does
-// not have it charged twice.
+// charge charges the committed orders, and no others. The bank call is an effect with the order's
+// id, so a crash in between does not charge the order twice.
 func charge(bank func(ctx context.Context, key string, o order) ([]byte, error)) agent.Step[payment] {
 	return func(ctx context.Context, t *agent.Turn[payment]) error {
 		if len(t.State.Due) == 0 {
-			_, err := t.Message(ctx) // meanwhile transactions go on
+			_, err := t.Message(ctx) // transactions can run during this wait
 			return err
 		}
 		o := t.State.Due[0]
@@ -273,7 +271,7 @@ func idle[S any](ctx context.Context, t *agent.Turn[S]) error {
 	return err
 }
 
-// takesPart makes a participant of a function that changes a state, or votes no.
+// takesPart turns a function that changes a state or votes no into a participant.
 func takesPart[S any](prepare func(*S, client.TxnRequest) error) agent.Participant[S] {
 	return agent.Participant[S]{Prepare: func(_ context.Context, s *S, req client.TxnRequest) (*S, error) {
 		return s, prepare(s, req)
@@ -300,8 +298,7 @@ func run(ctx context.Context, c *client.Client, name string) error {
 
 var shop = []string{customerName, clerkName, bookName, stockName, paymentName}
 
-// open makes the agents that are not there: messages and transactions need somebody
-// to be for.
+// open creates any missing agents, because messages and transactions need existing agents.
 func open(ctx context.Context, c *client.Client) error {
 	for _, name := range shop {
 		state := []byte("{}")
@@ -316,8 +313,8 @@ func open(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// superviseAll runs each agent as a process, and brings back those that fail, until
-// the customer knows of all orders; then it prints what became of them.
+// superviseAll runs each agent as a process and restarts failed ones until the customer has all
+// outcomes. It then prints them.
 func superviseAll(ctx context.Context, c *client.Client, program string) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -338,7 +335,7 @@ func superviseAll(ctx context.Context, c *client.Client, program string) error {
 	for i, name := range shop {
 		all.Go(func() {
 			if errs[i] = supervise(ctx, c, program, name, bank); errs[i] != nil || name == customerName {
-				stop() // the others are not needed any more
+				stop() // the others are no longer needed
 			}
 		})
 	}
@@ -355,7 +352,7 @@ func supervise(ctx context.Context, c *client.Client, program, name, bank string
 	if err != nil {
 		return err
 	}
-	defer func() { _ = child.Close() }() //nolint:contextcheck // it ends the process also after ctx has ended
+	defer func() { _ = child.Close() }() //nolint:contextcheck // must stop the process even after ctx has ended
 	fmt.Fprintf(os.Stderr, "%s is process %d\n", name, child.PID())
 	return recovery.Supervise(ctx, recovery.Config{Agent: name, Client: c, Subject: child, StableFor: 1})
 }

@@ -21,13 +21,12 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// maxKills has the shop come to an end on a slow machine, too.
+// maxKills lets the shop finish even on a slow machine.
 const maxKills = 15
 
-// Claim: while the processes of the shop are killed all the time, every order is in the
-// book, taken from the stock and due or paid, or nothing of that, at every revision; at
-// the end each order that was taken is charged once, and no other one is. Method: a bank
-// that counts, and cuts of the three agents.
+// Claim: while the shop's processes are killed repeatedly, at every revision each order is either
+// in the book, deducted from the stock and due or paid, or none of these. In the end each accepted
+// order is charged once, and no other is. Method: a bank that counts, and cuts of the three agents.
 func TestOrder_AllOrNone(t *testing.T) {
 	testutil.Long(t)
 	f := fleet.Start(t, 3)
@@ -130,8 +129,8 @@ func checkShop(t *testing.T, c *client.Client, at map[string]uint64) book {
 	return orders
 }
 
-// checkEnd compares what the customer was told with the agents and the bank, and
-// returns how many orders were taken.
+// checkEnd compares the customer's outcomes with the agents and the bank, and returns the number of
+// accepted orders.
 func checkEnd(t *testing.T, c *client.Client, b *bank) int {
 	t.Helper()
 	taken := checkShop(t, c, map[string]uint64{}).Orders
@@ -163,8 +162,8 @@ func checkEnd(t *testing.T, c *client.Client, b *bank) int {
 	return len(taken)
 }
 
-// Claim: an order whose time is over before it was begun is refused, one that was
-// committed before is not.
+// Claim: an order whose deadline passed before it started is refused, unless it was already
+// committed.
 func TestOrder_TooLate(t *testing.T) {
 	c := hawsertest.Start(t)
 	if err := open(t.Context(), c); err != nil {

@@ -3,12 +3,12 @@
 
 // Payment is an agent that pays once, even if its process dies:
 //
-//	go run ./examples/payment bank                  # counts what it is asked for
+//	go run ./examples/payment bank                  # counts its requests
 //	go run ./examples/payment buy order-1 --die     # dies after the call, before it is recorded
-//	go run ./examples/payment buy order-1           # goes on
+//	go run ./examples/payment buy order-1           # resumes
 //
 // The bank recognises a duplicate call by its key, as payment services do. With --ask the agent
-// does not rely on that. After a crash it does not call the bank again, and stops until somebody
+// does not rely on that. After a crash it does not call the bank again, and stops until an operator
 // records whether it paid (hawser effect resolve).
 package main
 
@@ -28,7 +28,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// address is where the bank listens; agents find another one by BANK_URL.
+// address is where the bank listens. BANK_URL points agents to a different bank.
 const address = "127.0.0.1:7499"
 
 func main() {
@@ -85,7 +85,7 @@ func charge(ctx context.Context, key string) ([]byte, error) {
 	req.Header.Set("Idempotency-Key", key)
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return nil, err // nobody knows whether it was paid
+		return nil, err // the outcome of the payment is unknown
 	}
 	defer func() { _ = resp.Body.Close() }()
 	return io.ReadAll(resp.Body)
@@ -101,7 +101,7 @@ func buy(ctx context.Context, order string, policy hawser.EffectPolicy, die bool
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	own, err := c.Agent("buyer").Claim(ctx, client.TTL(time.Second)) // after a crash: as soon as the claim before has ended
+	own, err := c.Agent("buyer").Claim(ctx, client.TTL(time.Second)) // after a crash, this waits until the previous claim expires
 	if err != nil {
 		return err
 	}

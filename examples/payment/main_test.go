@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// processVariable has the test's program be the example.
+// processVariable makes the test binary run the example instead of the tests.
 const processVariable = "PAYMENT_PROCESS"
 
 func TestMain(m *testing.M) {
@@ -26,10 +26,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// Claim: a process that dies between the call and its record has paid once. Under the
-// policy ask the bank sees one request, however often the agent comes back, and
-// somebody who has found the payment there lets it go on; under retry it sees a second
-// one with the same key, and pays nothing for it.
+// Claim: a process that dies between the call and its record has paid once. With the policy ask,
+// the bank sees one request however often the agent restarts, and resolving the effect lets the
+// agent resume. With retry, the bank sees a second request with the same key and does not pay
+// again.
 func TestPayment_DiesAfterTheCall(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1)
 	b := &bank{receipts: map[string]string{}}

@@ -105,16 +105,16 @@ func (r *rig) stop() (err error) {
 	return err
 }
 
-// found is what a wallet and the account of its name begin with.
-const found = 1000
+// initialBalance is the starting balance of a wallet and of the account with its name.
+const initialBalance = 1000
 
 func (r *rig) create(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		if _, err := client.SaveJSON(t.Context(), r.client.Agent(name), wallet{found}); err != nil {
+		if _, err := client.SaveJSON(t.Context(), r.client.Agent(name), wallet{initialBalance}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.pool.Exec(t.Context(), "INSERT INTO accounts VALUES ($1, $2)", name, found); err != nil {
+		if _, err := r.pool.Exec(t.Context(), "INSERT INTO accounts VALUES ($1, $2)", name, initialBalance); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -135,8 +135,8 @@ func (r *rig) balances(t *testing.T, name string) (inWallet, inAccount int64) {
 
 func (r *rig) want(t *testing.T, name string, moved int64) {
 	t.Helper()
-	if inWallet, inAccount := r.balances(t, name); inWallet != found+moved || inAccount != found-moved {
-		t.Errorf("the wallet has %d and the account %d, want %d and %d", inWallet, inAccount, found+moved, found-moved)
+	if inWallet, inAccount := r.balances(t, name); inWallet != initialBalance+moved || inAccount != initialBalance-moved {
+		t.Errorf("the wallet has %d and the account %d, want %d and %d", inWallet, inAccount, initialBalance+moved, initialBalance-moved)
 	}
 }
 
@@ -172,7 +172,7 @@ func (r *rig) settled(t *testing.T, txn string) {
 	})
 }
 
-// owned waits until somebody owns a wallet.
+// owned waits until a wallet has an owner.
 func (r *rig) owned(t *testing.T, name string) {
 	t.Helper()
 	eventually(t, name+" is owned", func() bool {
@@ -199,10 +199,9 @@ func (r *rig) transact(t *testing.T, txn, name string, timeout time.Duration, de
 	return err
 }
 
-// Claim: whenever the owner of a wallet dies or stands still in a transfer, the
-// next owner brings it to its end, in both places or in neither; who stood still
-// does no harm when it goes on, and works again when the wallet is its own again.
-// Method: real processes and signals at the statements of SQL, and after the vote.
+// Claim: whenever a wallet's owner dies or freezes during a transfer, the next owner completes it
+// in both stores or in neither. A frozen owner does no harm when it resumes, and works again once
+// it regains the wallet. Method: real processes, signaled at SQL statements and after the vote.
 func TestTransfer_SurvivesItsOwner(t *testing.T) {
 	const prepare, commit, rollback = "PREPARE TRANSACTION", "COMMIT PREPARED", "ROLLBACK PREPARED"
 	r := get(t)
@@ -228,8 +227,8 @@ func TestTransfer_SurvivesItsOwner(t *testing.T) {
 	}
 }
 
-// survive has a fault happen to the owner in a transfer, which the initiator
-// aborts if it is to.
+// survive injects a fault into the owner during a transfer. If abort is true, the initiator aborts
+// the transfer.
 func (r *rig) survive(t *testing.T, name string, f fault, abort bool) {
 	t.Helper()
 	r.create(t, name)
@@ -259,7 +258,7 @@ func (r *rig) survive(t *testing.T, name string, f fault, abort bool) {
 	}
 	r.settled(t, txn)
 	r.want(t, name, moved)
-	if f.Signal == syscall.SIGSTOP { // it goes on where it was, and later owns the wallet again
+	if f.Signal == syscall.SIGSTOP { // the process resumes, and later owns the wallet again
 		first.signal(syscall.SIGCONT)
 		time.Sleep(200 * time.Millisecond) // time to do harm
 		second.kill()
@@ -366,8 +365,7 @@ func TestTransfer_SurvivesItsInitiator(t *testing.T) {
 	r.want(t, name, 0)
 }
 
-// Claim: a transfer goes on when the leader of the cluster is killed between the
-// vote and the decision.
+// Claim: a transfer completes if the cluster's leader is killed between the vote and the decision.
 func TestTransfer_SurvivesTheLeader(t *testing.T) {
 	r := get(t)
 	const name = "led"

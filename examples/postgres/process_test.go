@@ -43,8 +43,8 @@ type role struct {
 	Txn string
 }
 
-// fault is when a process dies or stands still: where a statement of SQL begins or
-// has succeeded. Without SQL it is the test that does it, after the vote.
+// fault specifies when a process dies or freezes: before or after an SQL statement. If SQL is
+// empty, the test injects the fault after the vote.
 type fault struct {
 	Signal syscall.Signal
 	SQL    string
@@ -166,7 +166,7 @@ func (s *saboteur) at(sql string, end bool) {
 
 // signalSelf returns when the process is continued after a stop.
 func signalSelf(signal syscall.Signal) {
-	_ = syscall.Kill(os.Getpid(), signal) // it is there
+	_ = syscall.Kill(os.Getpid(), signal) // the process exists
 	time.Sleep(20 * time.Millisecond)     // the signal may come to another thread first
 }
 
@@ -206,7 +206,7 @@ func (r *rig) start(t *testing.T, what role) *process {
 }
 
 func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // at most gone
+	_ = p.cmd.Process.Kill() // it may have exited already
 	<-p.done
 	_ = p.stdin.Close()
 }
@@ -214,7 +214,7 @@ func (p *process) kill() {
 // signal may find the process gone.
 func (p *process) signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 
-// down reports whether the process has ended or stands still.
+// down reports whether the process has exited or is stopped.
 func (p *process) down() bool {
 	select {
 	case <-p.done:

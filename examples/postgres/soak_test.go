@@ -14,7 +14,7 @@ import (
 
 var soakDuration = flag.Duration("soak.duration", 0, "how long TestSoak moves money and kills; 0 skips it")
 
-// soak is what TestSoak harasses.
+// soak holds the processes into which TestSoak injects faults.
 type soak struct {
 	*rig
 	wallets            []string
@@ -22,11 +22,10 @@ type soak struct {
 	faults             map[string]int
 }
 
-// Claim: money is neither made nor lost while owners are killed and frozen,
-// initiators and nodes killed and connections to PostgreSQL cut at random; whenever
-// nothing is under way nothing is prepared. Method: four wallets, which two
-// processes serve and two move money between them and four accounts; every ten
-// seconds all is let come to rest and counted.
+// Claim: money is conserved while owners are killed and frozen, initiators and nodes are killed,
+// and connections to PostgreSQL are cut at random. With no transfer in flight, nothing is prepared.
+// Method: two processes serve four wallets, and two move money between them and four accounts.
+// Every ten seconds the test quiesces and counts.
 func TestSoak(t *testing.T) {
 	if *soakDuration == 0 {
 		t.Skip("SKIPPED: takes its time; try -soak.duration=60s")
@@ -73,7 +72,7 @@ func TestSoak(t *testing.T) {
 func (s *soak) owner() role     { return role{Wallets: s.wallets} }
 func (s *soak) initiator() role { return role{Wallets: s.wallets, Accounts: s.wallets} }
 
-// harass does something bad.
+// harass injects a random fault.
 func (s *soak) harass(t *testing.T) {
 	t.Helper()
 	i := rand.IntN(2)
@@ -112,7 +111,7 @@ func (s *soak) harass(t *testing.T) {
 	}
 }
 
-// rest waits until nothing is under way, and counts.
+// rest waits until no transfer is in flight, and checks the total.
 func (s *soak) rest(t *testing.T) {
 	t.Helper()
 	eventually(t, "all transfers are over", func() bool {
@@ -129,7 +128,7 @@ func (s *soak) rest(t *testing.T) {
 		inWallet, inAccount := s.balances(t, name)
 		total += inWallet + inAccount
 	}
-	if want := int64(len(s.wallets) * 2 * found); total != want {
+	if want := int64(len(s.wallets) * 2 * initialBalance); total != want {
 		t.Fatalf("there are %d in all, want %d", total, want)
 	}
 }

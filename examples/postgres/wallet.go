@@ -24,8 +24,8 @@ type wallet struct {
 	Balance int64 `json:"balance"`
 }
 
-// transfer is what a wallet is asked for: take so much from the account, or, if it
-// is negative, pay so much to it.
+// transfer is a request to a wallet. A positive amount moves money from the account, and a negative
+// amount moves money to it.
 type transfer struct {
 	Account string `json:"account"`
 	Amount  int64  `json:"amount"`
@@ -39,7 +39,7 @@ func (x transfer) task(wallet string) client.TxnTask {
 	return client.TxnTask{Agent: wallet, Payload: payload}
 }
 
-// setup makes the tables, and an account with something to move.
+// setup creates the tables and an account with an initial balance.
 func setup(ctx context.Context, pool *pgxpool.Pool) error {
 	if err := pgtxn.Setup(ctx, pool); err != nil {
 		return err
@@ -50,12 +50,11 @@ func setup(ctx context.Context, pool *pgxpool.Pool) error {
 	return err
 }
 
-// ttl is how long a wallet that was killed is nobody's.
+// ttl is the time until a killed owner's wallet can be claimed again.
 const ttl = 2 * time.Second
 
-// serve owns a wallet and takes part for it, again and again until ctx ends:
-// after a pause or a lost connection it waits for its turn to own the wallet like
-// everybody else.
+// serve owns a wallet and takes part in its transactions until ctx ends. After a pause or a lost
+// connection it queues for the wallet again.
 func serve(ctx context.Context, c *client.Client, pool *pgxpool.Pool, name string, logger *slog.Logger) error {
 	for ctx.Err() == nil {
 		claim, err := c.Agent(name).Claim(ctx, client.TTL(ttl))
@@ -66,11 +65,11 @@ func serve(ctx context.Context, c *client.Client, pool *pgxpool.Pool, name strin
 				logger.Warn("goes on", "wallet", name, "error", err)
 			}
 			ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-			_ = claim.Release(ending) // it ends by itself a little later
+			_ = claim.Release(ending) // otherwise the claim expires soon
 			cancel()
 		}
 		select {
-		case <-time.After(100 * time.Millisecond): // what failed at once may do so again
+		case <-time.After(100 * time.Millisecond): // avoid a busy loop after an immediate failure
 		case <-ctx.Done():
 		}
 	}
@@ -91,7 +90,7 @@ func attend(ctx context.Context, c *client.Client, pool *pgxpool.Pool, claim *cl
 	return p.Participate(ctx)
 }
 
-// work changes the account, and returns what becomes of the wallet.
+// work changes the account, and returns the wallet's next state.
 func work(ctx context.Context, agent *client.Agent, tx pgx.Tx, req client.TxnRequest) ([]byte, error) {
 	var x transfer
 	if err := json.Unmarshal(req.Payload, &x); err != nil {

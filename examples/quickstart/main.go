@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Quickstart is an agent that counts. It saves its state after each step and
-// goes on at the next step whenever it is started again, however it ended:
+// Quickstart is an agent that counts. It saves its state after each step, and resumes at the next
+// step whenever it is started again, however it ended:
 //
 //	go run ./cmd/hawser dev --nodes 3      # in another terminal
 //	go run ./examples/quickstart           # kill -9 it, and run it again

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// The agent is killed with SIGKILL in the middle, twice, and goes on each time
-// at the step after the last one that it printed.
+// The agent is killed twice with SIGKILL, and each time resumes at the step after the last one that
+// it printed.
 func TestQuickstart_GoesOnAfterKill(t *testing.T) {
 	program := build.Program(t, ".")
 	cluster := hawsertest.StartCluster(t, 1)

@@ -26,8 +26,7 @@ const (
 	lines = 30
 )
 
-// writeText writes a text of as many words in line n as n says, and returns the
-// lines of the report about it.
+// writeText writes a text whose line n has n words, and returns the lines of the expected report.
 func writeText(t *testing.T) (path string, report []string) {
 	t.Helper()
 	var text strings.Builder
@@ -42,10 +41,9 @@ func writeText(t *testing.T) (path string, report []string) {
 	return path, report
 }
 
-// Claim: the script comes to the right report once, by versions of one more line each,
-// though it is killed, who runs it is killed, and a copy of it goes on after the agent
-// was given to another one: what that copy saves is refused. Method: the script under
-// "hawser agent run" twice.
+// Claim: the script produces the correct report once, with one more line per version. This holds
+// when the script or its runner is killed, and when a stale copy continues after a takeover, whose
+// saves are rejected. Method: the script runs twice under "hawser agent run".
 func TestReader_SurvivesKills(t *testing.T) {
 	testutil.Long(t)
 	f := fleet.Start(t, 3)
@@ -79,7 +77,7 @@ func TestReader_SurvivesKills(t *testing.T) {
 
 	frozen := owner(ctx, t, c, "")
 	stale := running[frozen]
-	freeze(t, stale, syscall.SIGSTOP) // and its script goes on
+	freeze(t, stale, syscall.SIGSTOP) // its script keeps running
 	owner(ctx, t, c, frozen)
 	refused := func(sign func() bool) {
 		for !sign() {
@@ -90,7 +88,7 @@ func TestReader_SurvivesKills(t *testing.T) {
 		}
 	}
 	refused(func() bool { return stale.Child(path) == 0 })
-	freeze(t, stale, syscall.SIGCONT) // it passes on the script's last words
+	freeze(t, stale, syscall.SIGCONT) // it forwards the script's last output
 	refused(func() bool { return strings.Contains(stale.Output(), "fenced") })
 
 	want, reports := strings.Join(report, "")+fmt.Sprintf("in all: %d words\n", lines/7*21+3), 0
@@ -107,7 +105,7 @@ func TestReader_SurvivesKills(t *testing.T) {
 			reports++
 		}
 	}
-	if reports != 1 { // who waited ends with the one that came to the end
+	if reports != 1 { // the standby exits when the owner finishes
 		t.Errorf("%d processes print the report, want one:\n%s", reports, want)
 	}
 	for v, err := range c.Agent(agent).Versions(ctx) {
@@ -121,7 +119,7 @@ func TestReader_SurvivesKills(t *testing.T) {
 	}
 }
 
-// freeze stops one process, without what it has started, or has it go on.
+// freeze stops or resumes one process, without its children.
 func freeze(t *testing.T, p *fleet.Process, signal syscall.Signal) {
 	t.Helper()
 	if err := p.Cmd.Process.Signal(signal); err != nil {

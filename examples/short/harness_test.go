@@ -25,7 +25,7 @@ import (
 	"github.com/hawserdb/hawser/examples/internal/fleet"
 )
 
-// world is what one program runs in: three nodes, and a model that can fail.
+// world is the environment of one program: three nodes and a model that can fail.
 type world struct {
 	*fleet.Fleet
 
@@ -33,7 +33,7 @@ type world struct {
 	client  *client.Client
 	program []string
 	env     []string
-	// busy has the model answer 503; next is its handler for the next request only.
+	// busy makes the model respond with 503. next handles only the next request.
 	busy atomic.Bool
 	next atomic.Pointer[http.HandlerFunc]
 }
@@ -89,7 +89,8 @@ func (w *world) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// once has the model handle the next request in another way. The context ends after that.
+// once overrides the model's handler for the next request. The returned context ends after that
+// request.
 func (w *world) once(handle http.HandlerFunc) context.Context {
 	handled, done := context.WithCancel(w.t.Context())
 	w.next.Store(new(http.HandlerFunc(func(to http.ResponseWriter, r *http.Request) {
@@ -99,7 +100,7 @@ func (w *world) once(handle http.HandlerFunc) context.Context {
 	return handled
 }
 
-// hang has the next request wait until its caller gives up, or release is called.
+// hang blocks the next request until its caller gives up or release is called.
 func (w *world) hang() (over context.Context, release func()) {
 	held, release := context.WithCancel(w.t.Context())
 	return w.once(func(_ http.ResponseWriter, r *http.Request) {
@@ -126,7 +127,7 @@ func (w *world) run(env, command []string) *fleet.Process {
 	return p
 }
 
-// hawser returns the output of a command, which is empty while the cluster is away.
+// hawser returns the output of a command, which is empty while the cluster is down.
 func (w *world) hawser(args ...string) string {
 	cmd := exec.CommandContext(w.t.Context(), w.Hawser, args...)
 	cmd.Env = w.Env()
@@ -155,7 +156,7 @@ func (w *world) until(what string, holds func() bool) {
 
 var counted = regexp.MustCompile(`(?m)^(?:answer from|answer|page|call|moved|notes) (\d+)`)
 
-// numbers returns the number of each line by which a process has told of its work.
+// numbers returns the number in each progress line that a process has printed.
 func numbers(p *fleet.Process) (list []int) {
 	for _, m := range counted.FindAllStringSubmatch(p.Output(), -1) {
 		n, _ := strconv.Atoi(m[1]) // digits
@@ -205,7 +206,7 @@ func (w *world) killLeader() {
 	w.must(w.Nodes.Process(leader).Kill())
 }
 
-// loseMajority takes two of the three nodes away for half a minute.
+// loseMajority stops two of the three nodes for half a minute.
 func (w *world) loseMajority() {
 	for i := range 2 {
 		w.must(w.Nodes.Process(i).Kill())

@@ -23,7 +23,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: after a kill and a state of another shape, the agent goes on from its last good state.
+// Claim: after a kill and an invalid state, the agent resumes from its last valid state.
 func TestState(t *testing.T) {
 	testutil.Long(t)
 	inEachLanguage(t, "state", func(w *world) {
@@ -80,8 +80,8 @@ func (w *world) probe(h healthy, path string) int {
 	return resp.StatusCode
 }
 
-// Claim: a hang shows in the probes and the list, and another process takes over. So it does
-// after a failing check.
+// Claim: a hang shows in the probes and the list, and another process takes over. A failing check
+// has the same effect.
 func TestHealth(t *testing.T) {
 	testutil.Long(t)
 	inEachLanguage(t, "health", func(w *world) {
@@ -104,7 +104,7 @@ func TestHealth(t *testing.T) {
 	})
 }
 
-// Claim: the agent goes on when its owner freezes, and after half a minute without a majority.
+// Claim: the agent resumes after its owner freezes, and after half a minute without a majority.
 func TestHealth_Outages(t *testing.T) {
 	testutil.Long(t)
 	inEachLanguage(t, "health", func(w *world) {
@@ -208,7 +208,7 @@ func TestLanguagesTogether(t *testing.T) {
 	w.until("the wallets have 200", w.have200)
 }
 
-// Claim: the supervisor tells a kill from a hang and from lack of memory, and the work goes on.
+// Claim: the supervisor distinguishes a kill, a hang and lack of memory, and the work resumes.
 func TestRecovery(t *testing.T) {
 	testutil.Long(t)
 	inEachLanguage(t, "recovery", func(w *world) {

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Support is a customer-service agent that runs twice, active and passive: one
-// process answers, the other one keeps up and goes on when the first one dies.
+// Support is a customer-service agent with an active and a passive process. One process answers,
+// and the other follows its state and takes over when the first dies.
 //
 //	go run ./cmd/hawser dev --nodes 3               # in another terminal
 //	go run ./examples/support serve one             # in a second; kill -9 it
@@ -29,18 +29,19 @@ import (
 
 const (
 	desk = "support/desk"
-	// customers are below this name; each has an inbox, for answers.
+	// customers is the prefix of the customers' agents, whose inboxes receive the answers.
 	customers = "support/customer/"
-	// ttl is for how long nobody answers when the active one dies without a word.
+	// ttl is the gap in service after the active process crashes.
 	ttl = time.Second
-	// remembered is how many exchanges of a conversation the model is told.
+	// remembered is the number of earlier exchanges that the model receives.
 	remembered = 5
-	// forgetEvery is after how many answers those of the model leave the journal.
+	// forgetEvery is the number of answers after which the model's results are removed from the
+	// journal.
 	forgetEvery = 1000
 )
 
-// exchange is a question of a customer and what was answered. Its number is its
-// place in the customer's conversation, from 1.
+// exchange is a customer's question and its answer. Its number is its position in the conversation,
+// starting at 1.
 type exchange struct {
 	Customer string `json:"customer"`
 	Number   int    `json:"number,omitempty"`
@@ -53,20 +54,19 @@ type exchange struct {
 func (e exchange) encode() []byte {
 	data, err := json.Marshal(e)
 	if err != nil {
-		panic(err) // a number and texts can be encoded
+		panic(err) // encoding a number and strings cannot fail
 	}
 	return data
 }
 
-// conversations is the state of the desk: by customer, the newest exchanges.
+// conversations is the state of the desk: the newest exchanges of each customer.
 type conversations struct {
 	By       map[string][]exchange `json:"by"`
 	Answered int                   `json:"answered"`
 }
 
-// answer answers the next question. The question is taken, the conversation goes on
-// and the answer is sent by one save: a process that dies before it has done
-// nothing, and one that dies after it has done all.
+// answer answers the next question. One save consumes the question, extends the conversation and
+// sends the answer, so a crash leaves either all of these or none.
 func answer(c *client.Client) agent.Step[conversations] {
 	return func(ctx context.Context, t *agent.Turn[conversations]) error {
 		m, err := t.Message(ctx)
@@ -88,8 +88,8 @@ func answer(c *client.Client) agent.Step[conversations] {
 		if len(said) > 0 {
 			e.Number = said[len(said)-1].Number + 1
 		}
-		// Asking a model costs: what it said is kept, and not asked for again by the
-		// process that does the step after this one has died in the middle of it.
+		// Model calls are expensive. The effect records the result, so a process that repeats this
+		// step after a crash does not call the model again.
 		text, err := t.Effect(ctx, fmt.Sprint("message-", m.Number), hawser.OnUnknownRetry, func(ctx context.Context, _ string) ([]byte, error) {
 			return model(ctx, said, e)
 		})
@@ -110,7 +110,7 @@ func answer(c *client.Client) agent.Step[conversations] {
 	}
 }
 
-// read reads a question, which anybody may have sent.
+// read parses and validates a question from an untrusted sender.
 func read(c *client.Client, m hawser.Message) (e exchange, err error) {
 	if err = json.Unmarshal(m.Payload, &e); err == nil {
 		_, err = hawser.NewAgentID(c.Namespace(), customers+e.Customer)
@@ -118,8 +118,8 @@ func read(c *client.Client, m hawser.Message) (e exchange, err error) {
 	return e, err
 }
 
-// model stands in for one: after a while it says what follows from the question and
-// from what was said before.
+// model simulates a model. After a delay it returns an answer derived from the question and the
+// earlier exchanges.
 func model(ctx context.Context, said []exchange, e exchange) ([]byte, error) {
 	select {
 	case <-time.After(10 * time.Millisecond):
@@ -132,16 +132,16 @@ func model(ctx context.Context, said []exchange, e exchange) ([]byte, error) {
 	return fmt.Appendf(nil, "About %q: it is as with %q, which you asked before.", e.Question, said[len(said)-1].Question), nil
 }
 
-// serve answers questions, or waits for its turn to, until ctx ends.
+// serve answers questions, or waits as the passive process, until ctx ends.
 func serve(ctx context.Context, c *client.Client) error {
 	return agent.Run(ctx, c, agent.Config[conversations]{Name: desk, TTL: ttl, Failover: true}, answer(c))
 }
 
-// enter makes an agent whose inbox is to get messages, if it is not there.
+// enter creates an agent if it does not exist, so that it can receive messages.
 func enter(ctx context.Context, c *client.Client, name string) error {
 	_, err := c.Agent(name).Save(ctx, []byte("{}"), client.ExpectVersion(0))
 	if errors.Is(err, hawser.ErrConflict) || errors.Is(err, hawser.ErrFenced) {
-		return nil // it is
+		return nil // it already exists
 	}
 	return err
 }
@@ -164,12 +164,12 @@ func ask(ctx context.Context, c *client.Client, customer, question string) (e ex
 		if err := json.Unmarshal(m.Payload, &e); err != nil {
 			return e, err
 		}
-		// Read, and out of the inbox.
+		// Consume the answer.
 		if _, err := me.Save(ctx, m.Payload, client.Overwrite(), client.Consume(m.Number)); err != nil {
 			return e, err
 		}
 		if e.Question == question {
-			break // else it is of a question whose asker did not wait
+			break // other answers belong to questions whose asker did not wait
 		}
 	}
 	return e, nil

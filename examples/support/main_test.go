@@ -128,14 +128,14 @@ func (d *desks) await(ctx context.Context) arrival {
 	return arrival{}
 }
 
-// some waits for so many answers.
+// some waits for n answers.
 func (d *desks) some(ctx context.Context, n int) {
 	for range n {
 		d.await(ctx)
 	}
 }
 
-// gap waits until the successor answers, and tells for how long nobody has.
+// gap waits until the successor answers, and logs the length of the gap in service.
 func (d *desks) gap(ctx context.Context, how, successor string) {
 	last := time.Now()
 	for {
@@ -202,8 +202,8 @@ func (d *desks) receive(ctx context.Context, customer string) {
 	}
 }
 
-// ask asks as a person does, on the command line. What is no question does not keep
-// the desk from answering.
+// ask asks on the command line, as a person would. An invalid message does not stop the desk from
+// answering.
 func (d *desks) ask(ctx context.Context) {
 	for _, payload := range []string{"", `{"customer":"","question":"?"}`, `{"customer":"not there","question":"?"}`} {
 		if _, err := d.c.Send(ctx, desk, []byte(payload)); err != nil {

@@ -15,13 +15,13 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-// patience is for how long somebody who asks over HTTP waits for an answer: longer than a
-// passive desk needs to take over.
-const patience = 20 * time.Second
+// answerTimeout limits an HTTP request's wait for an answer. It is longer than a passive desk needs
+// to take over.
+const answerTimeout = 20 * time.Second
 
-// front takes questions: POST /ask/CUSTOMER with the question as the body. Any number of
-// processes do this at once, and each customer may ask any of them. /health says that this one
-// works, /ready that it reaches the cluster.
+// front accepts questions at POST /ask/CUSTOMER, with the question as the body. Any number of
+// processes may serve it, and a customer may use any of them. /health reports that this process
+// works, and /ready that it reaches the cluster.
 func front(c *client.Client) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /ask/{customer}", func(w http.ResponseWriter, r *http.Request) {
@@ -30,7 +30,7 @@ func front(c *client.Client) http.Handler {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), patience)
+		ctx, cancel := context.WithTimeout(r.Context(), answerTimeout)
 		defer cancel()
 		e, err := ask(ctx, c, r.PathValue("customer"), string(question))
 		if err != nil {
@@ -52,7 +52,7 @@ func front(c *client.Client) http.Handler {
 	return mux
 }
 
-// listen serves h at address until ctx ends, and lets requests end then.
+// listen serves h at address until ctx ends, and then shuts down gracefully.
 func listen(ctx context.Context, address string, h http.Handler) error {
 	server := &http.Server{Addr: address, Handler: h, ReadHeaderTimeout: 5 * time.Second}
 	served := make(chan error, 1)
@@ -62,7 +62,7 @@ func listen(ctx context.Context, address string, h http.Handler) error {
 		return err
 	case <-ctx.Done():
 	}
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout)
 	defer cancel()
 	err := server.Shutdown(last)
 	if e := <-served; !errors.Is(e, http.ErrServerClosed) {
@@ -71,8 +71,8 @@ func listen(ctx context.Context, address string, h http.Handler) error {
 	return err
 }
 
-// serveWithProbes is serve, and answers probes at address meanwhile: a Kubernetes Service finds
-// the active process by /ready?active=only.
+// serveWithProbes is like serve, but also answers probes at address. A Kubernetes Service finds the
+// active process with /ready?active=only.
 func serveWithProbes(ctx context.Context, c *client.Client, address string) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	probes := make(chan struct{})
@@ -86,7 +86,8 @@ func serveWithProbes(ctx context.Context, c *client.Client, address string) erro
 	return errors.Join(err, context.Cause(ctx))
 }
 
-// probe reports whether url answers that all is well: a container without a shell is asked this way.
+// probe returns an error unless url reports success. It serves as the health check of a container
+// without a shell.
 func probe(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

@@ -71,7 +71,7 @@ func serveOne(ctx context.Context, account *client.Agent) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // else the next one waits for the time to live
+	defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // otherwise the next owner waits for the TTL
 	if own.Head() == nil {
 		state, err := json.Marshal(100)
 		if err != nil {
@@ -83,12 +83,11 @@ func serveOne(ctx context.Context, account *client.Agent) error {
 	}
 	log.Printf("%s is served", account.ID().Name)
 	return own.Participate(ctx, client.Participant{
-		// Nothing is changed here: what the state would become is staged with the
-		// vote.
+		// Prepare changes nothing. The next state is staged with the vote.
 		Prepare: func(ctx context.Context, req client.TxnRequest) ([]byte, error) {
 			balance, err := client.RestoreJSON[int](ctx, account)
 			if err != nil {
-				return nil, err // it is called again, until the deadline
+				return nil, err // Prepare is retried until the deadline
 			}
 			change, err := strconv.Atoi(string(req.Payload))
 			if err != nil {
@@ -110,7 +109,7 @@ func serveOne(ctx context.Context, account *client.Agent) error {
 	})
 }
 
-// move begins a transfer and waits for what becomes of it.
+// move starts a transfer and waits for its outcome.
 func move(ctx context.Context, c *client.Client, from, to string, amount int) error {
 	t, err := c.Transact(ctx, client.Txn{Participants: []client.TxnTask{
 		{Agent: from, Payload: fmt.Append(nil, -amount)}, {Agent: to, Payload: fmt.Append(nil, amount)},

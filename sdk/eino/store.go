@@ -25,16 +25,17 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// DefaultPrefix is the first part of the names of agents that hold checkpoints.
+// DefaultPrefix is the default name prefix of the agents that hold checkpoints.
 const DefaultPrefix = "eino"
 
 // Store is a CheckPointStore for compose.WithCheckPointStore, adk.RunnerConfig and
-// adk.TurnLoopConfig. Each checkpoint id has an agent of its own, and each Set saves a version
-// of it as the difference to the one before. It is safe for concurrent use.
+// adk.TurnLoopConfig. Each checkpoint id has its own agent, and each Set saves a new version of
+// that agent as a delta. It is safe for concurrent use.
 type Store struct {
-	// Client reaches the cluster. The caller closes it.
+	// Client is connected to the cluster. The caller closes it.
 	Client *client.Client
-	// Prefix begins the agents' names, [DefaultPrefix] if empty: "eino/order-7".
+	// Prefix is the prefix of the agents' names, as in "eino/order-7". If it is empty,
+	// [DefaultPrefix] is used.
 	Prefix string
 }
 
@@ -43,8 +44,8 @@ var (
 	_ adk.CheckPointDeleter = Store{}
 )
 
-// Get returns the newest checkpoint of an id, false if there is none. It sees every Set that
-// has returned, in any process.
+// Get returns the newest checkpoint of an id, and reports whether there is one. It sees every Set
+// that has returned, in any process.
 func (s Store) Get(ctx context.Context, id string) ([]byte, bool, error) {
 	agent, err := s.agent(id)
 	if err != nil {
@@ -60,9 +61,8 @@ func (s Store) Get(ctx context.Context, id string) ([]byte, bool, error) {
 	return found.State, true, nil
 }
 
-// Set saves a checkpoint, which is then on a majority of the nodes. The last of several
-// processes wins; what the others saved stays in the agent's history. It may be repeated after
-// any error.
+// Set saves a checkpoint on a majority of the nodes. If several processes save, the last write
+// wins, and the others remain in the agent's history. Set can be retried after any error.
 func (s Store) Set(ctx context.Context, id string, checkpoint []byte) error {
 	agent, err := s.agent(id)
 	if err != nil {
@@ -74,7 +74,8 @@ func (s Store) Set(ctx context.Context, id string, checkpoint []byte) error {
 	return nil
 }
 
-// Delete removes the checkpoint of an id with its history. It is no error if there is none.
+// Delete removes the checkpoint of an id and its history. Deleting a missing checkpoint is not an
+// error.
 func (s Store) Delete(ctx context.Context, id string) error {
 	agent, err := s.agent(id)
 	if err != nil {
@@ -86,7 +87,8 @@ func (s Store) Delete(ctx context.Context, id string) error {
 	return nil
 }
 
-// agent returns the agent of a checkpoint id. A hash stands for an id that is too long for a name.
+// agent returns the agent of a checkpoint id. An id that is too long for a name is replaced by its
+// hash.
 func (s Store) agent(id string) (*client.Agent, error) {
 	if s.Client == nil {
 		return nil, errors.New("eino.Store has no Client: set it to what client.Dial returns")
@@ -102,7 +104,7 @@ func (s Store) agent(id string) (*client.Agent, error) {
 	return s.Client.Agent(name), nil
 }
 
-// segment returns any text as one segment of an agent's name.
+// segment escapes a text so that it forms one segment of an agent's name.
 func segment(text string) string {
 	name := url.PathEscape(text)
 	if strings.Trim(text, ".") == "" { // "." and ".." are refused

@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/sdk/eino"
 )
 
-// Claim: a checkpoint is what was set last under exactly its id, whatever characters that has,
-// until it is deleted; a deleted id can be used again.
+// Claim: Get returns the last checkpoint set under exactly that id, whatever its characters, until
+// it is deleted. A deleted id can be reused.
 func TestStore_KeepsCheckpoints(t *testing.T) {
 	ctx := t.Context()
 	store := eino.Store{Client: hawsertest.Start(t)}
@@ -55,8 +55,7 @@ func TestStore_KeepsCheckpoints(t *testing.T) {
 	want(ids[0], "", true)
 }
 
-// Claim: a checkpoint is saved as the difference to the one before, also by a process that has
-// only read that one.
+// Claim: a checkpoint is saved as a delta, even by a process that has only read the previous one.
 func TestStore_SavesDifferences(t *testing.T) {
 	ctx := t.Context()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -131,7 +130,7 @@ func TestStore_ForkIsIndependent(t *testing.T) {
 	want("real", "first")
 }
 
-// Claim: an error says what to do, and can be told by Hawser's codes.
+// Claim: an error includes advice, and matches Hawser's error codes.
 func TestStore_Errors(t *testing.T) {
 	ctx := t.Context()
 	cluster := hawsertest.StartCluster(t, 1)

@@ -28,10 +28,10 @@ import (
 // readyTime bounds the start of a cluster.
 const readyTime = 2 * time.Minute
 
-// endTime is what a program has to end by itself at the end of a test.
+// endTime is the time that a program gets to exit at the end of a test.
 const endTime = 5 * time.Second
 
-// Fleet is a running cluster. Its methods are for the test's goroutine.
+// Fleet is a running cluster. Call its methods only from the test's goroutine.
 type Fleet struct {
 	t testing.TB
 	// Hawser is the built program.
@@ -44,13 +44,13 @@ type Fleet struct {
 	Nodes *localcluster.Cluster
 }
 
-// Start builds ./cmd/hawser and starts so many nodes of it.
+// Start builds ./cmd/hawser and starts the given number of nodes.
 func Start(t testing.TB, nodes int) *Fleet {
 	t.Helper()
 	return StartBuilt(t, build.Program(t, "github.com/hawserdb/hawser/cmd/hawser"), nodes)
 }
 
-// StartBuilt is Start with a program that is built.
+// StartBuilt is like Start, but uses an existing binary.
 func StartBuilt(t testing.TB, hawser string, nodes int) *Fleet {
 	t.Helper()
 	dir := t.TempDir()
@@ -102,8 +102,8 @@ func (f *Fleet) Client() *client.Client {
 	return c
 }
 
-// Env is the environment of a program that uses the cluster: that of the test, and
-// further variables.
+// Env returns the environment for a program that uses the cluster: the test's environment plus
+// more.
 func (f *Fleet) Env(more ...string) []string {
 	return append(append(os.Environ(), "HAWSER_ENDPOINTS="+f.Endpoints, "HAWSER_URL="+f.URLs), more...)
 }
@@ -111,7 +111,7 @@ func (f *Fleet) Env(more ...string) []string {
 // Process is a program that was started.
 type Process struct {
 	Cmd *exec.Cmd
-	// Done is closed when it has ended.
+	// Done is closed when the process has exited.
 	Done <-chan struct{}
 
 	mu     sync.Mutex
@@ -125,16 +125,16 @@ func (f *Fleet) Run(env []string, program string, args ...string) *Process {
 	p := &Process{Cmd: exec.Command(program, args...), Done: done}
 	p.Cmd.Env, p.Cmd.Stdout, p.Cmd.Stderr = f.Env(env...), p, p
 	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	p.Cmd.WaitDelay = time.Second // what it has started may hold its output
+	p.Cmd.WaitDelay = time.Second // its children may keep the output open
 	if err := p.Cmd.Start(); err != nil {
 		f.t.Fatal(err)
 	}
 	go func() {
 		defer close(done)
-		_ = p.Cmd.Wait() // killed, mostly
+		_ = p.Cmd.Wait() // usually killed
 	}()
 	f.t.Cleanup(func() {
-		_ = p.Cmd.Process.Signal(os.Interrupt) // what it supervises is its to end
+		_ = p.Cmd.Process.Signal(os.Interrupt) // lets the process stop the children that it supervises
 		select {
 		case <-p.Done:
 		case <-time.After(endTime):
@@ -144,14 +144,14 @@ func (f *Fleet) Run(env []string, program string, args ...string) *Process {
 	return p
 }
 
-// Write takes the output of the process.
+// Write collects the output of the process.
 func (p *Process) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.output.Write(b)
 }
 
-// Output is what the process has written by now.
+// Output returns the process's output so far.
 func (p *Process) Output() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -164,8 +164,7 @@ func (p *Process) Kill() {
 	<-p.Done
 }
 
-// Child returns the id of a child of the process that was started with this last
-// argument, 0 if there is none now.
+// Child returns the PID of the child whose last argument is argument, or 0 if there is none.
 func (p *Process) Child(argument string) int {
 	for child := range procfs.Processes() {
 		if words := procfs.Arguments(child.ID); child.Parent == p.Cmd.Process.Pid && len(words) > 0 && words[len(words)-1] == argument {

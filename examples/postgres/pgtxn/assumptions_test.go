@@ -32,8 +32,8 @@ func (f *fixture) connect(t *testing.T, old, now string) *pgxpool.Pool {
 	return pool
 }
 
-// Claim: an owner that connects as another role is told which one it needs, and logins that
-// take on one role finish what each other has prepared.
+// Claim: an owner with the wrong role gets an error that names the required role. Logins that
+// assume the same role can finish each other's transactions.
 func TestCommit_NeedsTheRoleThatPrepared(t *testing.T) {
 	f := prepareDatabase(t)
 	f.exec(t, "CREATE ROLE wallet; GRANT ALL ON numbers, hawser_transactions TO wallet")
@@ -78,8 +78,9 @@ func TestCommit_NeedsTheRoleThatPrepared(t *testing.T) {
 	f.wants(t, 2)
 }
 
-// Claim: it works through PgBouncer in transaction mode, where each transaction may run over
-// another connection. Work has to send its statements without names, and is told so.
+// Claim: the participant works through PgBouncer in transaction mode, where each transaction may
+// use a different connection. Work must use unnamed statements, and otherwise gets an error that
+// explains this.
 func TestParticipant_BehindPgBouncer(t *testing.T) {
 	f := prepareDatabase(t)
 	bouncer, err := pgtest.StartBouncer(t.Context(), server)
@@ -114,7 +115,7 @@ func TestParticipant_BehindPgBouncer(t *testing.T) {
 	}
 }
 
-// transactAtOnce has several agents do transactions one after the other.
+// transactAtOnce runs a sequence of transactions in each of several agents concurrently.
 func (f *fixture) transactAtOnce(t *testing.T, pool *pgxpool.Pool, work Work) {
 	t.Helper()
 	var group sync.WaitGroup

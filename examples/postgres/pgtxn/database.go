@@ -28,9 +28,8 @@ const (
 	codeDuplicateStatement    = "42P05"
 )
 
-// unnamed has a statement sent without a name. pgx prepares statements under names by
-// default, and a pooler such as PgBouncer sends the next transaction over a connection that
-// does not know them.
+// unnamed sends a statement without a name. By default pgx uses named prepared statements, but a
+// pooler such as PgBouncer may send the next transaction over a connection that lacks them.
 const unnamed = pgx.QueryExecModeExec
 
 // setupLock keeps two processes from creating the table at once, which CREATE
@@ -59,7 +58,7 @@ func Setup(ctx context.Context, pool *pgxpool.Pool) error {
 	return nil
 }
 
-// database does what is to be done in PostgreSQL.
+// database performs the participant's operations in PostgreSQL.
 type database struct {
 	pool                     *pgxpool.Pool
 	lockTimeout, idleTimeout time.Duration
@@ -81,8 +80,7 @@ func (d database) check(ctx context.Context) error {
 	return nil
 }
 
-// rollbackTimeout bounds the end of a transaction that failed. The connection is
-// closed if it does not suffice.
+// rollbackTimeout limits the rollback of a failed transaction. After that the connection is closed.
 const rollbackTimeout = 2 * time.Second
 
 // prepare runs the work and prepares the transaction.
@@ -106,14 +104,14 @@ func (d database) prepare(ctx context.Context, work Work, req client.TxnRequest)
 	if err != nil {
 		return nil, fmt.Errorf("pgtxn: prepare %s: %w", req.Prepared, err)
 	}
-	// Of a transaction that has failed, PostgreSQL makes a ROLLBACK, and no error.
+	// For a failed transaction, PostgreSQL answers ROLLBACK instead of an error.
 	if tag.String() != "PREPARE TRANSACTION" {
 		return nil, fmt.Errorf("pgtxn: prepare %s: PostgreSQL has answered %s: a statement of the work failed, or the work has ended the transaction", req.Prepared, tag)
 	}
 	return next, nil
 }
 
-// perform does the work and leaves a mark of it.
+// perform runs the work and records it in hawser_transactions.
 func (d database) perform(ctx context.Context, tx pgx.Tx, work Work, req client.TxnRequest) ([]byte, error) {
 	if _, err := tx.Exec(ctx, "SELECT set_config('lock_timeout', $1, true), set_config('idle_in_transaction_session_timeout', $2, true)",
 		unnamed, milliseconds(d.lockTimeout), milliseconds(d.idleTimeout)); err != nil {
@@ -138,7 +136,7 @@ func milliseconds(d time.Duration) string {
 	return strconv.FormatInt(max(d.Milliseconds(), 1), 10)
 }
 
-// prepared lists what is prepared for an agent, the oldest first.
+// prepared lists an agent's prepared transactions, oldest first.
 func (d database) prepared(ctx context.Context, o owner) ([]hawser.PreparedID, error) {
 	rows, err := d.pool.Query(ctx, "SELECT gid FROM pg_prepared_xacts WHERE database = current_database() AND starts_with(gid, 'hawser:') ORDER BY prepared, gid", unnamed)
 	if err != nil {
@@ -150,7 +148,7 @@ func (d database) prepared(ctx context.Context, o owner) ([]hawser.PreparedID, e
 	}
 	var found []hawser.PreparedID
 	for _, name := range names {
-		// What does not parse is somebody else's.
+		// A name that does not parse belongs to another application.
 		if id, err := hawser.ParsePreparedID(name); err == nil && id.Of(o.cluster, o.agent) {
 			found = append(found, id)
 		}
@@ -158,12 +156,12 @@ func (d database) prepared(ctx context.Context, o owner) ([]hawser.PreparedID, e
 	return found, nil
 }
 
-// commit commits what is prepared; what is gone is no error.
+// commit commits a prepared transaction. A missing one is not an error.
 func (d database) commit(ctx context.Context, id hawser.PreparedID) error {
 	return d.finishPrepared(ctx, "COMMIT PREPARED ", id)
 }
 
-// rollback is commit's opposite.
+// rollback rolls back a prepared transaction. A missing one is not an error.
 func (d database) rollback(ctx context.Context, id hawser.PreparedID) error {
 	return d.finishPrepared(ctx, "ROLLBACK PREPARED ", id)
 }
@@ -179,8 +177,8 @@ func (d database) finishPrepared(ctx context.Context, what string, id hawser.Pre
 	return fmt.Errorf("pgtxn: %s%s: %w", strings.ToLower(what), id, err)
 }
 
-// roleError says which role may finish what is prepared, after PostgreSQL has refused it to
-// this one.
+// roleError returns an error that names the role that may finish a prepared transaction, after
+// PostgreSQL has refused the current role.
 func (d database) roleError(ctx context.Context, id hawser.PreparedID, refused error) error {
 	var preparer, own string
 	err := d.pool.QueryRow(ctx, "SELECT owner, current_user FROM pg_prepared_xacts WHERE gid = $1", unnamed, id.String()).Scan(&preparer, &own)
@@ -201,7 +199,7 @@ func (d database) done(ctx context.Context, o owner, txn hawser.TxnID) (done boo
 	return done, nil
 }
 
-// quote returns a name as a literal of SQL, where PostgreSQL takes no parameter.
+// quote returns a name as an SQL literal, for statements that accept no parameters.
 func quote(id hawser.PreparedID) string {
 	return "'" + strings.ReplaceAll(id.String(), "'", "''") + "'"
 }

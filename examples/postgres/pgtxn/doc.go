@@ -7,7 +7,7 @@
 //	p, err := pgtxn.New(ctx, pgtxn.Config{Client: c, Claim: own, Pool: pool, Work: work})
 //	err = p.Participate(ctx) // until the claim is lost
 //
-// # What is promised
+// # Guarantees
 //
 // The changes that [Work] made in PostgreSQL become permanent if the transaction commits, and are
 // undone if it aborts. This holds even if processes are killed, freeze or are replaced. It requires
@@ -15,7 +15,7 @@
 // claims the agent. The work takes effect at most once for each transaction id, even if the id is
 // reused after the cluster has forgotten it.
 //
-// # What is not
+// # Limitations
 //
 // The two changes do not become visible at the same moment. The cluster decides, and the agent's
 // new version becomes visible. PostgreSQL follows when the agent's owner learns of the decision or,
@@ -28,7 +28,7 @@
 // There is no deadlock detection. An agent waits for a lock for Config.LockTimeout and then
 // retries, until the transaction aborts at its deadline. Give each agent its own rows.
 //
-// A prepared transaction can no longer commit if somebody rolled it back by hand (ROLLBACK
+// A prepared transaction can no longer commit if an operator rolled it back by hand (ROLLBACK
 // PREPARED), or if the database was restored from a backup without it. [Participant.Commit] detects
 // that and does not acknowledge the commit. The loss of an already acknowledged commit goes
 // undetected. If you promote an asynchronous standby that had not received the commit, the change
@@ -60,7 +60,7 @@
 // The package works through PgBouncer in transaction mode. The statements of [Work] do too if
 // the pool sends them without names: default_query_exec_mode=exec in its connection string.
 //
-// # How
+// # How it works
 //
 // The name of a prepared transaction contains the cluster, generation, transaction, agent and claim
 // epoch ([hawser.PreparedID]). The decision records which epoch's vote was counted. So an owner
@@ -72,7 +72,7 @@
 // every ten seconds, and before each prepare.
 //
 // With its work each transaction inserts a row into the table hawser_transactions. The row prevents
-// a second execution. It also tells a commit that finds nothing prepared whether the work was
+// a second execution. It also lets a commit that finds nothing prepared check whether the work was
 // committed. You may delete the rows of transaction ids that will never be used again.
 //
 // [Participant.Participate] runs one goroutine, which looks for what is left

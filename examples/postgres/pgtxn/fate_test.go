@@ -14,20 +14,20 @@ var (
 	other = hawser.AgentID{Namespace: "default", Name: "other"}
 )
 
-// name is what the agent prepares under in an epoch.
+// name returns the name under which the agent prepares a transaction in an epoch.
 func (o owner) name(txn string, epoch uint64) hawser.PreparedID {
 	return hawser.NewPreparedID(o.cluster, o.generation, hawser.TxnID{Namespace: "default", ID: txn}, o.agent, epoch)
 }
 
-// stands is a transaction of the agent.
+// stands returns a transaction of the agent in the given state.
 func stands(state hawser.TxnState, vote hawser.Vote, epoch uint64) hawser.TxnInfo {
 	return hawser.TxnInfo{State: state, Participants: []hawser.TxnParticipant{
 		{Agent: other, Vote: hawser.VoteYes, Epoch: 9}, {Agent: self.agent, Vote: vote, Epoch: epoch},
 	}}
 }
 
-// Claim: what was prepared counts under the epoch that has voted, is void under
-// every other one, and is left alone while it may still come to count.
+// Claim: a prepared transaction counts under the epoch that voted, is void under any other, and is
+// left alone while it may still count.
 func TestFate(t *testing.T) {
 	const none, yes = hawser.VoteNone, hawser.VoteYes
 	for _, c := range []struct {

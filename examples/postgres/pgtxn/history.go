@@ -12,11 +12,12 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// maxVersions is how many of an agent's newest versions are searched for a transaction.
+// maxVersions limits the number of an agent's versions that are searched for a transaction.
 const maxVersions = 10_000
 
-// asking tells how transactions stand. One that the cluster has forgotten, because it is old or
-// because an older build of Hawser has removed it, still names the version that it has made.
+// asking returns a function that looks up a transaction's state. The cluster may have forgotten the
+// transaction because it is old or an older build removed it. The function then finds it through
+// the version that it created.
 func asking(c *client.Client, o owner) func(context.Context, hawser.PreparedID) (hawser.TxnInfo, error) {
 	return func(ctx context.Context, id hawser.PreparedID) (hawser.TxnInfo, error) {
 		t, unknown := c.TxnOf(ctx, id)
@@ -25,7 +26,7 @@ func asking(c *client.Client, o owner) func(context.Context, hawser.PreparedID) 
 		}
 		made, err := madeBy(id, c.Agent(o.agent.Name).Versions(ctx, client.Limit(maxVersions)))
 		switch {
-		case errors.Is(err, hawser.ErrNotFound) || err == nil && made == 0: // without the agent nothing counts
+		case errors.Is(err, hawser.ErrNotFound) || err == nil && made == 0: // without the agent, no vote counts
 			return t, unknown
 		case err != nil:
 			return t, err
@@ -35,8 +36,8 @@ func asking(c *client.Client, o owner) func(context.Context, hawser.PreparedID) 
 	}
 }
 
-// madeBy returns the version that became of a vote, 0 for none, from an agent's versions, newest
-// first.
+// madeBy searches an agent's versions, newest first, for the version that a vote created. It
+// returns 0 if there is none.
 func madeBy(id hawser.PreparedID, versions iter.Seq2[hawser.Version, error]) (uint64, error) {
 	for v, err := range versions {
 		switch {

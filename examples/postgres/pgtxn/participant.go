@@ -19,34 +19,33 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// Work does the agent's part of a transaction within one of PostgreSQL, and
-// returns what the agent's state becomes, nil for as it is. It does not end the
-// PostgreSQL transaction. client.VoteNo aborts the whole; after another error it
-// is called again until the deadline, in a new PostgreSQL transaction.
+// Work performs the agent's part of a transaction inside a PostgreSQL transaction, which it must
+// not end. It returns the agent's next state, or nil for no change. Returning client.VoteNo aborts
+// the whole transaction. After any other error, Work is retried in a new PostgreSQL transaction
+// until the deadline.
 type Work func(ctx context.Context, tx pgx.Tx, req client.TxnRequest) (next []byte, err error)
 
-// Config says what a Participant needs.
+// Config configures a Participant.
 type Config struct {
-	// Client is of the agent's namespace and has made Claim. Required.
+	// Client is the client that made Claim, in the agent's namespace. Required.
 	Client *client.Client
-	// Claim is the ownership of the agent under which it takes part. Required.
+	// Claim is the claim under which the agent takes part. Required.
 	Claim *client.Claim
-	// Pool is of the database, which [Setup] has prepared. One connection is in
-	// use at a time. Required.
+	// Pool connects to a database on which [Setup] has run. The participant uses one connection at
+	// a time. Required.
 	Pool *pgxpool.Pool
 	// Work is required.
 	Work Work
-	// Every is the time from one look for what is left over to the next, 10 s if
-	// it is 0.
+	// Every is the interval between scans for leftover prepared transactions. If zero, it is 10 s.
 	Every time.Duration
-	// LockTimeout is how long Work waits for a lock before it fails and is
-	// called again, 1 s if it is 0.
+	// LockTimeout is the time that Work waits for a lock before it fails and is retried. If zero,
+	// it is 1 s.
 	LockTimeout time.Duration
-	// IdleTimeout is how long PostgreSQL keeps the locks of a process that
-	// stands still in the middle of Work, 5 s if it is 0. It has to be longer
-	// than Work pauses between two statements.
+	// IdleTimeout is the time for which PostgreSQL keeps the locks of a process that stalls in the
+	// middle of Work. If zero, it is 5 s. It must exceed the longest pause between two statements
+	// of Work.
 	IdleTimeout time.Duration
-	// Logger gets what was left over and how it was finished; nil for none.
+	// Logger, if not nil, logs leftover transactions and how they were finished.
 	Logger *slog.Logger
 }
 
@@ -78,17 +77,16 @@ type Participant struct {
 	database
 	cfg   Config
 	owner owner
-	// ask tells how a transaction stands, or stood when it was over.
+	// ask returns a transaction's current or final state.
 	ask func(context.Context, hawser.PreparedID) (hawser.TxnInfo, error)
-	// turn has capacity 1 and is full while a method works. So the answer to a
-	// question about something prepared still holds when it is acted upon:
-	// within this process nothing is prepared meanwhile, and others use names of
-	// their own.
+	// turn is a semaphore of size one that each method holds while it works. A prepared
+	// transaction's state therefore cannot change between checking it and acting on it: this
+	// process prepares nothing in the meantime, and other processes use different names.
 	turn chan struct{}
 }
 
-// New returns a Participant. It asks the cluster for its id, and PostgreSQL
-// whether it can prepare transactions and was set up; errors say what is missing.
+// New returns a Participant. It reads the cluster's id, and checks that PostgreSQL allows prepared
+// transactions and was set up. Its errors name the missing requirement.
 func New(ctx context.Context, cfg Config) (*Participant, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
@@ -104,7 +102,7 @@ func New(ctx context.Context, cfg Config) (*Participant, error) {
 	return &Participant{database: db, cfg: cfg, owner: o, ask: asking(cfg.Client, o), turn: make(chan struct{}, 1)}, nil
 }
 
-// owner is whoever takes part.
+// owner identifies the agent and the claim that take part.
 type owner struct {
 	cluster    [16]byte
 	agent      hawser.AgentID
@@ -127,9 +125,8 @@ func ownerOf(ctx context.Context, c *client.Client, claim *client.Claim) (owner,
 	return o, nil
 }
 
-// Participate takes part in the agent's transactions, and finishes what was left
-// over, until ctx or the claim ends; then it returns why, as
-// client.Claim.Participate does.
+// Participate takes part in the agent's transactions and finishes leftover ones, until ctx or the
+// claim ends. It then returns the cause, as client.Claim.Participate does.
 func (p *Participant) Participate(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
@@ -139,10 +136,9 @@ func (p *Participant) Participate(ctx context.Context) error {
 	return p.cfg.Claim.Participate(ctx, client.Participant{Prepare: p.Prepare, Commit: p.Commit, Rollback: p.Rollback})
 }
 
-// Prepare runs Work and prepares what it did under req.Prepared. It is the
-// Prepare of a client.Participant. Something that an earlier attempt has prepared
-// under the name is rolled back first, unless the agent has voted: then it counts,
-// and Prepare fails.
+// Prepare runs Work and prepares its changes under the name req.Prepared. It implements
+// client.Participant.Prepare. It first rolls back an earlier attempt with the same name, unless the
+// agent has already voted. In that case the earlier attempt counts, and Prepare fails.
 func (p *Participant) Prepare(ctx context.Context, req client.TxnRequest) ([]byte, error) {
 	if !p.owner.made(req.Prepared) {
 		return nil, fmt.Errorf("pgtxn: %s is not of this claim", req.Prepared)
@@ -158,7 +154,7 @@ func (p *Participant) Prepare(ctx context.Context, req client.TxnRequest) ([]byt
 	if me := p.owner.part(t); t.State.Decided() || me == nil || me.Vote != hawser.VoteNone {
 		return nil, fmt.Errorf("pgtxn: transaction %s does not wait for %s any more", req.ID, p.owner.agent)
 	}
-	// Whatever is left over of this agent's may hold locks that Work needs.
+	// This agent's leftover transactions may hold locks that Work needs.
 	left, err := p.finish(ctx, "")
 	if err != nil {
 		return nil, err
@@ -173,9 +169,9 @@ func (p *Participant) Prepare(ctx context.Context, req client.TxnRequest) ([]byt
 	return p.prepare(ctx, p.cfg.Work, req)
 }
 
-// Commit commits what was prepared under the epoch that the decision counts, and
-// rolls back the rest. It is the Commit of a client.Participant, and idempotent.
-// It fails if there is nothing to commit and it was not done before.
+// Commit commits the transaction that was prepared under the epoch whose vote counted, and rolls
+// back the others. It implements client.Participant.Commit, and is idempotent. It fails if there is
+// nothing to commit and no earlier commit.
 func (p *Participant) Commit(ctx context.Context, id hawser.TxnID, _ uint64) error {
 	if err := p.end(ctx, id); err != nil {
 		return err
@@ -187,9 +183,9 @@ func (p *Participant) Commit(ctx context.Context, id hawser.TxnID, _ uint64) err
 	return err
 }
 
-// Rollback rolls back what was prepared for a transaction that is aborted. It is
-// the Rollback of a client.Participant, and idempotent. If the transaction turns
-// out to be committed it commits, and if it is not decided it fails.
+// Rollback rolls back the prepared work of an aborted transaction. It implements
+// client.Participant.Rollback, and is idempotent. It commits if the transaction turns out to be
+// committed, and fails if it is undecided.
 func (p *Participant) Rollback(ctx context.Context, id hawser.TxnID) error { return p.end(ctx, id) }
 
 // end finishes a transaction that is decided.
@@ -221,12 +217,12 @@ func (p *Participant) enter(ctx context.Context) error {
 
 func (p *Participant) leave() { <-p.turn }
 
-// made reports whether a name is what this owner prepares under.
+// made reports whether this owner prepares transactions under the name id.
 func (o owner) made(id hawser.PreparedID) bool {
 	return id.Of(o.cluster, o.agent) && id.Generation == o.generation && id.Epoch == o.epoch
 }
 
-// part is what the agent is in a transaction, nil if it takes no part.
+// part returns the agent's entry among a transaction's participants, or nil.
 func (o owner) part(t hawser.TxnInfo) *hawser.TxnParticipant {
 	for i := range t.Participants {
 		if t.Participants[i].Agent == o.agent {

@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// fixture is a database of its own and a cluster that says what it is told to.
+// fixture is a private database and a fake cluster with scripted responses.
 type fixture struct {
 	*Participant
 	pool *pgxpool.Pool
@@ -164,9 +164,8 @@ func (f *fixture) pend(txn string) client.TxnRequest {
 	return client.TxnRequest{ID: hawser.TxnID{Namespace: "default", ID: txn}, Prepared: self.name(txn, self.epoch)}
 }
 
-// Claim: what was prepared is committed or rolled back as decided, however often
-// that is asked for, and an id is done once, also when the cluster has forgotten
-// it.
+// Claim: a prepared transaction is committed or rolled back as decided, however often that is
+// requested. An id takes effect once, even after the cluster has forgotten it.
 func TestParticipant_FinishesOnce(t *testing.T) {
 	f := prepareDatabase(t)
 	for i, state := range []hawser.TxnState{hawser.TxnCommitted, hawser.TxnAborted} {
@@ -225,9 +224,8 @@ func TestParticipant_PreparesAgain(t *testing.T) {
 	f.wants(t, 1)
 }
 
-// Claim: nothing is prepared of work that fails, votes no, or hides that one of
-// its statements has failed; and what an owner before has left locked is no
-// obstacle.
+// Claim: work that fails, votes no, or hides a failed statement prepares nothing. Locks left by an
+// earlier owner do not block the work.
 func TestParticipant_PreparesNothingOfWhatFails(t *testing.T) {
 	f := prepareDatabase(t)
 	before := f.participant(owner{self.cluster, self.agent, self.generation, self.epoch - 1})
@@ -257,15 +255,14 @@ func TestParticipant_PreparesNothingOfWhatFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.wants(t, 0, self.name("t", self.epoch).String())
-	if _, err := before.Recover(t.Context()); err != nil { // who was succeeded leaves it alone
+	if _, err := before.Recover(t.Context()); err != nil { // the replaced owner leaves it alone
 		t.Fatal(err)
 	}
 	f.wants(t, 0, self.name("t", self.epoch).String())
 }
 
-// Claim: recovering commits and rolls back what is the agent's, of this
-// generation and decided or void, reports what is in doubt, and touches nothing
-// else.
+// Claim: recovery finishes the agent's decided or void transactions of this generation, reports
+// those in doubt, and touches nothing else.
 func TestRecover_FinishesWhatIsLeftOver(t *testing.T) {
 	f := prepareDatabase(t)
 	elsewhere, past := self, self
@@ -311,8 +308,8 @@ func TestRecover_FinishesWhatIsLeftOver(t *testing.T) {
 	}
 }
 
-// Claim: a commit that was rolled back by hand is found out and never said to be
-// done.
+// Claim: a manual rollback of a committed transaction is detected, and the commit is never
+// acknowledged.
 func TestCommit_NoticesWhatWasLost(t *testing.T) {
 	f := prepareDatabase(t)
 	req := f.pend("t")

@@ -12,20 +12,20 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Report says what was found prepared for an agent, and what became of it.
+// Report lists the prepared transactions that were found for an agent, by outcome.
 type Report struct {
 	// Committed and RolledBack are finished.
 	Committed, RolledBack []hawser.PreparedID
-	// Pending are not decided, or a newer owner's.
+	// Pending are undecided, or belong to a newer owner.
 	Pending []hawser.PreparedID
-	// InDoubt are of another generation of the cluster. Somebody has to find out
-	// what became of them, and to end them by hand.
+	// InDoubt belong to another generation of the cluster. An operator must determine their outcome
+	// and finish them by hand.
 	InDoubt []hawser.PreparedID
 }
 
-// Recover finishes what is prepared in the database for the agent of this claim
-// and can be finished. The report is of what was done, with an error too. It may
-// be called at any time, by an owner that was succeeded as well.
+// Recover finishes all of the agent's prepared transactions that can be finished. The report is
+// valid even after an error. Recover may be called at any time, even by an owner that has been
+// replaced.
 func (p *Participant) Recover(ctx context.Context) (Report, error) {
 	if err := p.enter(ctx); err != nil {
 		return Report{}, err
@@ -34,7 +34,7 @@ func (p *Participant) Recover(ctx context.Context) (Report, error) {
 	return p.finish(ctx, "")
 }
 
-// keepRecovering recovers now and every so often, until ctx ends.
+// keepRecovering calls Recover at once and then periodically, until ctx ends.
 func (p *Participant) keepRecovering(ctx context.Context) {
 	tick := time.NewTicker(p.cfg.Every)
 	defer tick.Stop()
@@ -60,8 +60,8 @@ func (p *Participant) keepRecovering(ctx context.Context) {
 	}
 }
 
-// finish does what is to be done about everything that is prepared for the agent,
-// or what of it is of a transaction.
+// finish commits or rolls back the agent's prepared transactions as decided. If txn is not empty,
+// it handles only that transaction.
 func (p *Participant) finish(ctx context.Context, txn string) (r Report, err error) {
 	prepared, err := p.prepared(ctx, p.owner)
 	if err != nil {
@@ -99,7 +99,7 @@ func (p *Participant) finishOne(ctx context.Context, id hawser.PreparedID, r *Re
 	return nil
 }
 
-// fate is what is to be done about something prepared.
+// fate is the action to take for a prepared transaction.
 type fate uint8
 
 const (
@@ -114,12 +114,12 @@ func (p *Participant) fate(ctx context.Context, id hawser.PreparedID) (fate, err
 	case id.Generation != p.owner.generation:
 		return inDoubt, nil
 	case id.Epoch > p.owner.epoch:
-		return pending, nil // a newer owner's, who knows better
+		return pending, nil // leave it to the newer owner
 	}
 	t, err := p.ask(ctx, id)
 	switch {
 	case errors.Is(err, hawser.ErrNotFound):
-		return toRollBack, nil // had it counted, somebody would remember it
+		return toRollBack, nil // if the vote had counted, there would be a record of it
 	case errors.Is(err, hawser.ErrWrongGeneration):
 		return inDoubt, nil
 	case err != nil:
@@ -128,8 +128,8 @@ func (p *Participant) fate(ctx context.Context, id hawser.PreparedID) (fate, err
 	return p.owner.fate(id, t), nil
 }
 
-// fate says what becomes of something that this owner or one before it has
-// prepared, when the transaction stands like that.
+// fate returns the action for a transaction that this owner or an earlier one prepared, given its
+// state t.
 func (o owner) fate(id hawser.PreparedID, t hawser.TxnInfo) fate {
 	me := o.part(t)
 	switch {
@@ -140,7 +140,7 @@ func (o owner) fate(id hawser.PreparedID, t hawser.TxnInfo) fate {
 	case t.State == hawser.TxnCommitted:
 		return toCommit
 	case me.Vote == hawser.VoteNone && id.Epoch < o.epoch:
-		return toRollBack // who owns the agent no more cannot vote any more
+		return toRollBack // a former owner can no longer vote
 	}
 	return pending
 }

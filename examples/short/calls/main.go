@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Calls asks the model at $MODEL again and again. It waits while the model is busy or away.
+// Calls asks the model at $MODEL again and again. It waits while the model is busy or down.
 package main
 
 import (

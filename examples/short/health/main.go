@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Health reads pages from $MODEL. Start it twice: when the owner hangs, freezes or loses its
-// directory $WORK, the other process goes on. Probes for Kubernetes are at $PROBES.
+// directory $WORK, the other process takes over. Probes for Kubernetes are at $PROBES.
 package main
 
 import (

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// State takes notes. After a crash it goes on from the newest state that has the right shape.
+// State takes notes. After a crash it resumes from the newest valid state.
 package main
 
 import (

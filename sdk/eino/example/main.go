@@ -1,8 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Example is a graph of Eino that waits for a person before it gives money back. The process
-// ends meanwhile, and the next one, on any machine, continues. A script stands in for the model:
+// Example is an Eino graph that waits for a person's approval before it issues a refund. The
+// process exits during the wait, and the next process, on any machine, resumes the graph. A script
+// simulates the model:
 //
 //	go run ./cmd/hawser dev --nodes 3      # in another terminal
 //	go -C sdk/eino run ./example           # asks
@@ -58,7 +59,8 @@ func run(ctx context.Context) error {
 	return store.Delete(ctx, id) // the next run is a new ticket
 }
 
-// newSupport returns a graph that asks a model what to do, and stops before it does it.
+// newSupport returns a graph that asks a model for an action, and is interrupted before it runs the
+// action.
 func newSupport(ctx context.Context, store compose.CheckPointStore) (compose.Runnable[[]*schema.Message, []*schema.Message], error) {
 	refund, err := utils.InferTool("refund", "Gives a customer money back.", func(_ context.Context, order order) (string, error) {
 		return fmt.Sprintf("%d euros are on their way back.", order.Euros), nil
@@ -80,7 +82,7 @@ type order struct {
 	Euros int `json:"euros"`
 }
 
-// script stands in for a model.
+// script simulates a model.
 type script struct{}
 
 // Generate implements model.BaseChatModel.

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 )
 
-// bouncerConfig has each transaction of a client run over the next connection to the server.
+// bouncerConfig sends each transaction of a client over a different server connection.
 const bouncerConfig = `[databases]
 * = host=%s user=hawser
 [pgbouncer]

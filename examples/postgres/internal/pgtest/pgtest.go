@@ -27,7 +27,7 @@ import (
 
 // Server is a running PostgreSQL.
 type Server struct {
-	// DSN is how to connect to its database.
+	// DSN is the connection string of the server's database.
 	DSN string
 
 	dir   string
@@ -36,15 +36,14 @@ type Server struct {
 	log   *bytes.Buffer
 }
 
-// ErrMissing is why there can be none on this machine.
+// ErrMissing means that this machine cannot run a server.
 var ErrMissing = errors.New("no PostgreSQL to test with")
 
-// skipVariable, when it is set, allows tests to be skipped where there is none.
+// skipVariable is the environment variable that allows tests to be skipped if there is no server.
 const skipVariable = "HAWSER_SKIP_POSTGRES"
 
-// Missing ends a test that has no server: err, of Start, says why. It fails, so that
-// nobody takes a test that did not run for one that passed, unless skipping is allowed
-// by HAWSER_SKIP_POSTGRES=1.
+// Missing ends a test that has no server. err is the error from Start. The test fails, so that it
+// is not mistaken for a pass, unless HAWSER_SKIP_POSTGRES=1 allows skipping it.
 func Missing(t testing.TB, err error) {
 	t.Helper()
 	if os.Getenv(skipVariable) != "" {
@@ -57,7 +56,7 @@ func Missing(t testing.TB, err error) {
 // gone. It runs as the server's user.
 const keeper = `"$@" >&2 & server=$!; cat >/dev/null; kill -"$END" $server; wait $server; rm -rf "$PGDIR"`
 
-// keep starts a program that ends with this process, by a signal.
+// keep starts a program that receives signal when this process ends.
 func (s *Server) keep(as *syscall.SysProcAttr, signal string, program ...string) error {
 	s.cmd = exec.Command("/bin/sh", append([]string{"-c", keeper, "sh"}, program...)...) // ends with its stdin
 	s.cmd.Dir, s.cmd.SysProcAttr, s.cmd.Stderr = s.dir, as, s.log
@@ -73,9 +72,9 @@ func (s *Server) keep(as *syscall.SysProcAttr, signal string, program ...string)
 	return nil
 }
 
-// Start starts a server, with settings like "name=value". It returns an error
-// that matches ErrMissing if the programs are not installed, or nobody is there
-// as whom to run them: PostgreSQL refuses root.
+// Start starts a server with settings of the form "name=value". The error matches ErrMissing if
+// PostgreSQL is not installed, or if there is no user to run it as. PostgreSQL refuses to run as
+// root.
 func Start(ctx context.Context, settings ...string) (*Server, error) {
 	bin, err := programs()
 	if err != nil {
@@ -91,13 +90,13 @@ func Start(ctx context.Context, settings ...string) (*Server, error) {
 	return s, nil
 }
 
-// newServer makes the directory of a server, and says as whom to run it.
+// newServer creates a server's directory, and returns the user to run the server as.
 func newServer() (*Server, *syscall.SysProcAttr, error) {
 	as, err := account()
 	if err != nil {
 		return nil, nil, err
 	}
-	dir, err := os.MkdirTemp("/tmp", "hawser-pg-") // a socket's path is short
+	dir, err := os.MkdirTemp("/tmp", "hawser-pg-") // socket paths must be short
 	if err == nil && as.Credential != nil {
 		err = os.Chown(dir, int(as.Credential.Uid), int(as.Credential.Gid))
 	}
@@ -165,8 +164,8 @@ func version(path string) int {
 	return n
 }
 
-// account is as whom to run PostgreSQL: this user, or, for root, one who may do
-// less.
+// account returns the user to run PostgreSQL as: the current user or, for root, an unprivileged
+// one.
 func account() (*syscall.SysProcAttr, error) {
 	as := &syscall.SysProcAttr{Setpgid: true}
 	if os.Getuid() != 0 {

@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package demo has what the short programs share, and what every real program has in some form.
+// Package demo holds the helpers that the short programs share. Every real program has its own
+// equivalents.
 package demo
 
 import (
