@@ -113,7 +113,7 @@ func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
 }
 
 // Claim: a slow body releases the reservation for its remainder, and still arrives completely.
-func TestReadBody_SlowOneLeavesRoom(t *testing.T) {
+func TestReadBody_SlowBodyReleasesMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const room, size = 16 * piece, 12 * piece
 		l, state := newStateLimiter(2, room), strings.Repeat("abc", size/3)

@@ -94,7 +94,7 @@ func TestDetector_IsDeterministic(t *testing.T) {
 
 // Claim: scoring starts after 100 vectors. An anomaly is found at once with its cause, and about
 // the contamination fraction of normal vectors is flagged.
-func TestDetector_Judges(t *testing.T) {
+func TestDetector_Scores(t *testing.T) {
 	d := detector(t, anomaly.Config{Metrics: names})
 	anomalies := 0
 	for i, v := range observe(t, d, usual(2, 1100)) {
