@@ -137,7 +137,7 @@ func (s *Service) ShowAccess(ctx context.Context, r *hawserv1.ShowAccessRequest)
 	if err != nil {
 		return nil, err
 	}
-	resp := &hawserv1.ShowAccessResponse{Header: b.here(), Enforced: record.Enforced}
+	resp := &hawserv1.ShowAccessResponse{Header: b.nodeHeader(), Enforced: record.Enforced}
 	isAsked := func(identity string) bool { return r.GetIdentity() == "" || r.GetIdentity() == identity }
 	for _, t := range record.Tokens {
 		if !isAsked(t.Identity) {
@@ -179,7 +179,7 @@ func (s *Service) Explain(ctx context.Context, r *hawserv1.ExplainRequest) (*haw
 		return nil, err
 	}
 	resp := &hawserv1.ExplainResponse{
-		Header: b.here(), Allowed: x.Allowed, Needed: hawserv1.AccessRole(x.Needed), WholeCluster: x.Whole, Identity: x.Identity, Enforced: b.Access.Enforced(),
+		Header: b.nodeHeader(), Allowed: x.Allowed, Needed: hawserv1.AccessRole(x.Needed), WholeCluster: x.Whole, Identity: x.Identity, Enforced: b.Access.Enforced(),
 	}
 	if x.Rule.Identity != "" {
 		resp.Rule = ruleToProto(x.Rule)
@@ -187,8 +187,8 @@ func (s *Service) Explain(ctx context.Context, r *hawserv1.ExplainRequest) (*haw
 	return resp, nil
 }
 
-// strangersTimeout bounds the question to the other nodes, one of which may be down.
-const strangersTimeout = 2 * time.Second
+// listStrangersTimeout bounds the question to the other nodes, one of which may be down.
+const listStrangersTimeout = 2 * time.Second
 
 // ListStrangers implements hawserv1.AccessServer. It asks all nodes, and names those that do not answer.
 func (s *Service) ListStrangers(ctx context.Context, r *hawserv1.ListStrangersRequest) (*hawserv1.ListStrangersResponse, error) {
@@ -196,7 +196,7 @@ func (s *Service) ListStrangers(ctx context.Context, r *hawserv1.ListStrangersRe
 	if err != nil {
 		return nil, err
 	}
-	resp := &hawserv1.ListStrangersResponse{Header: b.here()}
+	resp := &hawserv1.ListStrangersResponse{Header: b.nodeHeader()}
 	for _, x := range b.Access.Strangers() {
 		resp.Strangers = append(resp.Strangers, &hawserv1.Stranger{
 			Address: x.Address, Instance: x.Instance, Identity: x.Identity, Action: x.Action, Needed: hawserv1.AccessRole(x.Needed),
@@ -212,7 +212,7 @@ func (s *Service) ListStrangers(ctx context.Context, r *hawserv1.ListStrangersRe
 			others = append(others, m.GetId())
 		}
 	}
-	told := async.PollAll(ctx, strangersTimeout, others, func(ctx context.Context, node string) (*hawserv1.ListStrangersResponse, error) {
+	responses := async.PollAll(ctx, listStrangersTimeout, others, func(ctx context.Context, node string) (*hawserv1.ListStrangersResponse, error) {
 		conn, err := b.Conn(node)
 		if err != nil {
 			return nil, err
@@ -220,17 +220,17 @@ func (s *Service) ListStrangers(ctx context.Context, r *hawserv1.ListStrangersRe
 		return hawserv1.NewAccessClient(conn).ListStrangers(ctx, r)
 	})
 	for _, node := range others {
-		if told[node] == nil {
+		if responses[node] == nil {
 			resp.Silent = append(resp.Silent, node)
 		}
-		resp.Strangers = append(resp.Strangers, told[node].GetStrangers()...)
+		resp.Strangers = append(resp.Strangers, responses[node].GetStrangers()...)
 	}
-	resp.Strangers = onceEach(resp.GetStrangers())
+	resp.Strangers = latestPerCaller(resp.GetStrangers())
 	return resp, nil
 }
 
-// onceEach returns the newest call of each caller, the newest first: clients call every node.
-func onceEach(strangers []*hawserv1.Stranger) []*hawserv1.Stranger {
+// latestPerCaller returns the newest call of each caller, the newest first: clients call every node.
+func latestPerCaller(strangers []*hawserv1.Stranger) []*hawserv1.Stranger {
 	slices.SortStableFunc(strangers, func(x, y *hawserv1.Stranger) int { return y.GetAt().AsTime().Compare(x.GetAt().AsTime()) })
 	type caller struct{ address, instance, identity string }
 	seen := map[caller]bool{}

@@ -23,9 +23,9 @@ const (
 	// maxExports bounds the exports under way: each holds a snapshot of the
 	// engine, which keeps what is removed meanwhile on disk.
 	maxExports = 2
-	// itemsMessage and maxItems close a message of items.
-	itemsMessage = 128 << 10
-	maxItems     = 1000
+	// maxItemsBytes and maxItems close a message of items.
+	maxItemsBytes = 128 << 10
+	maxItems      = 1000
 )
 
 // Export implements hawserv1.ArchiveServer. It is about the state of this
@@ -41,7 +41,7 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 			return err
 		}
 	}
-	release, err := occupy(s.exporting, "export")
+	release, err := acquireSlot(s.exporting, "export")
 	if err != nil {
 		return err
 	}
@@ -55,11 +55,11 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 	view := from.View
 	agents, err := view.CountAgents(ctx, namespace, prefix)
 	if err != nil {
-		return unexecuted(err)
+		return notExecutedError(err)
 	}
 	access, withheld, err := b.exportAccess(ctx, r, view)
 	if err != nil {
-		return unexecuted(err)
+		return notExecutedError(err)
 	}
 	first := &hawserv1.ExportResponse{
 		Header: b.headerOf(view), Agents: agents,
@@ -74,30 +74,30 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 	if r.GetWork() {
 		export = view.ExportAll
 	}
-	out := exported{send: stream.Send, reading: flowcontrol.NewThrottle(readRate, &b.Machine.Disk().Pacer), m: &hawserv1.ExportResponse{}}
+	out := exportBatcher{send: stream.Send, reading: flowcontrol.NewThrottle(readRate, &b.Machine.Disk().Pacer), m: &hawserv1.ExportResponse{}}
 	add := func(item snapshot.Item) error { return out.add(ctx, b.Access.Exported(ctx, item)) }
 	if err = access.Each(add); err == nil {
 		err = export(ctx, namespace, prefix, add)
 	}
 	if err != nil {
-		return unexecuted(err)
+		return notExecutedError(err)
 	}
 	out.m.Complete = true
 	return stream.Send(out.m)
 }
 
-// exported gathers items into messages.
-type exported struct {
+// exportBatcher gathers items into messages.
+type exportBatcher struct {
 	send    func(*hawserv1.ExportResponse) error
 	reading *flowcontrol.Throttle
 	m       *hawserv1.ExportResponse
 	size    int
 }
 
-func (e *exported) add(ctx context.Context, item snapshot.Item) error {
+func (e *exportBatcher) add(ctx context.Context, item snapshot.Item) error {
 	encoded := snapshot.AppendItem(nil, item)
 	e.m.Items = append(e.m.Items, encoded)
-	if e.size += len(encoded); e.size < itemsMessage && len(e.m.GetItems()) < maxItems {
+	if e.size += len(encoded); e.size < maxItemsBytes && len(e.m.GetItems()) < maxItems {
 		return nil
 	}
 	if err := e.reading.Wait(ctx, int64(e.size)); err != nil {
@@ -116,14 +116,14 @@ func (s *Service) Import(stream grpc.ClientStreamingServer[hawserv1.ImportReques
 	if err != nil {
 		return err
 	}
-	release, err := occupy(s.importing, "import")
+	release, err := acquireSlot(s.importing, "import")
 	if err != nil {
 		return err
 	}
 	defer release()
 	first, err := stream.Recv()
 	if err != nil {
-		return cutShort(err)
+		return recvError(err)
 	}
 	if first.GetStart() == nil || len(first.GetStart().GetArchive()) != len(hawser.Hash{}) {
 		return badImport("it begins with a start and the SHA-256 of the archive, 32 bytes")
@@ -170,7 +170,7 @@ func (b *Backend) importArchive(
 	conn, err := b.toLeader(ctx)
 	switch {
 	case err != nil:
-		return nil, unexecuted(err)
+		return nil, notExecutedError(err)
 	case conn == nil:
 		return b.restoreArchive(ctx, first, next)
 	}
@@ -178,18 +178,18 @@ func (b *Backend) importArchive(
 	defer cancel()
 	out, err := hawserv1.NewArchiveClient(conn).Import(ctx)
 	if err != nil {
-		return nil, notRelayed(err)
+		return nil, relayError(err)
 	}
 	r := relay(out, first, next, func(m *hawserv1.ImportRequest) bool { return m.GetEnd() != nil })
 	switch {
 	case r.in != nil:
-		return nil, unexecuted(cutShort(r.in))
+		return nil, notExecutedError(recvError(r.in))
 	case r.out == nil:
 		return answeredBy(b.Self, r.resp), nil
 	case r.ended && (!wire.Detailed(r.out) || errors.Is(wire.FromStatus(r.out), hawser.ErrOutcomeUnknown)):
 		return nil, unknownImport(wire.FromStatus(r.out))
 	default:
-		return nil, notRelayed(r.out)
+		return nil, relayError(r.out)
 	}
 }
 
@@ -215,13 +215,13 @@ func (b *Backend) restoreArchive(
 			err = im.take(ctx, m.GetItems())
 		}
 		if err != nil {
-			return nil, unexecuted(err)
+			return nil, notExecutedError(err)
 		}
 		if end := m.GetEnd(); end != nil {
 			return im.end(ctx, end)
 		}
 		if m, err = next(); err != nil {
-			return nil, unexecuted(cutShort(err))
+			return nil, notExecutedError(recvError(err))
 		}
 		if m.GetStart() != nil {
 			return nil, badImport("a second start in one stream")
@@ -245,29 +245,29 @@ func (b *Backend) awaitLevel(ctx context.Context, c fsm.Command) error {
 // startImport begins an import or goes on with it. There is one import at a time, which
 // keeps the cluster from all work. So it gives up an import that has failed, or one of
 // another archive whose sender has gone.
-func (b *Backend) startImport(ctx context.Context, start *hawserv1.ImportStart) (*restoration, error) {
+func (b *Backend) startImport(ctx context.Context, start *hawserv1.ImportStart) (*importer, error) {
 	command := &history.ImportStart{
 		Archive: hawser.Hash(start.GetArchive()), Generation: start.GetGeneration(), Revision: start.GetRevision(),
 	}
-	result, err := b.insist(ctx, command)
+	result, err := b.submitWithRetry(ctx, command)
 	if err != nil {
-		left, there, lookErr := b.leftImport(command.Archive)
+		left, there, lookErr := b.abandonedImport(command.Archive)
 		if lookErr != nil || !there {
 			return nil, cmp.Or(lookErr, err)
 		}
-		if _, err := b.insist(ctx, &history.ImportAbort{Archive: left}); err != nil {
+		if _, err := b.submitWithRetry(ctx, &history.ImportAbort{Archive: left}); err != nil {
 			return nil, err
 		}
-		if result, err = b.insist(ctx, command); err != nil {
+		if result, err = b.submitWithRetry(ctx, command); err != nil {
 			return nil, err
 		}
 	}
-	return &restoration{b: b, archive: command.Archive, done: result.Number}, nil
+	return &importer{b: b, archive: command.Archive, done: result.Number}, nil
 }
 
-// leftImport returns the archive of an import that has not ended and cannot be gone on
+// abandonedImport returns the archive of an import that has not ended and cannot be gone on
 // with by who restores next, if there is one.
-func (b *Backend) leftImport(next hawser.Hash) (archive hawser.Hash, there bool, err error) {
+func (b *Backend) abandonedImport(next hawser.Hash) (archive hawser.Hash, there bool, err error) {
 	view, err := b.Machine.View()
 	if err != nil {
 		return hawser.Hash{}, false, err
@@ -277,14 +277,14 @@ func (b *Backend) leftImport(next hawser.Hash) (archive hawser.Hash, there bool,
 	return progress.Archive, there && !progress.Done && (progress.Failure != "" || progress.Archive != next), err
 }
 
-// insist submits a command that may be repeated until its outcome is known, for
+// submitWithRetry submits a command that may be repeated until its outcome is known, for
 // as long as this node leads and the routing budget allows. The error is
 // hawser.ErrOutcomeUnknown if any attempt may have been executed.
-func (b *Backend) insist(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *Backend) submitWithRetry(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	budget, cancel := withBudget(ctx, routeBudget)
 	defer cancel()
-	for open := false; ; {
-		if err := b.Access.Submit(ctx, c); err != nil && !open {
+	for uncertain := false; ; {
+		if err := b.Access.Submit(ctx, c); err != nil && !uncertain {
 			return fsm.Result{}, err
 		}
 		result, err := b.Proposer.Submit(ctx, c)
@@ -292,11 +292,11 @@ func (b *Backend) insist(ctx context.Context, c fsm.Command) (fsm.Result, error)
 			return result, result.Err
 		}
 		retry, mayHaveRun := mayRetry(err)
-		open = open || mayHaveRun
+		uncertain = uncertain || mayHaveRun
 		if retry && !errors.Is(err, hawser.ErrNotLeader) && b.Leader().ID == b.Self && pause(budget) == nil {
 			continue
 		}
-		if open {
+		if uncertain {
 			err = &hawser.Error{Code: hawser.CodeOutcomeUnknown, Err: err}
 		}
 		return result, err

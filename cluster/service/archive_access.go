@@ -55,7 +55,7 @@ func (b *Backend) restoreAccess(ctx context.Context, archived snapshot.Access) e
 		if expired() || slices.ContainsFunc(own.Tokens, func(o access.Token) bool { return o.ID == c.ID || o.Hash == c.Hash }) {
 			continue
 		}
-		if _, err := b.insist(ctx, c); err != nil && !expired() {
+		if _, err := b.submitWithRetry(ctx, c); err != nil && !expired() {
 			return fmt.Errorf("restore the tokens of the archive: %w", err)
 		}
 	}
@@ -67,7 +67,7 @@ func (b *Backend) restoreAccess(ctx context.Context, archived snapshot.Access) e
 			continue
 		}
 		rule := auth.Rule{Identity: r.Identity, Role: auth.Role(r.Role), Namespace: r.Namespace, Prefix: r.Prefix}
-		if _, err := b.insist(ctx, &access.SetRule{Rule: rule}); err != nil {
+		if _, err := b.submitWithRetry(ctx, &access.SetRule{Rule: rule}); err != nil {
 			return fmt.Errorf("restore the rules of the archive: %w", err)
 		}
 	}
@@ -77,7 +77,7 @@ func (b *Backend) restoreAccess(ctx context.Context, archived snapshot.Access) e
 // checkRestored returns an error unless the cluster was filled from an archive.
 func (b *Backend) checkRestored(ctx context.Context) error {
 	if err := b.Reads.Wait(ctx); err != nil {
-		return unexecuted(err)
+		return notExecutedError(err)
 	}
 	view, err := b.Machine.View()
 	if err != nil {

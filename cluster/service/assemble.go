@@ -21,14 +21,14 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// longestReserved is how long a save keeps room for parts that it has only announced: twice what the largest
+// maxReservationTime is how long a save keeps room for parts that it has only announced: twice what the largest
 // state takes at the slowest pace of a leader. A few slow senders would else keep others out for hours.
-const longestReserved = 2 * time.Minute
+const maxReservationTime = 2 * time.Minute
 
 // assemble takes a save in parts at the leader: it stages the parts while it
 // verifies them, and then saves.
-func (b *Backend) assemble(ctx context.Context, in incoming) (*hawserv1.SaveResponse, error) {
-	if resp, err := b.foresee(ctx, in); resp != nil || err != nil {
+func (b *Backend) assemble(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
+	if resp, err := b.precheckSave(ctx, in); resp != nil || err != nil {
 		return resp, err
 	}
 	// Saves that the machine cannot stage together would all fail near their ends. Only the length of
@@ -39,9 +39,9 @@ func (b *Backend) assemble(ctx context.Context, in incoming) (*hawserv1.SaveResp
 		}
 		release := sync.OnceFunc(func() { b.staging.Release("", int(c.Size)) })
 		defer release()
-		defer time.AfterFunc(longestReserved, release).Stop()
+		defer time.AfterFunc(maxReservationTime, release).Stop()
 	}
-	upload := uploadOf(in.command)
+	upload := uploadID(in.command)
 	content, err := newCollector(in.command, in.first.GetSave().GetPayload().GetParts())
 	content.vote = in.vote != nil
 	if err != nil {
@@ -50,9 +50,9 @@ func (b *Backend) assemble(ctx context.Context, in incoming) (*hawserv1.SaveResp
 	defer content.close()
 	if err := b.stageAll(ctx, in, upload, content); err != nil {
 		if errors.Is(err, hawser.ErrInvalid) {
-			b.giveUp(ctx, upload) // it never fits this request
+			b.discardUpload(ctx, upload) // it never fits this request
 		}
-		return nil, unexecuted(err)
+		return nil, notExecutedError(err)
 	}
 	if in.command.Content.Parts > 0 {
 		in.command.Content.Upload = upload
@@ -62,7 +62,7 @@ func (b *Backend) assemble(ctx context.Context, in incoming) (*hawserv1.SaveResp
 
 // stageAll reads to the end and returns when all parts are staged and the
 // whole is verified, except for a content of one part, which goes inline.
-func (b *Backend) stageAll(ctx context.Context, in incoming, upload [16]byte, content *collector) error {
+func (b *Backend) stageAll(ctx context.Context, in incomingSave, upload [16]byte, content *collector) error {
 	gap := gapFor(ctx, in.command.Content.Size)
 	if in.vote != nil {
 		gap = 0 // its transaction has a deadline, and locks agents meanwhile
@@ -72,7 +72,7 @@ func (b *Backend) stageAll(ctx context.Context, in incoming, upload [16]byte, co
 	for {
 		m, err := in.next()
 		if err != nil {
-			return cutShort(err)
+			return recvError(err)
 		}
 		switch {
 		case m.GetEnd() != nil:
@@ -96,7 +96,7 @@ func (b *Backend) stageAll(ctx context.Context, in incoming, upload [16]byte, co
 }
 
 // saveStaged runs the save, whose parts are staged.
-func (b *Backend) saveStaged(ctx context.Context, in incoming) (*hawserv1.SaveResponse, error) {
+func (b *Backend) saveStaged(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
 	resp, err := b.save(ctx, in.command, in.vote)
 	code := hawser.CodeOf(err)
 	switch {
@@ -107,9 +107,9 @@ func (b *Backend) saveStaged(ctx context.Context, in incoming) (*hawserv1.SaveRe
 	case in.command.Content.Parts > 0 && lostParts(err):
 		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "save", Msg: "its parts were given up meanwhile; send them again", Err: err}
 	case in.command.Content.Parts > 0 && code.Retry() == hawser.RetryNever && ctx.Err() == nil:
-		b.giveUp(ctx, in.command.Content.Upload)
+		b.discardUpload(ctx, in.command.Content.Upload)
 	}
-	return nil, unexecuted(err)
+	return nil, notExecutedError(err)
 }
 
 // lostParts reports whether the machine misses parts that had been staged:
@@ -119,18 +119,18 @@ func lostParts(err error) bool {
 	return ok && e.Code == hawser.CodeInvalid && e.Op == "upload"
 }
 
-// giveUp lets the machine drop what was staged for a save that it refused. It
+// discardUpload lets the machine drop what was staged for a save that it refused. It
 // is a courtesy: otherwise that occupies room until it expires.
-func (b *Backend) giveUp(ctx context.Context, upload [16]byte) {
+func (b *Backend) discardUpload(ctx context.Context, upload [16]byte) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	_, _ = b.submit(ctx, &history.ExpireUploads{Uploads: [][16]byte{upload}, Before: math.MaxInt64})
 }
 
-// uploadOf returns the id under which the parts of a save are staged. It is
+// uploadID returns the id under which the parts of a save are staged. It is
 // the same for every attempt, and another one when the same request comes with
 // the whole state after its delta was refused.
-func uploadOf(command *history.Save) [16]byte {
+func uploadID(command *history.Save) [16]byte {
 	b := append([]byte("upload"), command.Request.Nonce[:]...)
 	b = append(b, byte(command.Content.Kind), byte(command.Content.Encoding))
 	b = binary.BigEndian.AppendUint64(b, command.Content.Size)
@@ -140,9 +140,9 @@ func uploadOf(command *history.Save) [16]byte {
 	return [16]byte(sum[:])
 }
 
-// foresee answers a save before its parts are read, if it can be answered: it
+// precheckSave answers a save before its parts are read, if it can be answered: it
 // was executed by an earlier attempt, or would be refused now.
-func (b *Backend) foresee(ctx context.Context, in incoming) (*hawserv1.SaveResponse, error) {
+func (b *Backend) precheckSave(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
 	if in.vote != nil {
 		return b.voted(ctx, in.vote)
 	}
@@ -162,15 +162,15 @@ func (b *Backend) foresee(ctx context.Context, in incoming) (*hawserv1.SaveRespo
 	case outcome.State == history.OutcomeDone && (outcome.Version.SHA256 != command.SHA256 || !bytes.Equal(outcome.Moved, command.Moved())):
 		return nil, &hawser.Error{Code: hawser.CodeRequestMismatch, Op: "save", Key: command.Agent.String(), Msg: "the request id saved another state, or consumed or sent other messages"}
 	case outcome.State == history.OutcomeDone:
-		return b.repeated(view, outcome)
+		return b.repeatedSaveResponse(view, outcome)
 	case outcome.State == history.OutcomeExpired && command.Request.Attempt > 0:
 		return nil, &hawser.Error{Code: hawser.CodeRequestExpired, Op: "save", Key: command.Agent.String(), Msg: "restore the head, then decide"}
 	}
-	return nil, refusedNow(view, command, in.id)
+	return nil, checkPreconditions(view, command, in.id)
 }
 
-// repeated is the answer to a save that an earlier attempt has made.
-func (b *Backend) repeated(view *fsm.View, outcome history.Outcome) (*hawserv1.SaveResponse, error) {
+// repeatedSaveResponse is the answer to a save that an earlier attempt has made.
+func (b *Backend) repeatedSaveResponse(view *fsm.View, outcome history.Outcome) (*hawserv1.SaveResponse, error) {
 	resp := &hawserv1.SaveResponse{
 		Header: b.header(view.Info(), outcome.Revision), Version: wire.VersionToProto(outcome.Version), Repeated: true,
 	}
@@ -185,9 +185,9 @@ func (b *Backend) repeated(view *fsm.View, outcome history.Outcome) (*hawserv1.S
 	return resp, nil
 }
 
-// refusedNow returns why the machine would refuse the save at the view's
+// checkPreconditions returns why the machine would refuse the save at the view's
 // moment, nil if that cannot be told.
-func refusedNow(view *fsm.View, command *history.Save, id hawser.RequestID) error {
+func checkPreconditions(view *fsm.View, command *history.Save, id hawser.RequestID) error {
 	agent, err := view.Agent(command.Agent)
 	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
 		return err
@@ -207,8 +207,8 @@ func refusedNow(view *fsm.View, command *history.Save, id hawser.RequestID) erro
 	return nil
 }
 
-// holds reports whether a part is staged already.
-func (b *Backend) holds(upload [16]byte, index uint32, data []byte) bool {
+// isPartStaged reports whether a part is staged already.
+func (b *Backend) isPartStaged(upload [16]byte, index uint32, data []byte) bool {
 	view, err := b.Machine.View()
 	if err != nil {
 		return false

@@ -21,9 +21,9 @@ import (
 const (
 	// maxAudit is how many entries one message holds, of some KiB at most.
 	maxAudit = 500
-	// noteTime bounds the wait for the note of a change of nodes, which does not
+	// auditNoteTimeout bounds the wait for the note of a change of nodes, which does not
 	// depend on it.
-	noteTime = time.Second
+	auditNoteTimeout = time.Second
 )
 
 // Audit implements hawserv1.ClusterServer.
@@ -94,15 +94,15 @@ func (s *Service) SetAudit(ctx context.Context, r *hawserv1.SetAuditRequest) (*h
 	})
 }
 
-// note has the audit trail say that somebody changes the nodes, which is no command: first that it
+// auditChange has the audit trail say that somebody changes the nodes, which is no command: first that it
 // was asked for, then why it failed. A change does not fail for want of a note; the log of the
 // node has it too.
-func (b *Backend) note(ctx context.Context, request any, err error) {
+func (b *Backend) auditChange(ctx context.Context, request any, err error) {
 	n := clusteraudit.OfMembers(ctx, request, err)
 	if n == nil || b.Machine.Info().Level < table.Level2 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, noteTime)
+	ctx, cancel := context.WithTimeout(ctx, auditNoteTimeout)
 	defer cancel()
 	_, _ = b.submit(ctx, &audit.Record{Notes: []audit.Note{*n}})
 }

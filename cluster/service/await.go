@@ -12,10 +12,10 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// checkFilled keeps a new cluster for the archive that is to be restored into it. A program that
+// checkAwaitingArchive keeps a new cluster for the archive that is to be restored into it. A program that
 // is started before that would find no agent, and begin anew; the archive would then find the
 // cluster in use. Once anything was written it refuses nothing.
-func (p *Path) checkFilled(method string) error {
+func (p *Path) checkAwaitingArchive(method string) error {
 	if !p.AwaitArchive {
 		return nil
 	}

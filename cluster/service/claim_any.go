@@ -21,8 +21,8 @@ const (
 	// maxListedClaims bounds the claims of a lease in one answer. If the lease has
 	// more, each answer begins somewhere else.
 	maxListedClaims = 1000
-	// maxCrew is the most agents that a caller may want under one lease.
-	maxCrew = 10_000
+	// maxAgentsPerLease is the most agents that a caller may want under one lease.
+	maxAgentsPerLease = 10_000
 )
 
 // ClaimAny implements hawserv1.CoordinationServer.
@@ -35,9 +35,9 @@ func (s *Service) ClaimAny(ctx context.Context, r *hawserv1.ClaimAnyRequest) (*h
 	if err != nil {
 		return nil, err
 	}
-	if r.GetKnown() > maxCrew || r.GetMore() > maxCrew {
+	if r.GetKnown() > maxAgentsPerLease || r.GetMore() > maxAgentsPerLease {
 		return nil, &hawser.Error{
-			Code: hawser.CodeInvalid, Op: "claim any", Key: prefix, Msg: fmt.Sprintf("%d more agents than %d; a lease holds %d", r.GetMore(), r.GetKnown(), maxCrew),
+			Code: hawser.CodeInvalid, Op: "claim any", Key: prefix, Msg: fmt.Sprintf("%d more agents than %d; a lease holds %d", r.GetMore(), r.GetKnown(), maxAgentsPerLease),
 		}
 	}
 	b, err := s.open()
@@ -72,7 +72,7 @@ func (s *Service) claimAny(ctx context.Context, b *Backend, c claimAny) (*hawser
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	found, err := c.look(b, s.free)
+	found, err := c.findCandidates(b, s.free)
 	if err != nil {
 		return nil, err
 	}
@@ -93,15 +93,15 @@ func (s *Service) claimAny(ctx context.Context, b *Backend, c claimAny) (*hawser
 	return resp, nil
 }
 
-// found has the agents for a request.
-type found struct {
+// claimCandidates has the agents for a request.
+type claimCandidates struct {
 	free   []string
 	agents int
 	// held has the claims of the lease, if their number differs from the caller's.
 	held []table.Claimed
 }
 
-func (c claimAny) look(b *Backend, free *freeAgents) (f found, err error) {
+func (c claimAny) findCandidates(b *Backend, free *freeAgents) (f claimCandidates, err error) {
 	view, err := b.Machine.View()
 	if err != nil {
 		return f, err

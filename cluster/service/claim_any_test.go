@@ -59,7 +59,7 @@ func TestService_ClaimAny(t *testing.T) {
 	for _, r := range []*hawserv1.ClaimAnyRequest{
 		{Prefix: "crew"},
 		{Lease: id[:], Prefix: "crew//x"},
-		request(maxCrew+1, 0), request(0, maxCrew+1),
+		request(maxAgentsPerLease+1, 0), request(0, maxAgentsPerLease+1),
 	} {
 		if _, err := s.ClaimAny(t.Context(), r); hawser.CodeOf(err) != hawser.CodeInvalid {
 			t.Errorf("%v: %v", r, err)

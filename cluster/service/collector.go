@@ -36,7 +36,7 @@ func newCollector(command *history.Save, announced uint32) (*collector, error) {
 	}
 	verifier, err := record.NewVerifier(command.Content, hawser.MaxStateSize)
 	c.verifier = verifier
-	return c, mismatched(command, err)
+	return c, payloadError(command, err)
 }
 
 // close frees what the collector holds. It may be called at any time.
@@ -63,7 +63,7 @@ func (c *collector) take(part []byte) (ready [][]byte, err error) {
 		}
 		c.delta = append(c.delta, part...)
 	} else if _, err := c.verifier.Write(part); err != nil {
-		return nil, mismatched(c.command, err)
+		return nil, payloadError(c.command, err)
 	}
 	switch c.parts {
 	case 1:
@@ -86,7 +86,7 @@ func (c *collector) finish(ctx context.Context, b *Backend, end *hawserv1.PartsE
 	content.CRC32C = end.GetCrc32C()
 	if c.verifier != nil {
 		if err := c.verifier.Finish(content.CRC32C, c.command.SHA256); err != nil {
-			return mismatched(c.command, err)
+			return payloadError(c.command, err)
 		}
 	} else {
 		content.Data = c.delta

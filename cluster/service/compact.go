@@ -20,7 +20,7 @@ func (s *Service) Compact(ctx context.Context, _ *hawserv1.CompactRequest) (*haw
 		return nil, err
 	}
 	return &hawserv1.CompactResponse{
-		Header:      b.here(),
+		Header:      b.nodeHeader(),
 		EngineBytes: uint64(disk.Engine), LogBytes: uint64(disk.Log), LogAppendedBytes: uint64(disk.LogAppended),
 	}, nil
 }

@@ -15,11 +15,11 @@ import (
 
 // Claim: a stream outlives an election and ends on a node that is cut off for
 // longer, so that whoever reads it goes on elsewhere.
-func TestContact_EndsStreamsOfANodeThatIsCutOff(t *testing.T) {
+func TestLeaderCheck_EndsStreamsWhenPartitioned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := ""
 		b := &Backend{Leader: func() wire.Leader { return wire.Leader{ID: leader} }}
-		var c contact
+		var c leaderCheck
 		for _, step := range []struct {
 			leader string
 			after  time.Duration

@@ -53,14 +53,14 @@ func (s *Service) takeInline(ctx context.Context, b *Backend, command *history.S
 func verifyKeyframe(command *history.Save) error {
 	content := command.Content
 	if command.Size <= bigState {
-		return mismatched(command, record.Verify(content, command.SHA256, hawser.MaxStateSize))
+		return payloadError(command, record.Verify(content, command.SHA256, hawser.MaxStateSize))
 	}
 	v, err := record.NewVerifier(content, hawser.MaxStateSize)
 	if err != nil {
-		return mismatched(command, err)
+		return payloadError(command, err)
 	}
 	_, _ = v.Write(content.Data) // Finish says so too
-	return mismatched(command, v.Finish(content.CRC32C, command.SHA256))
+	return payloadError(command, v.Finish(content.CRC32C, command.SHA256))
 }
 
 // checkDelta checks a delta, whose data are in command, as far as that goes
@@ -69,17 +69,17 @@ func verifyKeyframe(command *history.Save) error {
 func (b *Backend) checkDelta(command *history.Save) error {
 	err := command.Content.Check(record.MaxDelta)
 	if err != nil {
-		return mismatched(command, err)
+		return payloadError(command, err)
 	}
 	base, err := b.baseSize(command)
 	if err != nil {
-		return mismatched(command, err)
+		return payloadError(command, err)
 	}
 	size, err := delta.Check(command.Content.Data, base, hawser.MaxStateSize)
 	if err == nil && uint64(size) != command.Size {
 		err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "delta", Msg: "makes a state of another size"}
 	}
-	return mismatched(command, err)
+	return payloadError(command, err)
 }
 
 // baseSize returns the size of the version that the delta in command starts
@@ -102,9 +102,9 @@ func (b *Backend) baseSize(command *history.Save) (int64, error) {
 	return info.BaseSize, err
 }
 
-// mismatched makes the error of a payload that is not what it should be; nil
+// payloadError makes the error of a payload that is not what it should be; nil
 // for nil. An error of the node itself stays what it is.
-func mismatched(command *history.Save, err error) error {
+func payloadError(command *history.Save, err error) error {
 	switch hawser.CodeOf(err) { //nolint:exhaustive // the two that say so
 	case hawser.CodeCorrupt, hawser.CodeTooLarge:
 		return invalid("save", command.Agent, "the payload is not what its size, checksum and SHA-256 say: %w", err)

@@ -85,7 +85,7 @@ func (s *Service) RollbackTo(ctx context.Context, r *hawserv1.RollbackToRequest)
 	if err != nil {
 		return nil, err
 	}
-	return identified(ctx, b, r, id, func(q history.Request) fsm.Command {
+	return routeWithID(ctx, b, r, id, func(q history.Request) fsm.Command {
 		return &cut.RollbackCut{
 			Cut: name, Revision: revision, Request: q, LeaveOut: r.GetLeaveOut(), Instance: r.GetInstance(), Reason: r.GetReason(),
 		}
@@ -164,7 +164,7 @@ func (s *Service) ListCuts(ctx context.Context, r *hawserv1.ListCutsRequest) (*h
 		if sees == nil || sees(hawser.AgentID{Namespace: namespace}) {
 			return find(after)
 		}
-		cuts, err := sifted(after, limit, find, name, func(x hawser.Cut) bool { return sees(x.Name) })
+		cuts, err := filterPage(after, limit, find, name, func(x hawser.Cut) bool { return sees(x.Name) })
 		for i := 0; i < len(cuts) && err == nil; i++ {
 			cuts[i], err = view.Cuts().Info(cuts[i].Name) // the guard counts the agents that the caller may read
 		}

@@ -237,7 +237,7 @@ func (e effectKey) String() string { return e.agent.String() + " " + e.id }
 const effectsMessage = 128 << 10
 
 // effects sends what whoever restores the version has to know of effects.
-func (r restoring) effects() error {
+func (r restoreSender) effects() error {
 	m, size := &hawserv1.RestoreResponse{}, 0
 	err := r.view.Journals().EffectsAt(r.ref.Agent, r.ref.Number, func(e hawser.Effect) error {
 		one := wire.EffectToProto(e)

@@ -55,26 +55,26 @@ func TestFreeAgents(t *testing.T) {
 }
 
 // Claim: when all are given out that one look has found, and there were more, the next look follows at once.
-func TestFreeAgents_LooksOn(t *testing.T) {
+func TestFreeAgents_RescansWhenExhausted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f freeAgents
 		prefix := hawser.AgentID{Namespace: "default", Name: "crew"}
-		left := 2*maxAhead + 5
+		left := 2*maxScanResults + 5
 		look := func(limit int) ([]string, int, error) {
 			time.Sleep(time.Second)
 			free := make([]string, min(limit, left))
 			left -= len(free)
-			return free, 3 * maxAhead, nil
+			return free, 3 * maxScanResults, nil
 		}
 		got := 0
-		for range 3*maxAhead/maxClaimed + 1 {
+		for range 3*maxScanResults/maxClaimed + 1 {
 			free, _, err := f.take(prefix, maxClaimed, look)
 			if err != nil {
 				t.Fatal(err)
 			}
 			got += len(free)
 		}
-		if got != 2*maxAhead+5 {
+		if got != 2*maxScanResults+5 {
 			t.Errorf("%d were given out", got)
 		}
 	})

@@ -28,9 +28,9 @@ const (
 	// findingsVersions and findingsEffects are how many versions and effects of an agent
 	// are looked at, or a page more.
 	findingsVersions, findingsEffects = 100, 2000
-	// findingsTime ends a page after the agent at which it is over: those with thousands of effects
+	// findingsPageTimeout ends a page after the agent at which it is over: those with thousands of effects
 	// would take longer together than a client waits.
-	findingsTime = 100 * time.Millisecond
+	findingsPageTimeout = 100 * time.Millisecond
 )
 
 // ListHealth implements hawserv1.HealthServer.
@@ -64,9 +64,9 @@ func (s *Service) ListHealth(ctx context.Context, r *hawserv1.ListHealthRequest)
 }
 
 func (b *Backend) agentHealth(agent hawser.AgentID) (*hawserv1.ListHealthResponse, error) {
-	resp := &hawserv1.ListHealthResponse{Header: b.here()}
+	resp := &hawserv1.ListHealthResponse{Header: b.nodeHeader()}
 	var err error
-	resp.Instances, err = b.named(b.Health.Agent(agent))
+	resp.Instances, err = b.withInstanceNames(b.Health.Agent(agent))
 	return resp, err
 }
 
@@ -78,14 +78,14 @@ func (b *Backend) listHealth(ctx context.Context, r *hawserv1.ListHealthRequest,
 		return nil, err
 	}
 	limit := min(pageLimit(r.GetLimit()), maxHealthPage)
-	found, _ := merged(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.InstanceHealth, error) { // which cannot fail
+	found, _ := mergeLists(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.InstanceHealth, error) { // which cannot fail
 		return b.Health.List(namespace, part, after, limit), nil
 	}, func(x hawser.InstanceHealth) string { return x.Agent.Name })
 	resp := &hawserv1.ListHealthResponse{Header: b.header(info, info.Revision)}
-	if n := agents(found); n == limit {
+	if n := countAgents(found); n == limit {
 		resp.NextPageToken = list.token(found[len(found)-1].Agent.Name)
 	}
-	resp.Instances, err = b.named(found)
+	resp.Instances, err = b.withInstanceNames(found)
 	return resp, err
 }
 
@@ -115,7 +115,7 @@ func (s *Service) ListFindings(ctx context.Context, r *hawserv1.ListFindingsRequ
 		return nil, err
 	}
 	limit := min(pageLimit(r.GetLimit()), maxFindingsPage)
-	found, err := suspects(view, namespace, b.Access.Parts(ctx, namespace, prefix), after, limit, r.GetOnlyMetrics())
+	found, err := findingCandidates(view, namespace, b.Access.Parts(ctx, namespace, prefix), after, limit, r.GetOnlyMetrics())
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (s *Service) ListFindings(ctx context.Context, r *hawserv1.ListFindingsRequ
 	}
 	begun := time.Now()
 	for i, name := range found {
-		if i > 0 && time.Since(begun) > findingsTime {
+		if i > 0 && time.Since(begun) > findingsPageTimeout {
 			resp.NextPageToken = list.token(found[i-1])
 			break
 		}
@@ -138,9 +138,9 @@ func (s *Service) ListFindings(ctx context.Context, r *hawserv1.ListFindingsRequ
 	return resp, nil
 }
 
-// suspects returns the next names to look at: those of the agents with odd metrics, which need
+// findingCandidates returns the next names to look at: those of the agents with odd metrics, which need
 // no version, and unless onlyMetrics is set those of all agents.
-func suspects(view *fsm.View, namespace string, parts []string, after string, limit int, onlyMetrics bool) (names []string, err error) {
+func findingCandidates(view *fsm.View, namespace string, parts []string, after string, limit int, onlyMetrics bool) (names []string, err error) {
 	last := ""
 	if !onlyMetrics {
 		all, err := visibleAgents(view, namespace, parts, after, limit)
@@ -154,7 +154,7 @@ func suspects(view *fsm.View, namespace string, parts []string, after string, li
 			last = names[limit-1]
 		}
 	}
-	odd, err := merged(parts, limit, func(part string) ([]string, error) {
+	odd, err := mergeLists(parts, limit, func(part string) ([]string, error) {
 		return metric.OddAgents(view.Tx(), namespace, part, after, last, limit, view.State.Time)
 	}, func(name string) string { return name })
 	names = slices.Compact(slices.Sorted(slices.Values(append(names, odd...))))
@@ -199,8 +199,8 @@ func readHistory(h *health.History, view *fsm.View, agent hawser.AgentID) (err e
 	return nil
 }
 
-// agents counts the agents of instances that are in the order of their agents.
-func agents(list []hawser.InstanceHealth) (n int) {
+// countAgents counts the agents of instances that are in the order of their agents.
+func countAgents(list []hawser.InstanceHealth) (n int) {
 	for i := range list {
 		if i == 0 || list[i].Agent != list[i-1].Agent {
 			n++
@@ -209,8 +209,8 @@ func agents(list []hawser.InstanceHealth) (n int) {
 	return n
 }
 
-// named adds the names of the instances, which the machine knows.
-func (b *Backend) named(list []hawser.InstanceHealth) ([]*hawserv1.InstanceHealth, error) {
+// withInstanceNames adds the names of the instances, which the machine knows.
+func (b *Backend) withInstanceNames(list []hawser.InstanceHealth) ([]*hawserv1.InstanceHealth, error) {
 	view, err := b.Machine.View()
 	if err != nil {
 		return nil, err
@@ -275,9 +275,9 @@ func (s *Service) Note(ctx context.Context, r *hawserv1.NoteRequest) (*hawserv1.
 	})
 }
 
-// noteHealth takes the reports of leases that were renewed. It leaves out those that are not
+// recordHealth takes the reports of leases that were renewed. It leaves out those that are not
 // valid: they are worth no lease.
-func (b *Backend) noteHealth(reports []*hawserv1.HealthReport, renewed, expired []hawser.LeaseID) {
+func (b *Backend) recordHealth(reports []*hawserv1.HealthReport, renewed, expired []hawser.LeaseID) {
 	if len(reports) == 0 {
 		return
 	}

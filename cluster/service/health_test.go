@@ -25,7 +25,7 @@ func TestService_FindingsInTime(t *testing.T) {
 	now, asked := b.Now, 0
 	b.Now = func() time.Time { // asked for the header of each answer, and for each agent
 		asked++
-		time.Sleep(findingsTime)
+		time.Sleep(findingsPageTimeout)
 		return now()
 	}
 	pages := 0

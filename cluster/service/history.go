@@ -33,7 +33,7 @@ func (s *Service) Rollback(ctx context.Context, r *hawserv1.RollbackRequest) (*h
 	if err != nil {
 		return nil, err
 	}
-	return identified(ctx, b, r, id, func(q history.Request) fsm.Command {
+	return routeWithID(ctx, b, r, id, func(q history.Request) fsm.Command {
 		return &history.Rollback{Agent: agent, Request: q, Expect: id.Expect, Number: r.GetVersion(), Instance: r.GetInstance(), Fence: r.GetFence(), Force: r.GetForce()}
 	}, func(h *hawserv1.Header, result fsm.Result) *hawserv1.RollbackResponse {
 		return &hawserv1.RollbackResponse{Header: h, Version: wire.VersionToProto(result.Version), Repeated: result.Repeated}
@@ -61,7 +61,7 @@ func (s *Service) Fork(ctx context.Context, r *hawserv1.ForkRequest) (*hawserv1.
 	if err != nil {
 		return nil, err
 	}
-	return identified(ctx, b, r, id, func(q history.Request) fsm.Command {
+	return routeWithID(ctx, b, r, id, func(q history.Request) fsm.Command {
 		return &history.Fork{Agent: agent, Request: q, Source: source, Number: r.GetSourceVersion(), Instance: r.GetInstance(), Fence: r.GetFence()}
 	}, func(h *hawserv1.Header, result fsm.Result) *hawserv1.ForkResponse {
 		return &hawserv1.ForkResponse{Header: h, Version: wire.VersionToProto(result.Version), Repeated: result.Repeated}
@@ -96,7 +96,7 @@ const (
 
 // Impact implements hawserv1.StateServer.
 func (s *Service) Impact(ctx context.Context, r *hawserv1.ImpactRequest) (*hawserv1.ImpactResponse, error) {
-	release, err := occupy(s.impacts, "impact")
+	release, err := acquireSlot(s.impacts, "impact")
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (s *Service) Impact(ctx context.Context, r *hawserv1.ImpactRequest) (*hawse
 		}
 		resp.Affected = append(resp.Affected, m)
 	}
-	if n := fitting(resp.GetAffected()); n < len(resp.GetAffected()) {
+	if n := countFitting(resp.GetAffected()); n < len(resp.GetAffected()) {
 		resp.Affected, resp.Truncated = resp.GetAffected()[:n], true
 	}
 	return resp, nil

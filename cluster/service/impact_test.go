@@ -12,7 +12,7 @@ import (
 )
 
 // Only so many are under way at a time; the others are told to come again.
-func TestImpact_Places(t *testing.T) {
+func TestImpact_LimitsConcurrency(t *testing.T) {
 	s, _ := start(t)
 	if _, err := s.Save(t.Context(), saveOf("a", []byte("x"), 0)); err != nil {
 		t.Fatal(err)

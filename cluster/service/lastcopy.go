@@ -31,7 +31,7 @@ func (s *Service) exportView(ctx context.Context, o *hawserv1.ReadOptions) (b *B
 		from, err = b.LastCopy(ctx)
 	}
 	if err != nil {
-		return nil, LastCopy{}, nil, unexecuted(err)
+		return nil, LastCopy{}, nil, notExecutedError(err)
 	}
 	end = func() {
 		closeView(from.View)
@@ -39,7 +39,7 @@ func (s *Service) exportView(ctx context.Context, o *hawserv1.ReadOptions) (b *B
 	}
 	switch info := from.View.Info(); {
 	case info.Generation == 0:
-		err = errEmpty()
+		err = errNoState()
 	case info.Importing:
 		err = errImporting()
 	}

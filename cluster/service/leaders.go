@@ -14,18 +14,18 @@ import (
 // time for the next leader, if this one has stopped.
 const maxForward = 2 * time.Second
 
-// leaders knows how long the leader takes to answer. A new one begins anew.
-type leaders struct {
-	mu       sync.Mutex
-	id       string
-	patience *flowcontrol.Patience
+// leaderTimeouts knows how long the leader takes to answer. A new one begins anew.
+type leaderTimeouts struct {
+	mu      sync.Mutex
+	id      string
+	timeout *flowcontrol.Patience
 }
 
-func (l *leaders) patienceWith(id string) *flowcontrol.Patience {
+func (l *leaderTimeouts) timeoutFor(id string) *flowcontrol.Patience {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.patience == nil || l.id != id {
-		l.id, l.patience = id, new(flowcontrol.Patience)
+	if l.timeout == nil || l.id != id {
+		l.id, l.timeout = id, new(flowcontrol.Patience)
 	}
-	return l.patience
+	return l.timeout
 }

@@ -105,15 +105,15 @@ type renewal func(context.Context, *hawserv1.KeepAliveRequest) (*hawserv1.KeepAl
 func remoteRenewal(ctx context.Context, conn *grpc.ClientConn) (renewal, error) {
 	out, err := hawserv1.NewCoordinationClient(conn).KeepAlive(ctx)
 	if err != nil {
-		return nil, notRelayed(err)
+		return nil, relayError(err)
 	}
 	return func(_ context.Context, r *hawserv1.KeepAliveRequest) (*hawserv1.KeepAliveResponse, error) {
 		if err := out.Send(r); err != nil && !errors.Is(err, io.EOF) { // else why is in the answer
-			return nil, notRelayed(err)
+			return nil, relayError(err)
 		}
 		resp, err := out.Recv()
 		if err != nil {
-			return nil, notRelayed(err)
+			return nil, relayError(err)
 		}
 		return resp, nil
 	}, nil
@@ -123,7 +123,7 @@ func remoteRenewal(ctx context.Context, conn *grpc.ClientConn) (renewal, error) 
 func (b *Backend) renew(ctx context.Context, r *hawserv1.KeepAliveRequest) (*hawserv1.KeepAliveResponse, error) {
 	info := b.Machine.Info()
 	if info.Generation == 0 { // leads, and has yet to apply what it has
-		return nil, errEmpty()
+		return nil, errNoState()
 	}
 	if g := r.GetGeneration(); g != 0 && g != uint64(info.Generation) {
 		return nil, &hawser.Error{
@@ -159,7 +159,7 @@ func (b *Backend) renew(ctx context.Context, r *hawserv1.KeepAliveRequest) (*haw
 		return nil, err
 	}
 	renewed.Expired = append(renewed.Expired, slices.Collect(maps.Keys(foreign))...)
-	b.noteHealth(r.GetReports(), leases, renewed.Expired)
+	b.recordHealth(r.GetReports(), leases, renewed.Expired)
 	resp := &hawserv1.KeepAliveResponse{Header: b.header(info, info.Revision), Sequence: r.GetSequence()}
 	for _, id := range renewed.Expired {
 		resp.Expired = append(resp.Expired, id[:]...)

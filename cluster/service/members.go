@@ -25,7 +25,7 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 		return &hawserv1.StatusResponse{Header: &hawserv1.Header{}, Self: &hawserv1.Member{}, Reason: s.waiting()}, nil
 	}
 	resp := b.Describe()
-	resp.Header = b.here()
+	resp.Header = b.nodeHeader()
 	if !r.GetAlone() && !isForwarded(ctx) {
 		conditions, silent := b.conditionsOfOthers(ctx, resp.GetMembers(), resp.GetHeader())
 		resp.Conditions = append(resp.Conditions, conditions...)
@@ -39,9 +39,9 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 	return resp, nil
 }
 
-// othersTime bounds the question to the other nodes for what hurts them,
+// peerStatusTimeout bounds the question to the other nodes for what hurts them,
 // without which the answer of this node is good too.
-const othersTime = 500 * time.Millisecond
+const peerStatusTimeout = 500 * time.Millisecond
 
 // noStatusNote follows the id of a member in a note. The console matches this text.
 const noStatusNote = " did not report its status to this node, so its conditions are unknown"
@@ -56,21 +56,21 @@ func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Me
 			others = append(others, m.GetId())
 		}
 	}
-	told := async.PollAll(ctx, othersTime, others, func(ctx context.Context, node string) (*hawserv1.StatusResponse, error) {
+	responses := async.PollAll(ctx, peerStatusTimeout, others, func(ctx context.Context, node string) (*hawserv1.StatusResponse, error) {
 		conn, err := b.Conn(node)
 		if err != nil {
 			return nil, err
 		}
 		return hawserv1.NewClusterClient(conn).Status(ctx, &hawserv1.StatusRequest{})
 	})
-	if at := told[header.GetLeader()].GetHeader().GetMachineTime(); at != nil {
+	if at := responses[header.GetLeader()].GetHeader().GetMachineTime(); at != nil {
 		header.MachineTime = at
 	}
 	for _, node := range others {
-		conditions = append(conditions, told[node].GetConditions()...)
+		conditions = append(conditions, responses[node].GetConditions()...)
 	}
 	for _, m := range members {
-		if m.GetId() != b.Self && told[m.GetId()] == nil {
+		if m.GetId() != b.Self && responses[m.GetId()] == nil {
 			silent = append(silent, m.GetId())
 		}
 	}
@@ -93,7 +93,7 @@ func (s *Service) Members(_ context.Context, r *hawserv1.MembersRequest) (*hawse
 	sort.Slice(members, func(i, j int) bool { return members[i].GetId() < members[j].GetId() })
 	first := sort.Search(len(members), func(i int) bool { return members[i].GetId() > after })
 	members = members[first:]
-	resp := &hawserv1.MembersResponse{Header: b.here()}
+	resp := &hawserv1.MembersResponse{Header: b.nodeHeader()}
 	if limit := pageLimit(r.GetLimit()); len(members) > limit {
 		members = members[:limit]
 		resp.NextPageToken = list.token(members[limit-1].GetId())
@@ -106,7 +106,7 @@ func (s *Service) Members(_ context.Context, r *hawserv1.MembersRequest) (*hawse
 func (s *Service) Promote(ctx context.Context, r *hawserv1.PromoteRequest) (*hawserv1.PromoteResponse, error) {
 	return change(ctx, s, r, r.GetNode(), true, func(ctx context.Context, b *Backend) (*hawserv1.PromoteResponse, error) {
 		err := b.Members.Promote(ctx, r.GetNode(), r.GetExpectConfiguration())
-		return &hawserv1.PromoteResponse{Header: b.here()}, err
+		return &hawserv1.PromoteResponse{Header: b.nodeHeader()}, err
 	})
 }
 
@@ -117,7 +117,7 @@ func (s *Service) Remove(ctx context.Context, r *hawserv1.RemoveRequest) (*hawse
 	}
 	return change(ctx, s, r, r.GetNode(), true, func(ctx context.Context, b *Backend) (*hawserv1.RemoveResponse, error) {
 		err := b.Members.Remove(ctx, r.GetNode(), r.GetExpectConfiguration(), r.GetForce())
-		return &hawserv1.RemoveResponse{Header: b.here()}, err
+		return &hawserv1.RemoveResponse{Header: b.nodeHeader()}, err
 	})
 }
 
@@ -141,7 +141,7 @@ func (b *Backend) idOf(name string) string {
 func (s *Service) TransferLeadership(ctx context.Context, r *hawserv1.TransferLeadershipRequest) (*hawserv1.TransferLeadershipResponse, error) {
 	return change(ctx, s, r, r.GetNode(), false, func(ctx context.Context, b *Backend) (*hawserv1.TransferLeadershipResponse, error) {
 		err := b.Members.Transfer(ctx, r.GetNode())
-		return &hawserv1.TransferLeadershipResponse{Header: b.here()}, err
+		return &hawserv1.TransferLeadershipResponse{Header: b.nodeHeader()}, err
 	})
 }
 
@@ -174,10 +174,10 @@ func change[T proto.Message](
 		budget:  changeBudget,
 		once:    node == "",
 		local: func(ctx context.Context, _ uint32) (T, error) {
-			b.note(ctx, r, nil)
+			b.auditChange(ctx, r, nil)
 			resp, err := local(ctx, b)
 			if err != nil {
-				b.note(ctx, r, err)
+				b.auditChange(ctx, r, err)
 			}
 			return resp, err
 		},

@@ -25,7 +25,7 @@ import (
 // inboxPage and inboxBytes bound the messages of one answer.
 const (
 	inboxPage  = 100
-	inboxBytes = restoreMessage
+	inboxBytes = restoreMessageBytes
 )
 
 // OpenSession implements hawserv1.MessagesServer.
@@ -90,7 +90,7 @@ func (s *Service) Send(ctx context.Context, r *hawserv1.SendRequest) (*hawserv1.
 		Agent: agent, ID: hawser.MessageID{Session: session, Sequence: r.GetSequence()},
 		Labels: r.GetLabels(), Payload: r.GetPayload(), Generation: r.GetGeneration(),
 	}
-	if err := s.sentFrom(c, r); err != nil {
+	if err := s.setSender(c, r); err != nil {
 		return nil, err
 	}
 	return executeMessage(ctx, s, r, "send", agent.String(), c, func(h *hawserv1.Header, result fsm.Result) *hawserv1.SendResponse {
@@ -100,8 +100,8 @@ func (s *Service) Send(ctx context.Context, r *hawserv1.SendRequest) (*hawserv1.
 	})
 }
 
-// sentFrom names the agent that sends a message, once all nodes know of that.
-func (s *Service) sentFrom(c *inbox.SendMessage, r *hawserv1.SendRequest) error {
+// setSender names the agent that sends a message, once all nodes know of that.
+func (s *Service) setSender(c *inbox.SendMessage, r *hawserv1.SendRequest) error {
 	if r.GetFrom() == "" {
 		return nil
 	}
@@ -127,8 +127,8 @@ func checkMessage(op string, to hawser.AgentID, labels map[string]string, payloa
 	return nil
 }
 
-// moved checks what a save consumes and sends, and takes it over.
-func moved(command *history.Save, r *hawserv1.SaveRequest) error {
+// setSaveMessages checks what a save consumes and sends, and takes it over.
+func setSaveMessages(command *history.Save, r *hawserv1.SaveRequest) error {
 	if n := len(r.GetConsume()); n > hawser.MaxConsumed {
 		return invalid("save", command.Agent, "it consumes %d messages, at most %d are allowed", n, hawser.MaxConsumed)
 	}
@@ -193,7 +193,7 @@ func (s *Service) Inbox(r *hawserv1.InboxRequest, stream grpc.ServerStreamingSer
 	}
 	defer sub.Close()
 	after, begun := r.GetAfter(), false
-	news := news{sub: sub, every: lookEvery}
+	changes := notifier{sub: sub, pollInterval: streamPollInterval}
 	for {
 		info := view.Info()
 		resp, more, err := b.inbox(view, agent, after)
@@ -210,9 +210,9 @@ func (s *Service) Inbox(r *hawserv1.InboxRequest, stream grpc.ServerStreamingSer
 			}
 		}
 		if more {
-			b, view, err = s.look()
+			b, view, err = s.currentView()
 		} else {
-			b, view, err = s.await(ctx, &news, info)
+			b, view, err = s.await(ctx, &changes, info)
 		}
 		if err != nil {
 			return err

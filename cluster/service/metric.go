@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// foundingTime is how long a new cluster may need to reach its feature level.
-const foundingTime = 2 * time.Second
+// bootstrapLevelTimeout is how long a new cluster may need to reach its feature level.
+const bootstrapLevelTimeout = 2 * time.Second
 
 // ObserveMetrics implements hawserv1.HealthServer.
 func (s *Service) ObserveMetrics(ctx context.Context, r *hawserv1.ObserveMetricsRequest) (*hawserv1.ObserveMetricsResponse, error) {
@@ -53,9 +53,9 @@ func (s *Service) observeMetrics(ctx context.Context, b *Backend, agent hawser.A
 		return nil, err
 	}
 	if b.Machine.Info().Level < table.Level2 { // a new cluster is about to raise its level
-		founding, cancel := context.WithTimeout(ctx, foundingTime)
+		levelCtx, cancel := context.WithTimeout(ctx, bootstrapLevelTimeout)
 		defer cancel()
-		_ = b.awaitLevel(founding, &metric.Observe{}) // the next line looks
+		_ = b.awaitLevel(levelCtx, &metric.Observe{}) // the next line looks
 	}
 	if b.Machine.Info().Level < table.Level3 { // no step is to wait for an upgrade
 		return nil, &hawser.Error{Code: hawser.CodeUnimplemented, Op: "observe", Key: agent.String(), Msg: "the cluster judges metrics once all nodes run the new version"}

@@ -47,32 +47,32 @@ func (s *Service) Namespaces(ctx context.Context, r *hawserv1.NamespacesRequest)
 }
 
 const (
-	// A node reuses a size for up to sizeLife if the cluster has more than exactAgents agents, or if the
+	// A node reuses a size for up to sizeCacheTTL if the cluster has more than exactAgents agents, or if the
 	// namespace has more with its deleted agents.
-	exactAgents = 10_000
-	sizeLife    = time.Minute
+	exactAgents  = 10_000
+	sizeCacheTTL = time.Minute
 	// maxSizes bounds the namespaces whose sizes a node keeps.
 	maxSizes = 100_000
 )
 
-// sizes keeps the sizes of namespaces, because a count reads a record of every agent.
-type sizes struct {
+// sizeCache keeps the sizes of namespaces, because a count reads a record of every agent.
+type sizeCache struct {
 	// mu guards the fields below.
-	mu    sync.Mutex
-	kept  map[string]counted
-	since time.Time // when kept was empty
+	mu     sync.Mutex
+	cached map[string]cachedSize
+	since  time.Time // when kept was empty
 	// counting is closed when the current count ends; nil while there is none. Only one count runs at a time.
 	counting chan struct{}
 }
 
-type counted struct {
+type cachedSize struct {
 	size history.Size
 	at   time.Time
 }
 
 // of returns the size of a namespace in a cluster with so many agents, and when it was counted. now is
 // the cluster's clock.
-func (s *sizes) of(
+func (s *sizeCache) of(
 	ctx context.Context, namespace string, agents uint64, now time.Time, count func(namespace string) (history.Size, error),
 ) (history.Size, time.Time, error) {
 	if c, ok, err := s.await(ctx, namespace); ok || err != nil {
@@ -82,14 +82,14 @@ func (s *sizes) of(
 	size, err := count(namespace)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil && max(agents, size.Agents+size.Graves) > exactAgents && len(s.kept) < maxSizes {
-		s.kept[namespace] = counted{size, now}
+	if err == nil && max(agents, size.Agents+size.Graves) > exactAgents && len(s.cached) < maxSizes {
+		s.cached[namespace] = cachedSize{size, now}
 	}
 	return size, now, err
 }
 
 // endCount lets the next caller count.
-func (s *sizes) endCount() {
+func (s *sizeCache) endCount() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.counting)
@@ -97,13 +97,13 @@ func (s *sizes) endCount() {
 }
 
 // await returns the size of a namespace if it is kept. Otherwise it waits until the caller may count.
-func (s *sizes) await(ctx context.Context, namespace string) (c counted, ok bool, err error) {
+func (s *sizeCache) await(ctx context.Context, namespace string) (c cachedSize, ok bool, err error) {
 	for ctx.Err() == nil {
 		s.mu.Lock()
-		if s.kept == nil || time.Since(s.since) >= sizeLife {
-			s.kept, s.since = map[string]counted{}, time.Now()
+		if s.cached == nil || time.Since(s.since) >= sizeCacheTTL {
+			s.cached, s.since = map[string]cachedSize{}, time.Now()
 		}
-		c, ok = s.kept[namespace]
+		c, ok = s.cached[namespace]
 		other := s.counting
 		if !ok && other == nil {
 			s.counting = make(chan struct{})
@@ -117,5 +117,5 @@ func (s *sizes) await(ctx context.Context, namespace string) (c counted, ok bool
 		case <-ctx.Done():
 		}
 	}
-	return counted{}, false, ctx.Err()
+	return cachedSize{}, false, ctx.Err()
 }

@@ -20,14 +20,14 @@ import (
 func TestSizes_CountOnceAMinuteWhenLarge(t *testing.T) {
 	for _, tt := range []struct{ agents, graves, counts uint64 }{{exactAgents, 0, 180}, {exactAgents + 1, 0, 3}, {0, exactAgents + 1, 3}} {
 		synctest.Test(t, func(t *testing.T) {
-			var s sizes
+			var s sizeCache
 			counts := uint64(0)
 			for range 180 {
 				size, at, err := s.of(t.Context(), "n", tt.agents, time.Now(), func(string) (history.Size, error) {
 					counts++
 					return history.Size{Versions: counts, Graves: tt.graves}, nil
 				})
-				if err != nil || size.Versions != counts || time.Since(at) >= sizeLife {
+				if err != nil || size.Versions != counts || time.Since(at) >= sizeCacheTTL {
 					t.Fatalf("%+v of %s ago, %v", size, time.Since(at), err)
 				}
 				time.Sleep(time.Second)
@@ -43,7 +43,7 @@ func TestSizes_CountOnceAMinuteWhenLarge(t *testing.T) {
 // that wait for the same namespace share the count.
 func TestSizes_BesideASlowCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var s sizes
+		var s sizeCache
 		var counts atomic.Int64
 		ask := func(ctx context.Context, namespace string) (time.Duration, error) {
 			begin := time.Now()

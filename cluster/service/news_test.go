@@ -15,7 +15,7 @@ import (
 
 // Claim: a stream looks at the state when an event tells it to, and now and then
 // when anything has changed; while nothing has, it costs no look.
-func TestAwait_LooksWhenSomethingChanged(t *testing.T) {
+func TestAwait_ReadsOnlyAfterChange(t *testing.T) {
 	s, _ := start(t)
 	b, err := s.open()
 	if err != nil {
@@ -26,7 +26,7 @@ func TestAwait_LooksWhenSomethingChanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer sub.Close()
-	n := news{sub: sub, every: 100 * time.Millisecond}
+	n := notifier{sub: sub, pollInterval: 100 * time.Millisecond}
 	await := func(within time.Duration) (took time.Duration, err error) {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
 		defer cancel()
@@ -43,7 +43,7 @@ func TestAwait_LooksWhenSomethingChanged(t *testing.T) {
 	for _, tt := range []struct {
 		agent string
 		least time.Duration
-	}{{"other", n.every}, {"watched", 0}} {
+	}{{"other", n.pollInterval}, {"watched", 0}} {
 		// The change comes before the wait, and after the moment it counts from.
 		since := b.Machine.Info()
 		if _, err := s.Save(t.Context(), saveOf(tt.agent, []byte("x"), 0)); err != nil {

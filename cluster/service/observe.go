@@ -22,8 +22,8 @@ import (
 // queues change without one. A waiter is told of its own turn by an
 // event, and there may be many waiters.
 const (
-	observeEvery = 200 * time.Millisecond
-	awaitEvery   = 2 * time.Second
+	observePollInterval = 200 * time.Millisecond
+	waiterPollInterval  = 2 * time.Second
 )
 
 // Observe implements hawserv1.CoordinationServer. The node that is asked serves
@@ -55,12 +55,12 @@ func (s *Service) Observe(r *hawserv1.ObserveRequest, stream grpc.ServerStreamin
 		return err
 	}
 	defer sub.Close()
-	every := observeEvery
+	every := observePollInterval
 	if !of.IsZero() {
-		every = awaitEvery
+		every = waiterPollInterval
 	}
 	var last *hawserv1.ObserveResponse
-	news := news{sub: sub, every: every}
+	changes := notifier{sub: sub, pollInterval: every}
 	for {
 		info := view.Info()
 		resp, err := b.observed(view, name, of)
@@ -74,7 +74,7 @@ func (s *Service) Observe(r *hawserv1.ObserveRequest, stream grpc.ServerStreamin
 			}
 			last = resp
 		}
-		if b, view, err = s.await(ctx, &news, info); err != nil {
+		if b, view, err = s.await(ctx, &changes, info); err != nil {
 			return err
 		}
 	}
@@ -122,7 +122,7 @@ func (s *Service) Holdings(ctx context.Context, r *hawserv1.HoldingsRequest) (*h
 	list := page{kind: pageHoldings, generation: info.Generation, scope: kind.String() + "\x00" + namespace + "\x00" + prefix}
 	name := func(x hawser.Holding) string { return x.Resource.Name.Name }
 	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.Holding, error) {
-		return merged(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.Holding, error) {
+		return mergeLists(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.Holding, error) {
 			return view.Claims().Holdings(kind, namespace, part, after, limit)
 		}, name)
 	}, wire.HoldingToProto, name)

@@ -52,7 +52,7 @@ func tapped(t *testing.T, method string, after time.Duration) *slowStream {
 // A stream lasts as long as its other side goes on at a sensible rate, and is
 // ended with a deadline when it does not, in either direction, though the
 // transport itself would wait for ever.
-func TestStream_EndsWhatDoesNotGoOn(t *testing.T) {
+func TestStream_EndsStalledStreams(t *testing.T) {
 	part := &hawserv1.RestoreResponse{Part: make([]byte, 128<<10)}
 	for _, tt := range []struct {
 		name  string
@@ -69,7 +69,7 @@ func TestStream_EndsWhatDoesNotGoOn(t *testing.T) {
 		for _, receives := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				stream := tapped(t, hawserv1.State_Restore_FullMethodName, tt.after)
-				s := newPaced(stream.ctx, stream)
+				s := newTimedStream(stream.ctx, stream)
 				var err error
 				n := 0
 				for ; n < 1000 && err == nil; n++ {
@@ -131,7 +131,7 @@ type flooding struct {
 }
 
 func (f *flooding) Restore(_ *hawserv1.RestoreRequest, stream grpc.ServerStreamingServer[hawserv1.RestoreResponse]) error {
-	f.end <- stream.Context().Value(endKey{}).(context.CancelCauseFunc)
+	f.end <- stream.Context().Value(cancelKey{}).(context.CancelCauseFunc)
 	for {
 		if err := stream.Send(&hawserv1.RestoreResponse{Part: make([]byte, 128<<10)}); err != nil {
 			f.ended <- err

@@ -120,7 +120,7 @@ func pageOf[T any, M proto.Message](
 	for _, f := range found {
 		items = append(items, message(f))
 	}
-	n := fitting(items)
+	n := countFitting(items)
 	if n == limit || n < len(found) {
 		next = list.token(name(found[n-1]))
 	}
@@ -139,9 +139,9 @@ func pageLimit(asked uint32) int {
 // versions with all the labels that are allowed would be too large a message.
 const maxPageBytes = 2 << 20
 
-// fitting returns how many of items go on one page, at least one if there is
+// countFitting returns how many of items go on one page, at least one if there is
 // any.
-func fitting[M proto.Message](items []M) int {
+func countFitting[M proto.Message](items []M) int {
 	size := 0
 	for i, item := range items {
 		if size += proto.Size(item); size > maxPageBytes && i > 0 {

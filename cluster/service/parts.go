@@ -33,7 +33,7 @@ func (s *Service) SaveParts(stream grpc.ClientStreamingServer[hawserv1.SaveParts
 	defer sender.close()
 	first, err := sender.next()
 	if err != nil {
-		return cutShort(err)
+		return recvError(err)
 	}
 	command, id, err := saveCommand(first.GetSave())
 	if err == nil {
@@ -42,11 +42,11 @@ func (s *Service) SaveParts(stream grpc.ClientStreamingServer[hawserv1.SaveParts
 	if err != nil {
 		return err
 	}
-	vote, err := staging(command, first.GetSave().GetVote())
+	vote, err := voteFromSave(command, first.GetSave().GetVote())
 	if err != nil {
 		return err
 	}
-	resp, err := b.saveParts(stream.Context(), incoming{first: first, command: command, vote: vote, id: id, next: sender.next})
+	resp, err := b.saveParts(stream.Context(), incomingSave{first: first, command: command, vote: vote, id: id, next: sender.next})
 	if err != nil {
 		return err
 	}
@@ -64,8 +64,8 @@ func checkHeader(command *history.Save, p *hawserv1.Payload) error {
 	return nil
 }
 
-// incoming is a save in parts as it comes in.
-type incoming struct {
+// incomingSave is a save in parts as it comes in.
+type incomingSave struct {
 	first   *hawserv1.SavePartsRequest
 	command *history.Save
 	// vote is the vote that command belongs to, nil for a save.
@@ -76,7 +76,7 @@ type incoming struct {
 }
 
 // saveParts runs a save in parts here, or relays it to the leader.
-func (b *Backend) saveParts(ctx context.Context, in incoming) (*hawserv1.SaveResponse, error) {
+func (b *Backend) saveParts(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
 	conn, err := b.toLeader(ctx)
 	switch {
 	case err != nil:
@@ -84,24 +84,24 @@ func (b *Backend) saveParts(ctx context.Context, in incoming) (*hawserv1.SaveRes
 	case conn == nil:
 		return b.assemble(ctx, in)
 	}
-	ctx, stop := b.untilReplaced(ctx) // ends the stream to the leader
+	ctx, stop := b.withLeaderChange(ctx) // ends the stream to the leader
 	defer stop()
-	if patience, isSaid := wire.PatienceOf(ctx); isSaid {
-		ctx = wire.WithPatience(ctx, patience)
+	if timeout, ok := wire.PatienceOf(ctx); ok {
+		ctx = wire.WithPatience(ctx, timeout)
 	}
 	out, err := hawserv1.NewStateClient(conn).SaveParts(ctx)
 	if err != nil {
-		return nil, notRelayed(err)
+		return nil, relayError(err)
 	}
 	r := relay(out, in.first, in.next, func(m *hawserv1.SavePartsRequest) bool { return m.GetEnd() != nil })
 	switch {
 	case r.in != nil:
-		return nil, cutShort(r.in)
+		return nil, recvError(r.in)
 	case r.out == nil:
 		return answeredBy(b.Self, r.resp), nil
 	case r.ended && (!wire.Detailed(r.out) || errors.Is(wire.FromStatus(r.out), hawser.ErrOutcomeUnknown)):
 		return nil, unknownOutcome(in.id)(wire.FromStatus(r.out))
 	default:
-		return nil, notRelayed(r.out)
+		return nil, relayError(r.out)
 	}
 }

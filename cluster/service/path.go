@@ -93,7 +93,7 @@ func (p *Path) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, h
 // handle runs the handler of a call that is within its limits.
 func (p *Path) handle(ctx context.Context, method string, req any, handler grpc.UnaryHandler) (any, error) {
 	taken, err := p.Limits.Take(ctx, method, req)
-	if err = cmp.Or(err, p.checkFilled(method)); err != nil {
+	if err = cmp.Or(err, p.checkAwaitingArchive(method)); err != nil {
 		return nil, err
 	}
 	resp, err := handler(ctx, req)
@@ -123,9 +123,9 @@ func (p *Path) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServer
 	if err := p.Service.checkCluster(ctx); err != nil {
 		return err
 	}
-	paced := newPaced(ctx, stream)
+	paced := newTimedStream(ctx, stream)
 	err = p.Guard.Stream(paced, method, func(stream grpc.ServerStream) error {
-		if err := p.checkFilled(method); err != nil {
+		if err := p.checkAwaitingArchive(method); err != nil {
 			return err
 		}
 		return p.Limits.Stream(stream, method, func(stream grpc.ServerStream) error { return handler(srv, stream) })

@@ -175,7 +175,7 @@ func (s *Service) view(ctx context.Context, o *hawserv1.ReadOptions) (*Backend, 
 	} else if err = sameGeneration(o, b.Machine.Info()); err == nil { // else the revision may never come
 		waiting, cancel := withBudget(ctx, routeBudget)
 		defer cancel()
-		err = b.atLeast(waiting, hawser.Revision(o.GetMinRevision()))
+		err = b.waitForRevision(waiting, hawser.Revision(o.GetMinRevision()))
 	}
 	if err != nil {
 		return nil, nil, err
@@ -200,7 +200,7 @@ func (s *Service) view(ctx context.Context, o *hawserv1.ReadOptions) (*Backend, 
 func sameGeneration(o *hawserv1.ReadOptions, now fsm.Info) error {
 	switch {
 	case now.Generation == 0:
-		return errEmpty()
+		return errNoState()
 	case o.GetGeneration() == 0 || o.GetGeneration() == uint64(now.Generation):
 		return nil
 	}
@@ -209,10 +209,10 @@ func sameGeneration(o *hawserv1.ReadOptions, now fsm.Info) error {
 	}
 }
 
-// errEmpty is the answer of a node that has applied nothing since it started. It is
+// errNoState is the answer of a node that has applied nothing since it started. It is
 // behind, and knows no generation: it must not say that something is not there,
 // nor that it is of another life.
-func errEmpty() error {
+func errNoState() error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "this node has just started and holds nothing yet; ask another one, or again"}
 }
 
@@ -232,8 +232,8 @@ func (b *Backend) linearizable(ctx context.Context) error {
 	}
 }
 
-// atLeast waits until the machine has revision r.
-func (b *Backend) atLeast(ctx context.Context, r hawser.Revision) error {
+// waitForRevision waits until the machine has revision r.
+func (b *Backend) waitForRevision(ctx context.Context, r hawser.Revision) error {
 	for b.Machine.Info().Revision < r {
 		applied, _ := b.Machine.Applied()
 		if b.Machine.Info().Revision >= r {

@@ -19,7 +19,7 @@ import (
 
 // awaitLeader returns the leader, waiting over an election. It answers before the caller gives up.
 func (b *Backend) awaitLeader(ctx context.Context) (string, error) {
-	ctx, cancel := withBudget(ctx, wire.Patience(ctx, routeBudget+answerTime)-answerTime)
+	ctx, cancel := withBudget(ctx, wire.Patience(ctx, routeBudget+responseMargin)-responseMargin)
 	defer cancel()
 	for {
 		if leader := b.Leader().ID; leader != "" {
@@ -50,17 +50,17 @@ func (b *Backend) toLeader(ctx context.Context) (*grpc.ClientConn, error) {
 	return conn, nil
 }
 
-// leaderLook is how often a relay looks whether another node leads.
-const leaderLook = 100 * time.Millisecond
+// leaderPollInterval is how often a relay looks whether another node leads.
+const leaderPollInterval = 100 * time.Millisecond
 
-// untilReplaced returns a context that ends when another node leads than now. A frozen leader leaves
+// withLeaderChange returns a context that ends when another node leads than now. A frozen leader leaves
 // its connections open, and a stream has no deadline. stop ends the context and joins its goroutine.
-func (b *Backend) untilReplaced(ctx context.Context) (_ context.Context, stop func()) {
+func (b *Backend) withLeaderChange(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	leader := b.Leader().ID
 	var looking sync.WaitGroup
 	looking.Go(func() {
-		async.Every(ctx, leaderLook, func() {
+		async.Every(ctx, leaderPollInterval, func() {
 			if now := b.Leader().ID; now != "" && now != leader {
 				cancel()
 			}
@@ -105,21 +105,21 @@ func relay[Req, Resp any](
 	return r
 }
 
-// notRelayed makes the error of a relay that failed while the leader certainly
+// relayError makes the error of a relay that failed while the leader certainly
 // had not all that it needed, or said itself why.
-func notRelayed(err error) error {
+func relayError(err error) error {
 	detailed := wire.Detailed(err)
 	err = wire.FromStatus(err)
 	if detailed {
-		return unexecuted(err)
+		return notExecutedError(err)
 	}
 	return &hawser.Error{Code: hawser.CodeUnavailable, Op: "forward to leader", Err: err}
 }
 
-// unexecuted makes the error of a stream that ended before its command was
+// notExecutedError makes the error of a stream that ended before its command was
 // submitted, or was refused: that a part of it may or may not have been staged
 // is nothing to report, since it can be sent again.
-func unexecuted(err error) error {
+func notExecutedError(err error) error {
 	if _, reported := errors.AsType[*hawser.UnknownOutcomeError](err); reported {
 		return err
 	}
@@ -133,8 +133,8 @@ func unexecuted(err error) error {
 	}
 }
 
-// cutShort makes the error of a stream of requests that brought no further message.
-func cutShort(err error) error {
+// recvError makes the error of a stream of requests that brought no further message.
+func recvError(err error) error {
 	if errors.Is(err, io.EOF) {
 		return &hawser.Error{Code: hawser.CodeInvalid, Op: "stream", Msg: "it ends before its end was sent"}
 	}

@@ -192,16 +192,16 @@ func TestRelay_WaitsNoLongerThanItHelps(t *testing.T) {
 		var leader atomic.Value
 		b := &Backend{Leader: func() wire.Leader { return wire.Leader{ID: leader.Load().(string)} }}
 		leader.Store("n1")
-		ctx, stop := b.untilReplaced(t.Context())
+		ctx, stop := b.withLeaderChange(t.Context())
 		defer stop()
 		leader.Store("")
 		said, _ := metadata.FromOutgoingContext(wire.WithPatience(ctx, time.Second))
 		began := time.Now()
-		if _, err := b.awaitLeader(metadata.NewIncomingContext(ctx, said)); !errors.Is(err, hawser.ErrUnavailable) || time.Since(began) != time.Second-answerTime {
+		if _, err := b.awaitLeader(metadata.NewIncomingContext(ctx, said)); !errors.Is(err, hawser.ErrUnavailable) || time.Since(began) != time.Second-responseMargin {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 		leader.Store("n2")
-		if time.Sleep(2 * leaderLook); ctx.Err() == nil {
+		if time.Sleep(2 * leaderPollInterval); ctx.Err() == nil {
 			t.Error("the relay goes on")
 		}
 	})

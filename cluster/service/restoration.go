@@ -20,8 +20,8 @@ import (
 // frames them.
 const maxEntryItems = 240 << 10
 
-// restoration is an import under way at the leader.
-type restoration struct {
+// importer is an import under way at the leader.
+type importer struct {
 	b       *Backend
 	archive hawser.Hash
 	// done is how many items the machine has, seen how many have come.
@@ -33,11 +33,11 @@ type restoration struct {
 // take restores the next items, but for those that are there already. One
 // entry waits for the other: they must arrive in order, and what comes
 // meanwhile waits in the stream.
-func (r *restoration) take(ctx context.Context, items [][]byte) error {
-	return r.orGiveUp(ctx, r.restore(ctx, items))
+func (r *importer) take(ctx context.Context, items [][]byte) error {
+	return r.abortIfInvalid(ctx, r.restore(ctx, items))
 }
 
-func (r *restoration) restore(ctx context.Context, all [][]byte) error {
+func (r *importer) restore(ctx context.Context, all [][]byte) error {
 	items := make([][]byte, 0, len(all))
 	for _, item := range all {
 		// Here it does no harm yet; an item that the machine refuses ends the
@@ -68,7 +68,7 @@ func (r *restoration) restore(ctx context.Context, all [][]byte) error {
 			if work {
 				c = &fsm.ImportWork{Archive: r.archive, Sequence: r.seen, Items: items[:n]}
 			}
-			result, err := r.b.insist(ctx, c)
+			result, err := r.b.submitWithRetry(ctx, c)
 			if err != nil {
 				return err
 			}
@@ -81,34 +81,34 @@ func (r *restoration) restore(ctx context.Context, all [][]byte) error {
 }
 
 // end completes the import.
-func (r *restoration) end(ctx context.Context, end *hawserv1.ImportEnd) (*hawserv1.ImportResponse, error) {
+func (r *importer) end(ctx context.Context, end *hawserv1.ImportEnd) (*hawserv1.ImportResponse, error) {
 	if err := r.b.restoreAccess(ctx, r.access); err != nil {
-		return nil, unexecuted(err)
+		return nil, notExecutedError(err)
 	}
-	result, err := r.b.insist(ctx, &history.ImportEnd{Archive: r.archive, Agents: end.GetAgents(), Versions: end.GetVersions()})
+	result, err := r.b.submitWithRetry(ctx, &history.ImportEnd{Archive: r.archive, Agents: end.GetAgents(), Versions: end.GetVersions()})
 	switch {
 	case errors.Is(err, hawser.ErrOutcomeUnknown):
 		return nil, unknownImport(err)
 	case err != nil:
-		return nil, unexecuted(r.orGiveUp(ctx, err))
+		return nil, notExecutedError(r.abortIfInvalid(ctx, err))
 	}
 	return &hawserv1.ImportResponse{
 		Header: r.b.header(r.b.Machine.Info(), result.Revision), Agents: end.GetAgents(), Versions: end.GetVersions(),
 	}, nil
 }
 
-// giveUpTime bounds the abort of an import that cannot succeed.
-const giveUpTime = 10 * time.Second
+// abortTimeout bounds the abort of an import that cannot succeed.
+const abortTimeout = 10 * time.Second
 
-// orGiveUp empties the cluster again if err says that the archive cannot be restored: it
+// abortIfInvalid empties the cluster again if err says that the archive cannot be restored: it
 // takes no other work as long as an import is under way. It returns err.
-func (r *restoration) orGiveUp(ctx context.Context, err error) error {
+func (r *importer) abortIfInvalid(ctx context.Context, err error) error {
 	if !errors.Is(err, hawser.ErrCorrupt) && !errors.Is(err, hawser.ErrInvalid) {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), giveUpTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
-	if _, abortErr := r.b.insist(ctx, &history.ImportAbort{Archive: r.archive}); abortErr != nil && !errors.Is(abortErr, hawser.ErrRefused) {
+	if _, abortErr := r.b.submitWithRetry(ctx, &history.ImportAbort{Archive: r.archive}); abortErr != nil && !errors.Is(abortErr, hawser.ErrRefused) {
 		return fmt.Errorf("%w; the cluster still waits for the rest of it, until another archive is restored: %w", err, abortErr)
 	}
 	return err

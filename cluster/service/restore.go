@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// restoreMessage is the size from which the deltas of a version go on in the
+// restoreMessageBytes is the size from which the deltas of a version go on in the
 // next message; no delta or part is longer than half of it.
-const restoreMessage = 256 << 10
+const restoreMessageBytes = 256 << 10
 
 // Restore implements hawserv1.StateServer.
 func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamingServer[hawserv1.RestoreResponse]) error {
@@ -33,7 +33,7 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 	if err != nil {
 		return err
 	}
-	held, err := heldBy(view, version, path, r.GetBase())
+	held, err := heldContents(view, version, path, r.GetBase())
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 	}
 	first.Header, first.Version, first.Chain = b.headerOf(view), wire.VersionToProto(version), wire.ChainToProto(path.Chain)
 	ref := hawser.VersionRef{Agent: agent, Number: version.Number}
-	restore := restoring{view: view, ref: ref, send: stream.Send, more: r.GetEffects() && path.HasEffects}
+	restore := restoreSender{view: view, ref: ref, send: stream.Send, more: r.GetEffects() && path.HasEffects}
 	err = restore.all(path.Places[held:], held == 0, first)
 	if err == nil && restore.more {
 		err = restore.effects()
@@ -55,9 +55,9 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 	return err
 }
 
-// heldBy returns how many contents of the path to version the caller has, who
+// heldContents returns how many contents of the path to version the caller has, who
 // holds base: all up to that one, or none if it is not on the path.
-func heldBy(view *fsm.View, version hawser.Version, path history.Path, base *hawserv1.Base) (int, error) {
+func heldContents(view *fsm.View, version hawser.Version, path history.Path, base *hawserv1.Base) (int, error) {
 	if base == nil {
 		return 0, nil
 	}
@@ -80,9 +80,9 @@ func heldBy(view *fsm.View, version hawser.Version, path history.Path, base *haw
 	return 1 + slices.Index(path.Places, theirs.Places[len(theirs.Places)-1]), nil
 }
 
-// restoring sends the contents of one version. It holds one message and one
+// restoreSender sends the contents of one version. It holds one message and one
 // content.
-type restoring struct {
+type restoreSender struct {
 	view *fsm.View
 	ref  hawser.VersionRef
 	send func(*hawserv1.RestoreResponse) error
@@ -92,14 +92,14 @@ type restoring struct {
 
 // all sends the contents of places. The first one is a keyframe if whole
 // says so, and the others deltas. The first message is m.
-func (r restoring) all(places []table.Place, whole bool, m *hawserv1.RestoreResponse) error {
+func (r restoreSender) all(slots []table.Place, whole bool, m *hawserv1.RestoreResponse) error {
 	size := 0
-	for i, at := range places {
+	for i, at := range slots {
 		c, _, err := r.view.ContentAt(at.Segment, at.Position)
 		if err != nil {
 			return r.damaged(err)
 		}
-		if size += len(c.Data); size > restoreMessage {
+		if size += len(c.Data); size > restoreMessageBytes {
 			if err := r.send(m); err != nil {
 				return err
 			}
@@ -117,7 +117,7 @@ func (r restoring) all(places []table.Place, whole bool, m *hawserv1.RestoreResp
 		if err := r.parts(c, m); err != nil {
 			return err
 		}
-		if i == len(places)-1 {
+		if i == len(slots)-1 {
 			return nil
 		}
 		m, size = &hawserv1.RestoreResponse{}, 0
@@ -129,7 +129,7 @@ func (r restoring) all(places []table.Place, whole bool, m *hawserv1.RestoreResp
 }
 
 // damaged is err, about the version if a content of it is.
-func (r restoring) damaged(err error) error {
+func (r restoreSender) damaged(err error) error {
 	if !errors.Is(err, hawser.ErrCorrupt) {
 		return err
 	}
@@ -137,7 +137,7 @@ func (r restoring) damaged(err error) error {
 }
 
 // parts sends m, which ends with c, and then c's parts.
-func (r restoring) parts(c record.Content, m *hawserv1.RestoreResponse) error {
+func (r restoreSender) parts(c record.Content, m *hawserv1.RestoreResponse) error {
 	if err := r.send(m); err != nil {
 		return err
 	}

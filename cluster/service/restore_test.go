@@ -108,7 +108,7 @@ func TestRestore_DeltasAndBases(t *testing.T) {
 }
 
 // maxRestoreMessage is what any message of a restore fits in.
-const maxRestoreMessage = restoreMessage + 64<<10
+const maxRestoreMessage = restoreMessageBytes + 64<<10
 
 // Versions of another agent that share the path are no base, a rollback shares
 // it, and versions with long deltas among short ones come back too.

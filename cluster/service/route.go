@@ -29,10 +29,10 @@ const (
 	// routeBudget bounds all attempts together: long enough for an election,
 	// short enough that a client with other endpoints tries one of them.
 	routeBudget = 4 * time.Second
-	// answerTime is left for the answer when the caller's time ends first.
-	answerTime = 50 * time.Millisecond
-	// routePause is the mean pause between attempts.
-	routePause = 20 * time.Millisecond
+	// responseMargin is left for the answer when the caller's time ends first.
+	responseMargin = 50 * time.Millisecond
+	// retryInterval is the mean pause between attempts.
+	retryInterval = 20 * time.Millisecond
 )
 
 // leaderCall is one call that must run at the leader.
@@ -67,30 +67,30 @@ func route[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T]) (T
 	var zero T
 	ctx, cancel := withBudget(ctx, cmp.Or(c.budget, routeBudget))
 	defer cancel()
-	open := false // an attempt may have been executed
+	uncertain := false // an attempt may have been executed
 	attempt := uint32(0)
 	if len(c.ids) > 0 {
 		attempt = c.ids[0].GetAttempt()
 	}
 	for {
-		result, err := once(ctx, b, c, attempt)
+		result, err := tryOnce(ctx, b, c, attempt)
 		if err == nil {
 			return result, nil
 		}
 		retry, mayHaveRun := mayRetry(err)
-		open = open || mayHaveRun
+		uncertain = uncertain || mayHaveRun
 		if mayHaveRun {
 			attempt++
 		}
-		blind := open && c.once
-		if retry && !blind && !isForwarded(ctx) && pause(ctx) == nil {
+		unsafeToRetry := uncertain && c.once
+		if retry && !unsafeToRetry && !isForwarded(ctx) && pause(ctx) == nil {
 			continue
 		}
 		switch {
-		case !open || c.kind != 0 && wire.Settles(c.kind, err) || c.settles != nil && c.settles(err):
+		case !uncertain || c.kind != 0 && wire.Settles(c.kind, err) || c.settles != nil && c.settles(err):
 			return zero, err
 		case hawser.CodeOf(err) == hawser.CodeKeyframeNeeded:
-			return zero, stillOpen(c.unknown(err))
+			return zero, keyframeNeededError(c.unknown(err))
 		}
 		return zero, c.unknown(err)
 	}
@@ -102,8 +102,8 @@ type request interface {
 	GetRequest() *hawserv1.RequestID
 }
 
-// identified takes the command of r, whose id is id, to the leader. Each attempt makes its own command.
-func identified[T proto.Message](
+// routeWithID takes the command of r, whose id is id, to the leader. Each attempt makes its own command.
+func routeWithID[T proto.Message](
 	ctx context.Context, b *Backend, r request, id hawser.RequestID, command func(history.Request) fsm.Command, answer func(*hawserv1.Header, fsm.Result) T,
 ) (T, error) {
 	return route(ctx, b, leaderCall[T]{
@@ -200,11 +200,11 @@ func (c command[T]) atLevel(ctx context.Context, b *Backend) (fsm.Command, error
 	return c.older()
 }
 
-// stillOpen is the answer to a delta that cannot follow the head when an
+// keyframeNeededError is the answer to a delta that cannot follow the head when an
 // earlier attempt may yet be executed. It is no answer to what became of that;
 // but with the same request id the whole state is saved once, whatever did. The
 // caller sees by the unknown outcome in it that it is not the first attempt.
-func stillOpen(unknown error) error {
+func keyframeNeededError(unknown error) error {
 	return &hawser.Error{
 		Code: hawser.CodeKeyframeNeeded, Op: "save", Msg: "an earlier attempt may still be executed: save the whole state with the same request id", Err: unknown,
 	}
@@ -215,14 +215,14 @@ func stillOpen(unknown error) error {
 // nothing was executed, mostly.
 func withBudget(ctx context.Context, budget time.Duration) (context.Context, context.CancelFunc) {
 	end := time.Now().Add(budget)
-	if deadline, ok := ctx.Deadline(); ok && deadline.Add(-answerTime).Before(end) {
-		end = deadline.Add(-answerTime)
+	if deadline, ok := ctx.Deadline(); ok && deadline.Add(-responseMargin).Before(end) {
+		end = deadline.Add(-responseMargin)
 	}
 	return context.WithDeadline(ctx, end)
 }
 
-// once makes one attempt, here or at the leader.
-func once[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T], attempt uint32) (T, error) {
+// tryOnce makes one attempt, here or at the leader.
+func tryOnce[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T], attempt uint32) (T, error) {
 	var zero T
 	leader := b.Leader().ID
 	switch {
@@ -241,8 +241,8 @@ func once[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T], att
 		id.Attempt = attempt
 	}
 	size := cmp.Or(c.size, proto.Size(c.request))
-	patience, began := b.leaders.patienceWith(leader), time.Now()
-	limit := min(patience.Limit(), maxForward) + time.Duration(size)*time.Second/forwardRate
+	timeout, began := b.leaderTimeouts.timeoutFor(leader), time.Now()
+	limit := min(timeout.Limit(), maxForward) + time.Duration(size)*time.Second/forwardRate
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var result T
@@ -255,9 +255,9 @@ func once[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T], att
 	}
 	switch took := time.Since(began); {
 	case err == nil && c.stream == nil:
-		patience.Answered(took)
+		timeout.Answered(took)
 	case err != nil && took >= limit: // not when the caller had less time
-		patience.Missed(limit)
+		timeout.Missed(limit)
 	}
 	if err != nil {
 		return zero, fromLeader(err)
@@ -303,6 +303,6 @@ func fromLeader(err error) error {
 
 // pause waits a moment, or until ctx ends.
 func pause(ctx context.Context) error {
-	async.Sleep(ctx, routePause/2+rand.N(routePause))
+	async.Sleep(ctx, retryInterval/2+rand.N(retryInterval))
 	return ctx.Err()
 }

@@ -86,9 +86,9 @@ type Backend struct {
 	Describe func() *hawserv1.StatusResponse
 
 	// These are made by [Service.Start]. staging counts the bytes that saves in parts have announced.
-	leaders *leaders
-	turn    *turn
-	staging *flowcontrol.Places
+	leaderTimeouts *leaderTimeouts
+	scheduler      *uploadScheduler
+	staging        *flowcontrol.Places
 }
 
 // Disk is a node's use of its disk, in bytes.
@@ -115,7 +115,7 @@ type Service struct {
 
 	backend atomic.Pointer[Backend]
 	forests health.Forests
-	sizes   sizes
+	sizes   sizeCache
 	stopped atomic.Bool
 	waiting func() string
 	// These hold a token each for a save in parts, for one whose sender is slow, for a big state of a save
@@ -151,7 +151,7 @@ func (s *Service) Register(server grpc.ServiceRegistrar) {
 
 // Start opens the Service for calls, unless Stop was called.
 func (s *Service) Start(b *Backend) {
-	b.leaders, b.turn, b.staging = new(leaders), newTurn(), flowcontrol.NewPlaces(history.MaxStaged, 1)
+	b.leaderTimeouts, b.scheduler, b.staging = new(leaderTimeouts), newUploadScheduler(), flowcontrol.NewPlaces(history.MaxStaged, 1)
 	s.backend.Store(b)
 	if s.stopped.Load() {
 		s.backend.Store(nil)
@@ -185,12 +185,12 @@ func errImporting() error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "an archive is being restored into this cluster; wait until that is complete"}
 }
 
-// occupy takes one of the places for calls that cost much, and returns how to
+// acquireSlot takes one of the places for calls that cost much, and returns how to
 // give it back, or refuses the call.
-func occupy(places chan struct{}, what string) (release func(), err error) {
+func acquireSlot(slots chan struct{}, what string) (release func(), err error) {
 	select {
-	case places <- struct{}{}:
-		return func() { <-places }, nil
+	case slots <- struct{}{}:
+		return func() { <-slots }, nil
 	default:
 		return nil, &hawser.Error{Code: hawser.CodeOverloaded, Op: what, Msg: "this node works on as many such calls as it can; repeat it after a while"}
 	}
@@ -224,8 +224,8 @@ func (b *Backend) header(info fsm.Info, revision hawser.Revision) *hawserv1.Head
 	return h
 }
 
-// here returns the header of an answer about the node itself.
-func (b *Backend) here() *hawserv1.Header {
+// nodeHeader returns the header of an answer about the node itself.
+func (b *Backend) nodeHeader() *hawserv1.Header {
 	info := b.Machine.Info()
 	return b.header(info, info.Revision)
 }

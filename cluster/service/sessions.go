@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// One call ends at most endedAtOnce sessions, and has closingAtOnce commands under way.
-const endedAtOnce, closingAtOnce = 512, 128
+// One call ends at most maxEndedSessions sessions, and has maxConcurrentCloses commands under way.
+const maxEndedSessions, maxConcurrentCloses = 512, 128
 
 // EndSessions implements hawserv1.MessagesServer. The leader closes each session as its sender would.
 func (s *Service) EndSessions(ctx context.Context, r *hawserv1.EndSessionsRequest) (*hawserv1.EndSessionsResponse, error) {
@@ -40,12 +40,12 @@ func (s *Service) EndSessions(ctx context.Context, r *hawserv1.EndSessionsReques
 		local: func(ctx context.Context, _ uint32) (*hawserv1.EndSessionsResponse, error) {
 			ended, err := b.endSessions(ctx, namespace, r.GetIdentity())
 			if ended > 0 {
-				b.note(ctx, r, err)
+				b.auditChange(ctx, r, err)
 			}
 			if err != nil {
 				return nil, err
 			}
-			return &hawserv1.EndSessionsResponse{Header: b.here(), Ended: uint64(ended), More: ended == endedAtOnce}, nil
+			return &hawserv1.EndSessionsResponse{Header: b.nodeHeader(), Ended: uint64(ended), More: ended == maxEndedSessions}, nil
 		},
 		unknown: outcomeUnknown(op, r.GetIdentity(), "some may have ended; repeating it is harmless"),
 	})
@@ -60,12 +60,12 @@ func (b *Backend) endSessions(ctx context.Context, namespace, owner string) (int
 	if err != nil {
 		return 0, err
 	}
-	ids, err := view.Inboxes().SessionsOf(namespace, owner, endedAtOnce)
+	ids, err := view.Inboxes().SessionsOf(namespace, owner, maxEndedSessions)
 	if closeView(view); err != nil {
 		return 0, err
 	}
 	var closing errgroup.Group
-	closing.SetLimit(closingAtOnce)
+	closing.SetLimit(maxConcurrentCloses)
 	for _, id := range ids {
 		closing.Go(func() error {
 			_, err := b.submit(ctx, &inbox.CloseSession{Namespace: namespace, Session: id})

@@ -19,7 +19,7 @@ import (
 
 // A Service that was stopped stays closed, also when the node that stopped
 // itself had been about to open it.
-func TestService_StopIsForGood(t *testing.T) {
+func TestService_StopIsPermanent(t *testing.T) {
 	s, _ := start(t)
 	b, _ := s.ready()
 	s.Stop()

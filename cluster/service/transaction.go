@@ -21,19 +21,19 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// lookEvery is how often a stream looks at the state though no event told of a
+// streamPollInterval is how often a stream looks at the state though no event told of a
 // change and all changes make one: what such a stream misses nobody would mend.
-const lookEvery = 30 * time.Second
+const streamPollInterval = 30 * time.Second
 
-// beginningAfter is how long after its call an initiator is told that the transaction has
+// begunNoticeDelay is how long after its call an initiator is told that the transaction has
 // begun. Most are decided by then, and one message says it all. A client that hears nothing for
 // 500 ms takes the node for one that does not answer, so the beginning itself counts.
-const beginningAfter = 250 * time.Millisecond
+const begunNoticeDelay = 250 * time.Millisecond
 
 // Transact implements hawserv1.TransactionsServer. The transaction is begun at
 // the leader; the node that is asked tells what becomes of it.
 func (s *Service) Transact(r *hawserv1.TransactRequest, stream grpc.ServerStreamingServer[hawserv1.TransactResponse]) error {
-	ctx, tell := stream.Context(), time.Now().Add(beginningAfter)
+	ctx, notifyAt := stream.Context(), time.Now().Add(begunNoticeDelay)
 	command, err := beginCommand(r)
 	if err != nil {
 		return err
@@ -55,9 +55,9 @@ func (s *Service) Transact(r *hawserv1.TransactRequest, stream grpc.ServerStream
 		return wire.FromStatus(stream.Send(begun))
 	}
 	if hawser.TxnState(begun.GetTransaction().GetState()) == hawser.TxnPrepared {
-		tell = time.Now() // it waits for its initiator
+		notifyAt = time.Now() // it waits for its initiator
 	}
-	return s.tellDecision(stream, command, begun, tell)
+	return s.streamDecision(stream, command, begun, notifyAt)
 }
 
 // beginCommand checks r and returns the command that it makes.
@@ -132,15 +132,15 @@ func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, comman
 	})
 }
 
-// tellDecision tells of a transaction, which has begun, until it is decided: of its beginning at
+// streamDecision tells of a transaction, which has begun, until it is decided: of its beginning at
 // the moment tell, unless there is more to tell before.
 // Whoever has the first participant's events has those of the transaction.
-func (s *Service) tellDecision(
-	stream grpc.ServerStreamingServer[hawserv1.TransactResponse], command *twophase.BeginTxn, last *hawserv1.TransactResponse, tell time.Time,
+func (s *Service) streamDecision(
+	stream grpc.ServerStreamingServer[hawserv1.TransactResponse], command *twophase.BeginTxn, last *hawserv1.TransactResponse, notifyAt time.Time,
 ) (err error) {
-	told := false
+	sent := false
 	defer func() {
-		if err != nil && !told { // whoever began it must not take it for never begun
+		if err != nil && !sent { // whoever began it must not take it for never begun
 			err = &hawser.UnknownTxnError{ID: command.ID, Err: err}
 		}
 	}()
@@ -153,7 +153,7 @@ func (s *Service) tellDecision(
 	begun := hawser.Revision(last.GetHeader().GetRevision())
 	waiting, cancel := withBudget(ctx, routeBudget)
 	defer cancel()
-	if err := b.atLeast(waiting, begun); err != nil {
+	if err := b.waitForRevision(waiting, begun); err != nil {
 		return err
 	}
 	sub, err := b.Hub.Subscribe(watch.Filter{
@@ -164,8 +164,8 @@ func (s *Service) tellDecision(
 		return err
 	}
 	defer sub.Close()
-	news := news{sub: sub, every: lookEvery, txn: command.ID.ID}
-	soon, err := news.next(ctx, time.Until(tell))
+	changes := notifier{sub: sub, pollInterval: streamPollInterval, txn: command.ID.ID}
+	soon, err := changes.next(ctx, time.Until(notifyAt))
 	if err != nil {
 		return err
 	}
@@ -173,26 +173,26 @@ func (s *Service) tellDecision(
 		if err := stream.Send(last); err != nil {
 			return wire.FromStatus(err)
 		}
-		told = true
+		sent = true
 	}
 	for ; ; soon = false {
-		look := s.look
+		nextView := s.currentView
 		if !soon {
-			look = func() (*Backend, *fsm.View, error) {
-				return s.await(ctx, &news, fsm.Info{Revision: begun, Generation: hawser.Generation(last.GetHeader().GetGeneration())})
+			nextView = func() (*Backend, *fsm.View, error) {
+				return s.await(ctx, &changes, fsm.Info{Revision: begun, Generation: hawser.Generation(last.GetHeader().GetGeneration())})
 			}
 		}
-		b, view, err := look()
+		b, view, err := nextView()
 		if err != nil {
 			return err
 		}
 		resp, err := b.transaction(view, command.ID)
 		closeView(view)
 		if errors.Is(err, hawser.ErrNotFound) { // over and removed before it was looked at
-			if news.event.Kind != hawser.EventTxnAborted {
+			if changes.event.Kind != hawser.EventTxnAborted {
 				return &hawser.UnknownTxnError{ID: command.ID, Err: err}
 			}
-			resp, err = abortedBy(last, news.event), nil
+			resp, err = abortedBy(last, changes.event), nil
 		}
 		if err != nil {
 			return err
@@ -244,7 +244,7 @@ func (s *Service) Participate(r *hawserv1.ParticipateRequest, stream grpc.Server
 	}
 	defer sub.Close()
 	var last *hawserv1.ParticipateResponse
-	news := news{sub: sub, every: lookEvery}
+	changes := notifier{sub: sub, pollInterval: streamPollInterval}
 	for {
 		info := view.Info()
 		resp, err := b.work(view, agent)
@@ -258,8 +258,8 @@ func (s *Service) Participate(r *hawserv1.ParticipateRequest, stream grpc.Server
 			}
 			last = resp
 		}
-		news.busy = resp.GetTurn() != nil
-		if b, view, err = s.await(ctx, &news, info); err != nil {
+		changes.busy = resp.GetTurn() != nil
+		if b, view, err = s.await(ctx, &changes, info); err != nil {
 			return err
 		}
 	}
@@ -313,7 +313,7 @@ func (s *Service) Decide(ctx context.Context, r *hawserv1.DecideRequest) (*hawse
 
 // Resolve implements hawserv1.TransactionsServer.
 func (s *Service) Resolve(ctx context.Context, r *hawserv1.ResolveRequest) (*hawserv1.ResolveResponse, error) {
-	id, agent, err := takesPart(r.GetId(), r.GetAgent())
+	id, agent, err := txnParticipant(r.GetId(), r.GetAgent())
 	if err == nil {
 		err = checkReason("resolve", id, r.GetReason(), true)
 	}
@@ -378,7 +378,7 @@ func (s *Service) ListTransactions(ctx context.Context, r *hawserv1.ListTransact
 		return sees == nil || slices.ContainsFunc(x.Participants, func(p hawser.TxnParticipant) bool { return sees(p.Agent) })
 	}
 	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.TxnInfo, error) {
-		return sifted(after, limit, func(after string) ([]hawser.TxnInfo, error) { return view.Txns().List(namespace, after, limit) }, name, isVisible)
+		return filterPage(after, limit, func(after string) ([]hawser.TxnInfo, error) { return view.Txns().List(namespace, after, limit) }, name, isVisible)
 	}, wire.TxnToProto, name)
 	if err != nil {
 		return nil, err

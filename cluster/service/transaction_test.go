@@ -34,7 +34,7 @@ func (h *heard) Send(m *hawserv1.TransactResponse) error {
 // Claim: an initiator hears that its transaction has begun within a moment of its call, however
 // long the beginning took, and at once if it has to decide: a client gives an attempt 500 ms.
 // Method: the shortest of some attempts, since the machine may be busy.
-func TestTransact_TellsInTime(t *testing.T) {
+func TestTransact_RespondsInTime(t *testing.T) {
 	for name, prepared := range map[string]bool{"a slow beginning": false, "a decision to make": true} {
 		t.Run(name, func(t *testing.T) {
 			s, l := start(t)
@@ -44,13 +44,13 @@ func TestTransact_TellsInTime(t *testing.T) {
 			var begun time.Time
 			l.fail = func(_ int, c fsm.Command) (bool, error) {
 				if _, ok := c.(*twophase.BeginTxn); ok && !prepared {
-					time.Sleep(beginningAfter)
+					time.Sleep(begunNoticeDelay)
 				}
 				begun = time.Now()
 				return false, nil
 			}
 			shortest := time.Hour
-			for i := 0; i < 20 && shortest >= beginningAfter; i++ {
+			for i := 0; i < 20 && shortest >= begunNoticeDelay; i++ {
 				id := hawser.TxnID{Namespace: hawser.DefaultNamespace, ID: fmt.Sprint(i)}
 				r := &hawserv1.TransactRequest{
 					Id: &hawserv1.TransactionID{Id: id.ID}, Manual: prepared, Deadline: timestamppb.New(time.Now().Add(time.Minute)),
@@ -67,10 +67,10 @@ func TestTransact_TellsInTime(t *testing.T) {
 						}
 					}
 				}
-				ctx, leave := context.WithCancel(t.Context())
-				stream := &heard{sent: sent[hawserv1.TransactResponse]{ctx: ctx}, leave: leave}
+				ctx, release := context.WithCancel(t.Context())
+				stream := &heard{sent: sent[hawserv1.TransactResponse]{ctx: ctx}, leave: release}
 				_ = s.Transact(r, stream) // ends as its caller leaves
-				leave()
+				release()
 				if len(stream.messages) != 1 {
 					t.Fatalf("told %v", stream.messages)
 				}
@@ -79,7 +79,7 @@ func TestTransact_TellsInTime(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if shortest >= beginningAfter {
+			if shortest >= begunNoticeDelay {
 				t.Errorf("told %s after the beginning", shortest)
 			}
 		})

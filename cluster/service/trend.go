@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// trendTime bounds the question to the other nodes for their points.
-const trendTime = 3 * time.Second
+// trendTimeout bounds the question to the other nodes for their points.
+const trendTimeout = 3 * time.Second
 
 // Trend implements hawserv1.ClusterServer. A node that another node asks answers with its own points only.
 func (s *Service) Trend(ctx context.Context, r *hawserv1.TrendRequest) (*hawserv1.TrendResponse, error) {
@@ -23,7 +23,7 @@ func (s *Service) Trend(ctx context.Context, r *hawserv1.TrendRequest) (*hawserv
 	if err != nil {
 		return nil, err
 	}
-	resp := &hawserv1.TrendResponse{Header: b.here(), Step: durationpb.New(monitor.Step), Points: b.Trend()}
+	resp := &hawserv1.TrendResponse{Header: b.nodeHeader(), Step: durationpb.New(monitor.Step), Points: b.Trend()}
 	if isForwarded(ctx) {
 		return resp, nil
 	}
@@ -37,7 +37,7 @@ func (s *Service) Trend(ctx context.Context, r *hawserv1.TrendRequest) (*hawserv
 			resp.Missing = append(resp.Missing, m.GetId())
 		}
 	}
-	told := async.PollAll(ctx, trendTime, others, func(ctx context.Context, node string) (*hawserv1.TrendResponse, error) {
+	responses := async.PollAll(ctx, trendTimeout, others, func(ctx context.Context, node string) (*hawserv1.TrendResponse, error) {
 		conn, err := b.Conn(node)
 		if err != nil {
 			return nil, err
@@ -45,10 +45,10 @@ func (s *Service) Trend(ctx context.Context, r *hawserv1.TrendRequest) (*hawserv
 		return hawserv1.NewClusterClient(conn).Trend(ctx, r)
 	})
 	for _, node := range others {
-		if told[node] == nil {
+		if responses[node] == nil {
 			resp.Missing = append(resp.Missing, node)
 		}
-		resp.Points = append(resp.Points, told[node].GetPoints()...)
+		resp.Points = append(resp.Points, responses[node].GetPoints()...)
 	}
 	resp.Points = monitor.Merge(resp.GetPoints())
 	return resp, nil

@@ -14,30 +14,30 @@ import (
 )
 
 const (
-	// longestGap is the most time between two parts of a save that the node causes: 4 MiB/s.
-	longestGap = 31 * time.Millisecond
+	// maxPartGap is the most time between two parts of a save that the node causes: 4 MiB/s.
+	maxPartGap = 31 * time.Millisecond
 	// bufferedParts is twice what buffers hold between a client and the leader. The client sees no
 	// movement while the leader takes these.
 	bufferedParts = 200
 )
 
-// turn lets the parts of all saves into the log one at a time while short commands are being
+// uploadScheduler lets the parts of all saves into the log one at a time while short commands are being
 // committed, with a rest after each part. A short command then finds at most one part before it,
 // and finds processors and disk idle for half of the time.
-type turn struct {
+type uploadScheduler struct {
 	// free holds the end of the last rest, while nobody has the turn. Capacity 1.
 	free chan time.Time
 }
 
-func newTurn() *turn {
-	t := &turn{free: make(chan time.Time, 1)}
+func newUploadScheduler() *uploadScheduler {
+	t := &uploadScheduler{free: make(chan time.Time, 1)}
 	t.free <- time.Time{}
 	return t
 }
 
 // take waits for the turn of a part. At latest, or when ctx ends, the part goes without it.
 // The caller calls staged when the part is through.
-func (t *turn) take(ctx context.Context, p *flowcontrol.Pacer, latest time.Time) (staged func()) {
+func (t *uploadScheduler) take(ctx context.Context, p *flowcontrol.Pacer, latest time.Time) (staged func()) {
 	if !p.IsBusy() {
 		return func() {}
 	}
@@ -56,11 +56,11 @@ func (t *turn) take(ctx context.Context, p *flowcontrol.Pacer, latest time.Time)
 // gapFor returns how long a save of size bytes may wait between two parts, so that its caller does
 // not give up. Waiting takes at most half of the time until a deadline.
 func gapFor(ctx context.Context, size uint64) time.Duration {
-	patience, isSaid := wire.PatienceOf(ctx)
-	if !isSaid {
-		patience = wire.Hurried
+	timeout, ok := wire.PatienceOf(ctx)
+	if !ok {
+		timeout = wire.Hurried
 	}
-	gap := min(longestGap, patience/bufferedParts)
+	gap := min(maxPartGap, timeout/bufferedParts)
 	if deadline, ok := ctx.Deadline(); ok {
 		gap = min(gap, time.Until(deadline)/2/time.Duration(size/record.PartSize+1))
 	}

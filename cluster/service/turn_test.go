@@ -39,15 +39,15 @@ func TestStager_TakesTurns(t *testing.T) {
 		saves     int
 		gap, want time.Duration
 	}{
-		{"idle", false, 1, longestGap, 2 * ms},
-		{"busy", true, 1, longestGap, 15 * ms},
-		{"two saves", true, 2, longestGap, 31 * ms},
+		{"idle", false, 1, maxPartGap, 2 * ms},
+		{"busy", true, 1, maxPartGap, 15 * ms},
+		{"two saves", true, 2, maxPartGap, 31 * ms},
 		{"a caller in a hurry", true, 1, 0, 2 * ms},
 	} {
 		s, _ := start(t)
 		b := *s.backend.Load()
 		synctest.Test(t, func(t *testing.T) {
-			b.Proposer, b.turn = slowLog(ms), newTurn()
+			b.Proposer, b.scheduler = slowLog(ms), newUploadScheduler()
 			if tt.busy {
 				b.Machine.Disk().Pacer.Committed(ms)
 			}
@@ -76,8 +76,8 @@ func TestStager_TakesTurns(t *testing.T) {
 // Claim: a save is slowed only as far as its caller waits.
 func TestGapFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		said := func(patience time.Duration) context.Context {
-			md, _ := metadata.FromOutgoingContext(wire.WithPatience(t.Context(), patience))
+		said := func(timeout time.Duration) context.Context {
+			md, _ := metadata.FromOutgoingContext(wire.WithPatience(t.Context(), timeout))
 			return metadata.NewIncomingContext(t.Context(), md)
 		}
 		bounded, cancel := context.WithTimeout(said(time.Minute), 8*time.Second)
@@ -86,7 +86,7 @@ func TestGapFor(t *testing.T) {
 			ctx  context.Context
 			want time.Duration
 		}{
-			"patient":        {said(time.Minute), longestGap},
+			"patient":        {said(time.Minute), maxPartGap},
 			"short patience": {said(time.Second), 5 * time.Millisecond},
 			"an old client":  {t.Context(), 6 * time.Millisecond},
 			"a deadline":     {bounded, 5 * time.Millisecond},
@@ -99,7 +99,7 @@ func TestGapFor(t *testing.T) {
 }
 
 // Claim: a save that the machine could not stage beside those under way is refused before its first part.
-func TestSaveParts_RefusedAtOnceWithoutRoom(t *testing.T) {
+func TestSaveParts_RejectedWithoutCapacity(t *testing.T) {
 	s, _ := start(t)
 	state := noise(3*record.PartSize, 1)
 	staging, others := s.backend.Load().staging, history.MaxStaged-len(state)+1
@@ -116,18 +116,18 @@ func TestSaveParts_RefusedAtOnceWithoutRoom(t *testing.T) {
 	}
 }
 
-// slowly is a stream that takes longestReserved for each message but the first.
+// slowly is a stream that takes maxReservationTime for each message but the first.
 type slowly struct{ *received }
 
 func (s slowly) Recv() (*hawserv1.SavePartsRequest, error) {
 	if s.read > 0 {
-		time.Sleep(longestReserved)
+		time.Sleep(maxReservationTime)
 	}
 	return s.received.Recv()
 }
 
 // Claim: a slow save does not keep others out for long, is saved all the same, and gives its room back once.
-func TestSaveParts_SlowOneLeavesRoom(t *testing.T) {
+func TestSaveParts_SlowSaveReleasesCapacity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := start(t)
 		state := noise(3*record.PartSize, 1)
@@ -135,7 +135,7 @@ func TestSaveParts_SlowOneLeavesRoom(t *testing.T) {
 		staging.Take("", history.MaxStaged-len(state))
 		slow := make(chan error)
 		go func() { slow <- s.SaveParts(slowly{&received{ctx: t.Context(), messages: inParts("slow", state, 0)}}) }()
-		time.Sleep(longestReserved - time.Second)
+		time.Sleep(maxReservationTime - time.Second)
 		if _, err := saveParts(t, s, inParts("a", state, 0)); !errors.Is(err, hawser.ErrOverloaded) {
 			t.Errorf("at first: %v", err)
 		}

@@ -42,7 +42,7 @@ func (s *Service) DeletedAgents(ctx context.Context, r *hawserv1.DeletedAgentsRe
 	list := page{kind: pageDeleted, generation: info.Generation, scope: namespace + "\x00" + prefix}
 	name := func(d hawser.DeletedAgent) string { return d.ID.Name }
 	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.DeletedAgent, error) {
-		return merged(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.DeletedAgent, error) {
+		return mergeLists(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.DeletedAgent, error) {
 			return view.DeletedAgents(namespace, part, after, limit)
 		}, name)
 	}, func(d hawser.DeletedAgent) *hawserv1.DeletedAgent {

@@ -25,8 +25,8 @@ func (s *Service) FinishUpgrade(ctx context.Context, r *hawserv1.FinishUpgradeRe
 			if _, err := b.submit(ctx, &fsm.RaiseLevel{Level: fsm.MaxLevel}); err != nil {
 				return nil, err
 			}
-			b.note(ctx, r, nil)
-			return &hawserv1.FinishUpgradeResponse{Header: b.here(), FeatureLevel: fsm.MaxLevel}, nil
+			b.auditChange(ctx, r, nil)
+			return &hawserv1.FinishUpgradeResponse{Header: b.nodeHeader(), FeatureLevel: fsm.MaxLevel}, nil
 		},
 		unknown: outcomeUnknown("finish upgrade", "", harmless),
 	})

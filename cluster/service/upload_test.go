@@ -28,7 +28,7 @@ func (s steadySender) Recv() (*hawserv1.SavePartsRequest, error) { return s.part
 
 // Claim: slow and stalled senders keep no fast sender out for more than a few seconds. The first 16
 // slow senders go on, and further ones are ended. Fast senders keep their places.
-func TestUpload_SlowSendersLeaveRoom(t *testing.T) {
+func TestUpload_SlowSendersReleaseSlots(t *testing.T) {
 	part := partMessage(make([]byte, record.PartSize))
 	for name, slow := range map[string]time.Duration{"slow": time.Second, "stalled": time.Hour} {
 		synctest.Test(t, func(t *testing.T) {

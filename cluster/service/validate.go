@@ -56,10 +56,10 @@ func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, erro
 		}
 		command.DerivedFrom = append(command.DerivedFrom, from)
 	}
-	if err := moved(command, r); err != nil {
+	if err := setSaveMessages(command, r); err != nil {
 		return nil, none, err
 	}
-	return command, id, declare(command, r)
+	return command, id, setContentHeader(command, r)
 }
 
 // badSave returns what is wrong with the small fields of r, or "".
@@ -107,9 +107,9 @@ func badLabels(labels map[string]string) string {
 	return ""
 }
 
-// declare takes over what r's payload says of itself: whether it is a keyframe
+// setContentHeader takes over what r's payload says of itself: whether it is a keyframe
 // or a delta, to which base, its encoding and size, and that of the state.
-func declare(command *history.Save, r *hawserv1.SaveRequest) error {
+func setContentHeader(command *history.Save, r *hawserv1.SaveRequest) error {
 	payload := r.GetPayload()
 	isDelta := payload.GetBase() != nil
 	content, err := wire.ContentFromProto(payload, isDelta)

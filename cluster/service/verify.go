@@ -33,7 +33,7 @@ func (s *Service) Verify(r *hawserv1.VerifyRequest, stream grpc.ServerStreamingS
 	if err != nil {
 		return err
 	}
-	release, err := occupy(s.verifying, "verify")
+	release, err := acquireSlot(s.verifying, "verify")
 	if err != nil {
 		return err
 	}
@@ -66,28 +66,28 @@ type verification struct {
 	stream  grpc.ServerStreamingServer[hawserv1.VerifyResponse]
 	reading *flowcontrol.Throttle
 	sum     hawserv1.VerifyResponse
-	// told is the time of the last message.
-	told time.Time
+	// lastSent is the time of the last message.
+	lastSent time.Time
 }
 
-// signOfLife is how long the caller hears nothing while one agent is verified.
-const signOfLife = time.Second
+// progressInterval is how long the caller hears nothing while one agent is verified.
+const progressInterval = time.Second
 
-// live tells the caller that the work goes on, if it has heard nothing for a while.
-func (v *verification) live() error {
-	if time.Since(v.told) < signOfLife {
+// sendProgress tells the caller that the work goes on, if it has heard nothing for a while.
+func (v *verification) sendProgress() error {
+	if time.Since(v.lastSent) < progressInterval {
 		return nil
 	}
-	return v.send(&hawserv1.VerifyResponse{Header: v.b.here()})
+	return v.send(&hawserv1.VerifyResponse{Header: v.b.nodeHeader()})
 }
 
 func (v *verification) send(m *hawserv1.VerifyResponse) error {
-	v.told = time.Now()
+	v.lastSent = time.Now()
 	return v.stream.Send(m)
 }
 
 func (v *verification) run(namespace, prefix string) error {
-	if err := v.live(); err != nil {
+	if err := v.sendProgress(); err != nil {
 		return err
 	}
 	for after, more := "", true; more; {
@@ -103,7 +103,7 @@ func (v *verification) run(namespace, prefix string) error {
 		}
 		more = len(agents) > 0
 	}
-	v.sum.Header = v.b.here()
+	v.sum.Header = v.b.nodeHeader()
 	return v.send(&v.sum)
 }
 
@@ -124,7 +124,7 @@ func (v *verification) page(namespace, prefix, after string) ([]hawser.AgentID, 
 
 // agent verifies one agent and reports it, unless it is gone.
 func (v *verification) agent(id hawser.AgentID) error {
-	report := &hawserv1.VerifyResponse{Header: v.b.here(), Agent: wire.AgentToProto(id)}
+	report := &hawserv1.VerifyResponse{Header: v.b.nodeHeader(), Agent: wire.AgentToProto(id)}
 	for from, more := uint64(1), true; more; more = from != 0 {
 		next, err := v.numbers(id, from, report)
 		if errors.Is(err, hawser.ErrNotFound) {
@@ -186,7 +186,7 @@ func (v *verification) numbers(id hawser.AgentID, from uint64, report *hawserv1.
 			report.Bad = append(report.Bad, &hawserv1.BadVersion{Number: found.Version.Number, Reason: found.Err.Error()})
 		}
 		if stopped = v.reading.Wait(v.stream.Context(), found.Bytes); stopped == nil {
-			stopped = v.live()
+			stopped = v.sendProgress()
 		}
 		return stopped == nil
 	})

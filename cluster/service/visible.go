@@ -14,9 +14,9 @@ import (
 // A caller who may read only some agents gets lists of those. A list is narrowed before it is cut into pages,
 // because a page token holds a name, and a short page would tell how many agents are hidden.
 
-// merged returns the first items of all parts together, in the order of their names: those of at most limit
+// mergeLists returns the first items of all parts together, in the order of their names: those of at most limit
 // names. find returns the same for one part.
-func merged[T any](parts []string, limit int, find func(part string) ([]T, error), name func(T) string) ([]T, error) {
+func mergeLists[T any](parts []string, limit int, find func(part string) ([]T, error), name func(T) string) ([]T, error) {
 	if len(parts) == 1 {
 		return find(parts[0])
 	}
@@ -42,7 +42,7 @@ func merged[T any](parts []string, limit int, find func(part string) ([]T, error
 
 // visibleAgents is [fsm.View.Agents] for several parts.
 func visibleAgents(view *fsm.View, namespace string, parts []string, after string, limit int) ([]hawser.Agent, error) {
-	return merged(parts, limit, func(part string) ([]hawser.Agent, error) { return view.Agents(namespace, part, after, limit) }, agentName)
+	return mergeLists(parts, limit, func(part string) ([]hawser.Agent, error) { return view.Agents(namespace, part, after, limit) }, agentName)
 }
 
 func agentName(a hawser.Agent) string { return a.ID.Name }
@@ -65,8 +65,8 @@ func visibleWaiting(view *fsm.View, namespace string, parts []string, after stri
 	return slices.DeleteFunc(all, func(w hawser.Waiting) bool { return last != "" && w.Agent.Name > last }), last, nil
 }
 
-// sifted returns the first limit items after a name that are visible, of a list that cannot be read by prefix.
-func sifted[T any](after string, limit int, find func(after string) ([]T, error), name func(T) string, isVisible func(T) bool) (items []T, err error) {
+// filterPage returns the first limit items after a name that are visible, of a list that cannot be read by prefix.
+func filterPage[T any](after string, limit int, find func(after string) ([]T, error), name func(T) string, isVisible func(T) bool) (items []T, err error) {
 	for {
 		found, err := find(after)
 		if err != nil {

@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// staging returns the vote that a save is, nil when it is one.
-func staging(command *history.Save, m *hawserv1.StagedVote) (*twophase.VoteTxn, error) {
+// voteFromSave returns the vote that a save is, nil when it is one.
+func voteFromSave(command *history.Save, m *hawserv1.StagedVote) (*twophase.VoteTxn, error) {
 	if m == nil {
 		return nil, nil //nolint:nilnil // nil says that it is a save, as documented
 	}
@@ -83,7 +83,7 @@ func (b *Backend) rebuildVote(ctx context.Context, state *history.Save) error {
 		if err == nil && hawser.Hash(sha256.Sum256(made)) != state.SHA256 {
 			err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "delta", Msg: "makes a state with another SHA-256"}
 		}
-		return mismatched(state, err)
+		return payloadError(state, err)
 	})
 }
 
@@ -106,7 +106,7 @@ func (b *Backend) voted(ctx context.Context, vote *twophase.VoteTxn) (*hawserv1.
 
 // Vote implements hawserv1.TransactionsServer.
 func (s *Service) Vote(ctx context.Context, r *hawserv1.VoteRequest) (*hawserv1.VoteResponse, error) {
-	id, agent, err := takesPart(r.GetId(), r.GetAgent())
+	id, agent, err := txnParticipant(r.GetId(), r.GetAgent())
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func (s *Service) Vote(ctx context.Context, r *hawserv1.VoteRequest) (*hawserv1.
 
 // Acknowledge implements hawserv1.TransactionsServer.
 func (s *Service) Acknowledge(ctx context.Context, r *hawserv1.AcknowledgeRequest) (*hawserv1.AcknowledgeResponse, error) {
-	id, agent, err := takesPart(r.GetId(), r.GetAgent())
+	id, agent, err := txnParticipant(r.GetId(), r.GetAgent())
 	if err != nil {
 		return nil, err
 	}
@@ -133,8 +133,8 @@ func (s *Service) Acknowledge(ctx context.Context, r *hawserv1.AcknowledgeReques
 	})
 }
 
-// takesPart returns the transaction and the agent of a call.
-func takesPart(m *hawserv1.TransactionID, a *hawserv1.Agent) (hawser.TxnID, hawser.AgentID, error) {
+// txnParticipant returns the transaction and the agent of a call.
+func txnParticipant(m *hawserv1.TransactionID, a *hawserv1.Agent) (hawser.TxnID, hawser.AgentID, error) {
 	id, err := wire.TxnIDFromProto(m)
 	if err != nil {
 		return id, hawser.AgentID{}, err

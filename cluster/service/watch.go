@@ -17,9 +17,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// bookmarkEvery is how often a watch that has nothing to tell says how far it
+// bookmarkInterval is how often a watch that has nothing to tell says how far it
 // is.
-const bookmarkEvery = 10 * time.Second
+const bookmarkInterval = 10 * time.Second
 
 // Watch implements hawserv1.WatchServer. The node that is asked serves it.
 func (s *Service) Watch(r *hawserv1.WatchRequest, stream grpc.ServerStreamingServer[hawserv1.WatchResponse]) error {
@@ -43,7 +43,7 @@ func (s *Service) Watch(r *hawserv1.WatchRequest, stream grpc.ServerStreamingSer
 		}
 		info = b.Machine.Info()
 		cursor = hawser.Cursor{Generation: info.Generation, Revision: info.Revision}
-	} else if err := b.reach(ctx, cursor); err != nil {
+	} else if err := b.waitForCursor(ctx, cursor); err != nil {
 		return err
 	}
 	sub, err := b.Hub.Subscribe(filter, cursor.Revision)
@@ -63,8 +63,8 @@ func (s *Service) deliver(
 	stream grpc.ServerStreamingServer[hawserv1.WatchResponse], sub *watch.Subscription, generation hawser.Generation,
 ) error {
 	ctx := stream.Context()
-	var contact contact
-	for told := time.Now(); ; {
+	var contact leaderCheck
+	for lastSent := time.Now(); ; {
 		events, upTo, err := s.nextEvents(ctx, sub, &contact)
 		if err != nil {
 			return err
@@ -75,7 +75,7 @@ func (s *Service) deliver(
 		}
 		info := b.Machine.Info()
 		if info.Generation != generation {
-			return otherLife(generation, info.Generation)
+			return wrongGeneration(generation, info.Generation)
 		}
 		resp := &hawserv1.WatchResponse{
 			Header: b.header(info, info.Revision), Cursor: hawser.Cursor{Generation: generation, Revision: upTo}.String(),
@@ -86,10 +86,10 @@ func (s *Service) deliver(
 				resp.Events = append(resp.Events, wire.EventToProto(e))
 			}
 		}
-		if len(events) > 0 && len(resp.GetEvents()) == 0 && time.Since(told) < bookmarkEvery/2 {
+		if len(events) > 0 && len(resp.GetEvents()) == 0 && time.Since(lastSent) < bookmarkInterval/2 {
 			continue // all were hidden
 		}
-		told = time.Now()
+		lastSent = time.Now()
 		if err := stream.Send(resp); err != nil {
 			return wire.FromStatus(err)
 		}
@@ -97,10 +97,10 @@ func (s *Service) deliver(
 }
 
 // nextEvents waits for events, or for the time of a bookmark.
-func (s *Service) nextEvents(ctx context.Context, sub *watch.Subscription, contact *contact) ([]hawser.Event, hawser.Revision, error) {
-	for quiet := time.Duration(0); ; quiet += contactEvery {
-		events, upTo, err := someEvents(ctx, sub, contactEvery)
-		if err != nil || len(events) > 0 || quiet+contactEvery >= bookmarkEvery {
+func (s *Service) nextEvents(ctx context.Context, sub *watch.Subscription, contact *leaderCheck) ([]hawser.Event, hawser.Revision, error) {
+	for quiet := time.Duration(0); ; quiet += leaderCheckInterval {
+		events, upTo, err := waitEvents(ctx, sub, leaderCheckInterval)
+		if err != nil || len(events) > 0 || quiet+leaderCheckInterval >= bookmarkInterval {
 			return events, upTo, err
 		}
 		b, err := s.open()
@@ -113,9 +113,9 @@ func (s *Service) nextEvents(ctx context.Context, sub *watch.Subscription, conta
 	}
 }
 
-// someEvents waits for events for a while.
-func someEvents(ctx context.Context, sub *watch.Subscription, while time.Duration) ([]hawser.Event, hawser.Revision, error) {
-	waiting, cancel := context.WithTimeout(ctx, while)
+// waitEvents waits for events for a while.
+func waitEvents(ctx context.Context, sub *watch.Subscription, timeout time.Duration) ([]hawser.Event, hawser.Revision, error) {
+	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	events, upTo, err := sub.Next(waiting)
 	switch {
@@ -127,8 +127,8 @@ func someEvents(ctx context.Context, sub *watch.Subscription, while time.Duratio
 	return events, upTo, err
 }
 
-// reach waits until this node has what a cursor of another node may have seen.
-func (b *Backend) reach(ctx context.Context, cursor hawser.Cursor) error {
+// waitForCursor waits until this node has what a cursor of another node may have seen.
+func (b *Backend) waitForCursor(ctx context.Context, cursor hawser.Cursor) error {
 	info := b.Machine.Info()
 	if cursor.Generation == info.Generation && cursor.Revision <= info.Revision {
 		return nil
@@ -139,7 +139,7 @@ func (b *Backend) reach(ctx context.Context, cursor hawser.Cursor) error {
 	info = b.Machine.Info()
 	switch {
 	case cursor.Generation != info.Generation:
-		return otherLife(cursor.Generation, info.Generation)
+		return wrongGeneration(cursor.Generation, info.Generation)
 	case cursor.Revision > info.Revision:
 		return &hawser.Error{
 			Code: hawser.CodeInvalid, Op: "watch", Msg: fmt.Sprintf("the cursor is at revision %d, the cluster at %d", cursor.Revision, info.Revision),
@@ -148,7 +148,7 @@ func (b *Backend) reach(ctx context.Context, cursor hawser.Cursor) error {
 	return nil
 }
 
-func otherLife(asked, have hawser.Generation) error {
+func wrongGeneration(asked, have hawser.Generation) error {
 	return &hawser.Error{
 		Code: hawser.CodeWrongGeneration, Op: "watch",
 		Msg: fmt.Sprintf("the cursor is of generation %d, the cluster of %d: it was restored; read the state and watch from now", asked, have),

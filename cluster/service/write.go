@@ -28,7 +28,7 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 	if err != nil {
 		return nil, err
 	}
-	vote, err := staging(command, r.GetVote())
+	vote, err := voteFromSave(command, r.GetVote())
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (s *Service) Delete(ctx context.Context, r *hawserv1.DeleteRequest) (*hawse
 	if err != nil {
 		return nil, err
 	}
-	return identified(ctx, b, r, id, func(q history.Request) fsm.Command {
+	return routeWithID(ctx, b, r, id, func(q history.Request) fsm.Command {
 		remember := b.Machine.Info().Level >= table.Level2
 		return &history.Delete{
 			Agent: agent, Request: q, Fence: r.GetFence(), Keep: remember && !r.GetPurge(), Purge: remember && r.GetPurge(),
