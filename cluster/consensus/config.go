@@ -102,21 +102,22 @@ type Config struct {
 // for a second causes no election. For faster failover, the owner detects a dead leader and starts
 // the election early.
 type Timeouts struct {
-	// Heartbeat is how long a follower waits to hear from a leader. It is also the election
+	// Heartbeat is the time that a follower waits to hear from a leader. It is also the election
 	// timeout. The default is 1.5 s.
 	Heartbeat time.Duration
-	// Lease is how long a leader keeps its role without contact with a quorum. The default is 1.2
-	// s.
+	// Lease is the time after which a leader without contact with a quorum steps down. The default
+	// is 1.2 s.
 	Lease time.Duration
 	// Commit is raft's commit timeout. In an idle cluster, a follower learns of a commit within
 	// twice this time. The default is 10 ms.
 	Commit time.Duration
 	// RPC is the timeout of a dial or a call between replicas. The default is 5 s.
 	RPC time.Duration
-	// Hang is how long a write may take, with no other disk write completing, before the node
-	// stops. The default is 10 s.
+	// Hang is the write timeout. The node stops if a write takes this long and no other disk write
+	// completes meanwhile. The default is 10 s.
 	Hang time.Duration
-	// Stall is how long a connection between replicas may make no progress. The default is 30 s.
+	// Stall is the timeout for a connection between replicas that makes no progress. The default is
+	// 30 s.
 	Stall time.Duration
 	// Close limits the wait for raft to stop. The default is 5 s.
 	Close time.Duration
@@ -129,15 +130,16 @@ type Retention struct {
 	// 10 s), whichever comes first.
 	SnapshotBytes int64
 	SnapshotEvery time.Duration
-	// KeepBytes is how much of the newest log is always kept. The default is 1 GiB.
+	// KeepBytes is the minimum amount of recent log that is kept. The default is 1 GiB.
 	KeepBytes int64
 	// KeepBehindBytes is the maximum amount of log kept for a lagging member. The default is 8 GiB.
 	KeepBehindBytes int64
-	// CacheBytes is how much of the newest log is cached in memory. The default is 16 MiB.
+	// CacheBytes is the size of the in-memory cache of recent entries. The default is 16 MiB.
 	CacheBytes int64
 	// SegmentBytes is the size of a WAL segment file. The default is 64 MiB.
 	SegmentBytes int64
-	// CheckEvery is how often the replica checks whether a snapshot is due. The default is 1 s.
+	// CheckEvery is the interval at which the replica checks whether a snapshot is due. The default
+	// is 1 s.
 	CheckEvery time.Duration
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// intactEntries is how many entries are in the log of intactDir.
+// intactEntries is the number of entries in the log of intactDir.
 const intactEntries = 150
 
 // intactDir creates a directory with a term, a vote and a log of several files.

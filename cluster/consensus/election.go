@@ -99,10 +99,10 @@ func (r *Replica) sendToSelf(ctx context.Context, request *raft.TimeoutNowReques
 
 const (
 	transferOp = "transfer leadership"
-	// maxTransferLag is how many entries a successor may lag behind when the leader stops accepting
+	// maxTransferLag is the maximum lag of a successor, in entries, when the leader stops accepting
 	// proposals. It equals a few batches.
 	maxTransferLag = 64
-	// transferPoll is how often a transfer checks its progress.
+	// transferPoll is the interval at which a transfer checks its progress.
 	transferPoll = 2 * time.Millisecond
 )
 

@@ -151,7 +151,7 @@ func (p *peerProgress) all() map[string]PeerProgress {
 	return out
 }
 
-// peerPollInterval is how often waitForPeer checks the peer.
+// peerPollInterval is the interval at which waitForPeer checks the peer.
 const peerPollInterval = 25 * time.Millisecond
 
 // waitForPeer waits until peer id answers heartbeats again, and then returns true. It returns false

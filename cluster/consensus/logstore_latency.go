@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// latencyWindow is how long a measurement of an append stays relevant.
+// latencyWindow is the time for which a measurement of an append stays relevant.
 const latencyWindow = 5 * time.Second
 
 // appendLatency tracks the duration of log appends. At most one append is in progress at a time.
@@ -66,8 +66,8 @@ type Disk struct {
 	Append time.Duration
 	// Slowest is the duration of the slowest write in the last five to ten seconds.
 	Slowest time.Duration
-	// Stuck is how long the write in progress has waited with no disk write completing. It stays
-	// low on a disk that is only slow. The node stops when it reaches Timeouts.Hang.
+	// Stuck is the time that the write in progress has waited with no disk write completing. It
+	// stays low on a disk that is only slow. The node stops when it reaches Timeouts.Hang.
 	Stuck time.Duration
 }
 

@@ -200,7 +200,7 @@ func await(ctx context.Context, closing <-chan struct{}, call func() raft.Future
 
 var errClosing = errors.New("the replica is closing")
 
-// HoldTime is how long a call of [Replica.Hold] keeps the log.
+// HoldTime is the duration of a hold placed by [Replica.Hold].
 const HoldTime = 30 * time.Second
 
 // maxHolds is the maximum number of members that can hold the log at once.

@@ -184,9 +184,9 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 }
 
 const (
-	// offerInterval is how often an offer is repeated to a member that is fetching, and
-	// defaultOfferTimeout is for how long. Raft's goroutine for the member blocks meanwhile, and
-	// raft's shutdown waits for it.
+	// An offer to a member that is fetching is repeated every offerInterval, for up to
+	// defaultOfferTimeout. Raft's goroutine for the member blocks meanwhile, and raft's shutdown
+	// waits for it.
 	offerInterval       = 250 * time.Millisecond
 	defaultOfferTimeout = 4 * time.Second
 )

@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// maxTokenTTL keeps the end of a token within what the cluster's clock can tell.
+// maxTokenTTL keeps a token's expiry within the range of the cluster clock.
 const maxTokenTTL = 100 * 365 * 24 * time.Hour
 
 // CreateToken implements hawserv1.AccessServer.
@@ -89,8 +89,8 @@ func (s *Service) SetRule(ctx context.Context, r *hawserv1.SetRuleRequest) (*haw
 		})
 }
 
-// Enforce implements hawserv1.AccessServer. Whoever switches it on shows by that that somebody can
-// switch it off again.
+// Enforce implements hawserv1.AccessServer. The caller that turns enforcement on must be an
+// administrator, which proves that it can be turned off again.
 func (s *Service) Enforce(ctx context.Context, r *hawserv1.EnforceRequest) (*hawserv1.EnforceResponse, error) {
 	b, err := s.ready()
 	if err != nil {
@@ -112,7 +112,7 @@ func (s *Service) Enforce(ctx context.Context, r *hawserv1.EnforceRequest) (*haw
 		})
 }
 
-// changeAccess is execute, also while an archive is being restored.
+// changeAccess is like execute, but also works while an archive is being restored.
 func changeAccess[T proto.Message](
 	ctx context.Context, s *Service, r proto.Message, op, key string, c fsm.Command, answer func(*hawserv1.Header, fsm.Result) T,
 ) (T, error) {
@@ -187,10 +187,11 @@ func (s *Service) Explain(ctx context.Context, r *hawserv1.ExplainRequest) (*haw
 	return resp, nil
 }
 
-// listStrangersTimeout bounds the question to the other nodes, one of which may be down.
+// listStrangersTimeout limits the wait for the other nodes, some of which may be down.
 const listStrangersTimeout = 2 * time.Second
 
-// ListStrangers implements hawserv1.AccessServer. It asks all nodes, and names those that do not answer.
+// ListStrangers implements hawserv1.AccessServer. It queries all nodes, and lists the nodes that do
+// not respond.
 func (s *Service) ListStrangers(ctx context.Context, r *hawserv1.ListStrangersRequest) (*hawserv1.ListStrangersResponse, error) {
 	b, err := s.ready()
 	if err != nil {
@@ -229,7 +230,8 @@ func (s *Service) ListStrangers(ctx context.Context, r *hawserv1.ListStrangersRe
 	return resp, nil
 }
 
-// latestPerCaller returns the newest call of each caller, the newest first: clients call every node.
+// latestPerCaller returns the latest call of each caller, newest first. Duplicates occur because
+// clients call every node.
 func latestPerCaller(strangers []*hawserv1.Stranger) []*hawserv1.Stranger {
 	slices.SortStableFunc(strangers, func(x, y *hawserv1.Stranger) int { return y.GetAt().AsTime().Compare(x.GetAt().AsTime()) })
 	type caller struct{ address, instance, identity string }

@@ -20,16 +20,15 @@ import (
 )
 
 const (
-	// maxExports bounds the exports under way: each holds a snapshot of the
-	// engine, which keeps what is removed meanwhile on disk.
+	// maxExports limits concurrent exports. Each holds an engine snapshot, which keeps deleted data
+	// on disk.
 	maxExports = 2
-	// maxItemsBytes and maxItems close a message of items.
+	// A message is sent when its items reach maxItemsBytes or number maxItems.
 	maxItemsBytes = 128 << 10
 	maxItems      = 1000
 )
 
-// Export implements hawserv1.ArchiveServer. It is about the state of this
-// node, as of one moment.
+// Export implements hawserv1.ArchiveServer. It exports a point-in-time view of this node's state.
 func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingServer[hawserv1.ExportResponse]) error {
 	namespace, prefix := r.GetNamespace(), r.GetPrefix()
 	if namespace == "" && prefix != "" {
@@ -66,7 +65,8 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 		CommittedIndex: from.Committed, LastIndex: from.Last, Work: r.GetWork() && view.HasWork(),
 		Access: !access.IsZero(), AccessWithheld: withheld,
 	}
-	// At once: the client asks elsewhere if nothing comes, and a long history takes a while.
+	// Respond immediately. A long history takes a while, and a client that receives nothing tries
+	// another node.
 	if err := stream.Send(first); err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 	return stream.Send(out.m)
 }
 
-// exportBatcher gathers items into messages.
+// exportBatcher batches exported items into messages.
 type exportBatcher struct {
 	send    func(*hawserv1.ExportResponse) error
 	reading *flowcontrol.Throttle
@@ -108,9 +108,9 @@ func (e *exportBatcher) add(ctx context.Context, item snapshot.Item) error {
 	return e.send(m)
 }
 
-// Import implements hawserv1.ArchiveServer. It runs at the leader, and this
-// node relays what it cannot take itself. After any error it can be repeated
-// from the beginning; what is there already is not restored again.
+// Import implements hawserv1.ArchiveServer. It runs on the leader, and a follower relays the
+// stream. After any error the caller can retry from the beginning. Items that were already restored
+// are skipped.
 func (s *Service) Import(stream grpc.ClientStreamingServer[hawserv1.ImportRequest, hawserv1.ImportResponse]) error {
 	b, err := s.ready()
 	if err != nil {
@@ -146,7 +146,7 @@ func (s *Service) Continue(ctx context.Context, r *hawserv1.ContinueRequest) (*h
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "continue", Msg: "needs the id of a cluster, 16 bytes"}
 	}
 	c := &fsm.Continue{Cluster: id}
-	// Asked here too, since an older leader does not know the call.
+	// Check here too, because an older leader does not know this method.
 	if err := fsm.CheckLevel(c, b.Machine.Info().Level); err != nil {
 		return nil, err
 	}
@@ -163,7 +163,7 @@ func badImport(msg string) error {
 	return &hawser.Error{Code: hawser.CodeInvalid, Op: "import", Msg: msg}
 }
 
-// importArchive runs an import here, or relays it to the leader.
+// importArchive runs an import on this node, or relays it to the leader.
 func (b *Backend) importArchive(
 	ctx context.Context, first *hawserv1.ImportRequest, next func() (*hawserv1.ImportRequest, error),
 ) (*hawserv1.ImportResponse, error) {
@@ -193,14 +193,14 @@ func (b *Backend) importArchive(
 	}
 }
 
-// unknownImport is for an import whose end was sent and not answered.
+// unknownImport returns the error for an import whose final message was sent but not answered.
 func unknownImport(cause error) error {
 	return &hawser.Error{
 		Code: hawser.CodeOutcomeUnknown, Op: "import", Msg: "it may be complete; repeat it with the same archive, that tells", Err: cause,
 	}
 }
 
-// restoreArchive runs an import at the leader.
+// restoreArchive runs an import on the leader.
 func (b *Backend) restoreArchive(
 	ctx context.Context, m *hawserv1.ImportRequest, next func() (*hawserv1.ImportRequest, error),
 ) (*hawserv1.ImportResponse, error) {
@@ -229,7 +229,7 @@ func (b *Backend) restoreArchive(
 	}
 }
 
-// awaitLevel waits until a command may be proposed: the feature level of a new cluster rises in its
+// awaitLevel waits until the feature level allows c. A new cluster raises its level during its
 // first seconds.
 func (b *Backend) awaitLevel(ctx context.Context, c fsm.Command) error {
 	budget, cancel := withBudget(ctx, routeBudget)
@@ -242,9 +242,9 @@ func (b *Backend) awaitLevel(ctx context.Context, c fsm.Command) error {
 	}
 }
 
-// startImport begins an import or goes on with it. There is one import at a time, which
-// keeps the cluster from all work. So it gives up an import that has failed, or one of
-// another archive whose sender has gone.
+// startImport starts or resumes an import. Only one import can be active, and it blocks all other
+// work. So startImport aborts an earlier import that failed, or an abandoned import of another
+// archive.
 func (b *Backend) startImport(ctx context.Context, start *hawserv1.ImportStart) (*importer, error) {
 	command := &history.ImportStart{
 		Archive: hawser.Hash(start.GetArchive()), Generation: start.GetGeneration(), Revision: start.GetRevision(),
@@ -265,8 +265,8 @@ func (b *Backend) startImport(ctx context.Context, start *hawserv1.ImportStart) 
 	return &importer{b: b, archive: command.Archive, done: result.Number}, nil
 }
 
-// abandonedImport returns the archive of an import that has not ended and cannot be gone on
-// with by who restores next, if there is one.
+// abandonedImport returns the archive of an unfinished import that an import of next cannot resume,
+// if there is one.
 func (b *Backend) abandonedImport(next hawser.Hash) (archive hawser.Hash, there bool, err error) {
 	view, err := b.Machine.View()
 	if err != nil {
@@ -277,9 +277,9 @@ func (b *Backend) abandonedImport(next hawser.Hash) (archive hawser.Hash, there 
 	return progress.Archive, there && !progress.Done && (progress.Failure != "" || progress.Archive != next), err
 }
 
-// submitWithRetry submits a command that may be repeated until its outcome is known, for
-// as long as this node leads and the routing budget allows. The error is
-// hawser.ErrOutcomeUnknown if any attempt may have been executed.
+// submitWithRetry submits an idempotent command, and retries until the outcome is known, this node
+// loses the leadership, or the routing budget expires. It returns hawser.ErrOutcomeUnknown if any
+// attempt may have been executed.
 func (b *Backend) submitWithRetry(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	budget, cancel := withBudget(ctx, routeBudget)
 	defer cancel()

@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// exportAccess returns the tokens and rules for an export. Only administrators get them: the role
-// operate may export all agents, and may not see who else has access.
+// exportAccess returns the tokens and rules for an export. Only administrators receive them. The
+// operate role may export all agents, but may not see who else has access.
 func (b *Backend) exportAccess(ctx context.Context, r *hawserv1.ExportRequest, view *fsm.View) (_ snapshot.Access, withheld bool, err error) {
 	if !r.GetAccess() || !r.GetWork() || r.GetNamespace() != "" {
 		return snapshot.Access{}, false, nil
@@ -29,9 +29,9 @@ func (b *Backend) exportAccess(ctx context.Context, r *hawserv1.ExportRequest, v
 	return found, false, err
 }
 
-// restoreAccess adds the tokens and rules of an archive to a cluster that is being filled from it. The
-// cluster's own stay as they are, so that whoever restores keeps the right to. After the import has
-// ended it adds nothing: a repeat must not bring back a token that was revoked since.
+// restoreAccess adds an archive's tokens and rules to the cluster that is importing it. Existing
+// tokens and rules are unchanged, so that the caller keeps its access. After the import has ended
+// it adds nothing, because a retry must not bring back a token that has since been revoked.
 func (b *Backend) restoreAccess(ctx context.Context, archived snapshot.Access) error {
 	if archived.IsZero() {
 		return nil
@@ -74,7 +74,7 @@ func (b *Backend) restoreAccess(ctx context.Context, archived snapshot.Access) e
 	return nil
 }
 
-// checkRestored returns an error unless the cluster was filled from an archive.
+// checkRestored returns an error unless an archive was restored into the cluster.
 func (b *Backend) checkRestored(ctx context.Context) error {
 	if err := b.Reads.Wait(ctx); err != nil {
 		return notExecutedError(err)

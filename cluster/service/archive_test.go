@@ -31,7 +31,7 @@ func export(t *testing.T, s *Service, r *hawserv1.ExportRequest) ([]*hawserv1.Ex
 	return stream.messages, err
 }
 
-// archived are the messages that import an export.
+// archived converts the messages of an export to import requests.
 func archived(messages []*hawserv1.ExportResponse, agents, versions uint64) []*hawserv1.ImportRequest {
 	requests := []*hawserv1.ImportRequest{{Start: &hawserv1.ImportStart{
 		Archive: bytes.Repeat([]byte{7}, 32), Generation: 42, Revision: messages[0].GetHeader().GetRevision(),
@@ -42,7 +42,8 @@ func archived(messages []*hawserv1.ExportResponse, agents, versions uint64) []*h
 	return append(requests, &hawserv1.ImportRequest{End: &hawserv1.ImportEnd{Agents: agents, Versions: versions}})
 }
 
-// imports is a stream of requests to import, then an error, io.EOF if nil.
+// imports is an import stream that delivers its requests and then an error, which defaults to
+// io.EOF.
 type imports struct {
 	grpc.ServerStream
 	ctx      context.Context
@@ -73,7 +74,7 @@ func importAll(t *testing.T, s *Service, messages []*hawserv1.ImportRequest) (*h
 	return stream.answer, err
 }
 
-// filled returns a service with some history and how much that is.
+// filled returns a service with some history, and the states that it saved.
 func filled(t *testing.T) (s *Service, states [][]byte, large []byte) {
 	t.Helper()
 	s, _ = start(t)
@@ -88,9 +89,9 @@ func filled(t *testing.T) (s *Service, states [][]byte, large []byte) {
 	return s, states, large
 }
 
-// An export holds all that is asked for, in messages of bounded size, and
-// fills an empty cluster with it: every state, a higher generation and
-// revision, and nothing else meanwhile.
+// An export contains all requested data in messages of bounded size. Importing it into an empty
+// cluster restores every state with a higher generation and revision, and the cluster does no other
+// work meanwhile.
 func TestArchive_ExportAndImport(t *testing.T) {
 	s, states, large := filled(t)
 	messages, err := export(t, s, &hawserv1.ExportRequest{})
@@ -110,7 +111,7 @@ func TestArchive_ExportAndImport(t *testing.T) {
 	}
 	there, l := start(t)
 	l.fail = func(call int, c fsm.Command) (bool, error) {
-		if call%3 == 0 { // whatever is lost on the way is sent again
+		if call%3 == 0 { // lost commands are resent
 			return call%2 == 0, hawser.ErrOutcomeUnknown
 		}
 		return false, nil
@@ -135,7 +136,7 @@ func TestArchive_ExportAndImport(t *testing.T) {
 			t.Errorf("%s while an archive is being restored: %v", name, err)
 		}
 	}
-	for range 2 { // the second time it is there already, and others have written
+	for range 2 { // the second import is a repeat, after other writes
 		done, err := importAll(t, there, all)
 		if err != nil || done.GetAgents() != 3 || done.GetVersions() != 8 || done.GetHeader().GetGeneration() <= 42 {
 			t.Fatalf("got %v, %v", done, err)
@@ -162,9 +163,8 @@ func TestArchive_ExportAndImport(t *testing.T) {
 	}
 }
 
-// An import whose end may have been executed is reported as that, never as a
-// failure, and the repeat tells, whatever was written since; before the end
-// nothing is complete.
+// An import whose end may have been executed reports an unknown outcome, never a failure. A retry
+// reveals the outcome, regardless of later writes. Before the end, the import is not complete.
 func TestArchive_UnknownImport(t *testing.T) {
 	s, _, _ := filled(t)
 	messages, err := export(t, s, &hawserv1.ExportRequest{})
@@ -209,8 +209,7 @@ func TestArchive_UnknownImport(t *testing.T) {
 	}
 }
 
-// A leader that goes away at the end leaves the outcome open at the node that
-// relays, too.
+// If the leader dies at the end of an import, the relaying node also reports an unknown outcome.
 func TestArchive_LeaderGoesAwayAtTheEnd(t *testing.T) {
 	s, _, _ := filled(t)
 	messages, err := export(t, s, &hawserv1.ExportRequest{})
@@ -222,7 +221,7 @@ func TestArchive_LeaderGoesAwayAtTheEnd(t *testing.T) {
 	l.fail = func(_ int, c fsm.Command) (bool, error) {
 		if _, end := c.(*history.ImportEnd); end {
 			go server.Stop()
-			<-t.Context().Done() // ends after the test's own part
+			<-t.Context().Done() // blocks until the test body returns
 		}
 		return false, nil
 	}
@@ -231,8 +230,8 @@ func TestArchive_LeaderGoesAwayAtTheEnd(t *testing.T) {
 	}
 }
 
-// What is no archive, or turns out not to fit together, is refused without a trace: the
-// cluster can be used. One that is cut short waits, until it or another one comes.
+// An invalid or inconsistent archive is rejected, and leaves the cluster empty and usable. A
+// truncated import stays pending until it is resumed or another one starts.
 func TestArchive_HostileImports(t *testing.T) {
 	s, _, _ := filled(t)
 	messages, err := export(t, s, &hawserv1.ExportRequest{})

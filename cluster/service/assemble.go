@@ -21,18 +21,19 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// maxReservationTime is how long a save keeps room for parts that it has only announced: twice what the largest
-// state takes at the slowest pace of a leader. A few slow senders would else keep others out for hours.
+// maxReservationTime limits how long a save reserves staging capacity for its announced parts. It
+// is twice the time that the largest state needs at the leader's slowest pace. Without it, a few
+// slow senders could block others for hours.
 const maxReservationTime = 2 * time.Minute
 
-// assemble takes a save in parts at the leader: it stages the parts while it
-// verifies them, and then saves.
+// assemble handles a multi-part save on the leader. It verifies and stages the parts as they
+// arrive, and then submits the save.
 func (b *Backend) assemble(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
 	if resp, err := b.precheckSave(ctx, in); resp != nil || err != nil {
 		return resp, err
 	}
-	// Saves that the machine cannot stage together would all fail near their ends. Only the length of
-	// a content that is not packed is known beforehand.
+	// Reserve capacity first. Saves that together exceed the staging limit would all fail near the
+	// end. The length is known in advance only for uncompressed content.
 	if c := in.command.Content; c.Encoding == record.Raw && c.Size <= hawser.MaxStateSize {
 		if !b.staging.Take("", int(c.Size)) {
 			return nil, &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Msg: "the cluster takes as many large states as it can; repeat it after a while"}
@@ -50,7 +51,7 @@ func (b *Backend) assemble(ctx context.Context, in incomingSave) (*hawserv1.Save
 	defer content.close()
 	if err := b.stageAll(ctx, in, upload, content); err != nil {
 		if errors.Is(err, hawser.ErrInvalid) {
-			b.discardUpload(ctx, upload) // it never fits this request
+			b.discardUpload(ctx, upload) // the staged parts can never match this request
 		}
 		return nil, notExecutedError(err)
 	}
@@ -60,12 +61,12 @@ func (b *Backend) assemble(ctx context.Context, in incomingSave) (*hawserv1.Save
 	return b.saveStaged(ctx, in)
 }
 
-// stageAll reads to the end and returns when all parts are staged and the
-// whole is verified, except for a content of one part, which goes inline.
+// stageAll reads the stream to its end, and returns when all parts are staged and the content is
+// verified. Single-part content is stored inline instead of being staged.
 func (b *Backend) stageAll(ctx context.Context, in incomingSave, upload [16]byte, content *collector) error {
 	gap := gapFor(ctx, in.command.Content.Size)
 	if in.vote != nil {
-		gap = 0 // its transaction has a deadline, and locks agents meanwhile
+		gap = 0 // do not delay a vote: its transaction has a deadline and holds locks
 	}
 	st := newStager(ctx, b, upload, in.command.Request.Attempt > 0, gap)
 	defer st.close()
@@ -95,7 +96,7 @@ func (b *Backend) stageAll(ctx context.Context, in incomingSave, upload [16]byte
 	}
 }
 
-// saveStaged runs the save, whose parts are staged.
+// saveStaged submits a save whose parts are staged.
 func (b *Backend) saveStaged(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
 	resp, err := b.save(ctx, in.command, in.vote)
 	code := hawser.CodeOf(err)
@@ -112,24 +113,24 @@ func (b *Backend) saveStaged(ctx context.Context, in incomingSave) (*hawserv1.Sa
 	return nil, notExecutedError(err)
 }
 
-// lostParts reports whether the machine misses parts that had been staged:
-// they expired, or another attempt's refusal gave them up.
+// lostParts reports whether err means that staged parts are missing, because they expired or a
+// rejected attempt discarded them.
 func lostParts(err error) bool {
 	e, ok := errors.AsType[*hawser.Error](err)
 	return ok && e.Code == hawser.CodeInvalid && e.Op == "upload"
 }
 
-// discardUpload lets the machine drop what was staged for a save that it refused. It
-// is a courtesy: otherwise that occupies room until it expires.
+// discardUpload drops the staged parts of a rejected save. It is best effort: otherwise the parts
+// use staging capacity until they expire.
 func (b *Backend) discardUpload(ctx context.Context, upload [16]byte) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	_, _ = b.submit(ctx, &history.ExpireUploads{Uploads: [][16]byte{upload}, Before: math.MaxInt64})
 }
 
-// uploadID returns the id under which the parts of a save are staged. It is
-// the same for every attempt, and another one when the same request comes with
-// the whole state after its delta was refused.
+// uploadID returns the ID under which a save's parts are staged. The ID is the same for every
+// attempt, but differs when the request is resent with the whole state after its delta was
+// rejected.
 func uploadID(command *history.Save) [16]byte {
 	b := append([]byte("upload"), command.Request.Nonce[:]...)
 	b = append(b, byte(command.Content.Kind), byte(command.Content.Encoding))
@@ -140,8 +141,8 @@ func uploadID(command *history.Save) [16]byte {
 	return [16]byte(sum[:])
 }
 
-// precheckSave answers a save before its parts are read, if it can be answered: it
-// was executed by an earlier attempt, or would be refused now.
+// precheckSave answers a save before its parts are read, if an earlier attempt executed it or it
+// would be rejected now. Otherwise it returns nil, nil.
 func (b *Backend) precheckSave(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
 	if in.vote != nil {
 		return b.voted(ctx, in.vote)
@@ -169,13 +170,13 @@ func (b *Backend) precheckSave(ctx context.Context, in incomingSave) (*hawserv1.
 	return nil, checkPreconditions(view, command, in.id)
 }
 
-// repeatedSaveResponse is the answer to a save that an earlier attempt has made.
+// repeatedSaveResponse returns the response for a save that an earlier attempt executed.
 func (b *Backend) repeatedSaveResponse(view *fsm.View, outcome history.Outcome) (*hawserv1.SaveResponse, error) {
 	resp := &hawserv1.SaveResponse{
 		Header: b.header(view.Info(), outcome.Revision), Version: wire.VersionToProto(outcome.Version), Repeated: true,
 	}
 	_, path, err := view.Path(outcome.Version.Agent, outcome.Number)
-	switch hawser.CodeOf(err) { //nolint:exhaustive // how a version that was made may be not there
+	switch hawser.CodeOf(err) { //nolint:exhaustive // the codes for a saved version that is no longer readable
 	case hawser.CodeOK:
 		resp.Chain = wire.ChainToProto(path.Chain)
 	case hawser.CodeNotFound, hawser.CodeVersionGone, hawser.CodeCorrupt:
@@ -185,8 +186,8 @@ func (b *Backend) repeatedSaveResponse(view *fsm.View, outcome history.Outcome) 
 	return resp, nil
 }
 
-// checkPreconditions returns why the machine would refuse the save at the view's
-// moment, nil if that cannot be told.
+// checkPreconditions returns the error with which the state machine would reject the save in view,
+// or nil if it finds none.
 func checkPreconditions(view *fsm.View, command *history.Save, id hawser.RequestID) error {
 	agent, err := view.Agent(command.Agent)
 	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
@@ -207,7 +208,7 @@ func checkPreconditions(view *fsm.View, command *history.Save, id hawser.Request
 	return nil
 }
 
-// isPartStaged reports whether a part is staged already.
+// isPartStaged reports whether the part is already staged with the same data.
 func (b *Backend) isPartStaged(upload [16]byte, index uint32, data []byte) bool {
 	view, err := b.Machine.View()
 	if err != nil {

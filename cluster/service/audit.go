@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	// maxAudit is how many entries one message holds, of some KiB at most.
+	// maxAudit is the maximum number of entries in a response. An entry has at most a few KiB.
 	maxAudit = 500
-	// auditNoteTimeout bounds the wait for the note of a change of nodes, which does not
-	// depend on it.
+	// auditNoteTimeout limits the wait for the audit entry of a membership change. The change does
+	// not depend on the entry.
 	auditNoteTimeout = time.Second
 )
 
@@ -94,9 +94,9 @@ func (s *Service) SetAudit(ctx context.Context, r *hawserv1.SetAuditRequest) (*h
 	})
 }
 
-// auditChange has the audit trail say that somebody changes the nodes, which is no command: first that it
-// was asked for, then why it failed. A change does not fail for want of a note; the log of the
-// node has it too.
+// auditChange writes an audit entry for an operation that is not a command, such as a membership
+// change. Callers record the request first, and then its failure, if any. It ignores errors,
+// because the change must not fail for lack of an entry, and the node's log records it too.
 func (b *Backend) auditChange(ctx context.Context, request any, err error) {
 	n := clusteraudit.OfMembers(ctx, request, err)
 	if n == nil || b.Machine.Info().Level < table.Level2 {

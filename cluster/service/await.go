@@ -12,9 +12,9 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// checkAwaitingArchive keeps a new cluster for the archive that is to be restored into it. A program that
-// is started before that would find no agent, and begin anew; the archive would then find the
-// cluster in use. Once anything was written it refuses nothing.
+// checkAwaitingArchive rejects application calls while a new cluster waits for an archive. An
+// application that started before the restore would find no agents and start from scratch, and the
+// restore would then fail because the cluster is in use. After the first write, it rejects nothing.
 func (p *Path) checkAwaitingArchive(method string) error {
 	if !p.AwaitArchive {
 		return nil

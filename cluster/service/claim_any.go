@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// maxClaimed is how many agents one ClaimAny claims.
+	// maxClaimed is the maximum number of agents that one ClaimAny claims.
 	maxClaimed = 256
-	// maxListedClaims bounds the claims of a lease in one answer. If the lease has
-	// more, each answer begins somewhere else.
+	// maxListedClaims is the maximum number of a lease's claims in one response. If the lease has
+	// more, each response starts at a random offset.
 	maxListedClaims = 1000
-	// maxAgentsPerLease is the most agents that a caller may want under one lease.
+	// maxAgentsPerLease is the maximum number of agents that a caller may request under one lease.
 	maxAgentsPerLease = 10_000
 )
 
@@ -52,7 +52,7 @@ func (s *Service) ClaimAny(ctx context.Context, r *hawserv1.ClaimAnyRequest) (*h
 	})
 }
 
-// claimAny is a ClaimAnyRequest.
+// claimAny is a validated ClaimAnyRequest.
 type claimAny struct {
 	lease             hawser.LeaseID
 	namespace, prefix string
@@ -60,8 +60,8 @@ type claimAny struct {
 	generation        uint64
 }
 
-// claimAny runs a request at this node, which believes that it leads. Calls take
-// turns, so that each chooses among what the ones before have left.
+// claimAny runs a request on this node, which believes that it is the leader. Calls are serialized,
+// so that each chooses among the agents that earlier calls left free.
 func (s *Service) claimAny(ctx context.Context, b *Backend, c claimAny) (*hawserv1.ClaimAnyResponse, error) {
 	if err := b.Reads.Wait(ctx); err != nil {
 		return nil, err
@@ -93,11 +93,11 @@ func (s *Service) claimAny(ctx context.Context, b *Backend, c claimAny) (*hawser
 	return resp, nil
 }
 
-// claimCandidates has the agents for a request.
+// claimCandidates holds the agents found for a request.
 type claimCandidates struct {
 	free   []string
 	agents int
-	// held has the claims of the lease, if their number differs from the caller's.
+	// held lists the lease's claims if their number differs from the caller's count.
 	held []table.Claimed
 }
 
@@ -127,7 +127,7 @@ func (c claimAny) findCandidates(b *Backend, free *freeAgents) (f claimCandidate
 	return f, err
 }
 
-// claimedToProto leaves out of the head what may be long.
+// claimedToProto converts c, omitting the head's potentially long fields.
 func claimedToProto(c table.Claimed) *hawserv1.ClaimedAgent {
 	m := &hawserv1.ClaimedAgent{Agent: wire.AgentToProto(c.Agent), Token: c.Token, Seen: c.Seen}
 	if c.Head != nil {

@@ -15,9 +15,9 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// Claim: a ClaimAny that was executed and comes again, because its answer was lost,
-// claims no more, and lists all that the lease has; one that claims nothing makes no
-// log entry; what makes no sense is refused.
+// Claim: a ClaimAny that is retried after a lost response claims no more agents, and lists all
+// claims of the lease. A call that claims nothing writes no log entry. Invalid requests are
+// rejected.
 func TestService_ClaimAny(t *testing.T) {
 	s, l := start(t)
 	for i := range 9 {
@@ -45,7 +45,7 @@ func TestService_ClaimAny(t *testing.T) {
 			t.Errorf("known %d, %d more: %v, %v; want %d claims", known, more, resp, err, want)
 		}
 	}
-	ask(0, 5, 5) // executed, asked again by the service itself, and listed
+	ask(0, 5, 5) // executed, retried by the service, and listed
 	if l.call != 1 {
 		t.Errorf("%d commands for one claim", l.call)
 	}

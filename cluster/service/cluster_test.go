@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// A call that names another cluster is refused before anything is executed, also a stream;
-// one that names none, as those of earlier clients do, is not.
+// A call or stream addressed to another cluster is rejected before anything is executed. A call
+// that names no cluster, as from an older client, is accepted.
 func TestService_RefusesCallsForAnotherCluster(t *testing.T) {
 	s, _ := start(t)
 	unary, stream := pathOf(s, nil).Unary, pathOf(s, nil).Stream
@@ -48,7 +48,7 @@ func TestService_RefusesCallsForAnotherCluster(t *testing.T) {
 	}
 }
 
-// A cluster whose nodes may be of an earlier release is not told to continue another one.
+// Continue is rejected while the cluster may have nodes of an earlier release.
 func TestService_ContinueNeedsTheLevel(t *testing.T) {
 	s, l := start(t)
 	before := wire.ClusterID{5}

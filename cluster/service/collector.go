@@ -12,20 +12,20 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// collector takes the parts of one content as they come and verifies them: a
-// keyframe in constant memory, a delta, which is short, as a whole.
+// collector receives and verifies the parts of one content. It verifies a keyframe in constant
+// memory, and buffers a delta, which is short.
 type collector struct {
 	command *history.Save
-	// vote has a delta rebuilt and hashed.
+	// vote is set if a delta must also be applied and the result hashed.
 	vote bool
-	// announced is the number of parts, 0 if it was not said.
+	// announced is the number of parts that the sender announced, or 0 if unknown.
 	announced uint32
 	verifier  *record.Verifier // of a keyframe
 	delta     []byte
 	parts     uint32
 	last      int // length of the newest part
-	// first is the first part until a second one comes: a content of one part
-	// is not staged but goes inline.
+	// first holds the first part until a second one arrives, because single-part content is stored
+	// inline and not staged.
 	first []byte
 }
 
@@ -39,14 +39,14 @@ func newCollector(command *history.Save, announced uint32) (*collector, error) {
 	return c, payloadError(command, err)
 }
 
-// close frees what the collector holds. It may be called at any time.
+// close releases the collector's resources. It may be called at any time.
 func (c *collector) close() {
 	if c.verifier != nil {
 		c.verifier.Close()
 	}
 }
 
-// take takes the next part and returns those that are to be staged now.
+// take accepts the next part and returns the parts that are ready to be staged.
 func (c *collector) take(part []byte) (ready [][]byte, err error) {
 	switch {
 	case len(part) == 0 || len(part) > record.PartSize:
@@ -76,8 +76,8 @@ func (c *collector) take(part []byte) (ready [][]byte, err error) {
 	return append(ready, part), nil
 }
 
-// finish verifies the whole and completes the command's content, inline if it
-// has one part at most.
+// finish verifies the complete content and stores it in the command, inline if it has at most one
+// part.
 func (c *collector) finish(ctx context.Context, b *Backend, end *hawserv1.PartsEnd) error {
 	if end.GetParts() != c.parts || c.announced > 0 && c.announced != c.parts {
 		return invalid("save", c.command.Agent, "%d parts came, of %d", c.parts, max(end.GetParts(), c.announced))

@@ -9,7 +9,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Compact implements hawserv1.ClusterServer, for the node that is asked.
+// Compact implements hawserv1.ClusterServer. It compacts only the node that receives the call.
 func (s *Service) Compact(ctx context.Context, _ *hawserv1.CompactRequest) (*hawserv1.CompactResponse, error) {
 	b, err := s.ready()
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Claim: a stream outlives an election and ends on a node that is cut off for
-// longer, so that whoever reads it goes on elsewhere.
+// Claim: a stream survives an election, but ends on a node that is partitioned for longer, so that
+// its reader moves to another node.
 func TestLeaderCheck_EndsStreamsWhenPartitioned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := ""

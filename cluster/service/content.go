@@ -15,15 +15,16 @@ import (
 )
 
 const (
-	// bigState is the size from which it matters how many states are unpacked
-	// at the same time: 128 KiB of a hostile keyframe make 256 MiB.
+	// bigState is the state size above which concurrent decompression is limited. A malicious
+	// keyframe of 128 KiB can expand to 256 MiB.
 	bigState = 1 << 20
-	// maxUnpacking is how many big states are, each in 8 MiB at most.
+	// maxUnpacking is the maximum number of big states decompressed concurrently. Each uses at most
+	// 8 MiB.
 	maxUnpacking = 8
 )
 
-// takeInline moves the data of an inline payload to command, having verified
-// them unless another node has.
+// takeInline moves the data of an inline payload into command. It verifies the data unless the
+// forwarding node already has.
 func (s *Service) takeInline(ctx context.Context, b *Backend, command *history.Save, p *hawserv1.Payload) error {
 	if p.GetParts() != 0 {
 		return invalid("save", command.Agent, "the payload has parts; stream it")
@@ -49,7 +50,7 @@ func (s *Service) takeInline(ctx context.Context, b *Backend, command *history.S
 	return verifyKeyframe(command)
 }
 
-// verifyKeyframe unpacks and hashes an inline keyframe.
+// verifyKeyframe decompresses and hashes an inline keyframe.
 func verifyKeyframe(command *history.Save) error {
 	content := command.Content
 	if command.Size <= bigState {
@@ -59,13 +60,13 @@ func verifyKeyframe(command *history.Save) error {
 	if err != nil {
 		return payloadError(command, err)
 	}
-	_, _ = v.Write(content.Data) // Finish says so too
+	_, _ = v.Write(content.Data) // Finish returns the same error
 	return payloadError(command, v.Finish(content.CRC32C, command.SHA256))
 }
 
-// checkDelta checks a delta, whose data are in command, as far as that goes
-// without its base: that it is what its size and checksum say, and makes a
-// state of the declared size from a base of the right size.
+// checkDelta validates the delta in command as far as possible without its base. The delta must
+// match its size and checksum, and must produce a state of the declared size from a base of the
+// right size.
 func (b *Backend) checkDelta(command *history.Save) error {
 	err := command.Content.Check(record.MaxDelta)
 	if err != nil {
@@ -82,9 +83,9 @@ func (b *Backend) checkDelta(command *history.Save) error {
 	return payloadError(command, err)
 }
 
-// baseSize returns the size of the version that the delta in command starts
-// from: as this node knows it, else as the delta has it. Whether the head is
-// that version is for the machine to decide.
+// baseSize returns the size of the base version of the delta in command. It uses this node's record
+// of the version if there is one, and the size in the delta otherwise. The state machine checks
+// later whether that version is the head.
 func (b *Backend) baseSize(command *history.Save) (int64, error) {
 	view, err := b.Machine.View()
 	if err != nil {
@@ -102,10 +103,10 @@ func (b *Backend) baseSize(command *history.Save) (int64, error) {
 	return info.BaseSize, err
 }
 
-// payloadError makes the error of a payload that is not what it should be; nil
-// for nil. An error of the node itself stays what it is.
+// payloadError converts a corrupt or oversized payload error into an invalid request error. It
+// returns nil and other errors unchanged.
 func payloadError(command *history.Save, err error) error {
-	switch hawser.CodeOf(err) { //nolint:exhaustive // the two that say so
+	switch hawser.CodeOf(err) { //nolint:exhaustive // only these two blame the payload
 	case hawser.CodeCorrupt, hawser.CodeTooLarge:
 		return invalid("save", command.Agent, "the payload is not what its size, checksum and SHA-256 say: %w", err)
 	default:

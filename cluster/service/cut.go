@@ -29,7 +29,7 @@ func (s *Service) MakeCut(ctx context.Context, r *hawserv1.MakeCutRequest) (*haw
 	})
 }
 
-// cutCommand checks r and returns the command that it makes.
+// cutCommand validates r and returns its command.
 func cutCommand(r *hawserv1.MakeCutRequest) (*cut.MakeCut, error) {
 	name, err := wire.AgentFromProto(r.GetName())
 	if err != nil {

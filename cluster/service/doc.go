@@ -1,20 +1,20 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package service answers the public gRPC calls: it validates a request once,
-// takes it to the leader, and reads from the node's own machine. Every call
-// reaches its handler by a [Path].
+// Package service implements the public gRPC API. It validates each request once, routes writes to
+// the leader, and serves reads from the local state machine. Every call passes through a [Path]
+// before it reaches its handler.
 //
-// Any node takes any call. Writes run at the leader: a node that does not lead forwards them over
-// the peer port and retries them, with the same request id, until it learns their outcome. Reads
-// run here, on a snapshot that is at least as new as an index the leader confirmed.
+// Any node accepts any call. Writes run on the leader. A follower forwards them over the peer port,
+// and retries them with the same request ID until it learns their outcome. Reads run locally, on a
+// snapshot that is at least as new as an index that the leader confirmed.
 //
-// Data that is too long for one message travels in a stream. A node relays an incoming save or
-// archive to the leader message by message. It does not retry, because only the caller has all the
-// data. Until the node has forwarded the end of the stream, the call has certainly not been
-// executed. The caller's retry reuses the parts that the leader has already logged. A node waits
-// only a limited time for the other side of a stream. Each kind of call that needs much memory or
-// an engine snapshot has a limited number of slots.
+// Data that is too large for one message is streamed. A node relays an incoming save or archive to
+// the leader message by message. It does not retry, because only the caller has all the data. Until
+// the node has forwarded the end of the stream, the call has definitely not been executed. The
+// caller's retry reuses the parts that the leader has already logged. A node waits only a limited
+// time for the other side of a stream. Each kind of call that needs much memory or an engine
+// snapshot has a limited number of slots.
 //
 // A Service exists from the start of the process. Until the node belongs to a cluster
 // ([Service.Start]), it answers every call with hawser.ErrUnavailable and the reason. During the

@@ -67,7 +67,7 @@ func (s *Service) FinishEffect(ctx context.Context, r *hawserv1.FinishEffectRequ
 			if c.Piece != nil {
 				return nil, tooLarge(op, key, "a result of %d bytes, at most %d are possible until all nodes are upgraded", c.Piece.Size, hawser.MaxEffectResult)
 			}
-			return &effect.FinishEffect{Agent: agent, End: c.End, Fence: c.Fence, Generation: c.Generation}, nil // it needs a live claim
+			return &effect.FinishEffect{Agent: agent, End: c.End, Fence: c.Fence, Generation: c.Generation}, nil // this form needs a live claim
 		},
 		answer: func(h *hawserv1.Header, res fsm.Result) *hawserv1.FinishEffectResponse {
 			e := wire.EffectToProto(*res.Effect)
@@ -79,7 +79,7 @@ func (s *Service) FinishEffect(ctx context.Context, r *hawserv1.FinishEffectRequ
 	})
 }
 
-// finishCommand checks a request, and returns its command.
+// finishCommand validates r and returns its command.
 func finishCommand(agent hawser.AgentID, r *hawserv1.FinishEffectRequest) (*effect.FinishEffect, error) {
 	const op = "finish effect"
 	c := &effect.FinishEffect{Agent: agent, Fence: r.GetFence(), Generation: r.GetGeneration()}
@@ -186,7 +186,7 @@ func (s *Service) ShowEffect(ctx context.Context, r *hawserv1.ShowEffectRequest)
 	return &hawserv1.ShowEffectResponse{Header: b.headerOf(view), Effect: wire.EffectToProto(e)}, nil
 }
 
-// effectOf returns the agent of a call about one of its effects.
+// effectOf validates the agent and effect ID of a call, and returns the agent.
 func effectOf(m *hawserv1.Agent, id string) (hawser.AgentID, error) {
 	agent, err := wire.AgentFromProto(m)
 	if err == nil {
@@ -195,7 +195,7 @@ func effectOf(m *hawserv1.Agent, id string) (hawser.AgentID, error) {
 	return agent, err
 }
 
-// effectEnds checks how effects are said to have ended.
+// effectEnds validates and converts the reported outcomes of effects.
 func effectEnds(op string, agent hawser.AgentID, list []*hawserv1.EffectEnd) ([]effect.EffectEnd, error) {
 	if n := len(list); n > hawser.MaxEffectsPerSave {
 		return nil, invalid(op, agent, "the ends of %d effects, at most %d are possible", n, hawser.MaxEffectsPerSave)
@@ -233,10 +233,10 @@ type effectKey struct {
 
 func (e effectKey) String() string { return e.agent.String() + " " + e.id }
 
-// effectsMessage is how many bytes of effects go into one message of a restore.
+// effectsMessage is the maximum size in bytes of the effects in one restore message.
 const effectsMessage = 128 << 10
 
-// effects sends what whoever restores the version has to know of effects.
+// effects sends the effects that the caller needs in order to resume from the version.
 func (r restoreSender) effects() error {
 	m, size := &hawserv1.RestoreResponse{}, 0
 	err := r.view.Journals().EffectsAt(r.ref.Agent, r.ref.Number, func(e hawser.Effect) error {

@@ -10,32 +10,34 @@ import (
 )
 
 const (
-	// largePoolSize are as many below a prefix as take some milliseconds to look at. Each member of a pool
-	// asks every two seconds, and a large pool has many members.
+	// largePoolSize is the number of agents under a prefix from which scans are cached. Such a scan
+	// takes several milliseconds. Each member of a pool polls every two seconds, and a large pool
+	// has many members.
 	largePoolSize = 10_000
-	// scanCacheFactor is for how long a look at so many is good, in times that it took.
+	// scanCacheFactor is the lifetime of a cached scan, as a multiple of the scan's duration.
 	scanCacheFactor = 4
-	// maxScanResults is how many free agents it notes, maxCachedScans how many looks are kept.
+	// maxScanResults limits the free agents that a scan records, and maxCachedScans limits the
+	// cached scans.
 	maxScanResults, maxCachedScans = 10_000, 16
 )
 
-// freeAgents finds the agents for ClaimAny. What it has found below prefixes with many agents it uses
-// again, for a while. It is for one goroutine at a time.
+// freeAgents finds unclaimed agents for ClaimAny. It briefly caches the results for prefixes with
+// many agents. It is not safe for concurrent use.
 type freeAgents struct {
 	scans map[hawser.AgentID]*freeScan // by the prefix
 }
 
-// freeScan is one look at the agents below a prefix.
+// freeScan is the result of one scan of the agents under a prefix.
 type freeScan struct {
 	free   []string
 	agents int
-	// truncated is set if there were more that are free.
+	// truncated is set if there may be more free agents than the scan recorded.
 	truncated bool
 	expires   time.Time
 }
 
-// take returns up to want agents below a prefix that are free, as far as known, and how many there are.
-// look finds the first so many, and counts all.
+// take returns up to want agents under prefix that were free at the last scan, and the total number
+// of agents. scan returns the first limit free agents and the total.
 func (f *freeAgents) take(prefix hawser.AgentID, want int, scan func(limit int) ([]string, int, error)) (free []string, agents int, err error) {
 	l := f.scans[prefix]
 	if l == nil || time.Now().After(l.expires) || want > 0 && len(l.free) == 0 && l.truncated {

@@ -13,8 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: the members of a large pool, who all ask every two seconds, cost the leader a quarter of a core at
-// most, and no agent is offered to two of them from one look. A small pool is looked at each time.
+// Claim: the members of a large pool, each polling every two seconds, cost the leader at most a
+// quarter of a core, and one scan never offers an agent to two members. A small pool is scanned on
+// every call.
 func TestFreeAgents(t *testing.T) {
 	testutil.Medium(t)
 	for agents, want := range map[int]struct{ least, most int }{500: {3000, 3000}, 100_000: {10, 60}} {
@@ -22,7 +23,7 @@ func TestFreeAgents(t *testing.T) {
 			var f freeAgents
 			looks, busy, offered := 0, time.Duration(0), map[string]int{}
 			look := func(limit int) ([]string, int, error) {
-				took := time.Duration(agents) * 4 * time.Microsecond // as beside load
+				took := time.Duration(agents) * 4 * time.Microsecond // the scan time under load
 				time.Sleep(took)
 				looks, busy = looks+1, busy+took
 				free := make([]string, min(limit, agents))
@@ -54,7 +55,7 @@ func TestFreeAgents(t *testing.T) {
 	}
 }
 
-// Claim: when all are given out that one look has found, and there were more, the next look follows at once.
+// Claim: when the results of a truncated scan are used up, the next scan starts immediately.
 func TestFreeAgents_RescansWhenExhausted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f freeAgents

@@ -21,15 +21,15 @@ import (
 )
 
 const (
-	// maxReports is the most reports of one message of a KeepAlive.
+	// maxReports is the maximum number of health reports in one KeepAlive message.
 	maxReports = 1024
-	// maxHealthPage and maxFindingsPage are how many agents a page has at most.
+	// maxHealthPage and maxFindingsPage are the maximum numbers of agents per page.
 	maxHealthPage, maxFindingsPage = 100, 100
-	// findingsVersions and findingsEffects are how many versions and effects of an agent
-	// are looked at, or a page more.
+	// findingsVersions and findingsEffects limit how many versions and effects of an agent are
+	// examined. The limit may be exceeded by one page.
 	findingsVersions, findingsEffects = 100, 2000
-	// findingsPageTimeout ends a page after the agent at which it is over: those with thousands of effects
-	// would take longer together than a client waits.
+	// findingsPageTimeout ends a page early, after the current agent. Otherwise a page of agents
+	// with thousands of effects would take longer than a client waits.
 	findingsPageTimeout = 100 * time.Millisecond
 )
 
@@ -78,7 +78,7 @@ func (b *Backend) listHealth(ctx context.Context, r *hawserv1.ListHealthRequest,
 		return nil, err
 	}
 	limit := min(pageLimit(r.GetLimit()), maxHealthPage)
-	found, _ := mergeLists(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.InstanceHealth, error) { // which cannot fail
+	found, _ := mergeLists(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.InstanceHealth, error) { // never fails
 		return b.Health.List(namespace, part, after, limit), nil
 	}, func(x hawser.InstanceHealth) string { return x.Agent.Name })
 	resp := &hawserv1.ListHealthResponse{Header: b.header(info, info.Revision)}
@@ -138,8 +138,8 @@ func (s *Service) ListFindings(ctx context.Context, r *hawserv1.ListFindingsRequ
 	return resp, nil
 }
 
-// findingCandidates returns the next names to look at: those of the agents with odd metrics, which need
-// no version, and unless onlyMetrics is set those of all agents.
+// findingCandidates returns the next agent names to examine. It includes agents with anomalous
+// metrics, which need not have a version, and all other agents unless onlyMetrics is set.
 func findingCandidates(view *fsm.View, namespace string, parts []string, after string, limit int, onlyMetrics bool) (names []string, err error) {
 	last := ""
 	if !onlyMetrics {
@@ -161,7 +161,7 @@ func findingCandidates(view *fsm.View, namespace string, parts []string, after s
 	return names[:min(len(names), limit)], err
 }
 
-// addFindings looks at an agent, and tells if there is something.
+// addFindings examines an agent and adds its findings, if any, to resp.
 func addFindings(resp *hawserv1.ListFindingsResponse, view *fsm.View, agent hawser.AgentID, now time.Time, onlyMetrics bool) error {
 	h := health.History{Now: now}
 	var err error
@@ -199,7 +199,7 @@ func readHistory(h *health.History, view *fsm.View, agent hawser.AgentID) (err e
 	return nil
 }
 
-// countAgents counts the agents of instances that are in the order of their agents.
+// countAgents returns the number of distinct agents in list, which must be sorted by agent.
 func countAgents(list []hawser.InstanceHealth) (n int) {
 	for i := range list {
 		if i == 0 || list[i].Agent != list[i-1].Agent {
@@ -209,7 +209,7 @@ func countAgents(list []hawser.InstanceHealth) (n int) {
 	return n
 }
 
-// withInstanceNames adds the names of the instances, which the machine knows.
+// withInstanceNames converts list to messages, and fills in each instance name from its lease.
 func (b *Backend) withInstanceNames(list []hawser.InstanceHealth) ([]*hawserv1.InstanceHealth, error) {
 	view, err := b.Machine.View()
 	if err != nil {
@@ -233,8 +233,9 @@ func (b *Backend) withInstanceNames(list []hawser.InstanceHealth) ([]*hawserv1.I
 	return out, nil
 }
 
-// markServiceWait shows the open signal of an owner that waits for a service: the owner is at best
-// degrading, and a reason starts with the name of the signal. The doctor and the console match that name.
+// markServiceWait adds the open alert of an owner that is waiting for a service. The owner's state
+// becomes at best degrading, and it gains a reason that starts with the alert's name. The doctor
+// and the console match that name.
 func markServiceWait(view *fsm.View, h *hawser.InstanceHealth) error {
 	if h.Token == 0 || h.Report.WaitsFor == "" {
 		return nil
@@ -275,8 +276,8 @@ func (s *Service) Note(ctx context.Context, r *hawserv1.NoteRequest) (*hawserv1.
 	})
 }
 
-// recordHealth takes the reports of leases that were renewed. It leaves out those that are not
-// valid: they are worth no lease.
+// recordHealth records the health reports of renewed leases. It skips invalid reports, because a
+// bad report must not cost the caller its lease.
 func (b *Backend) recordHealth(reports []*hawserv1.HealthReport, renewed, expired []hawser.LeaseID) {
 	if len(reports) == 0 {
 		return
@@ -297,7 +298,7 @@ func (b *Backend) recordHealth(reports []*hawserv1.HealthReport, renewed, expire
 	b.Health.Note(list)
 }
 
-// checkReports refuses a message with too many.
+// checkReports returns an error if a message has more than maxReports reports.
 func checkReports(reports []*hawserv1.HealthReport) error {
 	if len(reports) <= maxReports {
 		return nil

@@ -11,8 +11,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Claim: a page of findings ends early when its agents take long, and the pages together look at each agent
-// once: a client gives up on a node that is silent for half a second.
+// Claim: a page of findings ends early if its agents are slow to examine, and the pages together
+// cover each agent once. A client gives up on a node after half a second of silence.
 func TestService_FindingsInTime(t *testing.T) {
 	s, _ := start(t)
 	const agents = 3
@@ -23,7 +23,7 @@ func TestService_FindingsInTime(t *testing.T) {
 	}
 	b := s.backend.Load()
 	now, asked := b.Now, 0
-	b.Now = func() time.Time { // asked for the header of each answer, and for each agent
+	b.Now = func() time.Time { // called for each response header and each agent
 		asked++
 		time.Sleep(findingsPageTimeout)
 		return now()

@@ -68,8 +68,7 @@ func (s *Service) Fork(ctx context.Context, r *hawserv1.ForkRequest) (*hawserv1.
 	})
 }
 
-// Pin implements hawserv1.StateServer. It names the state that it wants, so a
-// repetition is harmless and needs no id.
+// Pin implements hawserv1.StateServer. It is idempotent, so it needs no request ID.
 func (s *Service) Pin(ctx context.Context, r *hawserv1.PinRequest) (*hawserv1.PinResponse, error) {
 	agent, err := wire.AgentFromProto(r.GetAgent())
 	if err == nil && r.GetVersion() == 0 {
@@ -85,12 +84,12 @@ func (s *Service) Pin(ctx context.Context, r *hawserv1.PinRequest) (*hawserv1.Pi
 }
 
 const (
-	// defaultImpact and maxImpact bound the agents of an answer, and
-	// maxAffected the versions of one of them.
+	// defaultImpact and maxImpact limit the agents in a response, and maxAffected limits the
+	// versions per agent.
 	defaultImpact = 1000
 	maxImpact     = 10_000
 	maxAffected   = 1000
-	// maxImpacts bounds those under way: one may hold some tens of megabytes.
+	// maxImpacts limits concurrent Impact calls. Each may use tens of megabytes.
 	maxImpacts = 2
 )
 

@@ -41,8 +41,8 @@ func forkOf(name, source string, version uint64) *hawserv1.ForkRequest {
 	}
 }
 
-// Rollbacks and forks repeat a version, are executed once however often they
-// are sent, and can be asked for.
+// Rollbacks and forks copy a version, are executed once however often they are sent, and their
+// outcome can be queried.
 func TestService_RollbackAndFork(t *testing.T) {
 	s, l := start(t)
 	for i := range uint64(3) {
@@ -80,9 +80,9 @@ func TestService_RollbackAndFork(t *testing.T) {
 	}
 }
 
-// What no machine would take is refused here, with words; what the machine
-// refuses comes back as it is. Not found leaves an open outcome open, since the
-// version may yet come to be; a needed keyframe is always said.
+// The service rejects invalid requests with a clear message, and passes on the state machine's
+// rejections unchanged. "Not found" does not decide an unknown outcome, because the version may
+// still be created. A required keyframe is always reported.
 func TestService_HistoryRefusals(t *testing.T) {
 	s, l := start(t)
 	if _, err := s.Save(t.Context(), saveOf("a", []byte("x"), 0)); err != nil {
@@ -147,8 +147,8 @@ func saveDerived(t *testing.T, s *Service, refs ...*hawserv1.VersionRef) error {
 	return err
 }
 
-// A pin protects and can be taken back, as often as one likes; an unknown
-// outcome is repeated, since that is harmless.
+// A pin protects a version, and pinning and unpinning are idempotent. An attempt with an unknown
+// outcome is therefore retried.
 func TestService_Pin(t *testing.T) {
 	s, l := start(t)
 	if _, err := s.Save(t.Context(), saveOf("a", []byte("x"), 0)); err != nil {
@@ -168,7 +168,7 @@ func TestService_Pin(t *testing.T) {
 	}
 }
 
-// Versions go all or none, in whatever order they are named, and however often.
+// Versions are removed atomically, regardless of their order and of duplicates.
 func TestService_RemoveVersions(t *testing.T) {
 	s, l := start(t)
 	for i := range uint64(4) {
@@ -205,7 +205,7 @@ func TestService_RemoveVersions(t *testing.T) {
 	}
 }
 
-// What was computed from a version is found, over agents and hops, up to the
+// Impact finds the versions derived from a version, transitively and across agents, up to the
 // limit.
 func TestService_Impact(t *testing.T) {
 	s, _ := start(t)
@@ -232,7 +232,7 @@ func TestService_Impact(t *testing.T) {
 	}
 }
 
-// A policy is tried, set, seen with whom it is for, and removed.
+// A policy can be dry-run, set, listed with its scope, and removed.
 func TestService_Retention(t *testing.T) {
 	s, _ := start(t)
 	for i := range uint64(5) {
@@ -283,9 +283,8 @@ func TestService_Retention(t *testing.T) {
 	}
 }
 
-// Verify reports each agent below the prefix with its versions and ends with
-// the sum; versions that were marked bad before are told too; one verification
-// runs at a time.
+// Verify reports each agent under the prefix with its versions, including those already marked bad,
+// and ends with the totals. Only one verification runs at a time.
 func TestService_Verify(t *testing.T) {
 	s, l := start(t)
 	grow(t, s, "crew/one", 5, 1000)
@@ -294,7 +293,7 @@ func TestService_Verify(t *testing.T) {
 	verify := func(r *hawserv1.VerifyRequest) ([]*hawserv1.VerifyResponse, error) {
 		stream := &sent[hawserv1.VerifyResponse]{ctx: t.Context()}
 		err := s.Verify(r, stream)
-		return slices.DeleteFunc(stream.messages, func(m *hawserv1.VerifyResponse) bool { // a sign of life
+		return slices.DeleteFunc(stream.messages, func(m *hawserv1.VerifyResponse) bool { // a progress message
 			return m.GetAgent() == nil && m != stream.messages[len(stream.messages)-1]
 		}), err
 	}

@@ -11,7 +11,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Only so many are under way at a time; the others are told to come again.
+// Concurrent Impact calls are limited, and excess calls get a retryable error.
 func TestImpact_LimitsConcurrency(t *testing.T) {
 	s, _ := start(t)
 	if _, err := s.Save(t.Context(), saveOf("a", []byte("x"), 0)); err != nil {
@@ -25,7 +25,7 @@ func TestImpact_LimitsConcurrency(t *testing.T) {
 		t.Fatalf("with all places taken: %v", err)
 	}
 	<-s.impacts
-	for range 2 { // the place is given back
+	for range 2 { // the slot is released
 		if _, err := s.Impact(t.Context(), ask); err != nil {
 			t.Fatal(err)
 		}

@@ -10,18 +10,19 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// LastCopy is all that a node has, for when it may be all that is left of its cluster.
+// LastCopy is all the data that a node has, for recovery when the node may hold the cluster's last
+// copy.
 type LastCopy struct {
 	// View shows the state with the whole log applied. The caller closes it, and then calls
 	// Close.
 	View *fsm.View
-	// Last is the last entry in View, Committed the newest one that the node knows to be
+	// Last is the last entry in View, and Committed is the newest entry that the node knows to be
 	// committed.
 	Committed, Last uint64
 	Close           func() error
 }
 
-// exportView returns what an export is made of. The caller ends it.
+// exportView returns the state to export. The caller must call end.
 func (s *Service) exportView(ctx context.Context, o *hawserv1.ReadOptions) (b *Backend, from LastCopy, end func(), err error) {
 	if o.GetConsistency() != hawserv1.Consistency_CONSISTENCY_LAST_COPY {
 		b, view, err := s.view(ctx, o)
@@ -35,7 +36,7 @@ func (s *Service) exportView(ctx context.Context, o *hawserv1.ReadOptions) (b *B
 	}
 	end = func() {
 		closeView(from.View)
-		_ = from.Close() // what is left is removed at the next start
+		_ = from.Close() // leftover files are removed at the next start
 	}
 	switch info := from.View.Info(); {
 	case info.Generation == 0:

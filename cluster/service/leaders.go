@@ -10,11 +10,12 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// maxForward bounds one attempt at a leader, however busy it is: within routeBudget there must be
-// time for the next leader, if this one has stopped.
+// maxForward limits one forwarded attempt, however busy the leader is. If the leader has died,
+// routeBudget must leave time to try the next one.
 const maxForward = 2 * time.Second
 
-// leaderTimeouts knows how long the leader takes to answer. A new one begins anew.
+// leaderTimeouts adapts the forwarding timeout to the leader's response times. It resets when the
+// leader changes.
 type leaderTimeouts struct {
 	mu      sync.Mutex
 	id      string

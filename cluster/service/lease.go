@@ -23,7 +23,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// maxRenewals is the most leases of one message of a KeepAlive.
+// maxRenewals is the maximum number of leases in one KeepAlive message.
 const maxRenewals = 4096
 
 // OpenLease implements hawserv1.CoordinationServer.
@@ -48,8 +48,8 @@ func (s *Service) OpenLease(ctx context.Context, r *hawserv1.OpenLeaseRequest) (
 	})
 }
 
-// EndLease implements hawserv1.CoordinationServer. The leader ends
-// on its own what one command leaves.
+// EndLease implements hawserv1.CoordinationServer. If one command cannot release everything, the
+// leader releases the rest in the background.
 func (s *Service) EndLease(ctx context.Context, r *hawserv1.EndLeaseRequest) (*hawserv1.EndLeaseResponse, error) {
 	id, err := wire.LeaseFromProto(r.GetLease())
 	if err != nil {
@@ -61,8 +61,8 @@ func (s *Service) EndLease(ctx context.Context, r *hawserv1.EndLeaseRequest) (*h
 	})
 }
 
-// KeepAlive implements hawserv1.CoordinationServer. The stream ends when the
-// leader changes: the client begins another one.
+// KeepAlive implements hawserv1.CoordinationServer. The stream ends when the leader changes, and
+// the client then opens a new one.
 func (s *Service) KeepAlive(stream grpc.BidiStreamingServer[hawserv1.KeepAliveRequest, hawserv1.KeepAliveResponse]) error {
 	b, err := s.open()
 	if err != nil {
@@ -101,14 +101,14 @@ func (s *Service) KeepAlive(stream grpc.BidiStreamingServer[hawserv1.KeepAliveRe
 
 type renewal func(context.Context, *hawserv1.KeepAliveRequest) (*hawserv1.KeepAliveResponse, error)
 
-// remoteRenewal hands requests on to the leader.
+// remoteRenewal returns a renewal that forwards requests to the leader.
 func remoteRenewal(ctx context.Context, conn *grpc.ClientConn) (renewal, error) {
 	out, err := hawserv1.NewCoordinationClient(conn).KeepAlive(ctx)
 	if err != nil {
 		return nil, relayError(err)
 	}
 	return func(_ context.Context, r *hawserv1.KeepAliveRequest) (*hawserv1.KeepAliveResponse, error) {
-		if err := out.Send(r); err != nil && !errors.Is(err, io.EOF) { // else why is in the answer
+		if err := out.Send(r); err != nil && !errors.Is(err, io.EOF) { // on io.EOF, Recv returns the cause
 			return nil, relayError(err)
 		}
 		resp, err := out.Recv()
@@ -119,10 +119,10 @@ func remoteRenewal(ctx context.Context, conn *grpc.ClientConn) (renewal, error) 
 	}, nil
 }
 
-// renew runs a request at this node, which believes that it leads.
+// renew handles a request on this node, which believes that it is the leader.
 func (b *Backend) renew(ctx context.Context, r *hawserv1.KeepAliveRequest) (*hawserv1.KeepAliveResponse, error) {
 	info := b.Machine.Info()
-	if info.Generation == 0 { // leads, and has yet to apply what it has
+	if info.Generation == 0 { // a new leader that has not applied its log yet
 		return nil, errNoState()
 	}
 	if g := r.GetGeneration(); g != 0 && g != uint64(info.Generation) {
@@ -186,7 +186,8 @@ func leasesOf(packed []byte) ([]hawser.LeaseID, error) {
 	return leases, nil
 }
 
-// owner returns the identity to which what the call opens belongs, once all nodes know of owners.
+// owner returns the identity that owns a lease or session opened by the call. It returns "" until
+// all nodes support owners.
 func (s *Service) owner(ctx context.Context) string {
 	if b := s.backend.Load(); b != nil && b.Machine.Info().Level >= table.Level2 {
 		return authz.Owner(ctx)

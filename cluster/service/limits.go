@@ -43,7 +43,7 @@ func (s *Service) Limits(ctx context.Context, r *hawserv1.LimitsRequest) (*hawse
 	return resp, nil
 }
 
-// SetLimits implements hawserv1.ClusterServer. It names the state that it wants.
+// SetLimits implements hawserv1.ClusterServer. It is idempotent.
 func (s *Service) SetLimits(ctx context.Context, r *hawserv1.SetLimitsRequest) (*hawserv1.SetLimitsResponse, error) {
 	c := &quota.SetLimits{Limited: quota.Limited{Identity: r.GetIdentity(), Namespace: r.GetNamespace(), Limits: wire.LimitsFromProto(r.GetLimits())}}
 	var err error

@@ -16,9 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// Status implements hawserv1.ClusterServer. It is about this node and is
-// never forwarded. A node that does not belong to a cluster yet says what it
-// waits for.
+// Status implements hawserv1.ClusterServer. It describes this node and is never forwarded. A node
+// that does not belong to a cluster yet reports what it is waiting for.
 func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawserv1.StatusResponse, error) {
 	b := s.backend.Load()
 	if b == nil {
@@ -39,16 +38,16 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 	return resp, nil
 }
 
-// peerStatusTimeout bounds the question to the other nodes for what hurts them,
-// without which the answer of this node is good too.
+// peerStatusTimeout limits the wait for the other nodes' conditions. The response is still useful
+// without them.
 const peerStatusTimeout = 500 * time.Millisecond
 
 // noStatusNote follows the id of a member in a note. The console matches this text.
 const noStatusNote = " did not report its status to this node, so its conditions are unknown"
 
-// conditionsOfOthers returns the conditions of the other members, and the ids of the members that
-// did not answer. Nodes of 0.0.1 report no conditions. It gives the header the leader's time: in an idle
-// cluster a follower knows only that of the last entry.
+// conditionsOfOthers returns the conditions of the other members, and the IDs of the members that
+// did not respond. Nodes of release 0.0.1 report no conditions. It also sets the header's time to
+// the leader's, because a follower in an idle cluster knows only the time of the last entry.
 func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Member, header *hawserv1.Header) (conditions []*hawserv1.Condition, silent []string) {
 	var others []string
 	for _, m := range members {
@@ -77,8 +76,7 @@ func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Me
 	return conditions, silent
 }
 
-// Members implements hawserv1.ClusterServer. Like Status it tells what this
-// node knows.
+// Members implements hawserv1.ClusterServer. Like Status, it returns this node's view.
 func (s *Service) Members(_ context.Context, r *hawserv1.MembersRequest) (*hawserv1.MembersResponse, error) {
 	b, err := s.ready()
 	if err != nil {
@@ -121,8 +119,8 @@ func (s *Service) Remove(ctx context.Context, r *hawserv1.RemoveRequest) (*hawse
 	})
 }
 
-// idOf returns the id of the only member with that name, or else the name itself. Once the
-// member is gone, a repetition would not find it by its name, and by its id it is no error.
+// idOf returns the ID of the only member with the given name, or else the name itself. A retry
+// after the member was removed would fail by name, but succeeds by ID.
 func (b *Backend) idOf(name string) string {
 	id := name
 	for _, m := range b.Describe().GetMembers() {
@@ -145,18 +143,17 @@ func (s *Service) TransferLeadership(ctx context.Context, r *hawserv1.TransferLe
 	})
 }
 
-// changeSize makes one attempt at a change of the configuration, which has to
-// be committed and, for a transfer, to elect a leader, last as long as the
-// routing budget allows.
+// changeSize is a nominal request size that lets one attempt at a configuration change run as long
+// as the routing budget allows. The change must be committed, and a transfer must also elect a
+// leader.
 const changeSize = 100 << 20
 
-// changeBudget bounds all attempts at it.
+// changeBudget limits the total time of all attempts at a configuration change.
 const changeBudget = 15 * time.Second
 
-// change runs a change of the cluster at the leader. A change of a node is safe
-// to repeat: it names the state that it wants, not a step. A transfer that
-// names no node is not. No repetition is recognised, so its refusal
-// says nothing of the attempt before.
+// change runs a configuration change on the leader. A change that names a node is idempotent and is
+// retried. A transfer that names no node is not. Retries are not deduplicated, so a rejected retry
+// reveals nothing about the previous attempt.
 func change[T proto.Message](
 	ctx context.Context, s *Service, r proto.Message, node string, required bool, local func(context.Context, *Backend) (T, error),
 ) (T, error) {

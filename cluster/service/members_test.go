@@ -13,7 +13,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// changes is a Members that answers with these errors, one a call.
+// changes is a Members that returns one scripted error per call.
 type changes struct {
 	Members
 	answers []error
@@ -43,9 +43,8 @@ func startWithMembers(t *testing.T, answers ...error) (*Service, *changes) {
 	return s, members
 }
 
-// A change of the members whose answer was lost stays unknown when the
-// repetition is refused: a name that is not found may be that of the node that
-// the first attempt removed.
+// If the response to a membership change is lost and the retry is rejected, the outcome stays
+// unknown. A name that is not found may belong to the node that the first attempt removed.
 func TestService_RefusedRepetitionOfAChangeIsNoFailure(t *testing.T) {
 	for _, refusal := range []error{hawser.ErrNotFound, hawser.ErrRefused, hawser.ErrConflict} {
 		s, members := startWithMembers(t, hawser.ErrOutcomeUnknown, refusal)
@@ -59,8 +58,8 @@ func TestService_RefusedRepetitionOfAChangeIsNoFailure(t *testing.T) {
 	}
 }
 
-// A transfer to whomever is not repeated once it may have happened, for it
-// would move the leadership on; one to a named node is.
+// A transfer without a target is not retried once it may have happened, because a retry would move
+// the leadership again. A transfer to a named node is retried.
 func TestService_TransferIsNotRepeatedBlindly(t *testing.T) {
 	s, members := startWithMembers(t, hawser.ErrUnavailable, hawser.ErrOutcomeUnknown, nil)
 	if _, err := s.TransferLeadership(t.Context(), &hawserv1.TransferLeadershipRequest{}); !errors.Is(err, hawser.ErrOutcomeUnknown) || members.calls != 2 {

@@ -22,7 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// inboxPage and inboxBytes bound the messages of one answer.
+// inboxPage and inboxBytes limit the messages in one response.
 const (
 	inboxPage  = 100
 	inboxBytes = restoreMessageBytes
@@ -100,7 +100,7 @@ func (s *Service) Send(ctx context.Context, r *hawserv1.SendRequest) (*hawserv1.
 	})
 }
 
-// setSender names the agent that sends a message, once all nodes know of that.
+// setSender records the sending agent in c, once all nodes support that field.
 func (s *Service) setSender(c *inbox.SendMessage, r *hawserv1.SendRequest) error {
 	if r.GetFrom() == "" {
 		return nil
@@ -116,7 +116,7 @@ func (s *Service) setSender(c *inbox.SendMessage, r *hawserv1.SendRequest) error
 	return err
 }
 
-// checkMessage returns why a message is refused, nil if it is valid.
+// checkMessage returns an error if a message is invalid.
 func checkMessage(op string, to hawser.AgentID, labels map[string]string, payload []byte) error {
 	if len(payload) > hawser.MaxMessage {
 		return tooLarge(op, to, "the message has %d bytes, at most %d are allowed", len(payload), hawser.MaxMessage)
@@ -127,7 +127,7 @@ func checkMessage(op string, to hawser.AgentID, labels map[string]string, payloa
 	return nil
 }
 
-// setSaveMessages checks what a save consumes and sends, and takes it over.
+// setSaveMessages validates the messages that a save consumes and sends, and adds them to command.
 func setSaveMessages(command *history.Save, r *hawserv1.SaveRequest) error {
 	if n := len(r.GetConsume()); n > hawser.MaxConsumed {
 		return invalid("save", command.Agent, "it consumes %d messages, at most %d are allowed", n, hawser.MaxConsumed)
@@ -165,8 +165,8 @@ func setSaveMessages(command *history.Save, r *hawserv1.SaveRequest) error {
 	return nil
 }
 
-// executeMessage takes a command about messages to the leader. All of them are
-// recognised when they come again.
+// executeMessage routes a message command to the leader. The state machine deduplicates all such
+// commands.
 func executeMessage[T proto.Message](
 	ctx context.Context, s *Service, r proto.Message, op, key string, c fsm.Command, answer func(*hawserv1.Header, fsm.Result) T,
 ) (T, error) {
@@ -177,7 +177,7 @@ func executeMessage[T proto.Message](
 	})
 }
 
-// Inbox implements hawserv1.MessagesServer. The node that is asked serves it.
+// Inbox implements hawserv1.MessagesServer. It is served locally.
 func (s *Service) Inbox(r *hawserv1.InboxRequest, stream grpc.ServerStreamingServer[hawserv1.InboxResponse]) error {
 	ctx := stream.Context()
 	agent, b, view, err := s.agentView(ctx, r.GetAgent(), r.GetRead())
@@ -267,7 +267,8 @@ func (s *Service) ListMessages(ctx context.Context, r *hawserv1.ListMessagesRequ
 	return resp, nil
 }
 
-// maxDropReason is the longest reason of a drop, in bytes. The audit trail keeps all of it.
+// maxDropReason is the maximum length in bytes of the reason for a drop. The audit log stores the
+// reason in full.
 const maxDropReason = 256
 
 // DropMessage implements hawserv1.MessagesServer.

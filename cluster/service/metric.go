@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// bootstrapLevelTimeout is how long a new cluster may need to reach its feature level.
+// bootstrapLevelTimeout limits the wait for a new cluster to reach its feature level.
 const bootstrapLevelTimeout = 2 * time.Second
 
 // ObserveMetrics implements hawserv1.HealthServer.
@@ -47,7 +47,7 @@ func (s *Service) ObserveMetrics(ctx context.Context, r *hawserv1.ObserveMetrics
 	})
 }
 
-// observeMetrics judges and keeps sets at this node, which believes that it leads.
+// observeMetrics evaluates and stores sets on this node, which believes that it is the leader.
 func (s *Service) observeMetrics(ctx context.Context, b *Backend, agent hawser.AgentID, sets []map[string]float64) (*hawserv1.ObserveMetricsResponse, error) {
 	if err := b.Reads.Wait(ctx); err != nil { // a new leader may not have applied the earlier sets yet
 		return nil, err
@@ -55,9 +55,9 @@ func (s *Service) observeMetrics(ctx context.Context, b *Backend, agent hawser.A
 	if b.Machine.Info().Level < table.Level2 { // a new cluster is about to raise its level
 		levelCtx, cancel := context.WithTimeout(ctx, bootstrapLevelTimeout)
 		defer cancel()
-		_ = b.awaitLevel(levelCtx, &metric.Observe{}) // the next line looks
+		_ = b.awaitLevel(levelCtx, &metric.Observe{}) // the level is checked below
 	}
-	if b.Machine.Info().Level < table.Level3 { // no step is to wait for an upgrade
+	if b.Machine.Info().Level < table.Level3 { // an agent's step must not wait for an upgrade
 		return nil, &hawser.Error{Code: hawser.CodeUnimplemented, Op: "observe", Key: agent.String(), Msg: "the cluster judges metrics once all nodes run the new version"}
 	}
 	view, err := b.Machine.View()

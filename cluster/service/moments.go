@@ -70,7 +70,7 @@ func momentToProto(m *audit.Moment, members []string) *hawserv1.Moment {
 	return out
 }
 
-// spanOf reads the bounds of a time, each of which may be absent.
+// spanOf converts the optional bounds of a time range to Unix nanoseconds.
 func spanOf(op string, since, before *timestamppb.Timestamp) (from, to int64, err error) {
 	for _, bound := range []struct {
 		m  *timestamppb.Timestamp

@@ -47,21 +47,22 @@ func (s *Service) Namespaces(ctx context.Context, r *hawserv1.NamespacesRequest)
 }
 
 const (
-	// A node reuses a size for up to sizeCacheTTL if the cluster has more than exactAgents agents, or if the
-	// namespace has more with its deleted agents.
+	// A node caches a size for up to sizeCacheTTL if the cluster has more than exactAgents agents,
+	// or if the namespace does when its deleted agents are included.
 	exactAgents  = 10_000
 	sizeCacheTTL = time.Minute
-	// maxSizes bounds the namespaces whose sizes a node keeps.
+	// maxSizes is the maximum number of cached sizes.
 	maxSizes = 100_000
 )
 
-// sizeCache keeps the sizes of namespaces, because a count reads a record of every agent.
+// sizeCache caches the sizes of namespaces, because counting reads a record for every agent.
 type sizeCache struct {
 	// mu guards the fields below.
 	mu     sync.Mutex
 	cached map[string]cachedSize
-	since  time.Time // when kept was empty
-	// counting is closed when the current count ends; nil while there is none. Only one count runs at a time.
+	since  time.Time // when the cache was last cleared
+	// counting is closed when the current count ends, and is nil between counts. Only one count
+	// runs at a time.
 	counting chan struct{}
 }
 
@@ -70,8 +71,8 @@ type cachedSize struct {
 	at   time.Time
 }
 
-// of returns the size of a namespace in a cluster with so many agents, and when it was counted. now is
-// the cluster's clock.
+// of returns the size of a namespace and when it was counted. agents is the number of agents in the
+// cluster, and now is the cluster time.
 func (s *sizeCache) of(
 	ctx context.Context, namespace string, agents uint64, now time.Time, count func(namespace string) (history.Size, error),
 ) (history.Size, time.Time, error) {
@@ -96,7 +97,8 @@ func (s *sizeCache) endCount() {
 	s.counting = nil
 }
 
-// await returns the size of a namespace if it is kept. Otherwise it waits until the caller may count.
+// await returns the cached size of a namespace. If there is none, it waits until the caller may
+// count.
 func (s *sizeCache) await(ctx context.Context, namespace string) (c cachedSize, ok bool, err error) {
 	for ctx.Err() == nil {
 		s.mu.Lock()

@@ -39,8 +39,8 @@ func TestSizes_CountOnceAMinuteWhenLarge(t *testing.T) {
 	}
 }
 
-// Claim: a slow count delays no caller whose size is kept, and no caller beyond its deadline. Callers
-// that wait for the same namespace share the count.
+// Claim: a slow count does not delay a caller whose size is cached, nor any caller beyond its
+// deadline. Callers that wait for the same namespace share the count.
 func TestSizes_BesideASlowCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s sizeCache

@@ -17,12 +17,12 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// checkNewNames refuses a command that would store a new name that ends in a space, because lists hide
-// that space. The leader checks this before it proposes, so it is no rule of the machine and needs no
-// feature level.
+// checkNewNames rejects a command that would create a name that ends in a space, because the space
+// is invisible in listings. The leader checks this before proposing, so it is not a state machine
+// rule and needs no feature level.
 func (b *Backend) checkNewNames(c fsm.Command) error {
 	if s, ok := c.(*history.Save); ok && s.Labels[wire.LabelArchive] != "" {
-		return nil // the name is as old as the archive that it comes from
+		return nil // the name comes from an archive and is not new
 	}
 	traits := fsm.TraitsOf(c)
 	for i := range traits.Parts {

@@ -15,34 +15,31 @@ import (
 )
 
 const (
-	// maxLeaderless is for how long a node may know no leader before the streams that it
-	// serves end: an election takes less, and a node that is cut off tells nothing
-	// new for as long as that lasts.
+	// maxLeaderless is the time without a known leader after which a node ends its streams. An
+	// election takes less, and a partitioned node has no updates to deliver.
 	maxLeaderless = 3 * time.Second
-	// leaderCheckInterval is how often they look whether there is one.
+	// leaderCheckInterval is the interval at which streams check for a leader.
 	leaderCheckInterval = 2 * time.Second
 )
 
-// notifier wakes a stream that shows the current state of something.
+// notifier wakes a stream when the state that it reports may have changed.
 type notifier struct {
-	// sub tells of changes by events.
+	// sub delivers change events.
 	sub *watch.Subscription
-	// pollInterval is how often the state is looked at without one.
+	// pollInterval is the interval for rereading the state when no event arrives.
 	pollInterval time.Duration
-	// txn is the only transaction whose events count, "" for all that come; event is
-	// the newest of them.
+	// txn restricts events to one transaction, unless it is "". event is the newest matching event.
 	txn   string
 	event hawser.Event
-	// busy is set while the beginning of a transaction changes nothing: others wait for
-	// their turn.
+	// busy is set while the participant is working on a transaction. Newly begun transactions queue
+	// behind it, so their events are ignored.
 	busy bool
 
 	contact leaderCheck
 }
 
-// await waits until something may have changed since a moment of the machine. It
-// returns the node and a view of its machine, which an import may have put in
-// another one's place; the caller closes the view.
+// await waits until the state may have changed after since. It returns the backend and a new view
+// of its state machine, which an import may have replaced. The caller must close the view.
 func (s *Service) await(ctx context.Context, n *notifier, since fsm.Info) (*Backend, *fsm.View, error) {
 	for due := time.Now().Add(n.pollInterval); ; {
 		notified, err := n.next(ctx, min(n.pollInterval, leaderCheckInterval))
@@ -64,7 +61,7 @@ func (s *Service) await(ctx context.Context, n *notifier, since fsm.Info) (*Back
 	}
 }
 
-// currentView returns the node and a view of its machine, which the caller closes.
+// currentView returns the backend and a view of its state machine. The caller must close the view.
 func (s *Service) currentView() (*Backend, *fsm.View, error) {
 	b, err := s.open()
 	if err != nil {
@@ -74,11 +71,10 @@ func (s *Service) currentView() (*Backend, *fsm.View, error) {
 	return b, view, err
 }
 
-// next waits for an event for a while, and reports whether there may have been
-// one.
+// next waits up to timeout for an event, and reports whether one may have occurred.
 func (n *notifier) next(ctx context.Context, timeout time.Duration) (notified bool, err error) {
 	events, _, err := waitEvents(ctx, n.sub, timeout)
-	if errors.Is(err, hawser.ErrCompacted) { // the state tells it all
+	if errors.Is(err, hawser.ErrCompacted) { // missed events do not matter: the caller rereads the state
 		return async.Sleep(ctx, timeout), context.Cause(ctx)
 	}
 	for _, e := range events {
@@ -89,10 +85,10 @@ func (n *notifier) next(ctx context.Context, timeout time.Duration) (notified bo
 	return notified, err
 }
 
-// leaderCheck watches over the node of a stream.
+// leaderCheck tracks how long a stream's node has had no leader.
 type leaderCheck struct{ lost time.Time }
 
-// check returns an error once the node has known no leader for too long.
+// check returns an error once the node has had no leader for maxLeaderless.
 func (c *leaderCheck) check(b *Backend) error {
 	switch {
 	case b.Leader().ID != "":

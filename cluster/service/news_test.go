@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/watch"
 )
 
-// Claim: a stream looks at the state when an event tells it to, and now and then
-// when anything has changed; while nothing has, it costs no look.
+// Claim: a stream rereads the state after a matching event, and periodically after any other
+// change. It reads nothing while the state is unchanged.
 func TestAwait_ReadsOnlyAfterChange(t *testing.T) {
 	s, _ := start(t)
 	b, err := s.open()
@@ -44,7 +44,7 @@ func TestAwait_ReadsOnlyAfterChange(t *testing.T) {
 		agent string
 		least time.Duration
 	}{{"other", n.pollInterval}, {"watched", 0}} {
-		// The change comes before the wait, and after the moment it counts from.
+		// The change happens after since, but before the wait starts.
 		since := b.Machine.Info()
 		if _, err := s.Save(t.Context(), saveOf(tt.agent, []byte("x"), 0)); err != nil {
 			t.Fatal(err)

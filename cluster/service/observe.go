@@ -18,16 +18,14 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// What is observed is looked at now and then though no event told of a change:
-// queues change without one. A waiter is told of its own turn by an
-// event, and there may be many waiters.
+// An observed resource is also polled, because its queue changes without events. Waiters poll less
+// often: there may be many, and an event notifies each of its own grant.
 const (
 	observePollInterval = 200 * time.Millisecond
 	waiterPollInterval  = 2 * time.Second
 )
 
-// Observe implements hawserv1.CoordinationServer. The node that is asked serves
-// it.
+// Observe implements hawserv1.CoordinationServer. It is served locally.
 func (s *Service) Observe(r *hawserv1.ObserveRequest, stream grpc.ServerStreamingServer[hawserv1.ObserveResponse]) error {
 	ctx := stream.Context()
 	name, err := wire.ResourceFromProto(r.GetResource())

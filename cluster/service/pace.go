@@ -16,17 +16,16 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// A streaming call moves as much as it has to and has no fixed end. What
-// bounds it is its other side, which may keep it waiting for maxStreamWait, and
-// earns more of it, never more than at first, with every byte that it
-// sends or takes.
+// A streaming call has no fixed deadline. Instead, the other side has a wait budget of
+// maxStreamWait. Waiting uses up the budget, and every byte transferred refills it, up to the
+// initial value.
 const (
 	maxStreamWait = 30 * time.Second
-	// minStreamRate is below what any usable line carries, in bytes a second.
+	// minStreamRate is the refill rate in bytes per second. Any usable network link is faster.
 	minStreamRate = 8 << 10
 )
 
-// streaming are the methods that are calls with streams.
+// streaming lists the streaming methods that have a wait budget.
 var streaming = map[string]bool{
 	hawserv1.State_SaveParts_FullMethodName: true,
 	hawserv1.State_Restore_FullMethodName:   true,
@@ -37,20 +36,19 @@ var streaming = map[string]bool{
 
 type cancelKey struct{}
 
-// Tap is a tap.ServerInHandle that servers of a Service need: it makes it
-// possible to end a stream that waits for its other side, which
-// [Path.Stream] does. It refuses nothing.
+// Tap is a tap.ServerInHandle that every server of a Service must install. It lets [Path.Stream]
+// cancel a stream that is blocked on its other side. It never rejects a call.
 func Tap(ctx context.Context, call *tap.Info) (context.Context, error) {
 	if !streaming[call.FullMethodName] {
 		return ctx, nil
 	}
-	ctx, end := context.WithCancelCause(ctx) // ends with the stream at the latest
+	ctx, end := context.WithCancelCause(ctx) // canceled at the latest when the stream ends
 	return streamContext{context.WithValue(ctx, cancelKey{}, end)}, nil
 }
 
-// streamContext is the context of a stream. gRPC itself tells the other side why a
-// Send failed, by the Err of the context, which cannot say more than this.
-type streamContext struct{ context.Context } //nolint:containedctx // it is one
+// streamContext is the context of a stream. When a Send fails, gRPC reports the context's Err to
+// the other side, so Err must expose a timeout as context.DeadlineExceeded.
+type streamContext struct{ context.Context } //nolint:containedctx // it is a context itself
 
 // Err implements context.Context.
 func (e streamContext) Err() error {
@@ -61,10 +59,11 @@ func (e streamContext) Err() error {
 	return err
 }
 
-// timedStream is the stream of a call on a [Path]. If it came past Tap, its other side may not keep it waiting.
+// timedStream wraps the stream of a call on a [Path]. If the call passed through Tap, it enforces
+// the wait budget.
 type timedStream struct {
 	grpc.ServerStream
-	ctx     context.Context //nolint:containedctx // what grpc.ServerStream is made for
+	ctx     context.Context //nolint:containedctx // grpc.ServerStream must return its context
 	end     context.CancelCauseFunc
 	in, out waitBudget
 	// first is the first request.
@@ -93,8 +92,8 @@ func (p *timedStream) SendMsg(m any) error {
 	return p.out.wait(p.end, func() error { return p.ServerStream.SendMsg(m) }, m)
 }
 
-// waitBudget is the time left for one direction of a stream. It is
-// used by one goroutine at a time, as streams are.
+// waitBudget is the remaining wait time for one direction of a stream. Like a stream direction, it
+// is used by one goroutine at a time.
 type waitBudget struct{ left time.Duration }
 
 var errStreamTimeout error = &hawser.Error{Code: hawser.CodeDeadline, Op: "stream", Msg: "the other side did not go on in time", Err: context.DeadlineExceeded}

@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// slowStream takes and brings a message after a while, unless it ends first.
+// slowStream sends and receives each message after a delay, unless it is canceled first.
 type slowStream struct {
 	grpc.ServerStream
 	ctx   context.Context
@@ -39,7 +39,7 @@ func (s *slowStream) move() error {
 func (s *slowStream) SendMsg(any) error { return s.move() }
 func (s *slowStream) RecvMsg(any) error { return s.move() }
 
-// tapped returns a stream as servers make it.
+// tapped returns a stream whose context passed through Tap, as on a real server.
 func tapped(t *testing.T, method string, after time.Duration) *slowStream {
 	t.Helper()
 	ctx, err := Tap(t.Context(), &tap.Info{FullMethodName: method})
@@ -49,9 +49,8 @@ func tapped(t *testing.T, method string, after time.Duration) *slowStream {
 	return &slowStream{ctx: ctx, after: after}
 }
 
-// A stream lasts as long as its other side goes on at a sensible rate, and is
-// ended with a deadline when it does not, in either direction, though the
-// transport itself would wait for ever.
+// A stream lasts as long as its other side keeps up a minimum rate. Otherwise it ends with a
+// deadline error, in either direction, although the transport itself would wait forever.
 func TestStream_EndsStalledStreams(t *testing.T) {
 	part := &hawserv1.RestoreResponse{Part: make([]byte, 128<<10)}
 	for _, tt := range []struct {
@@ -94,8 +93,8 @@ func TestTap_LeavesOtherCallsAlone(t *testing.T) {
 	}
 }
 
-// A defect in one stream becomes an internal error of that stream only; other
-// errors go out as statuses with details; forwarded streams are marked.
+// A panic in one stream becomes an internal error of that stream only. Other errors are sent as
+// statuses with details, and forwarded streams are marked.
 func TestStream_Intercepts(t *testing.T) {
 	s, _ := start(t)
 	var seen hawser.Code
@@ -123,7 +122,7 @@ func TestStream_Intercepts(t *testing.T) {
 	}
 }
 
-// flooding sends without end and tells how that ended.
+// flooding sends until Send fails, and reports the error.
 type flooding struct {
 	hawserv1.UnimplementedStateServer
 	end   chan context.CancelCauseFunc
@@ -140,8 +139,8 @@ func (f *flooding) Restore(_ *hawserv1.RestoreRequest, stream grpc.ServerStreami
 	}
 }
 
-// What Tap puts into a stream's context ends a Send that waits for a caller who
-// reads nothing, in the transport as it is, and the caller learns why.
+// On a real gRPC transport, Tap's context cancels a Send that is blocked on a caller that reads
+// nothing, and the caller receives the cause.
 func TestTap_EndsABlockedSend(t *testing.T) {
 	f := &flooding{end: make(chan context.CancelCauseFunc, 1), ended: make(chan error, 1)}
 	s, _ := start(t)

@@ -14,19 +14,18 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// A page token is base64url of
+// page identifies a paginated list. Its page tokens are the base64url encoding of:
 //
 //	1 byte   format, 1
 //	1 byte   kind of list
 //	uvarint  generation
 //	4 bytes  CRC-32C of the list's scope
-//	rest     last item of the page before
-//	4 bytes  CRC-32C of all before
+//	rest     last item of the previous page
+//	4 bytes  CRC-32C of all preceding bytes
 //
-// It is good at any node, and opaque to callers except client.Looked, which reads the last item.
-// The checksums catch a token
-// of another list and a damaged one; they are no protection against a forged
-// one, which can only make a list start elsewhere.
+// A token is valid on any node. It is opaque to callers except client.Looked, which reads the last
+// item. The checksums detect a corrupt token or a token of another list. They do not prevent
+// forgery, which can only make a list start elsewhere.
 type page struct {
 	kind       pageKind
 	generation hawser.Generation
@@ -53,7 +52,7 @@ const (
 
 const (
 	pageFormat = 1
-	// maxPageToken is above any token that a node makes.
+	// maxPageToken exceeds the length of any valid token.
 	maxPageToken = 2048
 )
 
@@ -69,7 +68,7 @@ func (p page) token(last string) string {
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// parse returns the last item of the page before; an empty token gives "".
+// parse returns the last item of the previous page, or "" for an empty token.
 func (p page) parse(token string) (last string, err error) {
 	if token == "" {
 		return "", nil
@@ -81,7 +80,7 @@ func (p page) parse(token string) (last string, err error) {
 		return bad("is too long")
 	}
 	b, err := base64.RawURLEncoding.DecodeString(token)
-	if err != nil || len(b) < 4 || base64.RawURLEncoding.EncodeToString(b) != token { // line ends and unused bits are ignored
+	if err != nil || len(b) < 4 || base64.RawURLEncoding.EncodeToString(b) != token { // the decoder ignores newlines and unused bits
 		return bad("is not one of ours")
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
@@ -102,9 +101,9 @@ func (p page) parse(token string) (last string, err error) {
 	return string(body[2+n+4:]), nil
 }
 
-// pageOf returns the page of a list that follows token, as messages, and the
-// token of the page after it, "" for none. find returns at most limit items
-// after the last one of the page before, which name tells.
+// pageOf returns the page that follows token as messages, and the token of the next page, or "" if
+// there is none. find returns up to limit items after the given key, and name returns an item's
+// key.
 func pageOf[T any, M proto.Message](
 	list page, token string, asked uint32, find func(after string, limit int) ([]T, error), message func(T) M, name func(T) string,
 ) (items []M, next string, err error) {
@@ -127,7 +126,7 @@ func pageOf[T any, M proto.Message](
 	return items[:n], next, nil
 }
 
-// pageLimit returns the number of items of a page for what the caller asked.
+// pageLimit returns the page size for the requested limit.
 func pageLimit(asked uint32) int {
 	if asked == 0 {
 		return hawser.DefaultPage
@@ -135,12 +134,12 @@ func pageLimit(asked uint32) int {
 	return int(min(asked, hawser.MaxPage))
 }
 
-// maxPageBytes bounds a page beside the number of its items: a thousand
-// versions with all the labels that are allowed would be too large a message.
+// maxPageBytes limits the size of a page. A thousand versions with the maximum labels would be too
+// large for one message.
 const maxPageBytes = 2 << 20
 
-// countFitting returns how many of items go on one page, at least one if there is
-// any.
+// countFitting returns how many of items fit on one page, which is at least one unless items is
+// empty.
 func countFitting[M proto.Message](items []M) int {
 	size := 0
 	for i, item := range items {
@@ -153,7 +152,7 @@ func countFitting[M proto.Message](items []M) int {
 
 func numberText(n uint64) string { return strconv.FormatUint(n, 36) }
 
-// numberOf reads numberText's form; "" gives 0.
+// numberOf parses the output of numberText. It returns 0 for "".
 func numberOf(s string) (uint64, error) {
 	if s == "" {
 		return 0, nil

@@ -15,7 +15,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// A token leads back to the item that it was made from, in its own list only.
+// A token parses back to its item, and only for its own list.
 func TestPage_TokenRoundTrip(t *testing.T) {
 	list := page{kind: pageAgents, generation: 7, scope: "default\x00crew"}
 	for _, last := range []string{"a", "crew/ä", strings.Repeat("n", hawser.MaxAgentName)} {
@@ -29,8 +29,8 @@ func TestPage_TokenRoundTrip(t *testing.T) {
 	}
 }
 
-// A token that is not for this list, generation or format is refused with
-// advice, and none is taken for another item.
+// A token of another list, generation or format is rejected with advice, and never parses as
+// another item.
 func TestPage_RefusesForeignTokens(t *testing.T) {
 	list := page{kind: pageAgents, generation: 7, scope: "default\x00"}
 	good := list.token("crew/one")
@@ -67,7 +67,7 @@ func TestPage_Limit(t *testing.T) {
 	}
 }
 
-// No token makes parse panic, and what it accepts it would have made.
+// parse never panics, and accepts only tokens that token would produce.
 func FuzzPageToken(f *testing.F) {
 	list := page{kind: pageAgents, generation: 7, scope: "default\x00"}
 	f.Add(list.token("crew/one"))
@@ -82,8 +82,8 @@ func FuzzPageToken(f *testing.F) {
 	})
 }
 
-// A page of versions with as many and as long labels as are allowed stays far
-// below what a message may hold, and the pages together hold every version.
+// A page of versions with the maximum labels stays far below the message size limit, and the pages
+// together contain every version.
 func TestService_PagesAreBoundedInBytes(t *testing.T) {
 	s, _ := start(t)
 	labels := map[string]string{}

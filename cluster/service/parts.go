@@ -17,10 +17,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// SaveParts implements hawserv1.StateServer. The save is executed at the leader
-// only when all parts are there: until the end was sent, every error means that
-// it was not. This node relays what it cannot take itself and repeats nothing:
-// that is for the client, which has the parts.
+// SaveParts implements hawserv1.StateServer. The leader executes the save only after all parts have
+// arrived, so any error before the end of the stream means that it was not executed. A follower
+// relays the stream and never retries, because only the client has the parts.
 func (s *Service) SaveParts(stream grpc.ClientStreamingServer[hawserv1.SavePartsRequest, hawserv1.SaveResponse]) error {
 	b, err := s.open()
 	if err != nil {
@@ -53,7 +52,7 @@ func (s *Service) SaveParts(stream grpc.ClientStreamingServer[hawserv1.SaveParts
 	return stream.SendAndClose(resp)
 }
 
-// checkHeader checks the payload that announces parts.
+// checkHeader validates the payload header of a multi-part save.
 func checkHeader(command *history.Save, p *hawserv1.Payload) error {
 	switch {
 	case len(p.GetData()) > 0 || p.GetCrc32C() != 0:
@@ -64,18 +63,18 @@ func checkHeader(command *history.Save, p *hawserv1.Payload) error {
 	return nil
 }
 
-// incomingSave is a save in parts as it comes in.
+// incomingSave is a multi-part save that is being received.
 type incomingSave struct {
 	first   *hawserv1.SavePartsRequest
 	command *history.Save
-	// vote is the vote that command belongs to, nil for a save.
+	// vote is the vote that command belongs to, or nil for a plain save.
 	vote *twophase.VoteTxn
 	id   hawser.RequestID
-	// next returns what follows first.
+	// next returns the next message after first.
 	next func() (*hawserv1.SavePartsRequest, error)
 }
 
-// saveParts runs a save in parts here, or relays it to the leader.
+// saveParts runs a multi-part save on this node, or relays it to the leader.
 func (b *Backend) saveParts(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
 	conn, err := b.toLeader(ctx)
 	switch {

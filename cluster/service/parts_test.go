@@ -27,7 +27,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// received is a stream from a caller: messages, then an error, io.EOF if nil.
+// received is a request stream that delivers its messages and then an error, which defaults to
+// io.EOF.
 type received struct {
 	grpc.ServerStream
 	ctx      context.Context
@@ -55,7 +56,7 @@ func (r *received) SendAndClose(m *hawserv1.SaveResponse) error {
 	return nil
 }
 
-// noise returns n bytes that do not pack.
+// noise returns n incompressible bytes.
 func noise(n int, seed byte) []byte {
 	b := make([]byte, n)
 	_, _ = rand.NewChaCha8([32]byte{seed}).Read(b) // never fails
@@ -150,8 +151,8 @@ func rebuilt(t *testing.T, messages []*hawserv1.RestoreResponse, base []byte) []
 	return state
 }
 
-// States of any length that are sent in parts come back byte for byte; what
-// fits inline is stored so; nothing stays staged.
+// States of any length that are sent in parts are restored exactly. Small content is stored inline,
+// and nothing stays staged.
 func TestSaveParts_RoundTrips(t *testing.T) {
 	s, l := start(t)
 	for i, size := range []int{0, 1, record.PartSize - 1, record.PartSize, record.PartSize + 1, 3 * record.PartSize, 3<<20 + 5} {
@@ -174,9 +175,8 @@ func TestSaveParts_RoundTrips(t *testing.T) {
 	}
 }
 
-// Every stream that is not what it says is refused with a code and words that
-// name the fault, when it can be known; nothing is stored, staged, held or left
-// running.
+// Every malformed stream is rejected with a code and a message that names the problem, where that
+// can be determined. Nothing is stored, staged, held or left running.
 func TestSaveParts_HostileStreams(t *testing.T) {
 	s, l := start(t)
 	before := runtime.NumGoroutine()
@@ -299,8 +299,8 @@ func TestSaveParts_HostileStreams(t *testing.T) {
 	}
 }
 
-// A stream that breaks off was not executed, whatever the proposer said of its
-// parts; what was staged is not staged again by the repetition.
+// An interrupted stream is reported as not executed, whatever the proposer returned for its parts.
+// A retry does not stage the same parts again.
 func TestSaveParts_BrokenOffAndRepeated(t *testing.T) {
 	s, l := start(t)
 	state := noise(6*record.PartSize, 1)
@@ -343,8 +343,8 @@ func TestSaveParts_BrokenOffAndRepeated(t *testing.T) {
 	}
 }
 
-// What an earlier attempt has made, or what would be refused, is answered
-// without reading the parts; the outcome of the save itself can stay unknown.
+// A save that was already executed or would be rejected is answered without reading its parts. The
+// outcome of the save itself can stay unknown.
 func TestSaveParts_AnswersBeforeTheParts(t *testing.T) {
 	s, l := start(t)
 	state := noise(4*record.PartSize, 1)
@@ -394,8 +394,8 @@ func TestSaveParts_AnswersBeforeTheParts(t *testing.T) {
 	}
 }
 
-// A long delta goes in parts too. When the machine refuses it, what was staged
-// goes, and the whole state follows under the same request id.
+// A long delta is also sent in parts. If the state machine rejects it, its staged parts are
+// discarded, and the whole state can follow under the same request ID.
 func TestSaveParts_DeltaThenKeyframe(t *testing.T) {
 	s, l := start(t)
 	base := noise(2<<20, 1)
@@ -442,8 +442,8 @@ func TestSaveParts_DeltaThenKeyframe(t *testing.T) {
 	}
 }
 
-// A node takes a bounded number of such saves at a time, and refuses more at
-// once, so that callers go elsewhere.
+// A node limits concurrent multi-part saves, and rejects excess ones immediately, so that callers
+// try another node.
 func TestSaveParts_Bounded(t *testing.T) {
 	s, _ := start(t)
 	for range maxUploads {

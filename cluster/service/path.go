@@ -26,31 +26,31 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
 
-// Path is the way of every call from a port to its handler and back, whether the call comes alone
-// or with others in a stream. Its steps, in order:
+// Path intercepts every call between a port and its handler, including calls that are multiplexed
+// on a stream. It performs these steps in order:
 //
-//  1. join the caller's trace, and find out who calls
-//  2. refuse a call for another cluster, and bound the time of the call
-//  3. decide by the rules of access, then by the caller's limits
-//  4. run the handler; a defect in it does not end the process
-//  5. count the answer for the limits, and hide what the caller may not see
-//  6. tell the audit trail, the metrics and the log, and turn the error into a status
+//  1. join the caller's trace, and identify the caller
+//  2. reject a call for another cluster, and set a default deadline
+//  3. check the access rules, and then the caller's rate limits
+//  4. run the handler, and recover from a panic
+//  5. charge the response to the limits, and remove data that the caller may not see
+//  6. update the audit log, metrics and log, and convert the error to a status
 type Path struct {
 	Service *Service
 	Guard   *authz.Guard
 	Log     *slog.Logger
 	// Tracer may be nil.
 	Tracer *tracing.Tracer
-	// Forwarded marks the port of other nodes. Its calls are answered here or sent back, never
-	// forwarded again. The node that took a call from its client has counted it, so the fields
-	// below are zero, except Limits; see [ratelimit.Keeper.Forwarded].
+	// Forwarded is set on the peer port. Calls there are handled locally or rejected, and never
+	// forwarded again. The node that received the call from the client has already counted it, so
+	// the fields below are zero, except Limits; see [ratelimit.Keeper.Forwarded].
 	Forwarded bool
 
 	Limits *ratelimit.Keeper
 	Trail  *audit.Gatherer
-	// Observe is told of every finished call.
+	// Observe is called for every finished call.
 	Observe func(method string, code hawser.Code, took time.Duration)
-	// AwaitArchive refuses the calls of programs until an archive was restored.
+	// AwaitArchive rejects application calls until an archive has been restored.
 	AwaitArchive bool
 }
 
@@ -58,8 +58,9 @@ type forwardedKey struct{}
 
 func isForwarded(ctx context.Context) bool { return ctx.Value(forwardedKey{}) != nil }
 
-// Unary is a grpc.UnaryServerInterceptor. A handler that returns neither an answer nor an error
-// has the client repeat the call alone (see package mux); only the repetition counts.
+// Unary is a grpc.UnaryServerInterceptor. If a handler returns neither a response nor an error, the
+// client repeats the call without multiplexing (see package mux), and only that second call is
+// counted.
 func (p *Path) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
 	method := info.FullMethod
 	ctx, span := p.begin(ctx, method, req)
@@ -90,7 +91,7 @@ func (p *Path) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, h
 	return resp, err
 }
 
-// handle runs the handler of a call that is within its limits.
+// handle runs the handler if the call is within its limits.
 func (p *Path) handle(ctx context.Context, method string, req any, handler grpc.UnaryHandler) (any, error) {
 	taken, err := p.Limits.Take(ctx, method, req)
 	if err = cmp.Or(err, p.checkAwaitingArchive(method)); err != nil {
@@ -107,9 +108,8 @@ func (p *Path) handle(ctx context.Context, method string, req any, handler grpc.
 	return resp, err
 }
 
-// Stream is a grpc.StreamServerInterceptor. Access and limits look at each message. How long a
-// stream lasts depends on what it moves: it is ended when its other side keeps it waiting too
-// long; see [Tap].
+// Stream is a grpc.StreamServerInterceptor. Access rules and limits apply to each message. A stream
+// has no fixed deadline, but ends if its other side stalls for too long; see [Tap].
 func (p *Path) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) (err error) {
 	method := info.FullMethod
 	ctx, span := p.begin(stream.Context(), method, nil)
@@ -144,7 +144,7 @@ func (p *Path) begin(ctx context.Context, method string, req any) (context.Conte
 	return audit.Source(ctx, method, req), span
 }
 
-// end ends the span of a call, and returns its status.
+// end ends the call's span, and converts err to a gRPC status.
 func (p *Path) end(span trace.Span, err error) error {
 	if err != nil {
 		err = wire.ToStatus(err, p.Service.hint())
@@ -153,8 +153,9 @@ func (p *Path) end(span trace.Span, err error) error {
 	return err
 }
 
-// checkCluster refuses a call that names another cluster than this one and the one that it
-// continues: the address was another node's when the caller learnt it.
+// checkCluster rejects a call that is addressed to neither this cluster nor the cluster that it
+// continues. That happens when the address belonged to another node at the time that the caller
+// learned it.
 func (s *Service) checkCluster(ctx context.Context) error {
 	wanted, b := wire.MeantFor(ctx), s.backend.Load()
 	if wanted.IsZero() || b == nil {
@@ -173,11 +174,11 @@ func (s *Service) checkCluster(ctx context.Context) error {
 	}
 }
 
-// outcome returns what the caller learns of a call that has panicked or returned err.
+// outcome returns the error to report for a call that panicked or returned err.
 //
-// A call that met the failure of this node is sent to another node. This node stops itself; its
-// failure is no defect and no answer to the caller. An error with a code of its own, such as an
-// unknown outcome, keeps it.
+// If a call hits a fatal error of this node, the caller is sent to another node, because this node
+// is shutting down and the error is not about the call. An error with its own code, such as an
+// unknown outcome, keeps that code.
 func (p *Path) outcome(ctx context.Context, method string, panicked any, err error) error {
 	if panicked != nil {
 		p.Log.ErrorContext(ctx, "call panicked", "method", method, "panic", fmt.Sprint(panicked), "stack", string(debug.Stack()))
@@ -189,7 +190,7 @@ func (p *Path) outcome(ctx context.Context, method string, panicked any, err err
 	return err
 }
 
-// logChange logs a call with which an operator changes members or retention.
+// logChange logs an operator's change of membership or retention.
 func (p *Path) logChange(ctx context.Context, method string, req any, err error) {
 	switch r := req.(type) {
 	case *hawserv1.PromoteRequest, *hawserv1.RemoveRequest, *hawserv1.TransferLeadershipRequest:

@@ -22,8 +22,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/audit"
 )
 
-// Claim: what an operator changes about the members is in the log of the nodes
-// that took the call, with its outcome; other calls are not.
+// Claim: a node that receives a membership change logs it with its outcome. Other calls are not
+// logged.
 func TestUnary_LogsChangesByHand(t *testing.T) {
 	var log bytes.Buffer
 	call := (&service.Path{Service: service.New(nil), Log: slog.New(slog.NewTextHandler(&log, nil)), Forwarded: true}).Unary
@@ -39,8 +39,8 @@ func TestUnary_LogsChangesByHand(t *testing.T) {
 	}
 }
 
-// Claim: a restore whose answer is too long to go with other calls is executed twice, and the
-// metrics and the audit trail have it once.
+// Claim: a restore whose response is too large to be multiplexed runs twice, but appears once in
+// the metrics and the audit log.
 func TestUnary_ObservesALongRestoreOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var observed, noted atomic.Uint64

@@ -153,7 +153,7 @@ func (s *Service) Outcome(ctx context.Context, r *hawserv1.OutcomeRequest) (*haw
 	return resp, nil
 }
 
-// agentView returns the agent that m names and a view in which to look at it.
+// agentView parses the agent in m, and returns it with a view to read it from.
 func (s *Service) agentView(ctx context.Context, m *hawserv1.Agent, o *hawserv1.ReadOptions) (hawser.AgentID, *Backend, *fsm.View, error) {
 	agent, err := wire.AgentFromProto(m)
 	if err != nil {
@@ -163,8 +163,8 @@ func (s *Service) agentView(ctx context.Context, m *hawserv1.Agent, o *hawserv1.
 	return agent, b, view, err
 }
 
-// view returns a snapshot of the machine that is as new as o asks. The caller
-// closes it.
+// view returns a snapshot of the state machine with the consistency that o requests. The caller
+// must close it.
 func (s *Service) view(ctx context.Context, o *hawserv1.ReadOptions) (*Backend, *fsm.View, error) {
 	b, err := s.open()
 	if err != nil {
@@ -172,7 +172,7 @@ func (s *Service) view(ctx context.Context, o *hawserv1.ReadOptions) (*Backend, 
 	}
 	if o.GetConsistency() == hawserv1.Consistency_CONSISTENCY_LINEARIZABLE {
 		err = b.linearizable(ctx)
-	} else if err = sameGeneration(o, b.Machine.Info()); err == nil { // else the revision may never come
+	} else if err = sameGeneration(o, b.Machine.Info()); err == nil { // in another generation the revision may never arrive
 		waiting, cancel := withBudget(ctx, routeBudget)
 		defer cancel()
 		err = b.waitForRevision(waiting, hawser.Revision(o.GetMinRevision()))
@@ -195,8 +195,8 @@ func (s *Service) view(ctx context.Context, o *hawserv1.ReadOptions) (*Backend, 
 	return b, view, err
 }
 
-// sameGeneration reports what is wrong with the generation that is asked for, 0
-// for any.
+// sameGeneration returns an error unless the node has state of the requested generation. Generation
+// 0 matches any.
 func sameGeneration(o *hawserv1.ReadOptions, now fsm.Info) error {
 	switch {
 	case now.Generation == 0:
@@ -209,15 +209,14 @@ func sameGeneration(o *hawserv1.ReadOptions, now fsm.Info) error {
 	}
 }
 
-// errNoState is the answer of a node that has applied nothing since it started. It is
-// behind, and knows no generation: it must not say that something is not there,
-// nor that it is of another life.
+// errNoState returns the error of a node that has not applied anything yet. Such a node is behind
+// and has no generation, so it must report neither "not found" nor "wrong generation".
 func errNoState() error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "this node has just started and holds nothing yet; ask another one, or again"}
 }
 
-// linearizable waits for a linearizable point, over elections as far as the
-// caller's time and the routing budget allow.
+// linearizable waits until a local read would be linearizable. It retries across elections, within
+// the caller's deadline and the routing budget.
 func (b *Backend) linearizable(ctx context.Context) error {
 	ctx, cancel := withBudget(ctx, routeBudget)
 	defer cancel()
@@ -232,7 +231,7 @@ func (b *Backend) linearizable(ctx context.Context) error {
 	}
 }
 
-// waitForRevision waits until the machine has revision r.
+// waitForRevision waits until the state machine has reached revision r.
 func (b *Backend) waitForRevision(ctx context.Context, r hawser.Revision) error {
 	for b.Machine.Info().Revision < r {
 		applied, _ := b.Machine.Applied()

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// A node that has applied nothing yet is behind, and not of another life: callers
-// give up on the latter.
+// A node that has applied nothing reports that it is unavailable. It must not report a wrong
+// generation, which callers do not retry.
 func TestSameGeneration(t *testing.T) {
 	for _, c := range []struct {
 		asked, has uint64
@@ -31,8 +31,8 @@ func TestSameGeneration(t *testing.T) {
 	}
 }
 
-// A node that holds nothing yet says neither that an agent is not there, nor that
-// leases and page tokens are of another life.
+// A node without state reports neither a missing agent nor a wrong generation for leases and page
+// tokens.
 func TestEmptyNode(t *testing.T) {
 	s, _ := start(t)
 	empty, err := fsm.Open(t.TempDir(), fsm.Options{})

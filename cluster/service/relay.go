@@ -17,7 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// awaitLeader returns the leader, waiting over an election. It answers before the caller gives up.
+// awaitLeader returns the leader's ID, waiting for an election if necessary. It returns before the
+// caller's timeout.
 func (b *Backend) awaitLeader(ctx context.Context) (string, error) {
 	ctx, cancel := withBudget(ctx, wire.Patience(ctx, routeBudget+responseMargin)-responseMargin)
 	defer cancel()
@@ -31,15 +32,15 @@ func (b *Backend) awaitLeader(ctx context.Context) (string, error) {
 	}
 }
 
-// toLeader returns the connection on which a stream goes to the leader, nil if
-// this node leads. A stream that was forwarded already goes nowhere else.
+// toLeader returns a connection for relaying a stream to the leader, or nil if this node is the
+// leader. It does not relay a stream that was already forwarded.
 func (b *Backend) toLeader(ctx context.Context) (*grpc.ClientConn, error) {
 	leader, err := b.awaitLeader(ctx)
 	switch {
 	case err != nil:
 		return nil, err
 	case leader == b.Self:
-		return nil, nil //nolint:nilnil // nil says here, as documented
+		return nil, nil //nolint:nilnil // nil means this node, as documented
 	case isForwarded(ctx):
 		return nil, &hawser.Error{Code: hawser.CodeNotLeader}
 	}
@@ -50,11 +51,12 @@ func (b *Backend) toLeader(ctx context.Context) (*grpc.ClientConn, error) {
 	return conn, nil
 }
 
-// leaderPollInterval is how often a relay looks whether another node leads.
+// leaderPollInterval is the interval at which a relay checks for a leader change.
 const leaderPollInterval = 100 * time.Millisecond
 
-// withLeaderChange returns a context that ends when another node leads than now. A frozen leader leaves
-// its connections open, and a stream has no deadline. stop ends the context and joins its goroutine.
+// withLeaderChange returns a context that is canceled when another node becomes the leader. A relay
+// needs it because a frozen leader leaves its connections open, and a stream has no deadline. stop
+// cancels the context and joins its goroutine.
 func (b *Backend) withLeaderChange(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	leader := b.Leader().ID
@@ -72,26 +74,24 @@ func (b *Backend) withLeaderChange(ctx context.Context) (_ context.Context, stop
 	}
 }
 
-// relayed is how the relay of a stream of requests ended.
+// relayed is the result of relaying a request stream.
 type relayed[Resp any] struct {
 	resp *Resp
-	// ended says that the last request was handed on, so that the leader may
-	// have all that it needs.
+	// ended is set if the last request was forwarded, so the leader may have executed the call.
 	ended bool
-	// in is the error that ended the caller's stream, out that of the other one: a
-	// status. wire.Detailed tells whether the leader made it.
+	// in is the error from the caller's stream, and out is the status error from the leader's
+	// stream. wire.Detailed reports whether the leader produced out.
 	in, out error
 }
 
-// relay hands a stream on to the leader, one message at a time: the leader's
-// pace becomes the caller's by the flow control of both. It ends with the
-// message that last says is the last.
+// relay forwards a stream to the leader one message at a time, so flow control slows the caller to
+// the leader's pace. It stops after the message for which last returns true.
 func relay[Req, Resp any](
 	out grpc.ClientStreamingClient[Req, Resp], first *Req, next func() (*Req, error), last func(*Req) bool,
 ) (r relayed[Resp]) {
 	for m := first; ; {
 		r.ended = last(m)
-		// io.EOF: the leader has answered before the end; why is in the answer.
+		// io.EOF means that the leader responded early. The response has the cause.
 		if r.out = out.Send(m); r.out != nil && !errors.Is(r.out, io.EOF) {
 			return r
 		} else if r.out != nil || r.ended {
@@ -105,8 +105,8 @@ func relay[Req, Resp any](
 	return r
 }
 
-// relayError makes the error of a relay that failed while the leader certainly
-// had not all that it needed, or said itself why.
+// relayError converts the error of a relay that failed before the leader had the whole stream, or
+// that the leader itself rejected.
 func relayError(err error) error {
 	detailed := wire.Detailed(err)
 	err = wire.FromStatus(err)
@@ -116,9 +116,9 @@ func relayError(err error) error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Op: "forward to leader", Err: err}
 }
 
-// notExecutedError makes the error of a stream that ended before its command was
-// submitted, or was refused: that a part of it may or may not have been staged
-// is nothing to report, since it can be sent again.
+// notExecutedError converts the error of a stream that was rejected, or that ended before its
+// command was submitted. Whether some parts were staged does not matter to the caller, because they
+// can be resent.
 func notExecutedError(err error) error {
 	if _, reported := errors.AsType[*hawser.UnknownOutcomeError](err); reported {
 		return err
@@ -133,7 +133,7 @@ func notExecutedError(err error) error {
 	}
 }
 
-// recvError makes the error of a stream of requests that brought no further message.
+// recvError converts the error of a request stream that ended before its final message.
 func recvError(err error) error {
 	if errors.Is(err, io.EOF) {
 		return &hawser.Error{Code: hawser.CodeInvalid, Op: "stream", Msg: "it ends before its end was sent"}

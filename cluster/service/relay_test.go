@@ -27,7 +27,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// pathOf returns the path of clients to s, which writes the code of each call to seen, unless that is nil.
+// pathOf returns a client-port [Path] for s. It stores each call's code in seen, unless seen is
+// nil.
 func pathOf(s *Service, seen *hawser.Code) *Path {
 	p := &Path{Service: s, Guard: s.backend.Load().Access, Log: slog.New(slog.DiscardHandler)}
 	if seen != nil {
@@ -68,8 +69,7 @@ func dialTo(t *testing.T, server *grpc.Server) *grpc.ClientConn {
 	return conn
 }
 
-// follow returns a client of a node that follows the one of s, the leader,
-// which serves other nodes.
+// follow makes s serve as the leader, and returns a client of a follower.
 func follow(t *testing.T, s *Service) (client hawserv1.StateClient, follower *Service, leads *grpc.Server) {
 	t.Helper()
 	server, toLeader := serve(t, s, true)
@@ -95,15 +95,15 @@ func send(t *testing.T, client hawserv1.StateClient, messages []*hawserv1.SavePa
 	}
 	for _, m := range messages {
 		if stream.Send(m) != nil {
-			break // the answer says why
+			break // the response has the cause
 		}
 	}
 	resp, err := stream.CloseAndRecv()
 	return resp, wire.FromStatus(err)
 }
 
-// A save in parts reaches the leader through any node; what the leader says comes back, with the
-// name of the node that answered.
+// A multi-part save reaches the leader through any node. The leader's response comes back with the
+// name of the relaying node.
 func TestRelay_SavePartsAtAnyNode(t *testing.T) {
 	s, l := start(t)
 	client, follower, _ := follow(t, s)
@@ -127,7 +127,7 @@ func TestRelay_SavePartsAtAnyNode(t *testing.T) {
 	if _, err := send(t, client, inParts("a", state, 1)[:5]); !errors.Is(err, hawser.ErrInvalid) {
 		t.Errorf("cut off: %v", err)
 	}
-	l.mu.Lock() // the leader may still be at what was cut off
+	l.mu.Lock() // the leader may still be handling the interrupted stream
 	l.fail = func(_ int, c fsm.Command) (bool, error) {
 		if part, ok := c.(*history.Part); ok && part.Index == 3 {
 			return false, hawser.ErrStorageFull
@@ -145,8 +145,8 @@ func TestRelay_SavePartsAtAnyNode(t *testing.T) {
 	}
 }
 
-// When the leader goes away before the end was sent, nothing was executed, and
-// the caller hears that; after the end it hears that the outcome is unknown.
+// If the leader dies before the end of the stream is sent, the caller learns that nothing was
+// executed. After the end, it learns that the outcome is unknown.
 func TestRelay_LeaderGoesAway(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -162,13 +162,13 @@ func TestRelay_LeaderGoesAway(t *testing.T) {
 			l.fail = func(_ int, c fsm.Command) (bool, error) {
 				if tt.stop(c) {
 					go server.Stop()
-					<-t.Context().Done() // ends after the test's own part
+					<-t.Context().Done() // blocks until the test body returns
 				}
 				return false, nil
 			}
 			stopped := make(chan error, 1)
 			go func() {
-				// Many more parts than are under way and in the windows, so that
+				// Send many more parts than fit in flight and in the flow control windows, so that
 				// the end is not sent while the leader waits for the third.
 				_, err := send(t, client, inParts("a", noise(80*record.PartSize, 1), 0))
 				stopped <- err
@@ -185,8 +185,8 @@ func TestRelay_LeaderGoesAway(t *testing.T) {
 	}
 }
 
-// A relay does not wait for a leader that another one has replaced, and a node without a leader says so
-// before its caller gives up.
+// A relay does not wait for a replaced leader, and a node without a leader reports that before its
+// caller times out.
 func TestRelay_WaitsNoLongerThanItHelps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var leader atomic.Value
@@ -234,8 +234,8 @@ func TestRelay_CallerGoesAway(t *testing.T) {
 	wait(0)
 }
 
-// Claim: a node that does not lead forwards a call by its own name, as it came, and when the
-// leader's answer is lost again with the next attempt, so that it is executed once.
+// Claim: a follower forwards a call unchanged to the same method. If the leader's response is lost,
+// it retries with the next attempt number, and the call is executed once.
 func TestForward_RepeatsWithTheNextAttempt(t *testing.T) {
 	s, l := start(t)
 	client, _, _ := follow(t, s)
@@ -274,8 +274,8 @@ func TestForward_RepeatsWithTheNextAttempt(t *testing.T) {
 	}
 }
 
-// Claim: an answer names the node that gave it, also where the leader made it. By that a client
-// finds the leader; who never learns of it has all its calls forwarded.
+// Claim: a response names the node that the client called, even if the leader produced it. Clients
+// use that to find the leader. Otherwise all their calls would be forwarded.
 func TestForward_NamesTheNodeThatAnswered(t *testing.T) {
 	s, _ := start(t)
 	client, follower, _ := follow(t, s)

@@ -14,8 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// RemoveVersions implements hawserv1.StateServer. What is gone stays gone, so a
-// repetition is harmless and needs no id.
+// RemoveVersions implements hawserv1.StateServer. It is idempotent, so it needs no request ID.
 func (s *Service) RemoveVersions(ctx context.Context, r *hawserv1.RemoveVersionsRequest) (*hawserv1.RemoveVersionsResponse, error) {
 	agent, err := wire.AgentFromProto(r.GetAgent())
 	if err != nil {

@@ -16,23 +16,22 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// maxEntryItems is how many bytes of items go into one log entry, with what
-// frames them.
+// maxEntryItems is the maximum size in bytes of the items in one log entry, including their
+// framing.
 const maxEntryItems = 240 << 10
 
-// importer is an import under way at the leader.
+// importer is an import in progress on the leader.
 type importer struct {
 	b       *Backend
 	archive hawser.Hash
-	// done is how many items the machine has, seen how many have come.
+	// done counts the items that the state machine has stored, and seen counts the items received.
 	done, seen uint64
-	// access has the tokens and rules that have come. They count as no items.
+	// access holds the tokens and rules received so far. They do not count as items.
 	access snapshot.Access
 }
 
-// take restores the next items, but for those that are there already. One
-// entry waits for the other: they must arrive in order, and what comes
-// meanwhile waits in the stream.
+// take restores the next items, skipping any that are already stored. It submits one entry at a
+// time, because entries must be applied in order. Further messages wait in the stream.
 func (r *importer) take(ctx context.Context, items [][]byte) error {
 	return r.abortIfInvalid(ctx, r.restore(ctx, items))
 }
@@ -40,8 +39,7 @@ func (r *importer) take(ctx context.Context, items [][]byte) error {
 func (r *importer) restore(ctx context.Context, all [][]byte) error {
 	items := make([][]byte, 0, len(all))
 	for _, item := range all {
-		// Here it does no harm yet; an item that the machine refuses ends the
-		// import for good.
+		// Validate first. An item that the state machine rejects fails the import permanently.
 		parsed, err := snapshot.ParseItem(item)
 		if err == nil {
 			err = snapshot.CheckNames(parsed)
@@ -97,11 +95,11 @@ func (r *importer) end(ctx context.Context, end *hawserv1.ImportEnd) (*hawserv1.
 	}, nil
 }
 
-// abortTimeout bounds the abort of an import that cannot succeed.
+// abortTimeout limits the time to abort a failed import.
 const abortTimeout = 10 * time.Second
 
-// abortIfInvalid empties the cluster again if err says that the archive cannot be restored: it
-// takes no other work as long as an import is under way. It returns err.
+// abortIfInvalid aborts the import and empties the cluster if err means that the archive cannot be
+// restored, because an active import blocks all other work. It returns err.
 func (r *importer) abortIfInvalid(ctx context.Context, err error) error {
 	if !errors.Is(err, hawser.ErrCorrupt) && !errors.Is(err, hawser.ErrInvalid) {
 		return err

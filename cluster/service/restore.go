@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// restoreMessageBytes is the size from which the deltas of a version go on in the
-// next message; no delta or part is longer than half of it.
+// restoreMessageBytes is the size above which a version's deltas continue in the next message. No
+// delta or part is longer than half of it.
 const restoreMessageBytes = 256 << 10
 
 // Restore implements hawserv1.StateServer.
@@ -55,8 +55,8 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 	return err
 }
 
-// heldContents returns how many contents of the path to version the caller has, who
-// holds base: all up to that one, or none if it is not on the path.
+// heldContents returns how many contents on the path to version the caller already has, given that
+// it holds base. It returns 0 if base is not on the path.
 func heldContents(view *fsm.View, version hawser.Version, path history.Path, base *hawserv1.Base) (int, error) {
 	if base == nil {
 		return 0, nil
@@ -80,18 +80,17 @@ func heldContents(view *fsm.View, version hawser.Version, path history.Path, bas
 	return 1 + slices.Index(path.Places, theirs.Places[len(theirs.Places)-1]), nil
 }
 
-// restoreSender sends the contents of one version. It holds one message and one
-// content.
+// restoreSender sends the contents of one version. It buffers only one message and one content.
 type restoreSender struct {
 	view *fsm.View
 	ref  hawser.VersionRef
 	send func(*hawserv1.RestoreResponse) error
-	// more is read after the contents.
+	// more is set if the view is still needed after the contents are sent.
 	more bool
 }
 
-// all sends the contents of places. The first one is a keyframe if whole
-// says so, and the others deltas. The first message is m.
+// all sends the contents at places, starting with message m. If whole is set, the first content is
+// a keyframe. The others are deltas.
 func (r restoreSender) all(slots []table.Place, whole bool, m *hawserv1.RestoreResponse) error {
 	size := 0
 	for i, at := range slots {
@@ -123,12 +122,12 @@ func (r restoreSender) all(slots []table.Place, whole bool, m *hawserv1.RestoreR
 		m, size = &hawserv1.RestoreResponse{}, 0
 	}
 	if !r.more {
-		closeView(r.view) // nothing more is read, however slowly the caller takes it
+		closeView(r.view) // release the view before a send that may be slow
 	}
 	return r.send(m)
 }
 
-// damaged is err, about the version if a content of it is.
+// damaged adds the version to a corruption error, and returns other errors unchanged.
 func (r restoreSender) damaged(err error) error {
 	if !errors.Is(err, hawser.ErrCorrupt) {
 		return err

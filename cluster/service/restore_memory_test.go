@@ -21,7 +21,7 @@ type slow struct {
 	sent[hawserv1.RestoreResponse]
 
 	begin  runtime.MemStats
-	before []uint64 // bytes allocated since the begin
+	before []uint64 // bytes allocated since the start
 	sizes  []int
 }
 
@@ -33,9 +33,9 @@ func (s *slow) Send(m *hawserv1.RestoreResponse) error {
 	return nil
 }
 
-// Claim: a restore holds one message and a content, whatever the length of the
-// path and with a base too. Method: before the first message goes, no more is
-// allocated than for a few messages, on a path of 6 MiB.
+// Claim: a restore buffers one message and one content, whatever the length of the path, and with
+// or without a base. Method: on a path of 6 MiB, check that only a few messages' worth of memory is
+// allocated before the first send.
 func TestRestore_Memory(t *testing.T) {
 	testutil.Medium(t)
 	s, _ := start(t)

@@ -36,7 +36,7 @@ func baseOf(number uint64, state []byte) *hawserv1.Base {
 	return wire.BaseToProto(number, sha256.Sum256(state))
 }
 
-// grow saves n versions, each but the first as a delta, and returns the states.
+// grow saves n versions, all except the first as deltas, and returns the states.
 func grow(t *testing.T, s *Service, name string, n, step int) [][]byte {
 	t.Helper()
 	states := [][]byte{noise(n*step*2, 9)}
@@ -55,8 +55,8 @@ func grow(t *testing.T, s *Service, name string, n, step int) [][]byte {
 	return states
 }
 
-// Every version of a chain of deltas comes back byte for byte, in messages of
-// bounded size, and after a version on its path only what follows that.
+// Every version in a delta chain is restored exactly, in messages of bounded size. With a base on
+// its path, only the later deltas are sent.
 func TestRestore_DeltasAndBases(t *testing.T) {
 	s, _ := start(t)
 	states := grow(t, s, "a", 12, 5<<10)
@@ -65,7 +65,7 @@ func TestRestore_DeltasAndBases(t *testing.T) {
 		name    string
 		version uint64
 		base    *hawserv1.Base
-		held    []byte // what the base stands for
+		held    []byte // the state of the base
 		deltas  int    // that are sent, with a keyframe unless used
 		used    bool
 	}{
@@ -107,11 +107,11 @@ func TestRestore_DeltasAndBases(t *testing.T) {
 	}
 }
 
-// maxRestoreMessage is what any message of a restore fits in.
+// maxRestoreMessage is an upper bound on the size of a restore message.
 const maxRestoreMessage = restoreMessageBytes + 64<<10
 
-// Versions of another agent that share the path are no base, a rollback shares
-// it, and versions with long deltas among short ones come back too.
+// A version of another agent that shares the path is not a base. A rollback shares the path.
+// Versions with a mix of long and short deltas are restored too.
 func TestRestore_SharedPathsAndLongDeltas(t *testing.T) {
 	s, _ := start(t)
 	first := noise(3<<20, 1)
@@ -163,9 +163,8 @@ func TestRestore_SharedPathsAndLongDeltas(t *testing.T) {
 	}
 }
 
-// A delta that is not what it says is refused with words that name the fault;
-// one whose base is not the head asks for a keyframe. A forwarded one is not
-// verified again.
+// A malformed delta is rejected with a message that names the problem. A delta whose base is not
+// the head asks for a keyframe. A forwarded delta is not verified again.
 func TestSave_Deltas(t *testing.T) {
 	s, _ := start(t)
 	base := noise(5000, 1)
@@ -221,8 +220,8 @@ func TestSave_Deltas(t *testing.T) {
 	}
 }
 
-// Small bombs that unpack to many megabytes are verified without holding what
-// they unpack to, a few at a time.
+// Small payloads that decompress to many megabytes are verified a few at a time, without buffering
+// the output.
 func TestSave_LargeStatesInFewBytes(t *testing.T) {
 	s, _ := start(t)
 	state := make([]byte, 64<<20)

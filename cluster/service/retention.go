@@ -14,8 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// SetRetention implements hawserv1.StateServer. Like Pin it names the state
-// that it wants.
+// SetRetention implements hawserv1.StateServer. It is idempotent.
 func (s *Service) SetRetention(ctx context.Context, r *hawserv1.SetRetentionRequest) (*hawserv1.SetRetentionResponse, error) {
 	policy, err := policyOf(r)
 	if err != nil {
@@ -29,7 +28,7 @@ func (s *Service) SetRetention(ctx context.Context, r *hawserv1.SetRetentionRequ
 	})
 }
 
-// policyOf checks r and returns the command that it makes.
+// policyOf validates r and returns its command.
 func policyOf(r *hawserv1.SetRetentionRequest) (*history.SetRetention, error) {
 	namespace, prefix, err := scopeOf(r.GetNamespace(), r.GetPrefix())
 	if err != nil {
@@ -50,8 +49,7 @@ func policyOf(r *hawserv1.SetRetentionRequest) (*history.SetRetention, error) {
 	return policy, nil
 }
 
-// tryRetention adds up what would be removed at this moment if the policy were
-// set.
+// tryRetention performs a dry run, and totals the data that policy would remove now.
 func (s *Service) tryRetention(ctx context.Context, policy *history.SetRetention) (*hawserv1.SetRetentionResponse, error) {
 	b, view, err := s.view(ctx, nil)
 	if err != nil {

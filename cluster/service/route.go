@@ -24,45 +24,47 @@ import (
 )
 
 const (
-	// forwardRate is the least rate at which a request is expected to reach the leader.
+	// forwardRate is the minimum expected transfer rate to the leader, in bytes per second.
 	forwardRate = 10 << 20
-	// routeBudget bounds all attempts together: long enough for an election,
-	// short enough that a client with other endpoints tries one of them.
+	// routeBudget limits the total time of all attempts. It is long enough for an election, and
+	// short enough for a client to try another endpoint.
 	routeBudget = 4 * time.Second
-	// responseMargin is left for the answer when the caller's time ends first.
+	// responseMargin is reserved for sending the response before the caller's deadline.
 	responseMargin = 50 * time.Millisecond
-	// retryInterval is the mean pause between attempts.
+	// retryInterval is the mean delay between attempts.
 	retryInterval = 20 * time.Millisecond
 )
 
-// leaderCall is one call that must run at the leader.
+// leaderCall is a call that must run on the leader.
 type leaderCall[T proto.Message] struct {
-	// request came from the caller, and goes to another node as it is.
+	// request is the caller's request, which is forwarded to the leader.
 	request proto.Message
-	// ids are those in it. They count the attempts, from the caller's own count.
+	// ids are the request IDs in request. Their attempt counters continue from the caller's value.
 	ids []*hawserv1.RequestID
-	// local runs it here.
+	// local runs the call on this node.
 	local func(ctx context.Context, attempt uint32) (T, error)
-	// stream makes the call of a stream at another node; nil for all other calls.
+	// stream forwards a streaming call to another node. It is nil for unary calls.
 	stream func(ctx context.Context, conn *grpc.ClientConn) (T, error)
-	// size is the number of bytes for which one attempt has time; 0 is that of the request.
+	// size is the number of bytes used to compute an attempt's timeout. 0 means the size of
+	// request.
 	size int
-	// kind is set if the machine knows a repetition by its id, so that a refusal
-	// of it also tells of the attempts before; see wire.Settles.
+	// kind is set if the state machine deduplicates the call by its ID, so that a rejection can
+	// also decide earlier attempts; see wire.Settles.
 	kind hawser.RequestKind
-	// settles tells what kind does of a call without one; nil for nothing.
+	// settles reports whether err also decides earlier attempts, for a call without a kind. It may
+	// be nil.
 	settles func(err error) bool
-	// budget bounds all attempts; 0 is routeBudget.
+	// budget limits the total time of all attempts. 0 means routeBudget.
 	budget time.Duration
-	// once: a second execution would not be harmless, and is not recognised.
+	// once is set if the call is neither idempotent nor deduplicated.
 	once bool
-	// unknown makes the error for an outcome that stayed unknown.
+	// unknown returns the error to report if the outcome remains unknown.
 	unknown func(cause error) error
 }
 
-// route takes c to the leader, wherever that is, and repeats it while that
-// may help and cannot harm: with the same request id, so that the machine
-// executes it once. It reports an outcome that stayed open as unknown.
+// route runs c on the current leader, and retries while that is safe and may help. Retries keep the
+// request ID, so the state machine executes the call only once. If an attempt may have been
+// executed and no later one decides it, route reports an unknown outcome.
 func route[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T]) (T, error) {
 	var zero T
 	ctx, cancel := withBudget(ctx, cmp.Or(c.budget, routeBudget))
@@ -96,13 +98,14 @@ func route[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T]) (T
 	}
 }
 
-// request is one that the machine knows by its id.
+// request is a request that the state machine deduplicates by its ID.
 type request interface {
 	proto.Message
 	GetRequest() *hawserv1.RequestID
 }
 
-// routeWithID takes the command of r, whose id is id, to the leader. Each attempt makes its own command.
+// routeWithID routes the request r, whose ID is id, to the leader. It builds a new command for each
+// attempt.
 func routeWithID[T proto.Message](
 	ctx context.Context, b *Backend, r request, id hawser.RequestID, command func(history.Request) fsm.Command, answer func(*hawserv1.Header, fsm.Result) T,
 ) (T, error) {
@@ -118,35 +121,35 @@ func routeWithID[T proto.Message](
 	})
 }
 
-// command is a command for the leader that is harmless to repeat: it names what
-// is to be so, or the machine recognises it when it comes again.
+// command is a command for the leader that is safe to retry, because it is idempotent or the state
+// machine deduplicates it.
 type command[T proto.Message] struct {
 	// request is as in leaderCall; op and key name it in errors.
 	request proto.Message
 	op, key string
 	fsm.Command
-	// before runs at the leader, ahead of the command; it may be nil.
+	// before runs on the leader before the command is proposed. It may be nil.
 	before func(*Backend)
-	// older returns what to propose instead while the cluster is below the command's feature
-	// level; nil refuses the command until then.
+	// older returns the command to propose instead while the cluster is below the command's feature
+	// level. If older is nil, the command is rejected until then.
 	older  func() (fsm.Command, error)
 	answer func(*hawserv1.Header, fsm.Result) T
 	// settles is as in leaderCall.
 	settles func(err error) bool
-	// advice is for callers while nobody knows whether it was executed; "" is harmless.
+	// advice is the error message for an unknown outcome. It defaults to the constant harmless.
 	advice string
-	// duringImport takes the command also while an archive is being restored.
+	// duringImport allows the command while an archive is being restored.
 	duringImport bool
 }
 
-// execute takes the command of r to the leader, without anything special.
+// execute routes c, the command for r, to the leader with default options.
 func execute[T proto.Message](
 	ctx context.Context, s *Service, r proto.Message, op, key string, c fsm.Command, answer func(*hawserv1.Header, fsm.Result) T,
 ) (T, error) {
 	return routeCommand(ctx, s, command[T]{request: r, op: op, key: key, Command: c, answer: answer})
 }
 
-// routeCommand takes c to the leader.
+// routeCommand routes c to the leader.
 func routeCommand[T proto.Message](ctx context.Context, s *Service, c command[T]) (T, error) {
 	var none T
 	open := s.open
@@ -177,7 +180,7 @@ func routeCommand[T proto.Message](ctx context.Context, s *Service, c command[T]
 	})
 }
 
-// harmless is the advice for a call that names the state that it wants.
+// harmless is the advice after an unknown outcome of an idempotent call.
 const harmless = "it may have been executed; repeating it is harmless"
 
 // outcomeUnknown returns leaderCall.unknown for a call without a request id.
@@ -200,19 +203,19 @@ func (c command[T]) atLevel(ctx context.Context, b *Backend) (fsm.Command, error
 	return c.older()
 }
 
-// keyframeNeededError is the answer to a delta that cannot follow the head when an
-// earlier attempt may yet be executed. It is no answer to what became of that;
-// but with the same request id the whole state is saved once, whatever did. The
-// caller sees by the unknown outcome in it that it is not the first attempt.
+// keyframeNeededError returns the error for a delta that does not apply to the head while an
+// earlier attempt may still be executed. It does not decide that attempt, but if the caller resends
+// the whole state with the same request ID, the state is saved exactly once. The wrapped unknown
+// outcome shows the caller that there was an earlier attempt.
 func keyframeNeededError(unknown error) error {
 	return &hawser.Error{
 		Code: hawser.CodeKeyframeNeeded, Op: "save", Msg: "an earlier attempt may still be executed: save the whole state with the same request id", Err: unknown,
 	}
 }
 
-// withBudget bounds the routing of a call. It ends a little before the
-// caller's own deadline, so that the caller learns what is known: that
-// nothing was executed, mostly.
+// withBudget limits the time to route a call. The context expires shortly before the caller's
+// deadline, so that the caller still receives the result, which is usually that nothing was
+// executed.
 func withBudget(ctx context.Context, budget time.Duration) (context.Context, context.CancelFunc) {
 	end := time.Now().Add(budget)
 	if deadline, ok := ctx.Deadline(); ok && deadline.Add(-responseMargin).Before(end) {
@@ -221,7 +224,7 @@ func withBudget(ctx context.Context, budget time.Duration) (context.Context, con
 	return context.WithDeadline(ctx, end)
 }
 
-// tryOnce makes one attempt, here or at the leader.
+// tryOnce makes one attempt, either locally or by forwarding to the leader.
 func tryOnce[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T], attempt uint32) (T, error) {
 	var zero T
 	leader := b.Leader().ID
@@ -265,8 +268,8 @@ func tryOnce[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T], 
 	return answeredBy(b.Self, result), nil
 }
 
-// answeredBy returns an answer of the leader with the name of the node that passes it on.
-// Otherwise its caller would take this node for the leader, and send it all that follows.
+// answeredBy sets the node in the header of a forwarded response to the forwarding node. Otherwise
+// the caller would mistake this node for the leader, and send it all further calls.
 func answeredBy[T any](node string, answer T) T {
 	if a, ok := any(answer).(interface{ GetHeader() *hawserv1.Header }); ok && a.GetHeader() != nil {
 		a.GetHeader().Node = node
@@ -274,8 +277,7 @@ func answeredBy[T any](node string, answer T) T {
 	return answer
 }
 
-// mayRetry says whether another attempt makes sense and whether the failed one
-// may have been executed.
+// mayRetry reports whether a retry may help, and whether the failed attempt may have been executed.
 func mayRetry(err error) (retry, mayHaveRun bool) {
 	code := hawser.CodeOf(err)
 	switch code.Retry() {
@@ -284,16 +286,16 @@ func mayRetry(err error) (retry, mayHaveRun bool) {
 	case hawser.RetryElsewhere:
 		return true, false
 	case hawser.RetryBackoff:
-		// A full queue is for the client to wait for, not for a queue here.
+		// On overload the client must back off, so that calls do not queue up here.
 		return code == hawser.CodeUnavailable, false
 	case hawser.RetryNever:
 	}
 	return false, false
 }
 
-// fromLeader translates the error of a forwarded call. Only what Hawser's own
-// code said is certain; after a failure of the transport the call may have
-// been executed. A leader that is too old to know the call has not executed it.
+// fromLeader converts the error of a forwarded call. Only errors that Hawser itself produced are
+// definite. After a transport failure the call may have been executed. A leader that is too old to
+// know the method has not executed it.
 func fromLeader(err error) error {
 	if err == nil || wire.Detailed(err) || status.Code(err) == codes.Unimplemented {
 		return wire.FromStatus(err)
@@ -301,7 +303,7 @@ func fromLeader(err error) error {
 	return &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: "forward to leader", Err: wire.FromStatus(err)}
 }
 
-// pause waits a moment, or until ctx ends.
+// pause sleeps for a jittered retryInterval, or until ctx is done.
 func pause(ctx context.Context) error {
 	async.Sleep(ctx, retryInterval/2+rand.N(retryInterval))
 	return ctx.Err()

@@ -28,7 +28,7 @@ func (s *Service) SaveAll(ctx context.Context, r *hawserv1.SaveAllRequest) (*haw
 		requests[i] = save.GetRequest()
 	}
 	return route(ctx, b, leaderCall[*hawserv1.SaveAllResponse]{
-		request: r, ids: requests, kind: hawser.RequestSave, unknown: unknownOutcome(ids[0]), // what became of one became of all
+		request: r, ids: requests, kind: hawser.RequestSave, unknown: unknownOutcome(ids[0]), // all saves share one outcome
 		local: func(ctx context.Context, attempt uint32) (*hawserv1.SaveAllResponse, error) {
 			for _, save := range command.Saves {
 				save.Request.Attempt = attempt
@@ -38,8 +38,7 @@ func (s *Service) SaveAll(ctx context.Context, r *hawserv1.SaveAllRequest) (*haw
 	})
 }
 
-// saveAllCommand checks r and returns the command that it makes, with the ids of
-// its parts.
+// saveAllCommand validates r, and returns its command and the request ID of each save.
 func (s *Service) saveAllCommand(ctx context.Context, b *Backend, r *hawserv1.SaveAllRequest) (*history.SaveAll, []hawser.RequestID, error) {
 	refuse := func(code hawser.Code, format string, args ...any) error {
 		return &hawser.Error{Code: code, Op: "save all", Msg: fmt.Sprintf(format, args...)}
@@ -71,7 +70,7 @@ func (s *Service) saveAllCommand(ctx context.Context, b *Backend, r *hawserv1.Sa
 	return command, ids, nil
 }
 
-// saveAll runs command at this node.
+// saveAll submits command on this node.
 func (b *Backend) saveAll(ctx context.Context, command *history.SaveAll) (*hawserv1.SaveAllResponse, error) {
 	result, err := b.submit(ctx, command)
 	if hawser.CodeOf(err) == hawser.CodeTooLarge {

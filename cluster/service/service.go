@@ -24,22 +24,22 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Proposer takes commands at the leader.
+// Proposer submits commands on the leader.
 type Proposer interface {
-	// Submit returns what the machine made of c. It fails with
-	// hawser.ErrNotLeader or hawser.ErrUnavailable when c was not and will not
-	// be executed, and with hawser.ErrOutcomeUnknown when it may have been.
+	// Submit returns the result of applying c. It fails with hawser.ErrNotLeader or
+	// hawser.ErrUnavailable if c was not and will not be executed, and with
+	// hawser.ErrOutcomeUnknown if it may have been.
 	Submit(ctx context.Context, c fsm.Command) (fsm.Result, error)
 }
 
-// Reads gives linearizable points.
+// Reads provides a barrier for linearizable reads.
 type Reads interface {
 	// Wait returns when the machine reflects every write that was
 	// acknowledged anywhere before the call.
 	Wait(ctx context.Context) error
 }
 
-// Members changes the configuration; it runs at the leader.
+// Members changes the cluster configuration. Its methods run on the leader.
 type Members interface {
 	Promote(ctx context.Context, node string, expect uint64) error
 	Remove(ctx context.Context, node string, expect uint64, force bool) error
@@ -51,50 +51,51 @@ type Backend struct {
 	// Self is the node's ServerID.
 	Self    string
 	Machine *fsm.Machine
-	// Gate is the node's; versions are rebuilt behind it.
+	// Gate limits the node's concurrent rebuilds of versions.
 	Gate     *scrub.Gate
 	Proposer Proposer
 	Reads    Reads
 	Members  Members
-	// Leases has the deadlines while the node leads, Health how instances do, Hub what
-	// happens here.
+	// Leases tracks lease deadlines while the node is the leader, Health tracks the health of
+	// instances, and Hub delivers this node's events.
 	Leases *lease.Manager
 	Health *health.Manager
 	Hub    *watch.Hub
-	// Leader returns the leader and its client address as far as known.
+	// Leader returns the leader and its client address, if known.
 	Leader func() wire.Leader
-	// Now returns the cluster's clock as far as the node knows it: one that does
-	// not lead may be late.
+	// Now returns the node's view of the cluster time. It may lag on a follower.
 	Now func() time.Time
 	// Term returns the Raft term, for diagnosis.
 	Term func() uint64
 	// Conn returns a connection to a node's peer port.
 	Conn func(node string) (*grpc.ClientConn, error)
-	// Compact frees at once what was removed from the node's store, and returns
-	// what it then has on disk.
+	// Compact immediately frees the space of deleted data in the node's store, and returns the
+	// resulting disk usage.
 	Compact func(context.Context) (Disk, error)
-	// Trend returns the node's own points of the last day.
+	// Trend returns the node's own data points for the last day.
 	Trend func() []*hawserv1.TrendPoint
-	// Access decides who may do what.
+	// Access authorizes calls.
 	Access *authz.Guard
-	// CheckUpgraded returns an error unless every member knows [fsm.MaxLevel]. It runs at the leader.
+	// CheckUpgraded returns an error unless every member supports [fsm.MaxLevel]. It runs on the
+	// leader.
 	CheckUpgraded func() error
-	// LastCopy returns all that the node has.
+	// LastCopy returns all the data that the node has, including uncommitted entries.
 	LastCopy func(context.Context) (LastCopy, error)
 	// Describe returns the node's own view of itself and the cluster. The
 	// Service adds the header.
 	Describe func() *hawserv1.StatusResponse
 
-	// These are made by [Service.Start]. staging counts the bytes that saves in parts have announced.
+	// [Service.Start] sets these fields. staging counts the bytes that multi-part saves have
+	// announced.
 	leaderTimeouts *leaderTimeouts
 	scheduler      *uploadScheduler
 	staging        *flowcontrol.Places
 }
 
-// Disk is a node's use of its disk, in bytes.
+// Disk is a node's disk usage in bytes.
 type Disk struct {
 	Engine, Log int64
-	// LogAppended counts what was ever appended to the log.
+	// LogAppended is the total number of bytes appended to the log.
 	LogAppended int64
 }
 
@@ -118,16 +119,16 @@ type Service struct {
 	sizes   sizeCache
 	stopped atomic.Bool
 	waiting func() string
-	// These hold a token each for a save in parts, for one whose sender is slow, for a big state of a save
-	// that is being verified, for a Verify, an Impact, an Export and an Import.
+	// These semaphores limit, in order: multi-part saves, multi-part saves with slow senders,
+	// verifications of big states, and Verify, Impact, Export and Import calls.
 	uploads, slowUploads, unpacking, verifying, impacts, exporting, importing chan struct{}
-	// choosing holds a token while the agents for a ClaimAny are chosen and claimed. Who has it may use free.
+	// choosing is a lock that is held while a ClaimAny chooses and claims agents. It guards free.
 	choosing chan struct{}
 	free     *freeAgents
 }
 
-// New returns a Service without a backend. waiting says what the node waits
-// for until Start is called.
+// New returns a Service without a backend. Until Start is called, waiting describes what the node
+// is waiting for.
 func New(waiting func() string) *Service {
 	return &Service{
 		waiting: waiting, uploads: make(chan struct{}, maxUploads), slowUploads: make(chan struct{}, maxUploads),
@@ -137,8 +138,7 @@ func New(waiting func() string) *Service {
 	}
 }
 
-// Register has a server answer with the services of s that other nodes may be asked for: all
-// except Watch.
+// Register registers the services that other nodes may call, which is all of them except Watch.
 func (s *Service) Register(server grpc.ServiceRegistrar) {
 	for _, desc := range []*grpc.ServiceDesc{
 		&hawserv1.State_ServiceDesc, &hawserv1.Cluster_ServiceDesc, &hawserv1.Archive_ServiceDesc, &hawserv1.Coordination_ServiceDesc,
@@ -149,7 +149,7 @@ func (s *Service) Register(server grpc.ServiceRegistrar) {
 	}
 }
 
-// Start opens the Service for calls, unless Stop was called.
+// Start makes the Service accept calls, unless Stop was called.
 func (s *Service) Start(b *Backend) {
 	b.leaderTimeouts, b.scheduler, b.staging = new(leaderTimeouts), newUploadScheduler(), flowcontrol.NewPlaces(history.MaxStaged, 1)
 	s.backend.Store(b)
@@ -158,7 +158,7 @@ func (s *Service) Start(b *Backend) {
 	}
 }
 
-// Stop closes it for good.
+// Stop permanently stops the Service from accepting calls.
 func (s *Service) Stop() {
 	s.stopped.Store(true)
 	s.backend.Store(nil)
@@ -171,8 +171,8 @@ func (s *Service) ready() (*Backend, error) {
 	return nil, &hawser.Error{Code: hawser.CodeUnavailable, Msg: s.waiting()}
 }
 
-// open is ready for what needs the state of the agents, which is incomplete
-// while an archive is being restored.
+// open is like ready, but also fails while an archive is being restored, because the agents' state
+// is then incomplete.
 func (s *Service) open() (*Backend, error) {
 	b, err := s.ready()
 	if err == nil && b.Machine.Info().Importing {
@@ -185,8 +185,8 @@ func errImporting() error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "an archive is being restored into this cluster; wait until that is complete"}
 }
 
-// acquireSlot takes one of the places for calls that cost much, and returns how to
-// give it back, or refuses the call.
+// acquireSlot takes a slot for an expensive call, and returns a function that releases it. It fails
+// immediately if no slot is free.
 func acquireSlot(slots chan struct{}, what string) (release func(), err error) {
 	select {
 	case slots <- struct{}{}:
@@ -196,7 +196,7 @@ func acquireSlot(slots chan struct{}, what string) (release func(), err error) {
 	}
 }
 
-// hint returns where the leader is, for answers that send the caller there.
+// hint returns the leader, for errors that redirect the caller.
 func (s *Service) hint() wire.Leader {
 	if b := s.backend.Load(); b != nil {
 		return b.Leader()
@@ -204,7 +204,7 @@ func (s *Service) hint() wire.Leader {
 	return wire.Leader{}
 }
 
-// header describes an answer that reflects info; a write names its own
+// header returns the response header for the state described by info. A write passes its own
 // revision.
 func (b *Backend) header(info fsm.Info, revision hawser.Revision) *hawserv1.Header {
 	leader, now := b.Leader(), b.Now()
@@ -224,22 +224,22 @@ func (b *Backend) header(info fsm.Info, revision hawser.Revision) *hawserv1.Head
 	return h
 }
 
-// nodeHeader returns the header of an answer about the node itself.
+// nodeHeader returns a response header for the node's current state.
 func (b *Backend) nodeHeader() *hawserv1.Header {
 	info := b.Machine.Info()
 	return b.header(info, info.Revision)
 }
 
-// headerOf returns the header of an answer that was read from view.
+// headerOf returns the header for a response that was read from view.
 func (b *Backend) headerOf(view *fsm.View) *hawserv1.Header {
 	info := view.Info()
 	return b.header(info, info.Revision)
 }
 
-// headerAfter returns the header of the answer to a command.
+// headerAfter returns the header for the response to a command.
 func (b *Backend) headerAfter(result fsm.Result) *hawserv1.Header {
 	return b.header(b.Machine.Info(), result.Revision)
 }
 
-// maxCall bounds a call whose caller set no deadline.
+// maxCall is the timeout for a call without a deadline.
 const maxCall = 30 * time.Second

@@ -117,7 +117,7 @@ func saveOf(name string, state []byte, seen uint64) *hawserv1.SaveRequest {
 	}
 }
 
-// sent is a stream to a caller that takes everything.
+// sent is a response stream that records every message.
 type sent[T any] struct {
 	grpc.ServerStream
 	ctx      context.Context
@@ -138,7 +138,7 @@ func restore(ctx context.Context, s *Service, r *hawserv1.RestoreRequest) ([]*ha
 	return stream.messages, err
 }
 
-// What is saved comes back byte for byte, with a header that says where from.
+// A saved state is restored exactly, with a header that identifies its source.
 func TestService_SaveAndRestore(t *testing.T) {
 	s, _ := start(t)
 	state := bytes.Repeat([]byte("state "), 1000)
@@ -167,8 +167,8 @@ func TestService_SaveAndRestore(t *testing.T) {
 	}
 }
 
-// Every malformed save is refused with a code and words that name the fault,
-// and leaves nothing behind.
+// Every malformed save is rejected with a code and a message that names the problem, and stores
+// nothing.
 func TestService_RefusesMalformedSaves(t *testing.T) {
 	s, _ := start(t)
 	state := bytes.Repeat([]byte("abc"), 1000)
@@ -292,8 +292,7 @@ func TestService_WhatSettlesAnOpenOutcome(t *testing.T) {
 	}
 }
 
-// A call that finds no leader says, before its deadline, that nothing was
-// executed, instead of leaving the caller to guess.
+// A call that finds no leader reports before its deadline that nothing was executed.
 func TestService_AnswersBeforeTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := start(t)
@@ -306,7 +305,7 @@ func TestService_AnswersBeforeTheDeadline(t *testing.T) {
 	})
 }
 
-// A refusal that repeating cannot change comes back at once.
+// A rejection that a retry cannot change is returned immediately.
 func TestService_DoesNotRepeatRefusals(t *testing.T) {
 	for _, refusal := range []error{hawser.ErrStorageFull, hawser.ErrOverloaded, hawser.ErrTooLarge} {
 		s, l := start(t)
@@ -389,8 +388,8 @@ func TestService_Outcome(t *testing.T) {
 	}
 }
 
-// A service without a backend says what the node waits for; a stale read asks
-// nobody, and a bounded one waits.
+// A service without a backend reports what the node is waiting for. A stale read contacts no other
+// node, and a read with a minimum revision waits for it.
 func TestService_ReadinessAndStaleReads(t *testing.T) {
 	closed := New(func() string { return "it waits for two others" })
 	if _, err := closed.Save(t.Context(), saveOf("a", nil, 0)); !errors.Is(err, hawser.ErrUnavailable) || !strings.Contains(err.Error(), "two others") {
@@ -420,7 +419,7 @@ func TestService_ReadinessAndStaleReads(t *testing.T) {
 	}
 }
 
-// A defect in one call becomes an internal error of that call only.
+// A panic in one call becomes an internal error of that call only.
 func TestUnary_SurvivesAPanic(t *testing.T) {
 	s, _ := start(t)
 	var seen hawser.Code

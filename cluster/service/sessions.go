@@ -14,7 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// One call ends at most maxEndedSessions sessions, and has maxConcurrentCloses commands under way.
+// One call ends at most maxEndedSessions sessions, with up to maxConcurrentCloses commands in
+// flight.
 const maxEndedSessions, maxConcurrentCloses = 512, 128
 
 // EndSessions implements hawserv1.MessagesServer. The leader closes each session as its sender would.
@@ -51,7 +52,7 @@ func (s *Service) EndSessions(ctx context.Context, r *hawserv1.EndSessionsReques
 	})
 }
 
-// endSessions closes sessions of an owner, and returns how many it has tried.
+// endSessions closes an owner's sessions, and returns how many it tried to close.
 func (b *Backend) endSessions(ctx context.Context, namespace, owner string) (int, error) {
 	if err := b.linearizable(ctx); err != nil {
 		return 0, err

@@ -14,23 +14,24 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// maxStaging is how many parts of one content are on their way into the log at
-// a time: enough to fill it while the next ones come.
+// maxStaging is the maximum number of parts of one content in flight to the log. It is enough to
+// keep the log busy while the next parts arrive.
 const maxStaging = 4
 
-// stager stages the parts of one content, a few at a time. put, wait and close
-// are for one goroutine.
+// stager stages the parts of one content, a few at a time. put, wait and close must be called from
+// one goroutine.
 type stager struct {
 	b      *Backend
 	upload [16]byte
-	// isRetry says that an earlier attempt may have staged some of them.
+	// isRetry is set if an earlier attempt may have staged some parts.
 	isRetry bool
 	next    uint32
-	// gap is how long a part may wait for its turn, counted from last, when the part before went.
+	// gap is the maximum wait for the scheduler, measured from last, when the previous part was
+	// submitted.
 	gap  time.Duration
 	last time.Time
-	// ctx ends with the first failure, which is its cause.
-	ctx     context.Context //nolint:containedctx // of the goroutines, which close joins
+	// ctx is canceled with the first failure as its cause.
+	ctx     context.Context //nolint:containedctx // used by the goroutines, which close joins
 	fail    context.CancelCauseFunc
 	slots   chan struct{}
 	running sync.WaitGroup
@@ -41,8 +42,8 @@ func newStager(ctx context.Context, b *Backend, upload [16]byte, again bool, gap
 	return &stager{b: b, upload: upload, isRetry: again, gap: gap, last: time.Now(), ctx: ctx, fail: fail, slots: make(chan struct{}, maxStaging)}
 }
 
-// put stages the next part. It waits for a place and its turn, keeps part until wait or
-// close, and returns an earlier part's failure if there is one.
+// put stages the next part, after waiting for a slot and for the scheduler. It retains part until
+// wait or close returns. It returns the error of an earlier part, if any.
 func (s *stager) put(part []byte) error {
 	select {
 	case s.slots <- struct{}{}:
@@ -65,24 +66,23 @@ func (s *stager) put(part []byte) error {
 	return nil
 }
 
-// wait returns when all parts are staged, or one cannot be.
+// wait returns when all parts are staged or one has failed.
 func (s *stager) wait() error {
 	s.running.Wait()
 	return context.Cause(s.ctx)
 }
 
-// close ends and joins what is under way.
+// close cancels the parts in flight and waits for their goroutines.
 func (s *stager) close() {
 	s.fail(context.Canceled)
 	s.running.Wait()
 }
 
-// stage stages one part. A part can be sent again, and it would be a pity to
-// lose all of them for one.
+// stage stages one part. It retries, so that one transient failure does not waste the whole upload.
 func (b *Backend) stage(ctx context.Context, part *history.Part) error {
 	_, err := b.submitWithRetry(ctx, part)
 	if errors.Is(err, hawser.ErrRequestMismatch) {
-		// Not what the code means to who sent the save.
+		// ErrRequestMismatch would mean something else to the sender of the save.
 		return &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Msg: "a part is not what an earlier attempt of the same request sent", Err: err}
 	}
 	return err

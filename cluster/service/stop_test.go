@@ -17,8 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// A Service that was stopped stays closed, also when the node that stopped
-// itself had been about to open it.
+// A stopped Service stays stopped, even if Start is called afterwards.
 func TestService_StopIsPermanent(t *testing.T) {
 	s, _ := start(t)
 	b, _ := s.ready()
@@ -29,8 +28,8 @@ func TestService_StopIsPermanent(t *testing.T) {
 	}
 }
 
-// A stale read that waits for a revision on a node that stops is sent to
-// another node; only the caller's own time makes it a deadline.
+// A stale read that waits for a revision on a stopping node is sent to another node. Only the
+// caller's own deadline causes a deadline error.
 func TestService_StaleReadOnAStoppingNode(t *testing.T) {
 	s, l := start(t)
 	closing := time.AfterFunc(20*time.Millisecond, func() { _ = l.machine.Close() })
@@ -42,8 +41,8 @@ func TestService_StaleReadOnAStoppingNode(t *testing.T) {
 	}
 }
 
-// What stops the node is not a defect to report: the caller is sent elsewhere.
-// A write that it left open stays open.
+// A fatal error of the node sends the caller to another node, and is not reported as an internal
+// error. A write with an unknown outcome stays unknown.
 func TestUnary_FailureOfTheNodeSendsElsewhere(t *testing.T) {
 	s, _ := start(t)
 	failure := &halt.Error{Reason: halt.Engine, Where: "state", Err: errors.New("input/output error")}

@@ -21,17 +21,18 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// streamPollInterval is how often a stream looks at the state though no event told of a
-// change and all changes make one: what such a stream misses nobody would mend.
+// streamPollInterval is the interval at which a stream rereads state whose changes all produce
+// events. It is a safety net, because nothing else would correct a missed event.
 const streamPollInterval = 30 * time.Second
 
-// begunNoticeDelay is how long after its call an initiator is told that the transaction has
-// begun. Most are decided by then, and one message says it all. A client that hears nothing for
-// 500 ms takes the node for one that does not answer, so the beginning itself counts.
+// begunNoticeDelay is the time after the call at which the initiator is notified that the
+// transaction has begun. Most transactions are decided by then, and need only one message. A client
+// treats 500 ms of silence as an unresponsive node, so the delay includes the time to begin the
+// transaction.
 const begunNoticeDelay = 250 * time.Millisecond
 
-// Transact implements hawserv1.TransactionsServer. The transaction is begun at
-// the leader; the node that is asked tells what becomes of it.
+// Transact implements hawserv1.TransactionsServer. The leader begins the transaction, and the node
+// that received the call streams its progress.
 func (s *Service) Transact(r *hawserv1.TransactRequest, stream grpc.ServerStreamingServer[hawserv1.TransactResponse]) error {
 	ctx, notifyAt := stream.Context(), time.Now().Add(begunNoticeDelay)
 	command, err := beginCommand(r)
@@ -55,12 +56,12 @@ func (s *Service) Transact(r *hawserv1.TransactRequest, stream grpc.ServerStream
 		return wire.FromStatus(stream.Send(begun))
 	}
 	if hawser.TxnState(begun.GetTransaction().GetState()) == hawser.TxnPrepared {
-		notifyAt = time.Now() // it waits for its initiator
+		notifyAt = time.Now() // the transaction is waiting for its initiator
 	}
 	return s.streamDecision(stream, command, begun, notifyAt)
 }
 
-// beginCommand checks r and returns the command that it makes.
+// beginCommand validates r and returns its command.
 func beginCommand(r *hawserv1.TransactRequest) (*twophase.BeginTxn, error) {
 	id, err := wire.TxnIDFromProto(r.GetId())
 	if err != nil {
@@ -92,9 +93,9 @@ func beginCommand(r *hawserv1.TransactRequest) (*twophase.BeginTxn, error) {
 	return c, nil
 }
 
-// begun returns how a transaction stands if this node knows that it was begun, else nil. A client
-// begins one again to hear what becomes of it: when the first message did not say it, or the
-// stream broke. The log need not have that.
+// begun returns the state of a transaction that this node knows has begun, or nil. A client repeats
+// the request to learn the outcome if the first message lacked it or the stream broke. Such a
+// repeat needs no log entry.
 func (b *Backend) begun(command *twophase.BeginTxn) *hawserv1.TransactResponse {
 	view, err := b.Machine.View()
 	if err != nil {
@@ -103,12 +104,12 @@ func (b *Backend) begun(command *twophase.BeginTxn) *hawserv1.TransactResponse {
 	defer closeView(view)
 	t, err := view.Txns().Begun(command)
 	if err != nil {
-		return nil // the log tells why
+		return nil // the caller falls back to the log, which reports the error
 	}
 	return &hawserv1.TransactResponse{Header: b.headerOf(view), Transaction: wire.TxnToProto(t)}
 }
 
-// begin begins a transaction at the leader, or learns that it was begun.
+// begin begins a transaction on the leader, or finds that it has already begun.
 func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, command *twophase.BeginTxn) (*hawserv1.TransactResponse, error) {
 	return route(ctx, b, leaderCall[*hawserv1.TransactResponse]{
 		request: r,
@@ -120,7 +121,7 @@ func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, comman
 			return &hawserv1.TransactResponse{Header: b.headerAfter(result), Transaction: wire.TxnToProto(*result.Txn)}, nil
 		},
 		stream: func(ctx context.Context, conn *grpc.ClientConn) (*hawserv1.TransactResponse, error) {
-			ctx, cancel := context.WithCancel(ctx) // the leader tells more than its beginning
+			ctx, cancel := context.WithCancel(ctx) // only the leader's first message is needed
 			defer cancel()
 			stream, err := hawserv1.NewTransactionsClient(conn).Transact(ctx, r)
 			if err != nil {
@@ -132,15 +133,15 @@ func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, comman
 	})
 }
 
-// streamDecision tells of a transaction, which has begun, until it is decided: of its beginning at
-// the moment tell, unless there is more to tell before.
-// Whoever has the first participant's events has those of the transaction.
+// streamDecision streams the state of a begun transaction until it is decided. It reports the
+// beginning at notifyAt, unless there is newer state by then. It subscribes to the first
+// participant, whose events include all events of the transaction.
 func (s *Service) streamDecision(
 	stream grpc.ServerStreamingServer[hawserv1.TransactResponse], command *twophase.BeginTxn, last *hawserv1.TransactResponse, notifyAt time.Time,
 ) (err error) {
 	sent := false
 	defer func() {
-		if err != nil && !sent { // whoever began it must not take it for never begun
+		if err != nil && !sent { // the initiator must not assume that it never began
 			err = &hawser.UnknownTxnError{ID: command.ID, Err: err}
 		}
 	}()
@@ -149,7 +150,7 @@ func (s *Service) streamDecision(
 	if err != nil {
 		return err
 	}
-	// A node that was told of the beginning by the leader may not have it yet.
+	// The leader may have reported the beginning before this node applied it.
 	begun := hawser.Revision(last.GetHeader().GetRevision())
 	waiting, cancel := withBudget(ctx, routeBudget)
 	defer cancel()
@@ -188,7 +189,7 @@ func (s *Service) streamDecision(
 		}
 		resp, err := b.transaction(view, command.ID)
 		closeView(view)
-		if errors.Is(err, hawser.ErrNotFound) { // over and removed before it was looked at
+		if errors.Is(err, hawser.ErrNotFound) { // finished and removed before this read
 			if changes.event.Kind != hawser.EventTxnAborted {
 				return &hawser.UnknownTxnError{ID: command.ID, Err: err}
 			}
@@ -209,8 +210,8 @@ func (s *Service) streamDecision(
 	}
 }
 
-// abortedBy describes a transaction by the event of its end, when nothing else is
-// left: one that is aborted at its deadline may be removed at once.
+// abortedBy builds a response from a transaction's abort event. A transaction that is aborted at
+// its deadline may be removed immediately, which leaves only the event.
 func abortedBy(last *hawserv1.TransactResponse, e hawser.Event) *hawserv1.TransactResponse {
 	resp := proto.CloneOf(last)
 	resp.Transaction.State, resp.Transaction.Reason = hawserv1.TransactionState(hawser.TxnAborted), e.Reason
@@ -226,8 +227,7 @@ func (b *Backend) transaction(view *fsm.View, id hawser.TxnID) (*hawserv1.Transa
 	return &hawserv1.TransactResponse{Header: b.headerOf(view), Transaction: wire.TxnToProto(t)}, nil
 }
 
-// Participate implements hawserv1.TransactionsServer. The node that is asked
-// serves it.
+// Participate implements hawserv1.TransactionsServer. It is served locally.
 func (s *Service) Participate(r *hawserv1.ParticipateRequest, stream grpc.ServerStreamingServer[hawserv1.ParticipateResponse]) error {
 	ctx := stream.Context()
 	agent, b, view, err := s.agentView(ctx, r.GetAgent(), nil)
@@ -283,7 +283,8 @@ func (b *Backend) work(view *fsm.View, agent hawser.AgentID) (*hawserv1.Particip
 	return resp, nil
 }
 
-// sameWork compares what two answers ask for. Votes of others are no news.
+// sameWork reports whether two responses ask the participant for the same work. It ignores the
+// votes of other participants.
 func sameWork(a, b *hawserv1.ParticipateResponse) bool {
 	if len(a.GetOpen()) != len(b.GetOpen()) || a.GetTurn().GetId().GetId() != b.GetTurn().GetId().GetId() || a.GetHead().GetNumber() != b.GetHead().GetNumber() {
 		return false

@@ -17,7 +17,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// heard is a stream whose caller leaves after the first message, and notes when that came.
+// heard is a stream whose caller disconnects after the first message. It records when that message
+// arrived.
 type heard struct {
 	sent[hawserv1.TransactResponse]
 
@@ -31,9 +32,9 @@ func (h *heard) Send(m *hawserv1.TransactResponse) error {
 	return h.sent.Send(m)
 }
 
-// Claim: an initiator hears that its transaction has begun within a moment of its call, however
-// long the beginning took, and at once if it has to decide: a client gives an attempt 500 ms.
-// Method: the shortest of some attempts, since the machine may be busy.
+// Claim: an initiator learns that its transaction has begun shortly after its call, however long
+// the beginning took, and immediately if it must decide. A client allows 500 ms per attempt.
+// Method: take the fastest of several attempts, because the machine may be busy.
 func TestTransact_RespondsInTime(t *testing.T) {
 	for name, prepared := range map[string]bool{"a slow beginning": false, "a decision to make": true} {
 		t.Run(name, func(t *testing.T) {

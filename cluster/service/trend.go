@@ -14,10 +14,11 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// trendTimeout bounds the question to the other nodes for their points.
+// trendTimeout limits the wait for the other nodes' data points.
 const trendTimeout = 3 * time.Second
 
-// Trend implements hawserv1.ClusterServer. A node that another node asks answers with its own points only.
+// Trend implements hawserv1.ClusterServer. A call from another node returns only this node's own
+// points.
 func (s *Service) Trend(ctx context.Context, r *hawserv1.TrendRequest) (*hawserv1.TrendResponse, error) {
 	b, err := s.ready()
 	if err != nil {

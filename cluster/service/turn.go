@@ -14,18 +14,19 @@ import (
 )
 
 const (
-	// maxPartGap is the most time between two parts of a save that the node causes: 4 MiB/s.
+	// maxPartGap is the longest delay that the node adds between two parts of a save. It
+	// corresponds to 4 MiB/s.
 	maxPartGap = 31 * time.Millisecond
-	// bufferedParts is twice what buffers hold between a client and the leader. The client sees no
-	// movement while the leader takes these.
+	// bufferedParts is twice the number of parts that the buffers between a client and the leader
+	// can hold. The client sees no progress while the leader drains them.
 	bufferedParts = 200
 )
 
-// uploadScheduler lets the parts of all saves into the log one at a time while short commands are being
-// committed, with a rest after each part. A short command then finds at most one part before it,
-// and finds processors and disk idle for half of the time.
+// uploadScheduler admits the parts of all saves to the log one at a time, with a pause after each,
+// while short commands are being committed. A short command then waits behind at most one part, and
+// finds the CPU and disk idle half of the time.
 type uploadScheduler struct {
-	// free holds the end of the last rest, while nobody has the turn. Capacity 1.
+	// free holds the end time of the last pause while no part is being staged. Its capacity is 1.
 	free chan time.Time
 }
 
@@ -35,8 +36,8 @@ func newUploadScheduler() *uploadScheduler {
 	return t
 }
 
-// take waits for the turn of a part. At latest, or when ctx ends, the part goes without it.
-// The caller calls staged when the part is through.
+// take waits until a part may be staged, but not beyond latest or the end of ctx. The caller must
+// call staged when the part is done.
 func (t *uploadScheduler) take(ctx context.Context, p *flowcontrol.Pacer, latest time.Time) (staged func()) {
 	if !p.IsBusy() {
 		return func() {}
@@ -47,14 +48,14 @@ func (t *uploadScheduler) take(ctx context.Context, p *flowcontrol.Pacer, latest
 	case <-ctx.Done():
 		return func() {}
 	case rested := <-t.free:
-		_ = async.Sleep(ctx, time.Until(rested)) // cut short at latest
+		_ = async.Sleep(ctx, time.Until(rested)) // ends early at latest
 	}
 	began := time.Now()
 	return func() { t.free <- time.Now().Add(p.Rest(time.Since(began))) }
 }
 
-// gapFor returns how long a save of size bytes may wait between two parts, so that its caller does
-// not give up. Waiting takes at most half of the time until a deadline.
+// gapFor returns the maximum delay between two parts of a save of size bytes, chosen so that the
+// caller does not time out. The delays total at most half of the time until the deadline.
 func gapFor(ctx context.Context, size uint64) time.Duration {
 	timeout, ok := wire.PatienceOf(ctx)
 	if !ok {

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// slowLog takes a while for each command, and any number of them at a time.
+// slowLog delays each command, and handles any number of commands concurrently.
 type slowLog time.Duration
 
 func (l slowLog) Submit(context.Context, fsm.Command) (fsm.Result, error) {
@@ -29,8 +29,9 @@ func (l slowLog) Submit(context.Context, fsm.Command) (fsm.Result, error) {
 	return fsm.Result{}, nil
 }
 
-// Claim: beside short commands the parts of all saves go one at a time with rests, but no save waits
-// longer than its gap. On an idle node four go at a time. Method: saves of 8 parts in virtual time.
+// Claim: while short commands are running, the parts of all saves are staged one at a time with
+// pauses, but no save waits longer than its gap. An idle node stages four at a time. Method: saves
+// of 8 parts in virtual time.
 func TestStager_TakesTurns(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
@@ -73,7 +74,7 @@ func TestStager_TakesTurns(t *testing.T) {
 	}
 }
 
-// Claim: a save is slowed only as far as its caller waits.
+// Claim: a save is delayed only as far as its caller's timeout allows.
 func TestGapFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		said := func(timeout time.Duration) context.Context {
@@ -98,7 +99,7 @@ func TestGapFor(t *testing.T) {
 	})
 }
 
-// Claim: a save that the machine could not stage beside those under way is refused before its first part.
+// Claim: a save that exceeds the remaining staging capacity is rejected before its first part.
 func TestSaveParts_RejectedWithoutCapacity(t *testing.T) {
 	s, _ := start(t)
 	state := noise(3*record.PartSize, 1)
@@ -109,14 +110,14 @@ func TestSaveParts_RejectedWithoutCapacity(t *testing.T) {
 		t.Errorf("%v after %d messages", err, stream.read)
 	}
 	staging.Release("", 1)
-	for _, name := range []string{"a", "b"} { // the first gives its room back
+	for _, name := range []string{"a", "b"} { // the first save releases its capacity
 		if _, err := saveParts(t, s, inParts(name, state, 0)); err != nil {
 			t.Error(err)
 		}
 	}
 }
 
-// slowly is a stream that takes maxReservationTime for each message but the first.
+// slowly is a stream that takes maxReservationTime for each message after the first.
 type slowly struct{ *received }
 
 func (s slowly) Recv() (*hawserv1.SavePartsRequest, error) {
@@ -126,7 +127,8 @@ func (s slowly) Recv() (*hawserv1.SavePartsRequest, error) {
 	return s.received.Recv()
 }
 
-// Claim: a slow save does not keep others out for long, is saved all the same, and gives its room back once.
+// Claim: a slow save does not block others for long, still succeeds, and releases its capacity
+// exactly once.
 func TestSaveParts_SlowSaveReleasesCapacity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := start(t)

@@ -15,8 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Undelete implements hawserv1.StateServer. An agent that is back stays, so a repetition is
-// harmless and needs no id.
+// Undelete implements hawserv1.StateServer. It is idempotent, so it needs no request ID.
 func (s *Service) Undelete(ctx context.Context, r *hawserv1.UndeleteRequest) (*hawserv1.UndeleteResponse, error) {
 	agent, err := wire.AgentFromProto(r.GetAgent())
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// FinishUpgrade implements hawserv1.ClusterServer. The level never falls, so a repetition is harmless.
+// FinishUpgrade implements hawserv1.ClusterServer. The feature level never decreases, so retries
+// are safe.
 func (s *Service) FinishUpgrade(ctx context.Context, r *hawserv1.FinishUpgradeRequest) (*hawserv1.FinishUpgradeResponse, error) {
 	b, err := s.ready()
 	if err != nil {

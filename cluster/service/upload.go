@@ -11,25 +11,26 @@ import (
 )
 
 const (
-	// maxUploads bounds the saves in parts that a node works on at a time, in a megabyte or two
-	// each, and 8 MiB more while it unpacks or for a delta. As many again may have slow senders.
+	// maxUploads limits a node's concurrent multi-part saves. Each uses one or two megabytes, plus
+	// 8 MiB for decompression or a delta. Slow senders have the same number of additional slots.
 	maxUploads = 16
-	// A sender is slow once it has fallen maxSenderLag behind a rate of fastSenderRate bytes a second. Being ahead
-	// of that rate earns no credit.
+	// A sender is slow once it has fallen maxSenderLag behind fastSenderRate bytes per second.
+	// Being ahead of that rate earns no credit.
 	maxSenderLag   = 2 * time.Second
 	fastSenderRate = 1 << 20
 )
 
-// uploadSlot is the place of a save in parts. A slow sender moves to a place for slow senders, so that
-// it keeps no fast sender out. If those places are taken, its stream is ended, and the client retries.
-// The methods are for one goroutine.
+// uploadSlot is the slot of a multi-part save. A slow sender moves to a slot for slow senders, so
+// that it does not block fast ones. If those slots are full, its stream is ended and the client
+// retries. An uploadSlot is not safe for concurrent use.
 type uploadSlot struct {
 	s    *Service
 	from partsSender
-	// release gives up the place.
+	// release frees the slot.
 	release func()
 	isSlow  bool
-	// left is how long the sender may still keep the node waiting before it is slow.
+	// left is the remaining time that the sender may keep the node waiting before it counts as
+	// slow.
 	left time.Duration
 }
 
@@ -38,7 +39,7 @@ type partsSender interface {
 	Recv() (*hawserv1.SavePartsRequest, error)
 }
 
-// admit finds a place for a save in parts, or refuses it at once. The caller calls close.
+// admit acquires a slot for a multi-part save, or fails immediately. The caller must call close.
 func (s *Service) admit(from partsSender) (*uploadSlot, error) {
 	release, err := acquireSlot(s.uploads, "save in parts")
 	if err != nil {
@@ -66,7 +67,7 @@ func (u *uploadSlot) next() (*hawserv1.SavePartsRequest, error) {
 	return m, err
 }
 
-// moveToSlow takes a place for slow senders, or ends the stream.
+// moveToSlow moves the save to a slot for slow senders, or ends the stream if none is free.
 func (u *uploadSlot) moveToSlow() error {
 	release, err := acquireSlot(u.s.slowUploads, "slow save in parts")
 	if err != nil {

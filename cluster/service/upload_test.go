@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// uploading counts the places that saves in parts have.
+// uploading returns the number of upload slots in use.
 func uploading(s *Service) int { return len(s.uploads) + len(s.slowUploads) }
 
 // steadySender sends a part each time that its stream moves.
@@ -26,15 +26,16 @@ type steadySender struct {
 
 func (s steadySender) Recv() (*hawserv1.SavePartsRequest, error) { return s.part, s.move() }
 
-// Claim: slow and stalled senders keep no fast sender out for more than a few seconds. The first 16
-// slow senders go on, and further ones are ended. Fast senders keep their places.
+// Claim: slow and stalled senders block a fast sender for at most a few seconds. The first 16 slow
+// senders continue, and further ones are ended. Fast senders keep their slots.
 func TestUpload_SlowSendersReleaseSlots(t *testing.T) {
 	part := partMessage(make([]byte, record.PartSize))
 	for name, slow := range map[string]time.Duration{"slow": time.Second, "stalled": time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
 			s := New(nil)
 			var senders sync.WaitGroup
-			// wave fills all places with senders of 100 parts, and returns how many of them are refused later.
+			// wave fills all slots with senders of 100 parts, and returns how many of them are
+			// rejected later.
 			wave := func(after time.Duration) (refused int) {
 				ended := make(chan error, maxUploads)
 				for range maxUploads {

@@ -19,9 +19,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// saveCommand checks everything about r that needs neither state nor content
-// and returns the command that it makes, whose content says what it is and has
-// no data yet, with the id.
+// saveCommand performs the checks of r that need neither state nor content, and returns its command
+// and request ID. The command's content has metadata but no data yet.
 func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, error) {
 	var none hawser.RequestID
 	agent, err := wire.AgentFromProto(r.GetAgent())
@@ -62,7 +61,7 @@ func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, erro
 	return command, id, setContentHeader(command, r)
 }
 
-// badSave returns what is wrong with the small fields of r, or "".
+// badSave describes the first invalid metadata field of r, or returns "".
 func badSave(r *hawserv1.SaveRequest) string {
 	for _, f := range []struct {
 		name, value string
@@ -88,7 +87,7 @@ func badSave(r *hawserv1.SaveRequest) string {
 	return ""
 }
 
-// badLabels returns what is wrong with labels, or "".
+// badLabels describes why labels are invalid, or returns "".
 func badLabels(labels map[string]string) string {
 	if n := len(labels); n > hawser.MaxLabels {
 		return fmt.Sprintf("has %d labels, at most %d are allowed", n, hawser.MaxLabels)
@@ -107,8 +106,8 @@ func badLabels(labels map[string]string) string {
 	return ""
 }
 
-// setContentHeader takes over what r's payload says of itself: whether it is a keyframe
-// or a delta, to which base, its encoding and size, and that of the state.
+// setContentHeader copies the payload's metadata from r to command: keyframe or delta, the base,
+// the encoding, the content size and the state size.
 func setContentHeader(command *history.Save, r *hawserv1.SaveRequest) error {
 	payload := r.GetPayload()
 	isDelta := payload.GetBase() != nil
@@ -147,13 +146,13 @@ func requestOf(id hawser.RequestID, attempt uint32) history.Request {
 	return history.Request{Nonce: id.Nonce, Generation: uint64(id.Generation), Seen: id.Seen, Attempt: attempt}
 }
 
-// invalid makes the error of a request that no node would take. A cause that is
-// given with %w gives its text only.
+// invalid returns the error for a request that every node would reject. An error formatted with %w
+// contributes only its text.
 func invalid(op string, key fmt.Stringer, format string, args ...any) error {
 	return &hawser.Error{Code: hawser.CodeInvalid, Op: op, Key: key.String(), Msg: fmt.Errorf(format, args...).Error()}
 }
 
-// tooLarge is invalid for a request that has too much of something.
+// tooLarge is like invalid, for a request that exceeds a size limit.
 func tooLarge(op string, key fmt.Stringer, format string, args ...any) error {
 	return &hawser.Error{Code: hawser.CodeTooLarge, Op: op, Key: key.String(), Msg: fmt.Sprintf(format, args...)}
 }
@@ -176,7 +175,7 @@ func checkReason(op string, key fmt.Stringer, reason string, required bool) erro
 	return nil
 }
 
-// badText returns what is wrong with a short text, or "".
+// badText describes why a short text is invalid, or returns "".
 func badText(s string, limit int) string {
 	if len(s) > limit {
 		return fmt.Sprintf("is longer than %d bytes", limit)
@@ -192,8 +191,8 @@ func badText(s string, limit int) string {
 	return ""
 }
 
-// deadlineOf returns a deadline on the cluster's clock, in unix nanoseconds, and
-// what is wrong with it, "" for nothing.
+// deadlineOf converts a deadline in cluster time to Unix nanoseconds. why describes an invalid
+// deadline, and is "" otherwise.
 func deadlineOf(m *timestamppb.Timestamp) (deadline int64, why string) {
 	switch deadline = wire.TimeFromProto(m); {
 	case m == nil:
@@ -204,8 +203,8 @@ func deadlineOf(m *timestamppb.Timestamp) (deadline int64, why string) {
 	return deadline, ""
 }
 
-// enum returns a value of the protocol as ours; one that no byte can hold is
-// zero, which nothing accepts.
+// enum converts a protobuf enum value. A value that does not fit in a byte becomes zero, which is
+// never valid.
 func enum[T ~uint8, P ~int32](value P) T {
 	if value < 0 || value > math.MaxUint8 {
 		return 0

@@ -17,17 +17,17 @@ import (
 )
 
 const (
-	// maxVerifying bounds the verifications under way: one holds two states.
+	// maxVerifying limits concurrent verifications. Each holds two states in memory.
 	maxVerifying = 1
-	// readRate is how many bytes a second are read by what reads everything, so
-	// that it leaves disk and processor to the calls of agents.
+	// readRate limits full scans, in bytes per second, so that they leave disk and CPU capacity for
+	// agents' calls.
 	readRate = 64 << 20
-	// maxBad is how many versions of one agent are named.
+	// maxBad is the maximum number of bad versions reported per agent.
 	maxBad = 1000
 )
 
-// Verify implements hawserv1.StateServer. It is about the contents that this
-// node has; each agent is looked at as it is when its turn comes.
+// Verify implements hawserv1.StateServer. It verifies this node's copy of the data. Each agent is
+// read as of the time when it is verified.
 func (s *Service) Verify(r *hawserv1.VerifyRequest, stream grpc.ServerStreamingServer[hawserv1.VerifyResponse]) error {
 	namespace, prefix, err := scopeOf(r.GetNamespace(), r.GetPrefix())
 	if err != nil {
@@ -70,10 +70,10 @@ type verification struct {
 	lastSent time.Time
 }
 
-// progressInterval is how long the caller hears nothing while one agent is verified.
+// progressInterval is the interval between progress messages while one agent is being verified.
 const progressInterval = time.Second
 
-// sendProgress tells the caller that the work goes on, if it has heard nothing for a while.
+// sendProgress sends an empty message if none was sent for progressInterval.
 func (v *verification) sendProgress() error {
 	if time.Since(v.lastSent) < progressInterval {
 		return nil
@@ -122,7 +122,7 @@ func (v *verification) page(namespace, prefix, after string) ([]hawser.AgentID, 
 	return ids, err
 }
 
-// agent verifies one agent and reports it, unless it is gone.
+// agent verifies one agent and sends its report, unless the agent was deleted.
 func (v *verification) agent(id hawser.AgentID) error {
 	report := &hawserv1.VerifyResponse{Header: v.b.nodeHeader(), Agent: wire.AgentToProto(id)}
 	for from, more := uint64(1), true; more; more = from != 0 {
@@ -143,8 +143,7 @@ func (v *verification) agent(id hawser.AgentID) error {
 	return v.send(report)
 }
 
-// marked adds the versions that were found bad before, which are not rebuilt
-// again.
+// marked adds the versions that are already marked bad to report. They are not rebuilt again.
 func (v *verification) marked(id hawser.AgentID, report *hawserv1.VerifyResponse) error {
 	view, err := v.b.Machine.View()
 	if err != nil {
@@ -170,8 +169,8 @@ func (v *verification) marked(id hawser.AgentID, report *hawserv1.VerifyResponse
 	return nil
 }
 
-// numbers verifies some versions of an agent, on a view that is not held any
-// longer than that, and returns the number to go on from, 0 for the end.
+// numbers verifies a batch of an agent's versions, and holds a view only for that batch. It returns
+// the next version number to verify, or 0 at the end.
 func (v *verification) numbers(id hawser.AgentID, from uint64, report *hawserv1.VerifyResponse) (next uint64, err error) {
 	view, err := v.b.Machine.View()
 	if err != nil {

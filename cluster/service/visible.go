@@ -11,11 +11,12 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// A caller who may read only some agents gets lists of those. A list is narrowed before it is cut into pages,
-// because a page token holds a name, and a short page would tell how many agents are hidden.
+// A caller that may read only some agents sees only those agents in lists. Lists are filtered
+// before pagination, because a page token contains a name, and a short page would reveal how many
+// agents are hidden.
 
-// mergeLists returns the first items of all parts together, in the order of their names: those of at most limit
-// names. find returns the same for one part.
+// mergeLists merges the items of all prefixes in parts, sorted by name, and returns the items of
+// the first limit names. find returns those items for one prefix.
 func mergeLists[T any](parts []string, limit int, find func(part string) ([]T, error), name func(T) string) ([]T, error) {
 	if len(parts) == 1 {
 		return find(parts[0])
@@ -40,14 +41,14 @@ func mergeLists[T any](parts []string, limit int, find func(part string) ([]T, e
 	return all, nil
 }
 
-// visibleAgents is [fsm.View.Agents] for several parts.
+// visibleAgents is [fsm.View.Agents] for several prefixes.
 func visibleAgents(view *fsm.View, namespace string, parts []string, after string, limit int) ([]hawser.Agent, error) {
 	return mergeLists(parts, limit, func(part string) ([]hawser.Agent, error) { return view.Agents(namespace, part, after, limit) }, agentName)
 }
 
 func agentName(a hawser.Agent) string { return a.ID.Name }
 
-// visibleWaiting is [fsm.View.Waiting] for several parts.
+// visibleWaiting is [fsm.View.Waiting] for several prefixes.
 func visibleWaiting(view *fsm.View, namespace string, parts []string, after string, limit int) (all []hawser.Waiting, last string, err error) {
 	for _, part := range parts {
 		found, end, err := view.Waiting(namespace, part, after, limit)
@@ -65,7 +66,8 @@ func visibleWaiting(view *fsm.View, namespace string, parts []string, after stri
 	return slices.DeleteFunc(all, func(w hawser.Waiting) bool { return last != "" && w.Agent.Name > last }), last, nil
 }
 
-// filterPage returns the first limit items after a name that are visible, of a list that cannot be read by prefix.
+// filterPage returns the first limit visible items after a name, for a list that cannot be read by
+// prefix.
 func filterPage[T any](after string, limit int, find func(after string) ([]T, error), name func(T) string, isVisible func(T) bool) (items []T, err error) {
 	for {
 		found, err := find(after)

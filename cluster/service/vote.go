@@ -18,10 +18,10 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// voteFromSave returns the vote that a save is, nil when it is one.
+// voteFromSave returns the vote that a save request stages, or nil for a plain save.
 func voteFromSave(command *history.Save, m *hawserv1.StagedVote) (*twophase.VoteTxn, error) {
 	if m == nil {
-		return nil, nil //nolint:nilnil // nil says that it is a save, as documented
+		return nil, nil //nolint:nilnil // nil means a plain save, as documented
 	}
 	id := hawser.TxnID{Namespace: command.Agent.Namespace, ID: m.GetTxn()}
 	if err := id.Check(); err != nil {
@@ -41,11 +41,10 @@ func voteFromSave(command *history.Save, m *hawserv1.StagedVote) (*twophase.Vote
 	}, nil
 }
 
-// stageVote runs a vote with a state at this node. The state is rebuilt
-// first: once it is committed it is too late to find out that its hash is
-// wrong.
+// stageVote submits a vote that carries a state. It rebuilds the state first, because a wrong hash
+// must be detected before the transaction commits.
 func (b *Backend) stageVote(ctx context.Context, vote *twophase.VoteTxn) (*hawserv1.SaveResponse, error) {
-	if vote.State.Content.Parts == 0 { // else that was done as they came
+	if vote.State.Content.Parts == 0 { // a multi-part state was verified on arrival
 		if err := b.rebuildVote(ctx, vote.State); err != nil {
 			return nil, err
 		}
@@ -57,9 +56,9 @@ func (b *Backend) stageVote(ctx context.Context, vote *twophase.VoteTxn) (*hawse
 	return &hawserv1.SaveResponse{Header: b.headerAfter(result), Repeated: result.Repeated, Chain: wire.ChainToProto(result.Chain)}, nil
 }
 
-// rebuildVote compares what a delta makes of its base with its hash. A keyframe
-// was unpacked and hashed on the way in. A base that is not there, or is another
-// one, is refused here: it may be there by the time the machine looks.
+// rebuildVote applies a delta to its base and checks the hash of the result. A keyframe was already
+// verified on arrival. A missing or different base is rejected here, because it might exist by the
+// time the state machine checks, and the delta would then go unverified.
 func (b *Backend) rebuildVote(ctx context.Context, state *history.Save) error {
 	if state.Base == nil {
 		return nil
@@ -87,7 +86,7 @@ func (b *Backend) rebuildVote(ctx context.Context, state *history.Save) error {
 	})
 }
 
-// voted reports whether a vote was taken before its parts came again.
+// voted returns the response for a vote that an earlier attempt already recorded, or nil.
 func (b *Backend) voted(ctx context.Context, vote *twophase.VoteTxn) (*hawserv1.SaveResponse, error) {
 	if err := b.linearizable(ctx); err != nil {
 		return nil, err
@@ -133,7 +132,7 @@ func (s *Service) Acknowledge(ctx context.Context, r *hawserv1.AcknowledgeReques
 	})
 }
 
-// txnParticipant returns the transaction and the agent of a call.
+// txnParticipant parses the transaction ID and the agent of a call.
 func txnParticipant(m *hawserv1.TransactionID, a *hawserv1.Agent) (hawser.TxnID, hawser.AgentID, error) {
 	id, err := wire.TxnIDFromProto(m)
 	if err != nil {
@@ -143,8 +142,8 @@ func txnParticipant(m *hawserv1.TransactionID, a *hawserv1.Agent) (hawser.TxnID,
 	return id, agent, err
 }
 
-// executeTxn takes a command about a transaction to the leader. All of them are
-// recognised when they come again.
+// executeTxn routes a transaction command to the leader. The state machine deduplicates all such
+// commands.
 func executeTxn[T proto.Message](
 	ctx context.Context, s *Service, r proto.Message, op string, id hawser.TxnID, c fsm.Command, answer func(*hawserv1.Header, *hawserv1.Transaction) T,
 ) (T, error) {

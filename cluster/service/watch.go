@@ -17,11 +17,10 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// bookmarkInterval is how often a watch that has nothing to tell says how far it
-// is.
+// bookmarkInterval is the interval at which an idle watch sends its cursor.
 const bookmarkInterval = 10 * time.Second
 
-// Watch implements hawserv1.WatchServer. The node that is asked serves it.
+// Watch implements hawserv1.WatchServer. It is served locally.
 func (s *Service) Watch(r *hawserv1.WatchRequest, stream grpc.ServerStreamingServer[hawserv1.WatchResponse]) error {
 	ctx := stream.Context()
 	filter, err := filterOf(r)
@@ -51,14 +50,14 @@ func (s *Service) Watch(r *hawserv1.WatchRequest, stream grpc.ServerStreamingSer
 		return err
 	}
 	defer sub.Close()
-	// The first message says from where it watches.
+	// The first message carries the starting cursor.
 	if err := stream.Send(&hawserv1.WatchResponse{Header: b.header(info, info.Revision), Cursor: cursor.String()}); err != nil {
 		return wire.FromStatus(err)
 	}
 	return s.deliver(stream, sub, cursor.Generation)
 }
 
-// deliver sends what happens until the watcher has enough or is too slow.
+// deliver sends events until the watcher disconnects or falls too far behind.
 func (s *Service) deliver(
 	stream grpc.ServerStreamingServer[hawserv1.WatchResponse], sub *watch.Subscription, generation hawser.Generation,
 ) error {
@@ -96,7 +95,7 @@ func (s *Service) deliver(
 	}
 }
 
-// nextEvents waits for events, or for the time of a bookmark.
+// nextEvents waits until there are events or a bookmark is due.
 func (s *Service) nextEvents(ctx context.Context, sub *watch.Subscription, contact *leaderCheck) ([]hawser.Event, hawser.Revision, error) {
 	for quiet := time.Duration(0); ; quiet += leaderCheckInterval {
 		events, upTo, err := waitEvents(ctx, sub, leaderCheckInterval)
@@ -113,7 +112,7 @@ func (s *Service) nextEvents(ctx context.Context, sub *watch.Subscription, conta
 	}
 }
 
-// waitEvents waits for events for a while.
+// waitEvents waits up to timeout for events.
 func waitEvents(ctx context.Context, sub *watch.Subscription, timeout time.Duration) ([]hawser.Event, hawser.Revision, error) {
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -127,7 +126,8 @@ func waitEvents(ctx context.Context, sub *watch.Subscription, timeout time.Durat
 	return events, upTo, err
 }
 
-// waitForCursor waits until this node has what a cursor of another node may have seen.
+// waitForCursor waits until this node has caught up with a cursor, which may come from another
+// node.
 func (b *Backend) waitForCursor(ctx context.Context, cursor hawser.Cursor) error {
 	info := b.Machine.Info()
 	if cursor.Generation == info.Generation && cursor.Revision <= info.Revision {

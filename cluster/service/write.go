@@ -45,7 +45,7 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 	})
 }
 
-// save runs command at this node, or the vote that it belongs to.
+// save submits command on this node, or its vote if vote is not nil.
 func (b *Backend) save(ctx context.Context, command *history.Save, vote *twophase.VoteTxn) (*hawserv1.SaveResponse, error) {
 	if vote != nil {
 		return b.stageVote(ctx, vote)
@@ -86,8 +86,8 @@ func (s *Service) Delete(ctx context.Context, r *hawserv1.DeleteRequest) (*hawse
 	})
 }
 
-// submit runs c at this node, which believes that it leads, and folds the
-// machine's refusal into the error.
+// submit proposes c on this node, which believes that it is the leader. It returns a rejection by
+// the state machine as the error.
 func (b *Backend) submit(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := b.Access.Submit(ctx, c); err != nil {
 		return fsm.Result{}, err
