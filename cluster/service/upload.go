@@ -4,11 +4,113 @@
 package service
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"math"
+	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+
+	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
+
+// SaveParts implements hawserv1.StateServer. The leader executes the save only after all parts have
+// arrived, so any error before the end of the stream means that it was not executed. A follower
+// relays the stream and never retries, because only the client has the parts.
+func (s *Service) SaveParts(stream grpc.ClientStreamingServer[hawserv1.SavePartsRequest, hawserv1.SaveResponse]) error {
+	b, err := s.open()
+	if err != nil {
+		return err
+	}
+	sender, err := s.admit(stream)
+	if err != nil {
+		return err
+	}
+	defer sender.close()
+	first, err := sender.next()
+	if err != nil {
+		return recvError(err)
+	}
+	command, id, err := saveCommand(first.GetSave())
+	if err == nil {
+		err = checkHeader(command, first.GetSave().GetPayload())
+	}
+	if err != nil {
+		return err
+	}
+	vote, err := voteFromSave(command, first.GetSave().GetVote())
+	if err != nil {
+		return err
+	}
+	resp, err := b.saveParts(stream.Context(), incomingSave{first: first, command: command, vote: vote, id: id, next: sender.next})
+	if err != nil {
+		return err
+	}
+	return stream.SendAndClose(resp)
+}
+
+// checkHeader validates the payload header of a multi-part save.
+func checkHeader(command *history.Save, p *hawserv1.Payload) error {
+	switch {
+	case len(p.GetData()) > 0 || p.GetCrc32C() != 0:
+		return invalid("save", command.Agent, "a payload in parts has no data of its own, and its checksum comes at the end")
+	case p.GetParts() > record.MaxParts:
+		return invalid("save", command.Agent, "the payload has %d parts, at most %d are possible", p.GetParts(), record.MaxParts)
+	}
+	return nil
+}
+
+// incomingSave is a multi-part save that is being received.
+type incomingSave struct {
+	first   *hawserv1.SavePartsRequest
+	command *history.Save
+	// vote is the vote that command belongs to, or nil for a plain save.
+	vote *twophase.VoteTxn
+	id   hawser.RequestID
+	// next returns the next message after first.
+	next func() (*hawserv1.SavePartsRequest, error)
+}
+
+// saveParts runs a multi-part save on this node, or relays it to the leader.
+func (b *Backend) saveParts(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
+	conn, err := b.toLeader(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case conn == nil:
+		return b.assemble(ctx, in)
+	}
+	ctx, stop := b.withLeaderChange(ctx) // ends the stream to the leader
+	defer stop()
+	if timeout, ok := wire.PatienceOf(ctx); ok {
+		ctx = wire.WithPatience(ctx, timeout)
+	}
+	out, err := hawserv1.NewStateClient(conn).SaveParts(ctx)
+	if err != nil {
+		return nil, relayError(err)
+	}
+	r := relay(out, in.first, in.next, func(m *hawserv1.SavePartsRequest) bool { return m.GetEnd() != nil })
+	switch {
+	case r.in != nil:
+		return nil, recvError(r.in)
+	case r.out == nil:
+		return answeredBy(b.Self, r.resp), nil
+	case r.ended && (!wire.Detailed(r.out) || errors.Is(wire.FromStatus(r.out), hawser.ErrOutcomeUnknown)):
+		return nil, unknownOutcome(in.id)(wire.FromStatus(r.out))
+	default:
+		return nil, relayError(r.out)
+	}
+}
 
 const (
 	// maxUploads limits a node's concurrent multi-part saves. Each uses one or two megabytes, plus
@@ -79,4 +181,202 @@ func (u *uploadSlot) moveToSlow() error {
 	u.release()
 	u.release, u.isSlow = release, true
 	return nil
+}
+
+// maxReservationTime limits how long a save reserves staging capacity for its announced parts. It
+// is twice the time that the largest state needs at the leader's slowest pace. Without it, a few
+// slow senders could block others for hours.
+const maxReservationTime = 2 * time.Minute
+
+// assemble handles a multi-part save on the leader. It verifies and stages the parts as they
+// arrive, and then submits the save.
+func (b *Backend) assemble(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
+	if resp, err := b.precheckSave(ctx, in); resp != nil || err != nil {
+		return resp, err
+	}
+	// Reserve capacity first. Saves that together exceed the staging limit would all fail near the
+	// end. The length is known in advance only for uncompressed content.
+	if c := in.command.Content; c.Encoding == record.Raw && c.Size <= hawser.MaxStateSize {
+		if !b.staging.Take("", int(c.Size)) {
+			return nil, &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Msg: "the cluster takes as many large states as it can; repeat it after a while"}
+		}
+		release := sync.OnceFunc(func() { b.staging.Release("", int(c.Size)) })
+		defer release()
+		defer time.AfterFunc(maxReservationTime, release).Stop()
+	}
+	upload := uploadID(in.command)
+	content, err := newCollector(in.command, in.first.GetSave().GetPayload().GetParts())
+	content.vote = in.vote != nil
+	if err != nil {
+		return nil, err
+	}
+	defer content.close()
+	if err := b.stageAll(ctx, in, upload, content); err != nil {
+		if errors.Is(err, hawser.ErrInvalid) {
+			b.discardUpload(ctx, upload) // the staged parts can never match this request
+		}
+		return nil, notExecutedError(err)
+	}
+	if in.command.Content.Parts > 0 {
+		in.command.Content.Upload = upload
+	}
+	return b.saveStaged(ctx, in)
+}
+
+// stageAll reads the stream to its end, and returns when all parts are staged and the content is
+// verified. Single-part content is stored inline instead of being staged.
+func (b *Backend) stageAll(ctx context.Context, in incomingSave, upload [16]byte, content *collector) error {
+	gap := gapFor(ctx, in.command.Content.Size)
+	if in.vote != nil {
+		gap = 0 // do not delay a vote: its transaction has a deadline and holds locks
+	}
+	st := newStager(ctx, b, upload, in.command.Request.Attempt > 0, gap)
+	defer st.close()
+	for {
+		m, err := in.next()
+		if err != nil {
+			return recvError(err)
+		}
+		switch {
+		case m.GetEnd() != nil:
+			if err := content.finish(ctx, b, m.GetEnd()); err != nil {
+				return err
+			}
+			return st.wait()
+		case m.GetSave() != nil:
+			return invalid("save", in.command.Agent, "a second save in one stream")
+		}
+		ready, err := content.take(m.GetPart())
+		if err != nil {
+			return err
+		}
+		for _, part := range ready {
+			if err := st.put(part); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// saveStaged submits a save whose parts are staged.
+func (b *Backend) saveStaged(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
+	resp, err := b.save(ctx, in.command, in.vote)
+	code := hawser.CodeOf(err)
+	switch {
+	case err == nil:
+		return resp, nil
+	case code == hawser.CodeOutcomeUnknown:
+		return nil, unknownOutcome(in.id)(err)
+	case in.command.Content.Parts > 0 && lostParts(err):
+		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "save", Msg: "its parts were given up meanwhile; send them again", Err: err}
+	case in.command.Content.Parts > 0 && code.Retry() == hawser.RetryNever && ctx.Err() == nil:
+		b.discardUpload(ctx, in.command.Content.Upload)
+	}
+	return nil, notExecutedError(err)
+}
+
+// lostParts reports whether err means that staged parts are missing, because they expired or a
+// rejected attempt discarded them.
+func lostParts(err error) bool {
+	e, ok := errors.AsType[*hawser.Error](err)
+	return ok && e.Code == hawser.CodeInvalid && e.Op == "upload"
+}
+
+// discardUpload drops the staged parts of a rejected save. It is best effort: otherwise the parts
+// use staging capacity until they expire.
+func (b *Backend) discardUpload(ctx context.Context, upload [16]byte) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	_, _ = b.submit(ctx, &history.ExpireUploads{Uploads: [][16]byte{upload}, Before: math.MaxInt64})
+}
+
+// uploadID returns the ID under which a save's parts are staged. The ID is the same for every
+// attempt, but differs when the request is resent with the whole state after its delta was
+// rejected.
+func uploadID(command *history.Save) [16]byte {
+	b := append([]byte("upload"), command.Request.Nonce[:]...)
+	b = append(b, byte(command.Content.Kind), byte(command.Content.Encoding))
+	b = binary.BigEndian.AppendUint64(b, command.Content.Size)
+	b = append(b, command.SHA256[:]...)
+	b = append(b, command.Agent.String()...)
+	sum := sha256.Sum256(b)
+	return [16]byte(sum[:])
+}
+
+// precheckSave answers a save before its parts are read, if an earlier attempt executed it or it
+// would be rejected now. Otherwise it returns nil, nil.
+func (b *Backend) precheckSave(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
+	if in.vote != nil {
+		return b.voted(ctx, in.vote)
+	}
+	command := in.command
+	if err := b.linearizable(ctx); err != nil {
+		return nil, err
+	}
+	view, err := b.Machine.View()
+	if err != nil {
+		return nil, err
+	}
+	defer closeView(view)
+	outcome, err := view.Outcome(command.Agent, hawser.RequestSave, command.Request, command.Expect)
+	switch {
+	case err != nil:
+		return nil, err
+	case outcome.State == history.OutcomeDone && (outcome.Version.SHA256 != command.SHA256 || !bytes.Equal(outcome.Moved, command.Moved())):
+		return nil, &hawser.Error{Code: hawser.CodeRequestMismatch, Op: "save", Key: command.Agent.String(), Msg: "the request id saved another state, or consumed or sent other messages"}
+	case outcome.State == history.OutcomeDone:
+		return b.repeatedSaveResponse(view, outcome)
+	case outcome.State == history.OutcomeExpired && command.Request.Attempt > 0:
+		return nil, &hawser.Error{Code: hawser.CodeRequestExpired, Op: "save", Key: command.Agent.String(), Msg: "restore the head, then decide"}
+	}
+	return nil, checkPreconditions(view, command, in.id)
+}
+
+// repeatedSaveResponse returns the response for a save that an earlier attempt executed.
+func (b *Backend) repeatedSaveResponse(view *fsm.View, outcome history.Outcome) (*hawserv1.SaveResponse, error) {
+	resp := &hawserv1.SaveResponse{
+		Header: b.header(view.Info(), outcome.Revision), Version: wire.VersionToProto(outcome.Version), Repeated: true,
+	}
+	_, path, err := view.Path(outcome.Version.Agent, outcome.Number)
+	switch hawser.CodeOf(err) { //nolint:exhaustive // the codes for a saved version that is no longer readable
+	case hawser.CodeOK:
+		resp.Chain = wire.ChainToProto(path.Chain)
+	case hawser.CodeNotFound, hawser.CodeVersionGone, hawser.CodeCorrupt:
+	default:
+		return nil, err
+	}
+	return resp, nil
+}
+
+// checkPreconditions returns the error with which the state machine would reject the save in view,
+// or nil if it finds none.
+func checkPreconditions(view *fsm.View, command *history.Save, id hawser.RequestID) error {
+	agent, err := view.Agent(command.Agent)
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		return err
+	}
+	var head hawser.Version
+	if agent.Version != nil {
+		head = *agent.Version
+	}
+	switch base := command.Base; {
+	case id.Expect != nil && *id.Expect != head.Number:
+		return &hawser.ConflictError{Agent: command.Agent, Expected: id.Expect, Head: head}
+	case base != nil && (base.Number != head.Number || base.SHA256 != head.SHA256 || head.State != hawser.VersionLive):
+		return &hawser.Error{
+			Code: hawser.CodeKeyframeNeeded, Op: "save", Key: command.Agent.String(), Msg: "the head is not what the delta starts from; save the whole state",
+		}
+	}
+	return nil
+}
+
+// isPartStaged reports whether the part is already staged with the same data.
+func (b *Backend) isPartStaged(upload [16]byte, index uint32, data []byte) bool {
+	view, err := b.Machine.View()
+	if err != nil {
+		return false
+	}
+	defer closeView(view)
+	there, err := view.Part(upload, index)
+	return err == nil && bytes.Equal(there, data)
 }

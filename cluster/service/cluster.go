@@ -9,10 +9,13 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/cluster/monitor"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/async"
 )
 
@@ -180,4 +183,84 @@ func change[T proto.Message](
 		},
 		unknown: outcomeUnknown("change of members", node, "look at the members before repeating it"),
 	})
+}
+
+// Compact implements hawserv1.ClusterServer. It compacts only the node that receives the call.
+func (s *Service) Compact(ctx context.Context, _ *hawserv1.CompactRequest) (*hawserv1.CompactResponse, error) {
+	b, err := s.ready()
+	if err != nil {
+		return nil, err
+	}
+	disk, err := b.Compact(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &hawserv1.CompactResponse{
+		Header:      b.nodeHeader(),
+		EngineBytes: uint64(disk.Engine), LogBytes: uint64(disk.Log), LogAppendedBytes: uint64(disk.LogAppended),
+	}, nil
+}
+
+// FinishUpgrade implements hawserv1.ClusterServer. The feature level never decreases, so retries
+// are safe.
+func (s *Service) FinishUpgrade(ctx context.Context, r *hawserv1.FinishUpgradeRequest) (*hawserv1.FinishUpgradeResponse, error) {
+	b, err := s.ready()
+	if err != nil {
+		return nil, err
+	}
+	return route(ctx, b, leaderCall[*hawserv1.FinishUpgradeResponse]{
+		request: r,
+		local: func(ctx context.Context, _ uint32) (*hawserv1.FinishUpgradeResponse, error) {
+			if err := b.CheckUpgraded(); err != nil {
+				return nil, err
+			}
+			if _, err := b.submit(ctx, &fsm.RaiseLevel{Level: fsm.MaxLevel}); err != nil {
+				return nil, err
+			}
+			b.auditChange(ctx, r, nil)
+			return &hawserv1.FinishUpgradeResponse{Header: b.nodeHeader(), FeatureLevel: fsm.MaxLevel}, nil
+		},
+		unknown: outcomeUnknown("finish upgrade", "", harmless),
+	})
+}
+
+// trendTimeout limits the wait for the other nodes' data points.
+const trendTimeout = 3 * time.Second
+
+// Trend implements hawserv1.ClusterServer. A call from another node returns only this node's own
+// points.
+func (s *Service) Trend(ctx context.Context, r *hawserv1.TrendRequest) (*hawserv1.TrendResponse, error) {
+	b, err := s.ready()
+	if err != nil {
+		return nil, err
+	}
+	resp := &hawserv1.TrendResponse{Header: b.nodeHeader(), Step: durationpb.New(monitor.Step), Points: b.Trend()}
+	if isForwarded(ctx) {
+		return resp, nil
+	}
+	var others []string
+	for _, m := range b.Describe().GetMembers() {
+		switch {
+		case m.GetId() == b.Self:
+		case m.GetLiveness() == hawserv1.Liveness_LIVENESS_ALIVE:
+			others = append(others, m.GetId())
+		default:
+			resp.Missing = append(resp.Missing, m.GetId())
+		}
+	}
+	responses := async.PollAll(ctx, trendTimeout, others, func(ctx context.Context, node string) (*hawserv1.TrendResponse, error) {
+		conn, err := b.Conn(node)
+		if err != nil {
+			return nil, err
+		}
+		return hawserv1.NewClusterClient(conn).Trend(ctx, r)
+	})
+	for _, node := range others {
+		if responses[node] == nil {
+			resp.Missing = append(resp.Missing, node)
+		}
+		resp.Points = append(resp.Points, responses[node].GetPoints()...)
+	}
+	resp.Points = monitor.Merge(resp.GetPoints())
+	return resp, nil
 }

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -20,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -307,4 +309,25 @@ func fromLeader(err error) error {
 func pause(ctx context.Context) error {
 	async.Sleep(ctx, retryInterval/2+rand.N(retryInterval))
 	return ctx.Err()
+}
+
+// maxForward limits one forwarded attempt, however busy the leader is. If the leader has died,
+// routeBudget must leave time to try the next one.
+const maxForward = 2 * time.Second
+
+// leaderTimeouts adapts the forwarding timeout to the leader's response times. It resets when the
+// leader changes.
+type leaderTimeouts struct {
+	mu      sync.Mutex
+	id      string
+	timeout *flowcontrol.Patience
+}
+
+func (l *leaderTimeouts) timeoutFor(id string) *flowcontrol.Patience {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.timeout == nil || l.id != id {
+		l.id, l.timeout = id, new(flowcontrol.Patience)
+	}
+	return l.timeout
 }

@@ -16,8 +16,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -289,5 +291,13 @@ func TestForward_NamesTheNodeThatAnswered(t *testing.T) {
 	}
 	if h := saved.GetHeader(); h.GetNode() != b.Self || h.GetLeader() != b.Leader().ID || h.GetLeader() == b.Self {
 		t.Errorf("the answer is from %q and says that %q leads; %q gave it, and %q leads", h.GetNode(), h.GetLeader(), b.Self, b.Leader().ID)
+	}
+}
+
+// Claim: a call that an older leader does not know is refused at once, and is not retried.
+func TestFromLeader_UnknownMethod(t *testing.T) {
+	err := fromLeader(status.Error(codes.Unimplemented, "unknown method ObserveMetrics"))
+	if retry, mayHaveRun := mayRetry(err); retry || mayHaveRun || !errors.Is(err, hawser.ErrUnimplemented) {
+		t.Errorf("%v: retried %t, may have run %t", err, retry, mayHaveRun)
 	}
 }

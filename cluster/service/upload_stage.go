@@ -1,0 +1,243 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+)
+
+// collector receives and verifies the parts of one content. It verifies a keyframe in constant
+// memory, and buffers a delta, which is short.
+type collector struct {
+	command *history.Save
+	// vote is set if a delta must also be applied and the result hashed.
+	vote bool
+	// announced is the number of parts that the sender announced, or 0 if unknown.
+	announced uint32
+	verifier  *record.Verifier // of a keyframe
+	delta     []byte
+	parts     uint32
+	last      int // length of the newest part
+	// first holds the first part until a second one arrives, because single-part content is stored
+	// inline and not staged.
+	first []byte
+}
+
+func newCollector(command *history.Save, announced uint32) (*collector, error) {
+	c := &collector{command: command, announced: announced}
+	if command.Base != nil {
+		return c, nil
+	}
+	verifier, err := record.NewVerifier(command.Content, hawser.MaxStateSize)
+	c.verifier = verifier
+	return c, payloadError(command, err)
+}
+
+// close releases the collector's resources. It may be called at any time.
+func (c *collector) close() {
+	if c.verifier != nil {
+		c.verifier.Close()
+	}
+}
+
+// take accepts the next part and returns the parts that are ready to be staged.
+func (c *collector) take(part []byte) (ready [][]byte, err error) {
+	switch {
+	case len(part) == 0 || len(part) > record.PartSize:
+		return nil, invalid("save", c.command.Agent, "a part of %d bytes, 1 to %d are possible", len(part), record.PartSize)
+	case c.parts > 0 && c.last < record.PartSize:
+		return nil, invalid("save", c.command.Agent, "a part of %d bytes before another one", c.last)
+	case c.parts == record.MaxParts || c.announced > 0 && c.parts == c.announced:
+		return nil, invalid("save", c.command.Agent, "more than %d parts", c.parts)
+	}
+	c.parts, c.last = c.parts+1, len(part)
+	if c.verifier == nil {
+		if uint64(len(c.delta)+len(part)) > c.command.Content.Size {
+			return nil, invalid("save", c.command.Agent, "a delta of more bytes than the %d declared", c.command.Content.Size)
+		}
+		c.delta = append(c.delta, part...)
+	} else if _, err := c.verifier.Write(part); err != nil {
+		return nil, payloadError(c.command, err)
+	}
+	switch c.parts {
+	case 1:
+		c.first = part
+		return nil, nil
+	case 2:
+		ready = append(ready, c.first)
+		c.first = nil
+	}
+	return append(ready, part), nil
+}
+
+// finish verifies the complete content and stores it in the command, inline if it has at most one
+// part.
+func (c *collector) finish(ctx context.Context, b *Backend, end *hawserv1.PartsEnd) error {
+	if end.GetParts() != c.parts || c.announced > 0 && c.announced != c.parts {
+		return invalid("save", c.command.Agent, "%d parts came, of %d", c.parts, max(end.GetParts(), c.announced))
+	}
+	content := &c.command.Content
+	content.CRC32C = end.GetCrc32C()
+	if c.verifier != nil {
+		if err := c.verifier.Finish(content.CRC32C, c.command.SHA256); err != nil {
+			return payloadError(c.command, err)
+		}
+	} else {
+		content.Data = c.delta
+		if err := b.checkDelta(c.command); err != nil {
+			return err
+		}
+		if c.vote {
+			if err := b.rebuildVote(ctx, c.command); err != nil {
+				return err
+			}
+		}
+	}
+	if c.parts > 1 {
+		content.Parts, content.Data = c.parts, nil
+	} else {
+		content.Data = c.first
+	}
+	return nil
+}
+
+// maxStaging is the maximum number of parts of one content in flight to the log. It is enough to
+// keep the log busy while the next parts arrive.
+const maxStaging = 4
+
+// stager stages the parts of one content, a few at a time. put, wait and close must be called from
+// one goroutine.
+type stager struct {
+	b      *Backend
+	upload [16]byte
+	// isRetry is set if an earlier attempt may have staged some parts.
+	isRetry bool
+	next    uint32
+	// gap is the maximum wait for the scheduler, measured from last, when the previous part was
+	// submitted.
+	gap  time.Duration
+	last time.Time
+	// ctx is canceled with the first failure as its cause.
+	ctx     context.Context //nolint:containedctx // used by the goroutines, which close joins
+	fail    context.CancelCauseFunc
+	slots   chan struct{}
+	running sync.WaitGroup
+}
+
+func newStager(ctx context.Context, b *Backend, upload [16]byte, again bool, gap time.Duration) *stager {
+	ctx, fail := context.WithCancelCause(ctx)
+	return &stager{b: b, upload: upload, isRetry: again, gap: gap, last: time.Now(), ctx: ctx, fail: fail, slots: make(chan struct{}, maxStaging)}
+}
+
+// put stages the next part, after waiting for a slot and for the scheduler. It retains part until
+// wait or close returns. It returns the error of an earlier part, if any.
+func (s *stager) put(part []byte) error {
+	select {
+	case s.slots <- struct{}{}:
+	case <-s.ctx.Done():
+		return context.Cause(s.ctx)
+	}
+	staged := s.b.scheduler.take(s.ctx, &s.b.Machine.Disk().Pacer, s.last.Add(s.gap))
+	index := s.next
+	s.next, s.last = s.next+1, time.Now()
+	s.running.Go(func() {
+		defer func() { <-s.slots }()
+		defer staged()
+		if s.isRetry && s.b.isPartStaged(s.upload, index, part) {
+			return
+		}
+		if err := s.b.stage(s.ctx, &history.Part{Upload: s.upload, Index: index, CRC32C: record.Checksum(part), Data: part}); err != nil {
+			s.fail(err)
+		}
+	})
+	return nil
+}
+
+// wait returns when all parts are staged or one has failed.
+func (s *stager) wait() error {
+	s.running.Wait()
+	return context.Cause(s.ctx)
+}
+
+// close cancels the parts in flight and waits for their goroutines.
+func (s *stager) close() {
+	s.fail(context.Canceled)
+	s.running.Wait()
+}
+
+// stage stages one part. It retries, so that one transient failure does not waste the whole upload.
+func (b *Backend) stage(ctx context.Context, part *history.Part) error {
+	_, err := b.submitWithRetry(ctx, part)
+	if errors.Is(err, hawser.ErrRequestMismatch) {
+		// ErrRequestMismatch would mean something else to the sender of the save.
+		return &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Msg: "a part is not what an earlier attempt of the same request sent", Err: err}
+	}
+	return err
+}
+
+const (
+	// maxPartGap is the longest delay that the node adds between two parts of a save. It
+	// corresponds to 4 MiB/s.
+	maxPartGap = 31 * time.Millisecond
+	// bufferedParts is twice the number of parts that the buffers between a client and the leader
+	// can hold. The client sees no progress while the leader drains them.
+	bufferedParts = 200
+)
+
+// uploadScheduler admits the parts of all saves to the log one at a time, with a pause after each,
+// while short commands are being committed. A short command then waits behind at most one part, and
+// finds the CPU and disk idle half of the time.
+type uploadScheduler struct {
+	// free holds the end time of the last pause while no part is being staged. Its capacity is 1.
+	free chan time.Time
+}
+
+func newUploadScheduler() *uploadScheduler {
+	t := &uploadScheduler{free: make(chan time.Time, 1)}
+	t.free <- time.Time{}
+	return t
+}
+
+// take waits until a part may be staged, but not beyond latest or the end of ctx. The caller must
+// call staged when the part is done.
+func (t *uploadScheduler) take(ctx context.Context, p *flowcontrol.Pacer, latest time.Time) (staged func()) {
+	if !p.IsBusy() {
+		return func() {}
+	}
+	ctx, cancel := context.WithDeadline(ctx, latest)
+	defer cancel()
+	select {
+	case <-ctx.Done():
+		return func() {}
+	case rested := <-t.free:
+		_ = async.Sleep(ctx, time.Until(rested)) // ends early at latest
+	}
+	began := time.Now()
+	return func() { t.free <- time.Now().Add(p.Rest(time.Since(began))) }
+}
+
+// gapFor returns the maximum delay between two parts of a save of size bytes, chosen so that the
+// caller does not time out. The delays total at most half of the time until the deadline.
+func gapFor(ctx context.Context, size uint64) time.Duration {
+	timeout, ok := wire.PatienceOf(ctx)
+	if !ok {
+		timeout = wire.Hurried
+	}
+	gap := min(maxPartGap, timeout/bufferedParts)
+	if deadline, ok := ctx.Deadline(); ok {
+		gap = min(gap, time.Until(deadline)/2/time.Duration(size/record.PartSize+1))
+	}
+	return gap
+}
