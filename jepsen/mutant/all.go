@@ -27,7 +27,7 @@ func All() []Mutant {
 		{
 			Name: "least-revision-ignored", Defect: "a stale read does not wait for the revision that it asks for",
 			By:   []string{"revisions follow real time"},
-			File: "cluster/service/read.go", Change: []string{"err = b.atLeast(waiting, hawser.Revision(o.GetMinRevision()))", "err = b.atLeast(waiting, 0)"},
+			File: "cluster/service/read.go", Change: []string{"err = b.waitForRevision(waiting, hawser.Revision(o.GetMinRevision()))", "err = b.waitForRevision(waiting, 0)"},
 			Faults: []string{"slow-links", "one-way-one", "starve-one"},
 		},
 		{
@@ -260,7 +260,7 @@ func All() []Mutant {
 		{
 			Name: "save-denied", Defect: "a save is told now and then that there is no such agent",
 			By:     []string{"versions"},
-			File:   "cluster/service/write.go",
+			File:   "cluster/service/save.go",
 			Change: []string{"func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.SaveResponse, error) {\n", "func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.SaveResponse, error) {\n\tif n := r.GetRequest().GetNonce(); len(n) > 0 && n[0]%5 == 0 && len(r.GetAgent().GetName()) > 9 && r.GetAgent().GetName()[:9] == \"register/\" {\n\t\treturn nil, hawser.ErrNotFound\n\t}\n"},
 		},
 		{
