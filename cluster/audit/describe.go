@@ -13,11 +13,11 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// maxText is the longest text of a note but names, which have their own limits.
+// maxText is the maximum length of a text in a note. Names have their own limits.
 const maxText = 512
 
-// Of returns the note of a command, nil if the trail does not record it. The context says who
-// asked for it; a job of the leader has no caller.
+// Of returns the audit note for a command, or nil if the command is not audited. The caller is
+// taken from ctx. A leader job has no caller.
 func Of(ctx context.Context, c fsm.Command) *audit.Note {
 	noted, ok := c.(audit.Noted)
 	if !ok {
@@ -32,7 +32,7 @@ func Of(ctx context.Context, c fsm.Command) *audit.Note {
 	return n
 }
 
-// sign writes down who makes the call of a context.
+// setCaller copies the caller in ctx to n.
 func sign(ctx context.Context, n *audit.Note) {
 	who := auth.From(ctx)
 	n.Identity, n.Address = clip(who.Identity), clip(who.Address)
@@ -43,7 +43,7 @@ func sign(ctx context.Context, n *audit.Note) {
 	n.Detail = clip(n.Detail)
 }
 
-// clip bounds a text that comes from elsewhere.
+// clip truncates untrusted text to maxText and makes it valid UTF-8.
 func clip(s string) string {
 	if len(s) <= maxText && utf8.ValidString(s) {
 		return s

@@ -20,64 +20,65 @@ import (
 )
 
 const (
-	// maxFacts is how many facts wait at most.
+	// maxFacts is the maximum number of queued facts.
 	maxFacts = 256
-	// maxKinds is how many kinds of refusals and reads are told apart until they are sent.
+	// maxKinds is the maximum number of distinct kinds of denial and read between flushes.
 	maxKinds = 64
-	// firstPause and lastPause are the times from one look at what was gathered to the next.
+	// minFlushInterval and maxFlushInterval bound the time between flushes.
 	firstPause = time.Second
 	lastPause  = time.Minute
-	// sendTime bounds one attempt to send.
+	// sendTimeout limits one attempt to send.
 	sendTime = 5 * time.Second
 )
 
 // Config configures a [Gatherer]. All fields are required.
 type Config struct {
-	// Node is the node's own id.
+	// Node is this node's ID.
 	Node string
-	// Send takes notes to the leader.
+	// Send delivers a record to the leader.
 	Send func(ctx context.Context, r *audit.Record) error
-	// Settings returns what the trail is to keep, as this node knows it.
+	// Settings returns this node's view of the audit settings.
 	Settings func() (audit.Settings, error)
 	Logger   *slog.Logger
 }
 
-// kind is what makes calls alike.
+// callKey groups calls that are counted together.
 type kind struct {
 	identity, proof, address, instance, action string
 	subject                                    hawser.AgentID
 	code                                       hawser.Code
 }
 
-// Gatherer notes refusals and reads of one node. Safe for concurrent use.
+// Gatherer aggregates one node's denials and reads for the audit log. It is safe for concurrent
+// use.
 type Gatherer struct {
 	cfg   Config
 	tasks async.Group
-	// reads is whether reads are noted.
+	// reads is set if reads are audited.
 	reads atomic.Bool
 
 	mu sync.Mutex
-	// counts has maxKinds entries at most, order their keys as they came. Others are only
-	// counted in more. Guarded by mu.
+	// counts has at most maxKinds entries, and order lists their keys in order of arrival. more
+	// counts all other calls. They are guarded by mu.
 	counts map[kind]uint64
 	order  []kind
 	more   uint64
-	// facts are to be sent, maxFacts at most: the oldest are dropped. Guarded by mu.
+	// facts queues at most maxFacts facts, and drops the oldest. It is guarded by mu.
 	facts []audit.Fact
 }
 
-// Start returns a Gatherer. Close ends it.
+// Start starts a Gatherer. The caller must call Close.
 func Start(cfg Config) *Gatherer {
 	g := &Gatherer{cfg: cfg, counts: map[kind]uint64{}}
 	g.tasks.Go(g.run)
 	return g
 }
 
-// Close joins what Start has begun. What was not sent is lost.
+// Close stops the Gatherer and waits for its goroutine. Unsent data is lost.
 func (g *Gatherer) Close() { g.tasks.Close() }
 
-// run sends what was gathered: facts every second, and notes after a pause that doubles while there are
-// some each time.
+// run sends facts every second, and notes at an interval that doubles while every flush has notes
+// to send.
 func (g *Gatherer) run(ctx context.Context) {
 	facts, notes := time.NewTicker(firstPause), time.NewTimer(firstPause)
 	defer facts.Stop()
@@ -100,7 +101,7 @@ func (g *Gatherer) run(ctx context.Context) {
 	}
 }
 
-// Tell has the history of the cluster keep what this node has seen. It waits for nobody.
+// Tell queues an event that this node observed for the cluster's history. It does not block.
 func (g *Gatherer) Tell(f audit.Fact) {
 	f.Reason = clip(f.Reason)
 	g.mu.Lock()
@@ -112,7 +113,7 @@ func (g *Gatherer) queueLocked(facts []audit.Fact) {
 	g.facts = facts[max(len(facts)-maxFacts, 0):]
 }
 
-// sendFacts sends the facts that wait. They wait on if there is no leader.
+// sendFacts sends the queued facts, and requeues them if that fails.
 func (g *Gatherer) sendFacts(ctx context.Context) {
 	g.mu.Lock()
 	facts := g.facts
@@ -131,7 +132,7 @@ func (g *Gatherer) sendFacts(ctx context.Context) {
 	}
 }
 
-// flush sends what there is, and reports whether there was something.
+// flush sends the aggregated notes, and reports whether there were any.
 func (g *Gatherer) flush(ctx context.Context) bool {
 	order, counts, more := g.take()
 	if len(order) == 0 {
@@ -182,7 +183,8 @@ func (g *Gatherer) add(k kind, n uint64) {
 	g.counts[k] += n
 }
 
-// Ended counts a call that was refused, or a read. req is its first request. A nil Gatherer counts nothing.
+// Ended counts a finished call if it was denied or is an audited read. req is its first request. A
+// nil Gatherer counts nothing.
 func (g *Gatherer) Ended(ctx context.Context, method string, req any, err error) {
 	if g != nil && (isDenied(err) || g.notes(method)) {
 		n := &audit.Note{}
@@ -191,13 +193,13 @@ func (g *Gatherer) Ended(ctx context.Context, method string, req any, err error)
 	}
 }
 
-// notes reports whether a call is noted that is not refused: exports of archives always, restores
-// if reads are.
+// isAudited reports whether a call is audited even if it is allowed. Exports always are, and
+// restores are if reads are audited.
 func (g *Gatherer) notes(method string) bool {
 	return method == hawserv1.Archive_Export_FullMethodName || method == hawserv1.State_Restore_FullMethodName && g.reads.Load()
 }
 
-// isDenied reports whether a call was refused because of who made it.
+// isDenied reports whether err is an authentication or authorization failure.
 func isDenied(err error) bool {
 	if err == nil {
 		return false
@@ -206,8 +208,7 @@ func isDenied(err error) bool {
 	return code == hawser.CodeUnauthenticated || code == hawser.CodePermissionDenied
 }
 
-// subjectOf returns what a request is about, as far as it says so in the usual way: an agent, a cut or a
-// lock, or the beginning of their names.
+// subjectOf returns the agent, cut, lock or prefix that a request names in one of the usual fields.
 func subjectOf(req any) hawser.AgentID {
 	switch r := req.(type) {
 	case interface{ GetAgent() *hawserv1.Agent }:

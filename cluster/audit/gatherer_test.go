@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// book takes what a Gatherer sends.
+// book records what a Gatherer sends.
 type book struct {
 	sync.Mutex
 
@@ -40,8 +40,9 @@ func (b *book) send(_ context.Context, r *audit.Record) error {
 	return nil
 }
 
-// Claim: a stranger who is refused 100 times a second for an hour, from ever new addresses, causes
-// 65 notes a minute at most, which count every call, also over a time without a leader.
+// Claim: an unauthenticated caller that is rejected 100 times per second for an hour, from changing
+// addresses, causes at most 65 notes per minute. The notes count every call, even across a period
+// without a leader.
 func TestGatherer_BoundsWhatIsRefused(t *testing.T) {
 	testutil.Medium(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -72,7 +73,7 @@ func TestGatherer_BoundsWhatIsRefused(t *testing.T) {
 	})
 }
 
-// Claim: where reads are noted, a restore is noted, whether it succeeds or fails.
+// Claim: if reads are audited, a restore is recorded whether it succeeds or fails.
 func TestGatherer_NotesARestore(t *testing.T) {
 	g := &Gatherer{counts: map[kind]uint64{}} // nothing is sent
 	g.reads.Store(true)

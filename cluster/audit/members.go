@@ -12,8 +12,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/audit"
 )
 
-// OfMembers returns the note of a change of nodes, nil for another request. err is why it
-// failed, nil before it begins.
+// OfMembers returns the audit note for an administrative request that is not a command, such as a
+// membership change, or nil for any other request. err is the request's failure, or nil if it has
+// not failed.
 func OfMembers(ctx context.Context, request any, err error) *audit.Note {
 	n := &audit.Note{Code: hawser.CodeOf(err), Aside: err != nil}
 	switch r := request.(type) {

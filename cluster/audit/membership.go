@@ -14,11 +14,11 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// lookEvery is how often the leader looks whether the nodes of the cluster have changed.
+// membersInterval is the interval at which the leader checks for membership changes.
 const lookEvery = time.Second
 
-// TellMembers returns the [leader.Job] that tells the history of the cluster which nodes belong to it. The
-// machine finds out what has changed, also since the leader before.
+// TellMembers returns the [leader.Job] that records the current members in the cluster's history.
+// The state machine computes the changes, including those since the previous leader.
 func TellMembers(members func() []audit.Member, level func() uint32) leader.Job {
 	return func(ctx context.Context, t leader.Term) {
 		var told []audit.Member

@@ -16,14 +16,14 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 )
 
-// Sentence tells people what happened, with the evidence. Members are the ids of the present nodes,
-// by which it tells a node from another one of its name.
+// Sentence describes a history event for users, with its evidence. members are the IDs of the
+// current nodes, which it uses to distinguish nodes with the same name.
 func Sentence(m *audit.Moment, members ...string) string {
 	node := roster(members).name
 	if m.Kind.IsOfAgent() {
 		return ofAgent(m)
 	}
-	switch m.Kind { //nolint:exhaustive // the others are of agents, or of a later version
+	switch m.Kind { //nolint:exhaustive // the others concern agents, or come from a later version
 	case hawser.MomentLeaderElected:
 		return elected(m, node)
 	case hawser.MomentNodeStarted:
@@ -50,11 +50,11 @@ func Sentence(m *audit.Moment, members ...string) string {
 	return fmt.Sprintf("%s, of which this node knows no more", m.Kind)
 }
 
-// roster has the ids of the present members.
+// memberIDs holds the IDs of the current members.
 type roster []string
 
-// name returns the name of a node, which people know. It adds or takes the id if a member has the
-// same name.
+// name returns the display name of a node. If another member has the same name, it uses the ID
+// instead or in addition.
 func (r roster) name(id string) string {
 	name := membership.NodeName(id)
 	switch {
@@ -68,12 +68,12 @@ func (r roster) name(id string) string {
 	return "the old " + name + " (" + id + ")"
 }
 
-// elected tells who leads in whose place, and why. The reason names the leader before, as the election
-// has judged it.
+// describeElection describes which node replaced which leader, and why. The reason may start with
+// the ID of the previous leader, as the failure detector reported it.
 func elected(m *audit.Moment, node func(id string) string) string {
 	now, before := node(m.Node), node(m.Other)
 	if now == before && m.Node != m.Other {
-		now, before = m.Node, m.Other // only their ids tell them apart
+		now, before = m.Node, m.Other // only their IDs distinguish them
 	}
 	switch reason, judged := strings.CutPrefix(m.Reason, "leader "+m.Other+": "); {
 	case m.Other == "":
@@ -93,7 +93,7 @@ func ofAgent(m *audit.Moment) string {
 		agent = m.Agent.String()
 	}
 	who := cmp.Or(m.Instance, "somebody")
-	switch m.Kind { //nolint:exhaustive // the others are of nodes
+	switch m.Kind { //nolint:exhaustive // the others concern nodes
 	case hawser.MomentClaimLost:
 		why := m.Reason
 		if why == claim.ReasonExpired {
@@ -134,7 +134,8 @@ func ofAgent(m *audit.Moment) string {
 	return fmt.Sprintf("%s cannot use version %d: %s", agent, m.Number, m.Reason)
 }
 
-// decided tells what somebody or something that supervises an agent has decided. The reason begins with that.
+// describeDecision describes a decision by an agent's supervisor or operator. reason starts with
+// the kind of decision.
 func decided(agent, reason string) string {
 	if why, is := strings.CutPrefix(reason, "quarantine"); is {
 		return agent + " was put in quarantine" + why
@@ -154,7 +155,7 @@ func condition(m *audit.Moment, node func(id string) string) string {
 	return node(m.Node) + ": " + words
 }
 
-// after says how long what has ended took.
+// after formats the duration of a state that has ended.
 func after(m *audit.Moment) string {
 	if m.Since == 0 {
 		return ""
@@ -162,7 +163,7 @@ func after(m *audit.Moment) string {
 	return ", after " + short(m.Time-m.Since)
 }
 
-// short is a time in nanoseconds for people.
+// formatDuration rounds and formats a duration in nanoseconds.
 func short(ns int64) string {
 	d := max(time.Duration(ns), 0)
 	if d < 10*time.Second {

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/audit"
 )
 
-// Claim: sentences call nodes by their names, and say in plain words who leads in whose place and why, what was
-// wrong for how long, and what was decided about an agent.
+// Claim: sentences refer to nodes by name, and plainly describe leader changes with their reasons,
+// problems with their durations, and decisions about agents.
 func TestSentence(t *testing.T) {
 	t.Parallel()
 	const n1, n2 = "n1-8b704aa9", "n2-00c0ffee"
@@ -41,7 +41,8 @@ func TestSentence(t *testing.T) {
 	}
 }
 
-// Claim: a node that was replaced is told from the one that has its name now, also while both are members.
+// Claim: a replaced node is distinguished from the new node with the same name, even while both are
+// members.
 func TestSentence_Namesakes(t *testing.T) {
 	t.Parallel()
 	const n1, old, fresh = "n1-8b704aa9", "n3-00000001", "n3-00000002"

@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// unknownAddress stands for a caller whose address cannot be found out.
+// unknownAddress is recorded for a caller whose address cannot be determined.
 const unknownAddress = "unknown"
 
 type instanceKey struct{}
@@ -34,7 +34,7 @@ var recorded = map[string]bool{
 	hawserv1.Archive_Export_FullMethodName: true, hawserv1.Archive_Import_FullMethodName: true,
 }
 
-// SourceFor returns a context that says who asks for a command, if the command can have a note.
+// SourceFor returns a context that carries the caller's details, if the command can have a note.
 func SourceFor(ctx context.Context, c fsm.Command) context.Context {
 	if _, isNoted := c.(audit.Noted); !isNoted || ctx.Value(instanceKey{}) != nil {
 		return ctx
@@ -42,8 +42,8 @@ func SourceFor(ctx context.Context, c fsm.Command) context.Context {
 	return withSource(ctx)
 }
 
-// Source returns a context that says who makes a call, if the trail records that call. Of saves it
-// records only those by force. req is nil for a stream.
+// Source returns a context that carries the caller's details, if the call is audited. A save is
+// audited only if it is forced. req is nil for a stream.
 func Source(ctx context.Context, method string, req any) context.Context {
 	if save, ok := req.(*hawserv1.SaveRequest); ok {
 		if !save.GetForce() {
@@ -55,8 +55,8 @@ func Source(ctx context.Context, method string, req any) context.Context {
 	return withSource(ctx)
 }
 
-// withSource returns a context that says who calls, and names the instance to the node that the
-// call is handed on to. The guard of access hands on the rest.
+// withSource returns a context that carries the caller's details, and propagates the instance name
+// if the call is forwarded. Package authz propagates the other details.
 func withSource(ctx context.Context) context.Context {
 	instance := wire.Instance(ctx)
 	who := auth.From(ctx)

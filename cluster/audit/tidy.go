@@ -13,10 +13,10 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// tidyEvery is how often the leader looks for entries that are too old.
+// expiryInterval is the interval at which the leader checks for expired entries.
 const tidyEvery = time.Minute
 
-// Tidy is the [leader.Job] that has entries removed at their age, also when no new ones come.
+// Tidy is the [leader.Job] that removes expired entries, even if no new ones are written.
 func Tidy(ctx context.Context, t leader.Term) {
 	async.Every(ctx, tidyEvery, func() {
 		stale, err := isStale(t)

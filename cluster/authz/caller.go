@@ -17,20 +17,22 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// caller is who makes a call, and how it was judged. Once the handler runs it does not change.
+// caller holds the identity of a call and the inputs of its authorization. It does not change once
+// the handler runs.
 type caller struct {
 	auth.Caller
-	// authorization are the headers that came, for the leader, which looks at them itself.
+	// authorization holds the received headers. They are forwarded to the leader, which verifies
+	// them itself.
 	authorization []string
 	hash          auth.Hash
-	// isDirect says that the call came to this node, and not to another one that hands it on.
+	// isDirect is set if the client called this node directly, and not through a forwarding node.
 	isDirect bool
-	// fault says what is wrong with the headers, empty for nothing. If isUnsure, the cluster may know the
-	// token, and could not be asked.
+	// fault describes a problem with the headers, or is empty. isUnsure is set if the token is
+	// unknown locally and the cluster could not be asked.
 	fault    string
 	isUnsure bool
 
-	// row and request are what was judged last, by the rules of policy.
+	// row and request describe the call's first request, which was checked against policy.
 	row     *Row
 	request any
 	policy  *policy
@@ -38,16 +40,16 @@ type caller struct {
 
 type callerKey struct{}
 
-// callerOf returns who makes a call, nil for another node's own.
+// callerOf returns the caller of a call, or nil for a node's internal call.
 func callerOf(ctx context.Context) *caller {
 	c, _ := ctx.Value(callerKey{}).(*caller)
 	return c
 }
 
-// inProcess is the network of connections that begin in this process.
+// inProcess is the network name of in-process connections.
 const inProcess = "bufconn"
 
-// identify finds out who calls. behalf says that whoever is at the other end may speak for others.
+// identify authenticates the caller. behalf is set if the remote end may act on behalf of others.
 func (g *Guard) identify(ctx context.Context, behalf bool) context.Context {
 	c := &caller{isDirect: !behalf}
 	from, ok := peer.FromContext(ctx)
@@ -68,8 +70,9 @@ func (g *Guard) identify(ctx context.Context, behalf bool) context.Context {
 	return context.WithValue(auth.With(ctx, c.Caller), callerKey{}, c)
 }
 
-// again returns the context of a call in a stream of the same caller, who is found out once for all
-// calls. It returns false if the context is of no such stream, or the proof no longer counts.
+// reuseCaller returns the context for a call that is multiplexed on a stream, reusing the stream's
+// authenticated caller. It returns false if ctx belongs to no such stream, or the credentials are
+// no longer valid.
 func (g *Guard) again(ctx context.Context) (context.Context, bool) {
 	c := callerOf(ctx)
 	if c == nil || c.fault != "" {
@@ -83,14 +86,14 @@ func (g *Guard) again(ctx context.Context) (context.Context, bool) {
 	return context.WithValue(ctx, callerKey{}, &caller{Caller: c.Caller, authorization: c.authorization, hash: c.hash, isDirect: c.isDirect}), true
 }
 
-// named takes over the identity of a certificate.
+// setCertificateIdentity sets the identity from a client certificate, unless it is empty.
 func (c *caller) named(identity string) {
 	if identity != "" {
 		c.Identity, c.Proof = identity, auth.Certificate
 	}
 }
 
-// readToken takes over the identity of a token, which counts more than a certificate.
+// readToken sets the identity from a token, which takes precedence over a certificate.
 func (g *Guard) readToken(ctx context.Context, c *caller) {
 	if len(c.authorization) == 0 {
 		return
@@ -118,7 +121,8 @@ func (g *Guard) readToken(ctx context.Context, c *caller) {
 	}
 }
 
-// certified returns the identity of a verified client certificate, empty for none.
+// certificateIdentity returns the identity of a verified client certificate, or "" if there is
+// none.
 func certified(info credentials.AuthInfo) string {
 	secure, ok := info.(credentials.TLSInfo)
 	if !ok || len(secure.State.VerifiedChains) == 0 {
@@ -139,8 +143,8 @@ func hostOf(addr net.Addr) string {
 	return host
 }
 
-// Identify returns a context that says who makes a call. At the port of other nodes, fromPeer,
-// their own calls have no caller.
+// Identify returns a context that carries the caller's identity. fromPeer is set on the peer port,
+// where a node's internal calls have no caller.
 func (g *Guard) Identify(ctx context.Context, method string, fromPeer bool) context.Context {
 	if fromPeer {
 		if _, handedOn := wire.BehalfOf(ctx); !handedOn || !strings.HasPrefix(method, ofClients) {
@@ -152,10 +156,10 @@ func (g *Guard) Identify(ctx context.Context, method string, fromPeer bool) cont
 	return g.identify(ctx, fromPeer)
 }
 
-// ofClients begins the names of the methods that clients may call.
+// publicMethodPrefix is the common prefix of the methods that clients may call.
 var ofClients = strings.TrimSuffix("/"+hawserv1.State_ServiceDesc.ServiceName, "State")
 
-// Forward is the interceptor of calls to other nodes: it hands on who makes them.
+// Forward is a client interceptor for calls to other nodes. It propagates the caller's credentials.
 func Forward(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	return invoke(forwarded(ctx), method, req, reply, cc, opts...)
 }
@@ -179,8 +183,9 @@ func forwarded(ctx context.Context) context.Context {
 	return wire.OnBehalf(ctx, b)
 }
 
-// Who returns who shows these headers of HTTP, or why that is nobody. The certificate is the identity
-// of a verified one, empty for none. While access control is off, everybody has the empty identity.
+// Who authenticates an HTTP request by its authorization headers and the identity of its verified
+// certificate, which is empty if it has none. While access control is off, every caller has the
+// empty identity.
 func (g *Guard) Who(ctx context.Context, authorization []string, certificate string) (identity string, isAdmin bool, err error) {
 	if !g.Enforced() {
 		return "", false, nil
@@ -199,7 +204,8 @@ func (g *Guard) Who(ctx context.Context, authorization []string, certificate str
 	return c.Identity, isAdmin, nil
 }
 
-// MayReadAll reports whether whoever shows these headers may read the whole cluster; see [Guard.Who].
+// MayReadAll reports whether an HTTP request with these credentials may read the whole cluster; see
+// [Guard.Who].
 func (g *Guard) MayReadAll(ctx context.Context, authorization []string, certificate string) bool {
 	identity, _, err := g.Who(ctx, authorization, certificate)
 	return err == nil && (identity == "" || g.current.Load().seesAll(identity))

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// Calls in one stream are of its caller, as long as the token counts: one that was revoked, has
-// expired or belongs to somebody else by now does so at the next call.
+// Multiplexed calls use the stream's caller while its token is valid. If the token is revoked,
+// expires or is reassigned, that takes effect at the next call.
 func TestGuard_CallsInAStream(t *testing.T) {
 	token, now := auth.NewToken(), time.Unix(1000, 0)
 	hash, _ := auth.HashToken(token)

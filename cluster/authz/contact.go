@@ -8,20 +8,20 @@ import (
 	"time"
 )
 
-// contact knows whether others may have newer rules than the node. A process that stood still or has
-// just started knows neither that there are some nor that it is cut off, and has to find out.
+// freshness tracks whether the cluster may have newer rules than this node. A process that was
+// paused or has just started knows neither that nor whether it is partitioned, and must find out.
 type contact struct {
 	hasLeader func() bool
 
 	mu sync.Mutex // guards what follows
-	// caughtUp is the newest time at which the node had all that the cluster had, zero for none.
+	// caughtUp is the latest time at which the node was up to date with the cluster, or zero.
 	caughtUp time.Time
-	// looked is when the node last looked for a leader, and alone since when it has found none: zero
-	// while there is one.
+	// lastCheck is when the node last checked for a leader. leaderlessSince is when it first found
+	// none, or zero while there is one.
 	looked, alone time.Time
 }
 
-// catchUp notes that the node has all that the cluster had at a time.
+// catchUp records that the node was up to date at the given time.
 func (c *contact) catchUp(at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -30,7 +30,8 @@ func (c *contact) catchUp(at time.Time) {
 	}
 }
 
-// look looks for a leader, and reports whether there is one that the node has been behind for maxBehind.
+// check checks for a leader, and reports whether there is one and the node has been behind it for
+// longer than maxBehind.
 func (c *contact) look() (lags bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -43,15 +44,15 @@ func (c *contact) lookLocked() (hasLeader bool) {
 	switch {
 	case hasLeader:
 		c.alone = time.Time{}
-	case c.alone.IsZero(), now.Sub(c.looked) > maxBehind: // it stood still meanwhile
+	case c.alone.IsZero(), now.Sub(c.looked) > maxBehind: // the process was paused meanwhile
 		c.alone = now
 	}
 	c.looked = now
 	return hasLeader
 }
 
-// isBehind reports whether the node has to ask before it decides by the rules that it has: it has not
-// heard for maxBehind whether they are the newest, nor looked in vain for a leader for as long.
+// isBehind reports whether the node must confirm its rules before using them. That is the case if
+// it has not confirmed them for maxBehind, unless it has also found no leader for that long.
 func (c *contact) isBehind() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,8 +62,8 @@ func (c *contact) isBehind() bool {
 	return c.lookLocked() || time.Since(c.alone) < maxBehind
 }
 
-// isNew reports whether the node knows a leader and has not caught up with one since it was started. It
-// may not even have heard that rules are enforced.
+// isNew reports whether the node knows a leader but has not caught up since it started. Such a node
+// may not even know that rules are enforced.
 func (c *contact) isNew() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Claim: a node decides by its rules for two seconds after it has heard that they are the newest, and then
-// after it has looked for a leader in vain for two seconds, in which it did not stand still.
+// Claim: a node uses its rules for two seconds after confirming them, and again after it has found
+// no leader for two seconds without being paused.
 func TestContact_WhoHasToAsk(t *testing.T) {
 	const often = 100 * time.Millisecond
 	for name, tt := range map[string]struct {

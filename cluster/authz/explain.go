@@ -11,18 +11,19 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// Explanation says whether an identity may do something.
+// Explanation describes whether an identity may perform an action.
 type Explanation struct {
 	Identity string
 	Allowed  bool
-	// Rule allows it.
+	// Rule is the rule that allows the action.
 	Rule auth.Rule
-	// Needed is the role that it takes, for the whole cluster if Whole is set.
+	// Needed is the required role. If Whole is set, it is required for the whole cluster.
 	Needed auth.Role
 	Whole  bool
 }
 
-// Explain says whether an identity, or the caller if it is empty, may do something to an agent.
+// Explain reports whether an identity may perform an action on an agent. An empty identity means
+// the caller.
 func (g *Guard) Explain(ctx context.Context, identity, action, namespace, name string) (Explanation, error) {
 	row := actions[strings.ToLower(action)]
 	if row == nil {
@@ -52,7 +53,7 @@ func (g *Guard) Explain(ctx context.Context, identity, action, namespace, name s
 	return x, nil
 }
 
-// CheckAdmin returns an error unless the caller has proved to be an administrator, also while rules
+// CheckAdmin returns an error unless the caller is an authenticated administrator, even while rules
 // are not enforced.
 func (g *Guard) CheckAdmin(ctx context.Context) error {
 	c, p := callerOf(ctx), g.current.Load()

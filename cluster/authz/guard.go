@@ -17,52 +17,53 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// maxBehind is for how long a node decides by rules that may be old, and how long it looks for a leader
-// before it goes on with them.
+// maxBehind limits how long a node uses unconfirmed rules. It is also the time without a leader
+// after which the node falls back to those rules.
 const maxBehind = 2 * time.Second
 
-// refusalTimeout is how long a refusal may wait for newer rules.
+// refreshTimeout limits the wait for the latest rules.
 const refusalTimeout = time.Second
 
 // Config configures a [Guard]. All fields are required.
 type Config struct {
-	// View returns the newest moment of the machine.
+	// View returns a current snapshot of the state machine.
 	View func() (*fsm.View, error)
-	// Newest returns when the machine has all that the cluster had when it was called.
+	// Newest waits until the state machine has applied everything that the cluster had committed at
+	// the time of the call.
 	Newest func(context.Context) error
-	// HasLeader reports whether the node knows a leader. It must be quick.
+	// HasLeader reports whether the node knows a leader. It must return quickly.
 	HasLeader func() bool
-	// Now returns the cluster's clock as far as the node knows it.
+	// Now returns the node's view of the cluster time.
 	Now func() time.Time
-	// Logger gets what keeps the rules from being read.
+	// Logger receives errors from loading the rules.
 	Logger *slog.Logger
 }
 
-// Guard decides about the calls that a node gets. Make one with [New].
+// Guard authorizes the calls that a node receives. Create one with [New].
 type Guard struct {
 	cfg     Config
 	current atomic.Pointer[policy]
 	contact contact
 	known   strangers
-	// required says that the node needs access control to serve.
+	// required is set if the node must not serve without access control.
 	required atomic.Bool
 
 	learning sync.Mutex
-	learned  time.Time // when the newest reading of the rules began; guarded by learning
+	learned  time.Time // start of the latest load; guarded by loadMu
 
 	mu sync.Mutex
-	// streams are those that are open and were allowed. Guarded by mu.
+	// streams holds the open, authorized streams. It is guarded by mu.
 	streams map[*guarded]struct{}
 }
 
-// New returns a Guard with the rules that the machine has.
+// New returns a Guard with the state machine's current rules.
 func New(cfg Config) (*Guard, error) {
 	g := &Guard{cfg: cfg, contact: contact{hasLeader: cfg.HasLeader}, streams: map[*guarded]struct{}{}}
 	g.current.Store(newPolicy(&access.Record{}))
 	return g, g.Reload()
 }
 
-// Reload reads the rules again, after the machine's state was replaced.
+// Reload reloads the rules. Call it after the state was replaced.
 func (g *Guard) Reload() error {
 	if err := g.learn(time.Now()); err != nil {
 		return err
@@ -71,7 +72,7 @@ func (g *Guard) Reload() error {
 	return nil
 }
 
-// learn reads the rules that the machine had at a time, or newer ones. One reading serves all who waited for it.
+// load loads the rules as of time at, or newer ones. Concurrent callers share one load.
 func (g *Guard) learn(at time.Time) error {
 	g.learning.Lock()
 	defer g.learning.Unlock()
@@ -93,7 +94,8 @@ func (g *Guard) learn(at time.Time) error {
 	return nil
 }
 
-// OnApplied takes what the own machine has applied, before anybody learns of the results.
+// OnApplied receives the entries that the local state machine applied. It must be called before any
+// caller sees their results.
 func (g *Guard) OnApplied(applied []fsm.Applied) {
 	for i := range applied {
 		for _, c := range applied[i].Commands {
@@ -101,23 +103,23 @@ func (g *Guard) OnApplied(applied []fsm.Applied) {
 				if err := g.Reload(); err != nil {
 					g.cfg.Logger.Error("the rules of access cannot be read, and stay as they were", "error", err)
 				}
-				return // it has read all that was applied
+				return // one reload covers all applied entries
 			}
 		}
 	}
 }
 
-// CaughtUp is told at least every second of a time of which the node has all that the leader had then,
-// zero for none.
+// CaughtUp records that the node has everything that the leader had at time at, which is zero if
+// unknown. It must be called at least once per second.
 func (g *Guard) CaughtUp(at time.Time) {
 	g.contact.catchUp(at)
-	g.endForbiddenStreams(g.contact.look()) // tokens expire, too
+	g.endForbiddenStreams(g.contact.look()) // also catches expired tokens
 }
 
-// Require has the node serve nobody but administrators while access control is off, or no longer.
+// Require sets whether the node serves only administrators while access control is off.
 func (g *Guard) Require(isRequired bool) { g.required.Store(isRequired) }
 
-// CheckOn returns why the node does not serve, nil if it does: access control is off, and required.
+// CheckOn returns an error if access control is required but off, so that the node does not serve.
 func (g *Guard) CheckOn() error {
 	if !g.required.Load() || g.Enforced() {
 		return nil
@@ -130,7 +132,7 @@ var errOff = &hawser.Error{
 		"give \"hawser access enable\" at a node that only its own machine reaches, or start this one with --insecure until then",
 }
 
-// CheckMayEnd returns why access control cannot be switched off, nil if it can.
+// CheckMayEnd returns an error if access control must not be turned off.
 func (g *Guard) CheckMayEnd() error {
 	if !g.required.Load() {
 		return nil
@@ -139,21 +141,22 @@ func (g *Guard) CheckMayEnd() error {
 		"first start all nodes with --insecure"}
 }
 
-// checkOff judges a request by rules that are not enforced. They may be enforced since.
+// checkOff checks a request while the rules in p are not enforced. Enforcement may have been turned
+// on since p was loaded.
 func (g *Guard) checkOff(p *policy, c *caller, row *Row) error {
 	if !g.required.Load() || !c.isDirect || row != nil && row.isOpen() {
 		return nil
 	}
-	if _, isAdmin := p.rules.Decide(c.Identity, auth.Admin, "", ""); isAdmin && p.checkProof(c, g.cfg.Now()) == nil { // who switches it on
+	if _, isAdmin := p.rules.Decide(c.Identity, auth.Admin, "", ""); isAdmin && p.checkProof(c, g.cfg.Now()) == nil { // an administrator can turn it on
 		return nil
 	}
 	return errOff
 }
 
-// Enforced reports whether callers need rules.
+// Enforced reports whether access control is on.
 func (g *Guard) Enforced() bool { return g.current.Load().enforced }
 
-// admit judges one request of a call.
+// admit authorizes one request of a call.
 func (g *Guard) admit(ctx context.Context, c *caller, method string, req any) (*policy, error) {
 	p, row := g.current.Load(), rows[method]
 	if !p.enforced && row != nil && row.Role == auth.Read && g.contact.isNew() {
@@ -162,7 +165,7 @@ func (g *Guard) admit(ctx context.Context, c *caller, method string, req any) (*
 			return p, unsure(row, nil)
 		}
 	}
-	if c.policy == nil { // the first of a stream
+	if c.policy == nil { // the call's first request
 		c.policy, c.row, c.request = p, row, req
 	}
 	switch {
@@ -185,22 +188,22 @@ func (g *Guard) admit(ctx context.Context, c *caller, method string, req any) (*
 	return p, err
 }
 
-// newest returns the rules that the cluster had when it was called: whoever got a token or a role a moment
-// ago may come to a node that has not heard of it. If the cluster does not answer, it returns those that are
-// known, and false.
+// newest returns rules that are at least as new as the cluster's at the time of the call. A client
+// that has just received a token or role may reach a node that has not applied it yet. If the
+// cluster does not respond, newest returns the known rules and false.
 func (g *Guard) newest(ctx context.Context) (*policy, bool) {
 	ctx, cancel := context.WithTimeout(ctx, refusalTimeout)
 	defer cancel()
 	begun := time.Now()
-	if g.cfg.Newest(ctx) != nil || g.learn(time.Now()) != nil { // the machine tells others before the guard
+	if g.cfg.Newest(ctx) != nil || g.learn(time.Now()) != nil { // the state machine wakes waiters before it calls OnApplied
 		return g.current.Load(), false
 	}
 	g.contact.catchUp(begun)
 	return g.current.Load(), true
 }
 
-// unsure returns what a node says that has decided by rules which may be old: others know who may read, and
-// who is refused. What changes something is judged by the leader too.
+// staleRulesError returns the error for a decision made with possibly stale rules. Reads and
+// denials are sent to another node. An allowed write proceeds, because the leader checks it again.
 func unsure(row *Row, decided error) error {
 	msg := "this node cannot ask the others who may do that now; ask another one"
 	switch {
@@ -214,8 +217,8 @@ func unsure(row *Row, decided error) error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Op: row.Action, Msg: msg}
 }
 
-// Admit decides about a call, after [Guard.Identify]. The answer of a call that it admits must
-// pass [Guard.Answer].
+// Admit authorizes a call. It must be called after [Guard.Identify], and the response of an
+// admitted call must pass through [Guard.Answer].
 func (g *Guard) Admit(ctx context.Context, method string, req any) (Admitted, error) {
 	c := callerOf(ctx)
 	if c == nil {
@@ -225,13 +228,13 @@ func (g *Guard) Admit(ctx context.Context, method string, req any) (Admitted, er
 	return Admitted{c, p}, err
 }
 
-// Admitted is a caller, and the rules that have admitted its call.
+// Admitted holds a caller and the rules that admitted its call.
 type Admitted struct {
 	caller *caller
 	policy *policy
 }
 
-// Answer returns what the caller may see of the answer to its call.
+// Answer returns the response or error of a call, without the data that the caller may not see.
 func (g *Guard) Answer(a Admitted, resp any, err error) (any, error) {
 	c := a.caller
 	if c == nil || !a.policy.enforced {
@@ -245,8 +248,8 @@ func (g *Guard) Answer(a Admitted, resp any, err error) (any, error) {
 	return a.policy.answer(c, resp, err)
 }
 
-// Submit judges a command before the leader proposes it: by the newest rules, and by what only the
-// state tells. What no client asks for is allowed.
+// Submit authorizes a command before the leader proposes it, using the latest rules and the checks
+// that depend on state. Commands that do not come from a client are always allowed.
 func (g *Guard) Submit(ctx context.Context, command fsm.Command) error {
 	c, p := callerOf(ctx), g.current.Load()
 	if c == nil || c.row == nil || !p.enforced {

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// answer returns what a caller gets of an answer or an error.
+// answer redacts a response or error for the caller.
 func (p *policy) answer(c *caller, resp any, err error) (any, error) {
 	if err != nil {
 		return resp, p.hideInError(c, err)
@@ -37,9 +37,9 @@ func (p *policy) answer(c *caller, resp any, err error) (any, error) {
 	return resp, nil
 }
 
-// hideInError takes the names of other agents out of the version that a conflict tells of, and out of
-// why a transaction was aborted. It takes what others store out of a refusal by a limit, and gives a missing
-// transaction the words of a hidden one.
+// redactError removes the names of unreadable agents from the version in a conflict error and from
+// a transaction's abort reason. It removes other callers' usage from a quota error, and makes the
+// error for a missing transaction identical to that for a hidden one.
 func (p *policy) hideInError(c *caller, err error) error {
 	if p.seesAll(c.Identity) {
 		return err
@@ -67,7 +67,8 @@ func (p *policy) hideInError(c *caller, err error) error {
 	return err
 }
 
-// hideSources removes the agents from which a version was computed, forked or rolled back.
+// redactSources removes the unreadable agents from which a version was derived, forked or rolled
+// back.
 func (p *policy) hideSources(identity string, v *hawser.Version) {
 	v.DerivedFrom = slices.DeleteFunc(slices.Clone(v.DerivedFrom), func(ref hawser.VersionRef) bool {
 		return !p.reads(identity, ref.Agent.Namespace, ref.Agent.Name)
@@ -77,8 +78,8 @@ func (p *policy) hideSources(identity string, v *hawser.Version) {
 	}
 }
 
-// withoutVote returns a text about a transaction without who voted no, and why, unless the caller may
-// read that agent.
+// withoutVote removes from a transaction's message the participant that voted no and its reason,
+// unless the caller may read that agent.
 func (p *policy) withoutVote(identity, namespace, text string) string {
 	before, after, _ := strings.Cut(text, `"`)
 	name, _, ok := strings.Cut(after, txn.VotedNo)
@@ -100,8 +101,8 @@ func (g *Guard) Exported(ctx context.Context, item snapshot.Item) snapshot.Item 
 	return &shown
 }
 
-// Sees returns what tells of which agents a caller may hear; the zero id stands for the whole cluster. It is
-// nil for a caller who may read everything.
+// Sees returns a predicate for the agents that the caller may see, in which the zero ID stands for
+// the whole cluster. It returns nil if the caller may read everything.
 func (g *Guard) Sees(ctx context.Context) func(hawser.AgentID) bool {
 	c, p := callerOf(ctx), g.current.Load()
 	if c == nil || !p.enforced || p.seesAll(c.Identity) {
@@ -110,7 +111,8 @@ func (g *Guard) Sees(ctx context.Context) func(hawser.AgentID) bool {
 	return func(id hawser.AgentID) bool { return id.Namespace != "" && p.reads(c.Identity, id.Namespace, id.Name) }
 }
 
-// Parts returns the prefixes within prefix whose agents a caller may read. No part lies within another.
+// Parts returns the prefixes within prefix whose agents the caller may read. The prefixes do not
+// overlap.
 func (g *Guard) Parts(ctx context.Context, namespace, prefix string) []string {
 	c, p := callerOf(ctx), g.current.Load()
 	if c == nil || !p.enforced {
@@ -119,8 +121,8 @@ func (g *Guard) Parts(ctx context.Context, namespace, prefix string) []string {
 	return p.rules.Parts(c.Identity, auth.Read, namespace, prefix)
 }
 
-// hide returns an answer without what the caller may not see. It leaves the message itself as it
-// is: handlers compare answers with earlier ones.
+// redact returns a response without the data that the caller may not see. It does not modify m,
+// because handlers compare responses with earlier ones.
 func (p *policy) hide(c *caller, m any) any {
 	message, ok := m.(proto.Message)
 	if !ok || p.seesAll(c.Identity) {
@@ -136,7 +138,7 @@ func (p *policy) hide(c *caller, m any) any {
 	return message
 }
 
-// eraser finds what an identity may not see, and removes it if erase is set.
+// redactor finds the data that an identity may not see, and removes it if erase is set.
 type eraser struct {
 	policy       *policy
 	identity     string
@@ -155,7 +157,7 @@ func (e *eraser) walk(m proto.Message) {
 		e.cut(m.GetCut())
 	case *hawserv1.ListCutsResponse:
 		for _, c := range m.GetCuts() {
-			if len(c.GetAgents()) > 0 { // the service lists them where some may be hidden, so that the others can be counted
+			if len(c.GetAgents()) > 0 { // the service includes them only so that the visible ones can be counted
 				if e.cut(c); e.erase {
 					c.Agents = nil
 				}
@@ -208,7 +210,8 @@ func (e *eraser) reads(namespace, prefix string) bool {
 
 func (e *eraser) readsAgent(a *hawserv1.Agent) bool { return e.reads(a.GetNamespace(), a.GetName()) }
 
-// strip returns the items that may be seen, or all while nothing is to be removed yet.
+// strip returns the visible items. If erase is not set, it returns all items and only records
+// whether any is hidden.
 func strip[T any](e *eraser, items []T, visible func(T) bool) []T {
 	if !e.erase {
 		e.found = e.found || slices.ContainsFunc(items, func(x T) bool { return !visible(x) })
@@ -217,7 +220,7 @@ func strip[T any](e *eraser, items []T, visible func(T) bool) []T {
 	return slices.DeleteFunc(items, func(x T) bool { return !visible(x) })
 }
 
-// versions removes the agents from which versions were computed, forked or rolled back.
+// versions removes the unreadable agents from which versions were derived, forked or rolled back.
 func (e *eraser) versions(versions ...*hawserv1.Version) {
 	for _, v := range versions {
 		if v == nil {
@@ -232,10 +235,10 @@ func (e *eraser) versions(versions ...*hawserv1.Version) {
 	}
 }
 
-// cut removes the other agents of a cut, and their number.
+// cut removes the unreadable agents from a cut and from its counts.
 func (e *eraser) cut(c *hawserv1.Cut) {
 	if c.GetByPrefix() && !e.reads(c.GetName().GetNamespace(), c.GetPrefix()) {
-		if e.found = true; e.erase { // it is as if the agents had been named
+		if e.found = true; e.erase { // present it as a cut of named agents
 			c.ByPrefix, c.Prefix = false, ""
 		}
 	}
@@ -247,7 +250,7 @@ func (e *eraser) cut(c *hawserv1.Cut) {
 	}
 }
 
-// text removes who voted no from what is said of a transaction.
+// text removes the participant that voted no from a transaction's message, if it is unreadable.
 func (e *eraser) text(namespace string, text *string) {
 	if shown := e.policy.withoutVote(e.identity, namespace, *text); shown != *text {
 		if e.found = true; e.erase {
@@ -256,7 +259,7 @@ func (e *eraser) text(namespace string, text *string) {
 	}
 }
 
-// transactions removes the other participants.
+// transactions removes the unreadable participants.
 func (e *eraser) transactions(transactions ...*hawserv1.Transaction) {
 	for _, t := range transactions {
 		if t != nil {
@@ -266,7 +269,8 @@ func (e *eraser) transactions(transactions ...*hawserv1.Transaction) {
 	}
 }
 
-// status leaves what a program needs to find the leader, and shows members to those who have a rule.
+// status keeps the fields that a client needs to find the leader. It keeps the members only for an
+// identity that has a rule.
 func (e *eraser) status(m *hawserv1.StatusResponse) {
 	if e.found = true; !e.erase {
 		return
@@ -278,7 +282,7 @@ func (e *eraser) status(m *hawserv1.StatusResponse) {
 	}
 }
 
-// namespaces shows those of the caller's rules, on one page.
+// namespaces lists only the namespaces of the caller's rules, on one page.
 func (e *eraser) namespaces(m *hawserv1.NamespacesResponse) {
 	if e.found = true; !e.erase {
 		return

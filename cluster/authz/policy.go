@@ -12,12 +12,12 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// policy is what the machine has, in the form that decides. It does not change.
+// policy is an immutable, indexed copy of the state machine's tokens and rules.
 type policy struct {
 	enforced bool
 	tokens   map[auth.Hash]access.Token
 	rules    *auth.Rules
-	// ending are the tokens that end and have no successor.
+	// ending holds the tokens that will expire and have no replacement.
 	ending []condition.Token
 }
 
@@ -35,10 +35,11 @@ func newPolicy(r *access.Record) *policy {
 	return p
 }
 
-// Ending returns the tokens that end and have no successor, without their ids. The caller must not change the slice.
+// Ending returns the tokens that will expire and have no replacement, without their IDs. The caller
+// must not modify the slice.
 func (g *Guard) Ending() []condition.Token { return g.current.Load().ending }
 
-// checkProof returns why a caller has not proved who it is, nil if it has.
+// checkProof returns an error unless the caller is authenticated.
 func (p *policy) checkProof(c *caller, now time.Time) error {
 	switch {
 	case c.fault != "":
@@ -54,7 +55,7 @@ func (p *policy) checkProof(c *caller, now time.Time) error {
 	return nil
 }
 
-// decide returns why a caller may not make a call, nil if it may.
+// decide returns an error unless the caller may make the call.
 func (p *policy) decide(c *caller, row *Row, req any, now time.Time) error {
 	if row.isOpen() {
 		return nil

@@ -15,18 +15,19 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// question gathers what a request needs. The first thing that the caller lacks is the answer.
+// permissionCheck checks the permissions that a request needs. err holds the first failure.
 type question struct {
 	rules    *auth.Rules
 	identity string
 	row      *Row
 	err      error
-	// lacks reports whether other rules leave the caller without what it lacks; nil if it lacks nothing.
+	// lacks reports whether the missing permission would also be missing under other rules. It is
+	// nil if no permission is missing.
 	lacks func(*auth.Rules) bool
 }
 
-// need asks for a role for all agents of a namespace whose names begin with prefix; an empty
-// namespace is the whole cluster.
+// need requires a role for all agents of a namespace whose names begin with prefix. An empty
+// namespace means the whole cluster.
 func (q *question) need(role auth.Role, namespace, prefix string) {
 	if q.err != nil {
 		return
@@ -53,10 +54,10 @@ func (q *question) need(role auth.Role, namespace, prefix string) {
 	}
 }
 
-// maxParts is how many places a refusal names at most.
+// maxParts is the maximum number of prefixes that a denial lists.
 const maxParts = 5
 
-// parts returns for which agents of those wanted the caller has the role.
+// parts returns the prefixes within wanted for which the caller has the role.
 func (q *question) parts(wanted auth.Rule) (parts []string) {
 	for _, rule := range q.rules.Of(q.identity) {
 		if rule.Role < wanted.Role || !wanted.Covers(rule.Namespace, rule.Prefix) {
@@ -70,7 +71,7 @@ func (q *question) parts(wanted auth.Rule) (parts []string) {
 	return parts
 }
 
-// agent asks for a role for one agent, or for a lock or cut, whose names are like those of agents.
+// agent requires a role for one agent, or for a lock or cut, which are named like agents.
 func (q *question) agent(role auth.Role, m *hawserv1.Agent) {
 	if q.err != nil {
 		return
@@ -87,14 +88,15 @@ func (q *question) agent(role auth.Role, m *hawserv1.Agent) {
 	q.need(role, namespace, name)
 }
 
-// look asks to read one agent for a call with which programs also begin a change.
+// readBeforeWrite requires read access to one agent, for a call that programs also make before a
+// change. A denial also suggests the write role.
 func (q *question) look(m *hawserv1.Agent) {
 	if q.agent(auth.Read, m); q.err != nil {
 		q.advise("to change it too, write instead of read")
 	}
 }
 
-// within asks for a role for the agents below a prefix.
+// within requires a role for all agents under a prefix.
 func (q *question) within(role auth.Role, namespace, prefix string) {
 	if q.err != nil {
 		return
@@ -107,7 +109,8 @@ func (q *question) within(role auth.Role, namespace, prefix string) {
 	q.need(role, inNamespace(namespace), prefix)
 }
 
-// somewhere asks for a role for any agent of a namespace, or of any namespace if that is empty.
+// somewhere requires a role for at least one agent of a namespace, or of any namespace if namespace
+// is empty.
 func (q *question) somewhere(role auth.Role, namespace string) {
 	if q.err != nil {
 		return
@@ -127,7 +130,7 @@ func (q *question) somewhere(role auth.Role, namespace string) {
 	}
 }
 
-// partly asks for the right to read some of the agents below a prefix.
+// partly requires read access to at least some of the agents under a prefix.
 func (q *question) partly(namespace, prefix string) {
 	if q.err != nil {
 		return
@@ -146,7 +149,7 @@ func (q *question) partly(namespace, prefix string) {
 	}
 }
 
-// advise adds a sentence to a refusal.
+// advise appends advice to a denial.
 func (q *question) advise(text string) {
 	if refusal, ok := errors.AsType[*hawser.Error](q.err); ok && refusal.Code == hawser.CodePermissionDenied {
 		refusal.Msg += "; " + text
@@ -160,7 +163,7 @@ func inNamespace(namespace string) string {
 	return namespace
 }
 
-// isPlain reports whether a name has one spelling in Unicode: it is ASCII.
+// isASCII reports whether name is ASCII, and so needs no Unicode normalization.
 func isPlain(name string) bool {
 	for i := range len(name) {
 		if name[i] >= 0x80 {

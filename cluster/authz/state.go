@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// checkState refuses a command by what the state says of what it names: whoever knows the id of
-// somebody else's lease, session or transaction can do nothing with it.
+// checkState runs the checks of a command that depend on state. They ensure that knowing the ID of
+// another caller's lease, session or transaction grants no access to it.
 func (g *Guard) checkState(p *policy, c *caller, command fsm.Command) error {
 	return g.checkTraits(p, c, fsm.TraitsOf(command))
 }
@@ -46,7 +46,7 @@ func (g *Guard) checkTraits(p *policy, c *caller, t table.Traits) (err error) {
 	return err
 }
 
-// look calls f with the newest moment of the machine.
+// withView calls f with a current snapshot of the state machine.
 func (g *Guard) look(f func(*fsm.View) error) error {
 	view, err := g.cfg.View()
 	if err != nil {
@@ -56,11 +56,11 @@ func (g *Guard) look(f func(*fsm.View) error) error {
 	return f(view)
 }
 
-// isOwn reports whether something that owner has opened is the caller's. What was opened without an
-// identity is open to all: its program may have got one since.
+// isOwn reports whether the caller may use a lease or session that owner opened. One that was
+// opened anonymously is open to all, because its program may have gained an identity since.
 func (c *caller) isOwn(owner string) bool { return owner == "" || owner == c.Identity }
 
-// checkForce asks for the role operate where a forced write would end the claim of another identity.
+// checkForce requires the operate role if a forced write would end another identity's claim.
 func (g *Guard) checkForce(p *policy, c *caller, agent hawser.AgentID) error {
 	return g.look(func(view *fsm.View) error {
 		holding, _, err := view.Claims().Holding(hawser.Resource{Kind: hawser.ResourceClaim, Name: agent})
@@ -101,8 +101,8 @@ func (g *Guard) checkSession(c *caller, namespace string, id hawser.SessionID) e
 	})
 }
 
-// participants returns those of a transaction, none if it is not there. For a caller who may read none of them
-// the error is the one for a transaction that is not there.
+// participants returns a transaction's participants, or nil if it does not exist. If the caller may
+// read none of them, it returns the error for a missing transaction.
 func (g *Guard) participants(p *policy, c *caller, id hawser.TxnID) (all []hawser.TxnParticipant, err error) {
 	err = g.look(func(view *fsm.View) error {
 		t, err := view.Txns().Info(id)
@@ -111,14 +111,14 @@ func (g *Guard) participants(p *policy, c *caller, id hawser.TxnID) (all []hawse
 	})
 	switch {
 	case errors.Is(err, hawser.ErrNotFound):
-		return nil, nil // the machine says so
+		return nil, nil // the state machine reports it
 	case err == nil && !slices.ContainsFunc(all, func(x hawser.TxnParticipant) bool { return p.reads(c.Identity, x.Agent.Namespace, x.Agent.Name) }):
 		return nil, twophase.Unknown(id)
 	}
 	return all, err
 }
 
-// checkSeen keeps a call of one agent from telling that a transaction among hidden agents exists.
+// checkSeen keeps a call by one agent from revealing that a transaction among hidden agents exists.
 func (g *Guard) checkSeen(p *policy, c *caller, id hawser.TxnID) error {
 	if p.reads(c.Identity, id.Namespace, "") {
 		return nil
@@ -127,7 +127,7 @@ func (g *Guard) checkSeen(p *policy, c *caller, id hawser.TxnID) error {
 	return err
 }
 
-// checkTransaction asks for the role of the call for each participant. A refusal names only a participant
+// checkTransaction requires the call's role for each participant. A denial names only a participant
 // that the caller may read.
 func (g *Guard) checkTransaction(p *policy, c *caller, id hawser.TxnID) error {
 	all, err := g.participants(p, c, id)
@@ -144,18 +144,18 @@ func (g *Guard) checkTransaction(p *policy, c *caller, id hawser.TxnID) error {
 	return q.err
 }
 
-// checkCut asks for the role of the call for each agent of a cut.
+// checkCut requires the call's role for each agent of a cut.
 func (g *Guard) checkCut(p *policy, c *caller, name hawser.AgentID) error {
 	return g.look(func(view *fsm.View) error {
 		found, err := view.Cuts().Info(name)
 		if errors.Is(err, hawser.ErrNotFound) {
-			return nil // the machine says so
+			return nil // the state machine reports it
 		}
 		q := question{rules: p.rules, identity: c.Identity, row: c.row, err: err}
 		for _, a := range found.Agents {
 			q.need(c.row.Role, a.Agent.Namespace, a.Agent.Name)
 		}
-		if q.err != nil && err == nil { // without the name of the agent, which the caller may not see
+		if q.err != nil && err == nil { // omit the agent's name, which the caller may not see
 			return &hawser.Error{
 				Code: hawser.CodePermissionDenied, Op: c.row.Action, Key: name.String(),
 				Msg: "the cut has agents for which " + c.Identity + " lacks the role " + c.row.Role.String() + "; \"hawser cut show\" names them to an administrator",
@@ -175,14 +175,16 @@ func (p *policy) reads(identity, namespace, name string) bool {
 	return ok
 }
 
-// Owner returns the identity to which something belongs that a call opens, empty for none.
+// Owner returns the identity that owns a lease or session opened by the call, or "" if there is
+// none.
 func Owner(ctx context.Context) string { return auth.From(ctx).Identity }
 
-// Foreign returns which leases are somebody else's. They are to the caller as if they were not open.
+// Foreign returns the leases that belong to another identity. To the caller they must appear not to
+// be open.
 func (g *Guard) Foreign(ctx context.Context, leases []hawser.LeaseID) (map[hawser.LeaseID]bool, error) {
 	c := callerOf(ctx)
 	if c == nil || !g.Enforced() {
-		return nil, nil //nolint:nilnil // none are
+		return nil, nil //nolint:nilnil // nil is the empty set
 	}
 	var foreign map[hawser.LeaseID]bool
 	err := g.look(func(view *fsm.View) error {

@@ -14,17 +14,18 @@ import (
 )
 
 const (
-	// maxStrangers is how many callers a node remembers, strangerTime for how long.
+	// maxDenied is the maximum number of recorded callers, and deniedTTL is the time for which each
+	// is reported.
 	maxStrangers = 1_000
 	strangerTime = time.Hour
-	// noteEvery is how often the same one is noted.
+	// recordInterval is the minimum time between updates for the same caller.
 	noteEvery = time.Second
 )
 
-// Stranger is a caller that the rules would refuse.
+// Stranger is a caller that the rules would reject if they were enforced.
 type Stranger struct {
 	Address, Instance, Identity string
-	// Action is the newest call that would be refused, Needed the role that it takes.
+	// Action is the latest call that would be rejected, and Needed is the role that it requires.
 	Action string
 	Needed auth.Role
 	At     time.Time
@@ -32,24 +33,24 @@ type Stranger struct {
 
 type strangerKey struct{ address, instance, identity string }
 
-// strangers remembers whom the rules would refuse, while they are not enforced.
+// deniedCallers records the callers that the rules would reject, while the rules are not enforced.
 type strangers struct {
 	mu sync.Mutex
-	// noted has maxStrangers entries at most: beyond that the oldest goes. Guarded by mu.
+	// noted has at most maxDenied entries, and evicts the oldest. It is guarded by mu.
 	noted map[strangerKey]*stranger
 }
 
-// stranger can be judged again when somebody asks.
+// deniedCaller is a [Stranger] that can be checked again under newer rules.
 type stranger struct {
 	Stranger
 
-	// lacks is nil for a caller without an identity, which always lacks one.
+	// lacks is nil for an unauthenticated caller, which is rejected under any rules.
 	lacks func(*auth.Rules) bool
 }
 
-// note remembers a caller if it would be refused.
+// record records the caller if it would be rejected.
 func (s *strangers) note(p *policy, c *caller, row *Row, req any) {
-	if row.isOpen() || strings.HasPrefix(row.Method, "/"+hawserv1.Access_ServiceDesc.ServiceName+"/") { // who switches it on is no stranger
+	if row.isOpen() || strings.HasPrefix(row.Method, "/"+hawserv1.Access_ServiceDesc.ServiceName+"/") { // ignore the caller that is setting up access control
 		return
 	}
 	now := time.Now()
@@ -92,7 +93,7 @@ func (s *strangers) dropOldestLocked() {
 	delete(s.noted, oldest)
 }
 
-// Strangers returns the callers of the last hour that the rules would refuse now, the newest first.
+// Strangers returns the callers of the last hour that the current rules would reject, newest first.
 func (g *Guard) Strangers() []Stranger {
 	p, now := g.current.Load(), time.Now()
 	g.known.mu.Lock()

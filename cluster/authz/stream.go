@@ -12,8 +12,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// guarded is a stream whose requests are judged one by one, and which ends when the rules no
-// longer allow it.
+// guardedStream authorizes each request of a stream, and ends when the rules no longer allow it.
 type guarded struct {
 	grpc.ServerStream
 
@@ -44,7 +43,7 @@ func (g *Guard) Stream(stream grpc.ServerStream, method string, handle func(grpc
 	return err
 }
 
-// refusal returns why the stream was ended, nil if it was not.
+// refusal returns the error with which the Guard ended the stream, or nil.
 func (s *guarded) refusal() error {
 	if ended, ok := context.Cause(s.Context()).(refused); ok { //nolint:errorlint // it is the cause itself
 		return ended.error
@@ -52,7 +51,7 @@ func (s *guarded) refusal() error {
 	return nil
 }
 
-// refused is the cause of a context that a Guard has ended.
+// refused is the cause of a context that a Guard canceled.
 type refused struct{ error }
 
 // RecvMsg implements grpc.ServerStream.
@@ -70,7 +69,7 @@ func (s *guarded) RecvMsg(m any) error {
 	}
 	if !s.begun {
 		s.begun = true
-		if s.guard.remember(s); s.guard.current.Load() != p { // it changed before the stream was known
+		if s.guard.remember(s); s.guard.current.Load() != p { // the rules changed before the stream was registered
 			s.guard.endForbiddenStreams(false)
 		}
 	}
@@ -100,12 +99,13 @@ func (g *Guard) forget(s *guarded) {
 	delete(g.streams, s)
 }
 
-// endForbiddenStreams ends the streams that the rules no longer allow, and those that read from a node that lags.
+// endForbiddenStreams ends the streams that the rules no longer allow. If lags is set, it also ends
+// all read streams.
 func (g *Guard) endForbiddenStreams(lags bool) {
 	now := g.cfg.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	p := g.current.Load() // not before: a stream may have been allowed by newer rules
+	p := g.current.Load() // load under the lock: newer rules may have allowed a stream
 	if !p.enforced {
 		return
 	}

@@ -14,35 +14,35 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// Row says what a call takes.
+// Row specifies the permissions that a method requires.
 type Row struct {
 	// Method is the full name of the gRPC method.
 	Method string
-	// Action names the call for people, such as "save-all".
+	// Action is the user-facing name of the call, such as "save-all".
 	Action string
-	// Role is needed for what the call is about; [words.None] for a call that is open to all.
+	// Role is the role required for the call's subject, or [auth.None] if the call is open to all.
 	Role auth.Role
-	// Whole says that the role is needed for the whole cluster.
+	// Whole is set if the role is required for the whole cluster.
 	Whole bool
-	// On says for which agents the role is needed, and what else is.
+	// On describes the agents for which the role is required, and any other requirements.
 	On string
 
-	// some says for which agents the role will do if the call names none.
+	// some is the set of agents of which one suffices, if the call names no agent.
 	some scope
 	ask  func(*question, any)
 }
 
-// scope are agents of which one is enough.
+// scope is a set of agents. Having the role for one of them is enough.
 type scope uint8
 
 const (
-	// ofNone is for a call that needs the role for all that it is about.
+	// ofNone means that the call needs the role for all of its subjects.
 	ofNone scope = iota
-	// ofNamespace are the agents of the call's namespace.
+	// ofNamespace is the agents of the call's namespace.
 	ofNamespace
-	// ofAll are those of all namespaces.
+	// ofAll is the agents of all namespaces.
 	ofAll
-	// ofBelow are those below the prefix that the call names.
+	// ofBelow is the agents under the call's prefix.
 	ofBelow
 )
 
@@ -53,11 +53,11 @@ func (r Row) forSome(s scope) Row {
 
 func (r *Row) isOpen() bool { return r.Role == auth.None }
 
-// on makes a row for a call that has requests of type R.
+// on returns a row for a method with requests of type R.
 func on[R any](method string, role auth.Role, about string, ask func(*question, R)) Row {
 	return Row{Method: method, Action: actionOf(method), Role: role, On: about, ask: func(q *question, req any) {
 		r, ok := req.(R)
-		if !ok { // a defect, which must not open a door
+		if !ok { // a bug: fail closed
 			q.need(auth.Admin+1, "", "")
 			return
 		}
@@ -65,12 +65,12 @@ func on[R any](method string, role auth.Role, about string, ask func(*question, 
 	}}
 }
 
-// whole makes a row for a call that is about the whole cluster.
+// whole returns a row for a method that concerns the whole cluster.
 func whole(method string, role auth.Role, about string) Row {
 	return Row{Method: method, Action: actionOf(method), Role: role, Whole: true, On: about, ask: func(q *question, _ any) { q.need(role, "", "") }}
 }
 
-// open makes a row for a call that needs no identity.
+// open returns a row for a method that needs no identity.
 func open(method, about string) Row { return Row{Method: method, Action: actionOf(method), On: about} }
 
 // actionOf returns "save-all" for ".../SaveAll".
@@ -93,11 +93,11 @@ const (
 	ofPrefix  = "all agents below the prefix"
 	ofPart    = "some agents below the prefix; shows those that the caller may read"
 	ofCluster = "the whole cluster"
-	// ofClaim is judged by the state.
+	// ofClaim is enforced by checkState.
 	ofClaim = "operate to end the claim of another identity (--force)"
 )
 
-// agentRow is for calls about one agent.
+// agentRow returns a row for a method that concerns one agent.
 func agentRow[R interface{ GetAgent() *hawserv1.Agent }](method string, role auth.Role) Row {
 	return on(method, role, ofAgent, func(q *question, r R) { q.agent(role, r.GetAgent()) })
 }
@@ -112,8 +112,8 @@ func prefixRow[R prefixed](method string, role auth.Role) Row {
 	return on(method, role, ofPrefix, func(q *question, r R) { q.within(role, r.GetNamespace(), r.GetPrefix()) })
 }
 
-// listRow is for calls that list or follow the agents below a prefix, or the one agent that they name. Their
-// handlers keep to [Guard.Parts] or [Guard.Sees].
+// listRow returns a row for a method that lists or watches the agents under a prefix, or one named
+// agent. Its handler must filter by [Guard.Parts] or [Guard.Sees].
 func listRow[R prefixed](method string) Row {
 	return on(method, auth.Read, ofPart, func(q *question, r R) {
 		if one, ok := any(r).(interface{ GetName() string }); ok && one.GetName() != "" {
@@ -124,7 +124,7 @@ func listRow[R prefixed](method string) Row {
 	}).forSome(ofBelow)
 }
 
-// Table has every call that a node takes from clients. A call that is not in it is refused.
+// Table lists every method that a node accepts from clients. Any other method is rejected.
 var Table = []Row{
 	on(hawserv1.State_Save_FullMethodName, auth.Write, "the agent and those that get messages; read for what it is derived from; "+ofClaim, saves),
 	on(hawserv1.State_SaveParts_FullMethodName, auth.Write, "as for save", func(q *question, r *hawserv1.SavePartsRequest) {
@@ -306,7 +306,7 @@ var Table = []Row{
 	open(grpc_health_v1.Health_Watch_FullMethodName, "open, for probes"),
 }
 
-// rows finds a row by its method, and actions by its action.
+// rows and actions index Table by method and by action.
 var rows, actions = func() (byMethod, byAction map[string]*Row) {
 	byMethod, byAction = make(map[string]*Row, len(Table)), make(map[string]*Row, len(Table))
 	for i := range Table {
@@ -338,14 +338,15 @@ func keeps(q *question, r *hawserv1.KeepAliveRequest) {
 	}
 }
 
-// transactionRow is for calls that name a transaction: who takes part in it only the state tells.
+// transactionRow returns a row for a method that names a transaction. Its participants are checked
+// later, against the state.
 func transactionRow[R interface {
 	GetId() *hawserv1.TransactionID
 }](method string, role auth.Role, about string) Row {
 	return on(method, role, about, func(q *question, r R) { q.somewhere(role, inNamespace(r.GetId().GetNamespace())) })
 }
 
-// cutRow is for calls that name a cut.
+// cutRow returns a row for a method that names a cut.
 func cutRow[R interface{ GetName() *hawserv1.Agent }](method string, role auth.Role, about string) Row {
 	return on(method, role, about, func(q *question, r R) { q.agent(role, r.GetName()) })
 }

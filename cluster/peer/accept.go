@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// accept takes connections until the listener closes. Handshakes run beside
-// it, so that a silent client holds up nobody.
+// accept accepts connections until the listener closes. Each handshake runs on its own goroutine,
+// so that a silent client blocks no other.
 func (p *Port) accept() {
 	defer p.open.done()
 	ctx, cancel := p.untilClosed()
@@ -22,7 +22,7 @@ func (p *Port) accept() {
 	for {
 		raw, err := p.listener.Accept()
 		if err != nil {
-			// Out of descriptors, mostly: wait, others will close theirs.
+			// Usually the process is out of file descriptors. Wait for some to be closed.
 			if delay = min(max(2*delay, 5*time.Millisecond), time.Second); !p.pause(ctx, err, delay) {
 				return
 			}
@@ -42,7 +42,7 @@ func (p *Port) accept() {
 	}
 }
 
-// untilClosed returns a context that ends with the port.
+// untilClosed returns a context that is canceled when the port closes.
 func (p *Port) untilClosed() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.Background())
 	e := &entry{abort: cancel}
@@ -73,8 +73,8 @@ func (p *Port) pause(ctx context.Context, err error, delay time.Duration) bool {
 	}
 }
 
-// admit runs one inbound handshake and hands the connection over. ctx ends
-// with the port.
+// admit runs one inbound handshake and delivers the connection. ctx is canceled when the port
+// closes.
 func (p *Port) admit(ctx context.Context, raw net.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
@@ -89,8 +89,8 @@ func (p *Port) admit(ctx context.Context, raw net.Conn) {
 		return
 	}
 	remote := theirs.identity
-	// Registered before it is judged: a Drop from now on finds it, one
-	// before has changed the judgement.
+	// Register before authorizing. A later Drop then finds the connection, and an earlier Drop is
+	// reflected in the verdict.
 	conn := p.keep(below, c, remote, theirs.kind, t.secret)
 	if conn == nil {
 		return
@@ -115,7 +115,7 @@ func (p *Port) admit(ctx context.Context, raw net.Conn) {
 	}
 }
 
-// target returns who takes connections of a kind; nil if nobody does now.
+// target returns the queue for connections of kind k, or nil if there is none.
 func (p *Port) target(k kind) *intake {
 	if k == kindRaft {
 		return p.raftIntake()
@@ -123,7 +123,7 @@ func (p *Port) target(k kind) *intake {
 	return p.rpc
 }
 
-// ready reports whether a connection of a kind would be taken now.
+// ready reports whether a connection of kind k would be accepted now.
 func (p *Port) ready(k kind) bool { return k == kindLine || p.target(k).ready() }
 
 func (p *Port) deliver(k kind, c *secured) bool {
@@ -133,8 +133,8 @@ func (p *Port) deliver(k kind, c *secured) bool {
 	return p.target(k).deliver(c)
 }
 
-// refused logs why a handshake from remote failed. A client that sent nothing
-// at all is not worth a line: health checks and port scanners do that.
+// logFailedHandshake logs why a handshake from remote failed. It ignores clients that sent nothing,
+// such as health checks and port scanners.
 func (p *Port) refused(ctx context.Context, remote net.Addr, err error) {
 	reason := err.Error()
 	switch {

@@ -16,53 +16,51 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Bounds of a port.
+// Limits of a port.
 const (
-	// defaultHandshakeTimeout is the time for a whole handshake, on either side.
+	// defaultHandshakeTimeout limits a whole handshake, on either side.
 	defaultHandshakeTimeout = 5 * time.Second
-	// defaultMaxHandshakes is how many inbound handshakes run at once.
+	// defaultMaxHandshakes limits concurrent inbound handshakes.
 	defaultMaxHandshakes = 64
-	// MaxMessage is the largest message of the internal gRPC in bytes. Longer
-	// ones are streamed.
+	// MaxMessage is the maximum size in bytes of an internal gRPC message. Larger data is streamed.
 	MaxMessage = 1 << 20
 
-	// maxConnections bounds what is open or being opened, both directions.
+	// maxConnections limits the open and opening connections in both directions.
 	maxConnections = 4096
-	// maxWaiting is how many accepted connections wait for Raft or gRPC to
-	// take them; more are refused.
+	// maxWaiting limits the authenticated connections that wait for Raft or gRPC to accept them.
+	// Further ones are rejected.
 	maxWaiting = 128
 )
 
 // Config configures a [Port].
 type Config struct {
-	// Listener accepts the connections; the port owns it from Open on, also
-	// when Open fails.
+	// Listener accepts the connections. Open takes ownership of it, even if Open fails.
 	Listener net.Listener
 	// Secret is the cluster secret, at least 32 bytes; see [ReadSecret].
 	Secret []byte
-	// OtherSecret is nil, or what some nodes may have instead of Secret. The port takes
-	// both, and shows each node one that it takes.
+	// OtherSecret is a second secret that some nodes may use instead of Secret, or nil. The port
+	// accepts both, and presents to each node one that the node accepts.
 	OtherSecret []byte
-	// Identity returns who this node is now. It is called for every
-	// handshake, from many goroutines.
+	// Identity returns this node's current identity. It is called concurrently, once per handshake.
 	Identity func() Identity
-	// AllowRaft reports whether a node may open Raft streams to this one; nil
-	// allows nobody. Called like Identity.
+	// AllowRaft reports whether a node may open Raft streams to this one. If it is nil, no node
+	// may. It is called concurrently.
 	AllowRaft func(nodeID string) bool
-	// Succeeds reports whether this node's cluster has taken the place of another one; nil
-	// says no. Called like Identity.
+	// Succeeds reports whether this node's cluster has replaced the given cluster. If it is nil,
+	// none was replaced. It is called concurrently.
 	Succeeds func(cluster [16]byte) bool
-	// OnSucceeded is told of a node whose cluster has taken the place of this node's; nil
-	// tells nobody. It returns at once.
+	// OnSucceeded is called with a node whose cluster has replaced this node's cluster. It must not
+	// block. May be nil.
 	OnSucceeded func(by Identity)
-	// Resolve returns the newest known peer address of a node; nil knows
-	// none. It is called for every dial and returns at once.
+	// Resolve returns the latest known peer address of a node. It is called for every dial and must
+	// not block. If it is nil, no address is known.
 	Resolve func(nodeID string) (addr string, ok bool)
-	// Dial opens connections to other nodes; nil is that of a net.Dialer.
+	// Dial opens connections to other nodes. If it is nil, a net.Dialer is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// CallOptions are added to those of calls to other members.
+	// CallOptions are additional dial options for clients of other members.
 	CallOptions []grpc.DialOption
-	// Logger gets refused handshakes, at most one line a second; nil discards.
+	// Logger receives failed handshakes, at most one line per second. If it is nil, they are not
+	// logged.
 	Logger *slog.Logger
 
 	// handshakeTimeout and maxHandshakes are the defaults unless tests set them.
@@ -70,7 +68,7 @@ type Config struct {
 	maxHandshakes    int
 }
 
-// validate returns all that is wrong with c, having filled in defaults.
+// validate fills in defaults, and returns all errors in c.
 func (c *Config) validate() error {
 	var errs []error
 	if c.Listener == nil {

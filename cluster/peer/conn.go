@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// secured is an authenticated connection. Raft and gRPC hold it as a
-// net.Conn; the port keeps it in its registry until it is closed.
+// authConn is an authenticated connection. Raft and gRPC use it as a net.Conn, and it stays in the
+// port's registry until it is closed.
 type secured struct {
 	*tls.Conn
 	below   *gathered
@@ -28,9 +28,9 @@ func (s *secured) Close() error {
 	return s.Conn.Close()
 }
 
-// keep registers an authenticated connection over raw and takes its
-// handshake deadline away. It returns nil, with raw closed, when the port is
-// closed or full, or does not know the secret any longer. A trial has no secret here.
+// register adds an authenticated connection over raw to the registry. It closes raw and returns nil
+// if the port is closed or full, or no longer accepts secret. secret is nil for a connection made
+// by [Port.TrySecret].
 func (p *Port) keep(raw *gathered, c *tls.Conn, remote Identity, k kind, secret []byte) *secured {
 	e := &entry{nodeID: remote.NodeID, kind: k, secret: secret}
 	e.abort = func() {
@@ -41,11 +41,11 @@ func (p *Port) keep(raw *gathered, c *tls.Conn, remote Identity, k kind, secret 
 		_ = raw.Close()
 		return nil
 	}
-	if secret != nil && !p.secrets.knows(secret) { // after it was added: DropOutdated finds it, or the secret has changed
+	if secret != nil && !p.secrets.knows(secret) { // checked after adding, so that it cannot race with DropOutdated
 		e.abort()
 		return nil
 	}
-	if k != kindLine { // on which nothing is said
+	if k != kindLine { // a liveness connection carries no data
 		raw.memory = make([]byte, readAhead)
 	}
 	release := sync.OnceFunc(func() { p.open.remove(e) })
@@ -56,7 +56,7 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interv
 
 func setKeepAlive(c net.Conn) {
 	if t, ok := c.(*net.TCPConn); ok {
-		_ = t.SetKeepAliveConfig(keepAlive) // without it a dead peer is found by the layers above
+		_ = t.SetKeepAliveConfig(keepAlive) // on failure, higher layers still detect a dead peer
 		_ = t.SetNoDelay(true)
 	}
 }

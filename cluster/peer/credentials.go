@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
-// passThrough are gRPC credentials for connections that the port has
-// authenticated already; it refuses all others.
+// passThrough implements gRPC credentials for connections that the port has already authenticated.
+// It rejects all other connections.
 type passThrough struct{}
 
 var errNotSecured = errors.New("connection did not come through the peer port")
@@ -64,9 +64,9 @@ type authInfo struct {
 // AuthType implements credentials.AuthInfo.
 func (authInfo) AuthType() string { return alpn }
 
-// RemoteFrom returns who calls, inside a handler of a server that was made
-// with [Port.ServerOptions]. A zero cluster id is a caller without a cluster,
-// which only Promise and Join see.
+// RemoteFrom returns the caller's identity in a handler of a server created with
+// [Port.ServerOptions]. A zero cluster ID means a caller without a cluster, which can reach only
+// Promise and Join.
 func RemoteFrom(ctx context.Context) (Identity, bool) {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
@@ -76,8 +76,8 @@ func RemoteFrom(ctx context.Context) (Identity, bool) {
 	return info.remote, ok
 }
 
-// guard refuses calls of strangers, and all but Promise and Join of a caller
-// without a cluster.
+// guard rejects unauthenticated calls, and restricts a caller without a cluster to Promise and
+// Join.
 func guard(ctx context.Context, method string) error {
 	remote, ok := RemoteFrom(ctx)
 	switch {

@@ -14,11 +14,12 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// movedEvery is how often a dial that waits asks whether the node has moved.
+// resolveInterval is the interval at which a pending dial checks whether the node's address has
+// changed.
 const movedEvery = 100 * time.Millisecond
 
-// dialNode opens a connection to a node where Resolve says it is. It gives up once Resolve says
-// another address: the old one may belong to no machine, and would be silent until the timeout.
+// dialNode connects to a node at the address from Resolve. It gives up if the address changes,
+// because the old one may no longer belong to any machine and would be silent until the timeout.
 func (p *Port) dialNode(ctx context.Context, nodeID string, k kind) (*secured, error) {
 	addr, ok := p.resolve(nodeID)
 	if !ok {
@@ -40,15 +41,15 @@ func (p *Port) dialNode(ctx context.Context, nodeID string, k kind) (*secured, e
 	c, err := p.dial(ctx, dialing{addr: addr, want: nodeID, ours: ours, kind: k})
 	p.secrets.noteRefusal(nodeID, errors.Is(err, errBadProof))
 	if err != nil && errors.Is(context.Cause(ctx), errMoved) {
-		return nil, dialError(hawser.CodeUnavailable, addr, "", errMoved) // not that the dial was canceled
+		return nil, dialError(hawser.CodeUnavailable, addr, "", errMoved) // report the move, not the cancellation
 	}
 	return c, err
 }
 
 var errMoved = errors.New("the node has left this address; the next dial goes where it is")
 
-// awaitMove waits until Resolve says another address than addr, and returns false if ctx ends
-// before that.
+// awaitMove waits until Resolve returns an address other than addr. It returns false if ctx is done
+// first.
 func (p *Port) awaitMove(ctx context.Context, nodeID, addr string) bool {
 	tick := time.NewTicker(movedEvery)
 	defer tick.Stop()
@@ -64,17 +65,17 @@ func (p *Port) awaitMove(ctx context.Context, nodeID, addr string) bool {
 	}
 }
 
-// dialing describes one dial.
+// dialParams describes one dial.
 type dialing struct {
 	addr string
-	// want is the node id that must answer; empty for any.
+	// want is the expected node ID, or empty to accept any.
 	want string
-	// ours is our own identity.
+	// ours is this node's identity.
 	ours Identity
 	kind kind
-	// refused is nil, or the secret that the node has refused just now.
+	// refused is the secret that the node has just rejected, or nil.
 	refused []byte
-	// trial is nil, or a secret to show instead of those of the port.
+	// trial is a secret to present instead of the port's secrets, or nil.
 	trial []byte
 }
 
@@ -103,7 +104,7 @@ func (p *Port) dial(ctx context.Context, d dialing) (*secured, error) {
 	return c, err
 }
 
-// connect opens and authenticates a connection until ctx ends.
+// connect makes one attempt to open and authenticate a connection.
 func (p *Port) connect(ctx context.Context, d dialing) (*secured, error) {
 	raw, err := p.dialTCP(ctx, "tcp", d.addr)
 	if err != nil {
@@ -125,7 +126,7 @@ func (p *Port) connect(ctx context.Context, d dialing) (*secured, error) {
 	return c, nil
 }
 
-// secure runs the handshake over raw and checks who answered.
+// secure runs the handshake over raw and checks the remote identity.
 func (p *Port) secure(ctx context.Context, raw net.Conn, d dialing) (*secured, error) {
 	below := &gathered{Conn: raw}
 	c, theirs, secret, err := p.greet(ctx, below, d)
@@ -135,7 +136,7 @@ func (p *Port) secure(ctx context.Context, raw net.Conn, d dialing) (*secured, e
 	if d.want != "" && theirs.NodeID != d.want {
 		return nil, &WrongNodeError{Address: d.addr, Dialed: d.want, Found: theirs.NodeID}
 	}
-	// The acceptor has applied the rule of cluster ids; it is ours as well.
+	// The acceptor has checked the cluster IDs. The dialer checks them too.
 	if d.ours.HasCluster() && theirs.ClusterID != d.ours.ClusterID {
 		return nil, verdictWrongCluster.err(d.addr, d.ours, theirs)
 	}

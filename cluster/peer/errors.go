@@ -11,27 +11,25 @@ import (
 )
 
 var (
-	// ErrClosed is a port, or a part of it, that was closed. It matches
-	// net.ErrClosed where a listener returns it.
+	// ErrClosed is returned when the port or a part of it is closed. A listener's error matches
+	// net.ErrClosed.
 	ErrClosed = errors.New("peer port is closed")
-	// ErrWrongCluster is a node of another cluster, or of none. Errors with
-	// it also match [hawser.ErrPermissionDenied] and name both clusters.
+	// ErrWrongCluster means that a node belongs to another cluster, or to none. Errors that wrap it
+	// also match [hawser.ErrPermissionDenied] and name both clusters.
 	ErrWrongCluster = errors.New("cluster ids do not match")
-	// ErrNotMember is a Raft stream refused because the other side does not
-	// know this node as a member. Errors with it also match
-	// [hawser.ErrPermissionDenied].
+	// ErrNotMember means that the remote node rejected a Raft stream because it does not know this
+	// node as a member. Errors that wrap it also match [hawser.ErrPermissionDenied].
 	ErrNotMember = errors.New("not a member")
 
 	errSilent    = errors.New("closed without a word")
 	errNotHawser = errors.New("the other side is not a peer port (or speaks an unknown protocol)")
 )
 
-// WrongNodeError is a node that answers under another id than the one that
-// was dialed, so that its address is out of date. It matches
-// [hawser.ErrUnavailable].
+// WrongNodeError means that a different node answered at the dialed address, so the address is out
+// of date. It matches [hawser.ErrUnavailable].
 type WrongNodeError struct {
 	Address string
-	// Dialed is the node id that was wanted, Found the one that answered.
+	// Dialed is the expected node ID, and Found is the ID of the node that answered.
 	Dialed, Found string
 }
 
@@ -46,13 +44,13 @@ func (e *WrongNodeError) HawserCode() hawser.Code { return hawser.CodeUnavailabl
 // Is reports whether target is [hawser.ErrUnavailable].
 func (e *WrongNodeError) Is(target error) bool { return target == hawser.ErrUnavailable }
 
-// dialError is an error of a dial to addr.
+// dialError returns the error for a failed dial to addr.
 func dialError(code hawser.Code, addr, msg string, err error) error {
 	return &hawser.Error{Code: code, Op: "dial peer", Key: addr, Msg: msg, Err: err}
 }
 
-// verdict is the acceptor's last word in a handshake. Values go over the
-// wire: append only.
+// verdict is the acceptor's final byte in a handshake. The values are part of the wire protocol, so
+// only append new ones.
 type verdict uint8
 
 const (
@@ -63,7 +61,7 @@ const (
 	verdictBusy         verdict = 4
 )
 
-// err returns what a verdict of theirs means for the dialer ours.
+// err returns the dialer's error for verdict v, or nil for verdictOK.
 func (v verdict) err(addr string, ours, theirs Identity) error {
 	switch v {
 	case verdictOK:
@@ -82,8 +80,7 @@ func (v verdict) err(addr string, ours, theirs Identity) error {
 	return dialError(hawser.CodeUnavailable, addr, fmt.Sprintf("node %q refused with reason %d, which this binary does not know", theirs.NodeID, v), nil)
 }
 
-// reason returns what a verdict about the remote node means to the acceptor,
-// for its log.
+// reason describes verdict v for the acceptor's log.
 func (v verdict) reason(ours, remote Identity) string {
 	switch v {
 	case verdictOK:

@@ -10,11 +10,10 @@ import (
 	"sync"
 )
 
-// gate bounds the handshakes under way. When it is full, the oldest is given
-// up: a good handshake takes milliseconds, so the oldest is one that stalls.
+// handshakeLimiter limits concurrent handshakes. When it is full, it aborts the oldest one, which
+// must be stalled because a healthy handshake takes milliseconds.
 type gate struct {
-	// slots holds one value for each handshake under way; its capacity is
-	// the bound.
+	// slots holds one value per handshake in progress. Its capacity is the limit.
 	slots chan struct{}
 
 	mu      sync.Mutex
@@ -23,9 +22,8 @@ type gate struct {
 
 func newGate(limit int) *gate { return &gate{slots: make(chan struct{}, limit)} }
 
-// enter takes a slot for c, giving up the oldest handshake if need be. It
-// waits until that one has ended. The caller calls leave when done. It
-// returns false when ctx ends first.
+// enter acquires a slot for c. If none is free, it aborts the oldest handshake and waits for its
+// slot. The caller must call leave when done. enter returns false if ctx is done first.
 func (g *gate) enter(ctx context.Context, c net.Conn) (leave func(), ok bool) {
 	select {
 	case g.slots <- struct{}{}:

@@ -10,28 +10,28 @@ import (
 )
 
 const (
-	// readAhead is how much a connection reads at a time. TLS asks for the head of each
-	// record and then for the rest, which are two system calls for 16 KiB at most.
+	// readAhead is the size of the read buffer. Without it, TLS reads the header and the body of
+	// each record separately, which costs two system calls for at most 16 KiB.
 	readAhead = 64 << 10
-	// maxGathered is how much of a message is held before it is written.
+	// maxBuffered is the amount of buffered output that triggers a flush.
 	maxGathered = 256 << 10
 )
 
-// gathered is the connection below TLS. It writes the records of a message together, and
-// reads ahead.
+// bufferedConn is the connection underneath TLS. It combines the TLS records of a message into one
+// write, and buffers reads.
 type gathered struct {
 	net.Conn
 
-	// ahead has what was read and not taken yet, and lies in memory, which is nil until
-	// the other side has proved who it is. Only the reader uses them.
+	// unread is the unconsumed part of readBuf, which is nil until the remote side is
+	// authenticated. Only the reader uses them.
 	ahead, memory []byte
 
-	mu sync.Mutex // guards all below, and the order of writes
-	// held has records of the message that is being written.
+	mu sync.Mutex // guards the fields below, and orders writes
+	// pending holds the unflushed records of the current message.
 	held      []byte
 	gathering bool
-	// failed is the first error of a write. TLS cannot go on after it: nobody knows how much
-	// of its records has left.
+	// failed is the first write error. TLS cannot continue after it, because an unknown part of its
+	// records was sent.
 	failed error
 }
 
@@ -45,7 +45,7 @@ func (g *gathered) Read(b []byte) (int, error) {
 		if n == 0 {
 			return 0, err
 		}
-		g.ahead = g.memory[:n] // the next read repeats an error
+		g.ahead = g.memory[:n] // the next read returns the error again
 	}
 	n := copy(b, g.ahead)
 	g.ahead = g.ahead[n:]
@@ -65,7 +65,7 @@ func (g *gathered) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// together writes b to w, which writes to g, and passes on what g gets at once.
+// writeBatch writes b to w, which writes to g, and flushes the resulting records together.
 func (g *gathered) together(w io.Writer, b []byte) (int, error) {
 	g.mu.Lock()
 	g.gathering = true

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// fakeConn takes writes, and gives what it is made with, all at once.
+// fakeConn records writes, and returns its initial data in a single read.
 type fakeConn struct {
 	net.Conn
 	writes [][]byte
@@ -50,7 +50,8 @@ func (w records) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Claim: the records of a message leave together, and those of the handshake each at once.
+// Claim: the records of a message are written together, and each handshake record is written
+// immediately.
 func TestGathered_WritesTogether(t *testing.T) {
 	under := &fakeConn{}
 	g := &gathered{Conn: under}
@@ -70,7 +71,7 @@ func TestGathered_WritesTogether(t *testing.T) {
 	}
 }
 
-// Claim: a write that fails is told, and nothing follows it.
+// Claim: a failed write returns its error, and nothing is written afterwards.
 func TestGathered_StopsAfterAnError(t *testing.T) {
 	under := &fakeConn{failed: errors.New("cut off")}
 	g := &gathered{Conn: under}
@@ -84,7 +85,7 @@ func TestGathered_StopsAfterAnError(t *testing.T) {
 	}
 }
 
-// Claim: what has arrived is read at once, and handed out in whatever pieces are asked for.
+// Claim: all available data is read at once, and returned in pieces of any requested size.
 func TestGathered_ReadsAhead(t *testing.T) {
 	input := bytes.Repeat([]byte("0123456789abcdef"), 64)
 	under := &fakeConn{input: bytes.Clone(input)}

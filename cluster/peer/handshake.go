@@ -14,9 +14,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// greet is the dialing side of a handshake over raw, which is bounded by ctx
-// and by raw's deadline. It returns the secured connection, who answered and the secret
-// that both have.
+// greet runs the dialer's side of a handshake over raw, limited by ctx and raw's deadline. It
+// returns the TLS connection, the remote identity and the shared secret.
 func (p *Port) greet(ctx context.Context, raw net.Conn, d dialing) (*tls.Conn, Identity, []byte, error) {
 	c, addr, ours := tls.Client(raw, p.client), d.addr, hello{kind: d.kind, identity: d.ours}
 	t, theirs, v, err := p.converse(ctx, c, ours, d)
@@ -83,11 +82,11 @@ func (p *Port) converse(ctx context.Context, c *tls.Conn, ours hello, d dialing)
 	return t, theirs, verdict(answer[proofSize]), nil
 }
 
-// greetError gives an error of the conversation its code.
+// greetError assigns a code to a handshake error.
 func greetError(addr string, err error) error {
 	_, plain := errors.AsType[tls.RecordHeaderError](err)
 	switch {
-	case plain: // such as the port for clients
+	case plain: // for example, the client port
 		return dialError(hawser.CodeUnavailable, addr, "what answers there is not a node's port for other nodes (--peer-addr)", err)
 	case errors.Is(err, errBadProof), errors.Is(err, errNotHawser):
 		return dialError(hawser.CodeUnauthenticated, addr, "", err)
@@ -96,8 +95,8 @@ func greetError(addr string, err error) error {
 	}
 }
 
-// receive is the accepting side of a handshake up to the dialer's proof. Its
-// result is authenticated; answer must follow.
+// receive runs the acceptor's side of a handshake up to the dialer's proof. On success the dialer
+// is authenticated, and the caller must call answer.
 func (p *Port) receive(ctx context.Context, c *tls.Conn) (t transcript, theirs hello, ours Identity, err error) {
 	fail := func(err error) (transcript, hello, Identity, error) { return transcript{}, hello{}, Identity{}, err }
 	if err := c.HandshakeContext(ctx); errors.Is(err, io.EOF) {
@@ -119,7 +118,7 @@ func (p *Port) receive(ctx context.Context, c *tls.Conn) (t transcript, theirs h
 	if err := checkNodeID(ours.NodeID); err != nil {
 		return fail(err)
 	}
-	// A dialer of another format learns ours from this hello.
+	// A dialer that uses another format learns this node's format from the hello.
 	t.acceptor = hello{kind: theirs.kind, identity: ours}.encode()
 	t.acceptor[tidyByte] |= tidyBit
 	if theirs.identity.HasCluster() && p.succeeds(theirs.identity.ClusterID) {
@@ -142,7 +141,7 @@ func (p *Port) receive(ctx context.Context, c *tls.Conn) (t transcript, theirs h
 	return t, theirs, ours, nil
 }
 
-// answer sends our proof and the verdict.
+// answer sends the acceptor's proof and the verdict.
 func (p *Port) answer(c *tls.Conn, t *transcript, v verdict) error {
 	proof := t.prove(t.secret, roleAcceptor)
 	if _, err := c.Write(append(proof[:], byte(v))); err != nil {
@@ -151,7 +150,7 @@ func (p *Port) answer(c *tls.Conn, t *transcript, v verdict) error {
 	return nil
 }
 
-// verdictOn applies the rules of cluster ids and membership.
+// verdictOn checks the dialer's cluster ID and membership.
 func (p *Port) verdictOn(theirs hello, ours Identity) verdict {
 	remote := theirs.identity
 	if theirs.kind == kindRaft {

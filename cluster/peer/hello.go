@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// kind is the purpose of a connection. Values go over the wire: append only.
+// kind is the purpose of a connection. The values are part of the wire protocol, so only append new
+// ones.
 type kind uint8
 
 const (
@@ -19,7 +20,7 @@ const (
 	kindLine kind = 3
 )
 
-// String returns the kind in words.
+// String returns the name of the kind.
 func (k kind) String() string {
 	switch k {
 	case kindRaft:
@@ -32,8 +33,8 @@ func (k kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// helloSize is the length of every hello, of any format: both sides can read
-// one whole before they know whether they understand it.
+// helloSize is the length of a hello in every format, so each side can read a whole hello before it
+// knows whether it supports the format.
 const (
 	helloSize   = 108
 	helloFormat = 1
@@ -58,8 +59,8 @@ func (h hello) encode() [helloSize]byte {
 	return b
 }
 
-// decodeHello reads a hello. It ignores the reserved bytes, which later
-// versions may fill: they are covered by the proof like all others.
+// decodeHello decodes a hello. It ignores the reserved bytes, which later versions may use. The
+// proof covers them like all other bytes.
 func decodeHello(b [helloSize]byte) (hello, error) {
 	if string(b[0:8]) != helloMagic {
 		return hello{}, errNotHawser

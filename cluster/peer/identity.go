@@ -10,18 +10,18 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// MaxNodeID is the longest node id in bytes.
+// MaxNodeID is the maximum length of a node ID in bytes.
 const MaxNodeID = 64
 
-// Identity says who a node is. On the accepting side of a connection it is
-// what the other side claimed and, by the secret, may claim.
+// Identity identifies a node. A remote identity is only claimed by the other side, and is trusted
+// because that side knows the secret.
 type Identity struct {
-	// ClusterID is the cluster of the node; zero for none yet.
+	// ClusterID is the node's cluster, or zero if it has none yet.
 	ClusterID [16]byte
 	// NodeID is the ServerID: 1 to [MaxNodeID] bytes of printable ASCII
 	// without spaces.
 	NodeID string
-	// BootID is a random number of the process, 0 for unknown.
+	// BootID is a random number that identifies the process, or 0 if unknown.
 	BootID uint64
 }
 

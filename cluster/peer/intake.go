@@ -8,16 +8,16 @@ import (
 	"sync"
 )
 
-// intake is a net.Listener fed with connections that passed the handshake.
+// connQueue is a net.Listener that returns connections that have passed the handshake.
 type intake struct {
 	addr net.Addr
-	// onClose runs once, when the intake is closed; may be nil.
+	// onClose runs once, when the queue is closed. It may be nil.
 	onClose func()
 	done    chan struct{}
 
 	mu     sync.Mutex // guards closed, and sends on queue against Close
 	closed bool
-	// queue holds what nobody accepted yet. Never closed.
+	// queue holds the connections that have not been accepted yet. It is never closed.
 	queue chan *secured
 }
 
@@ -32,8 +32,7 @@ func (in *intake) isClosed() bool {
 	return in.closed
 }
 
-// ready reports whether deliver would take a connection now. A nil intake
-// takes none.
+// ready reports whether deliver would accept a connection now. It returns false for a nil queue.
 func (in *intake) ready() bool {
 	if in == nil {
 		return false
@@ -43,7 +42,7 @@ func (in *intake) ready() bool {
 	return !in.closed && len(in.queue) < cap(in.queue)
 }
 
-// deliver queues c, or returns false when the intake is closed or full.
+// deliver queues c, or returns false if the queue is closed or full.
 func (in *intake) deliver(c *secured) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -68,7 +67,7 @@ func (in *intake) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener. It closes what nobody accepted.
+// Close implements net.Listener. It closes the connections that were not accepted.
 func (in *intake) Close() error {
 	in.mu.Lock()
 	if in.closed {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// limiter writes at most one line an interval and counts the others.
+// logLimiter logs at most one message per interval, and counts the suppressed ones.
 type limiter struct {
 	log      *slog.Logger
 	interval time.Duration
@@ -24,7 +24,7 @@ func newLimiter(log *slog.Logger, interval time.Duration) *limiter {
 	return &limiter{log: log, interval: interval}
 }
 
-// warn logs who was refused and why, with how many went unlogged before.
+// warn logs a rejected connection with the reason and the number of suppressed messages.
 func (l *limiter) warn(ctx context.Context, remote, reason string) {
 	now := time.Now()
 	l.mu.Lock()

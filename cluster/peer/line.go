@@ -11,20 +11,20 @@ import (
 	"sync"
 )
 
-// maxLines is how many lines are held for others at once.
+// maxLivenessConns is the maximum number of inbound liveness connections.
 const maxLines = 64
 
-// Line is an open connection to a node that carries nothing: it shows by its
-// end that something happened to the process there.
+// Line is a liveness connection to a node. It carries no data, and its closing signals that
+// something happened to the remote process.
 type Line struct {
 	conn *secured
 	done chan struct{}
 	once sync.Once
 }
 
-// DialLine opens a line to a node, within ctx and the port's handshake timeout.
-// The caller closes it; [Port.Drop] and [Port.Close] do too. Errors are those of
-// [RaftStreams.Dial]; for one of a process that is gone see [Refused].
+// DialLine opens a liveness connection to a node, within ctx and the port's handshake timeout. The
+// caller must close it; [Port.Drop] and [Port.Close] also do. It returns the same errors as
+// [RaftStreams.Dial]. Use [Refused] to detect a dead process.
 func (p *Port) DialLine(ctx context.Context, nodeID string) (*Line, error) {
 	c, err := p.dialNode(ctx, nodeID, kindLine)
 	if err != nil {
@@ -43,39 +43,37 @@ func (p *Port) DialLine(ctx context.Context, nodeID string) (*Line, error) {
 	return l, nil
 }
 
-// Done is closed when the line has ended, whoever ended it.
+// Done returns a channel that is closed when either side closes the connection.
 func (l *Line) Done() <-chan struct{} { return l.done }
 
-// BootID returns the number of the process at the other end.
+// BootID returns the boot ID of the remote process.
 func (l *Line) BootID() uint64 { return l.conn.remote.BootID }
 
-// Close ends the line. It may be called more than once.
+// Close closes the connection. It may be called more than once.
 func (l *Line) Close() {
 	l.once.Do(l.conn.abandon)
 	<-l.done
 }
 
-// Refused reports whether err, of a dial, says that nobody listens at the
-// address: the host answers, and the process is not there.
+// Refused reports whether a dial error means "connection refused": the host is up, but no process
+// is listening.
 func Refused(err error) bool { return errors.Is(err, errRefused) }
 
-// watch waits for the end of a line. Nothing is said on one: a peer that does
-// say something is cut off.
+// watch blocks until a liveness connection closes. A peer that sends data on it is disconnected.
 func (s *secured) watch() {
 	var b [1]byte
 	_, _ = io.ReadFull(s, b[:])
 	s.abandon()
 }
 
-// abandon closes the connection without a word to the other side, for which
-// tls.Conn.Close may have to wait.
+// abandon closes the connection without a TLS close alert, which tls.Conn.Close may block on.
 func (s *secured) abandon() {
 	s.release()
 	_ = s.NetConn().Close()
 }
 
-// holdLine keeps a line that another node opened until either side ends it. It
-// returns false when the port is closed.
+// holdLivenessConn keeps an inbound liveness connection open until either side closes it. It
+// returns false if the port is closed.
 func (p *Port) holdLine(c *secured) bool {
 	if !p.open.begin() {
 		return false

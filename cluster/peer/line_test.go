@@ -12,7 +12,7 @@ import (
 
 func boot(id uint64) option { return func(n *node, _ *Config) { n.boot = id } }
 
-// ended waits for the end of a line.
+// ended waits until a liveness connection closes.
 func ended(t *testing.T, l *Line) {
 	t.Helper()
 	select {
@@ -22,9 +22,8 @@ func ended(t *testing.T, l *Line) {
 	}
 }
 
-// Claim: a line shows who is there, ends at once when the other side goes, and
-// the next dial is refused; a process that comes back under the address is
-// another one.
+// Claim: a liveness connection identifies the remote process and closes as soon as that process
+// exits. The next dial is refused, and a restarted process has a different boot ID.
 func TestLine_EndsWithTheOtherSide(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b", boot(1))
 	a.knows(b)
@@ -62,8 +61,8 @@ func TestLine_EndsWithTheOtherSide(t *testing.T) {
 	ended(t, back)
 }
 
-// Claim: a line ends with either port, with a drop, and with whoever speaks on
-// it; none of these errors is a refusal.
+// Claim: a liveness connection closes when either port closes, on Drop, and when data is sent on
+// it. None of these errors counts as refused.
 func TestLine_Ends(t *testing.T) {
 	for name, end := range map[string]func(a, b *node, l *Line){
 		"own port":   func(a, _ *node, _ *Line) { _ = a.Close() },
@@ -91,8 +90,7 @@ func TestLine_Ends(t *testing.T) {
 	}
 }
 
-// Claim: lines are for members of the cluster: a node of another one, or of
-// none, gets none.
+// Claim: a node of another cluster, or of none, cannot open a liveness connection.
 func TestLine_NotForStrangers(t *testing.T) {
 	b := start(t, "b")
 	for _, id := range [][16]byte{{0xee}, {}} {
@@ -104,7 +102,7 @@ func TestLine_NotForStrangers(t *testing.T) {
 	}
 }
 
-// Claim: lines without end do not fill a port: the oldest gives way.
+// Claim: liveness connections cannot fill a port, because the oldest is dropped.
 func TestLine_Bounded(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	a.knows(b)
@@ -116,7 +114,7 @@ func TestLine_Bounded(t *testing.T) {
 		}
 		defer l.Close()
 		lines[i] = l
-		// Which is the oldest is decided at the other end, and after the dial here returns.
+		// The remote side determines the order, after the dial has returned here.
 		heldBy(t, b, min(i+1, maxLines))
 	}
 	ended(t, lines[0])

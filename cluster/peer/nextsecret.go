@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// parseSecrets returns the secret of a file's text. While it is changed, the file has two
-// lines: the one that all nodes have, and the next one.
+// parseSecrets parses the contents of a secret file. During a rotation the file has two lines: the
+// current secret and the next one.
 func parseSecrets(text []byte) (Secret, error) {
 	lines := bytes.FieldsFunc(config.FromUTF16(text), func(r rune) bool { return r == '\r' || r == '\n' })
 	if len(lines) != 2 || len(tidy(lines[0])) == 0 || len(tidy(lines[1])) == 0 {
@@ -32,7 +32,7 @@ func parseSecrets(text []byte) (Secret, error) {
 	return Secret{Value: value, Next: next}, nil
 }
 
-// Other returns what some nodes may have instead of Value, nil if there is nothing.
+// Other returns the secret that some nodes may use instead of Value, or nil if there is none.
 func (s Secret) Other() []byte {
 	if s.Next != nil {
 		return s.Next
@@ -40,12 +40,12 @@ func (s Secret) Other() []byte {
 	return s.Raw
 }
 
-// Equal reports whether both are the same secrets.
+// Equal reports whether s and t contain the same secrets.
 func (s Secret) Equal(t Secret) bool {
 	return bytes.Equal(s.Value, t.Value) && bytes.Equal(s.Other(), t.Other())
 }
 
-// Meets reports whether nodes that have s and t know each other.
+// Meets reports whether s and t share a secret, so that their nodes can authenticate each other.
 func (s Secret) Meets(t Secret) bool {
 	for _, own := range [][]byte{s.Value, s.Other()} {
 		if own != nil && (bytes.Equal(own, t.Value) || bytes.Equal(own, t.Other())) {

@@ -14,8 +14,8 @@ import (
 
 var nextSecret = []byte("the secret after the one that all tests have")
 
-// Claim: a second line is the next secret, however an editor has written the two; anything
-// else on a second line is refused.
+// Claim: a second line is parsed as the next secret, in any editor's format. Anything else on a
+// second line is rejected.
 func TestParseSecrets_TwoLines(t *testing.T) {
 	first, second := NewSecret(), NewSecret()
 	value, err := parseLine([]byte(first))
@@ -49,9 +49,9 @@ func TestParseSecrets_TwoLines(t *testing.T) {
 	}
 }
 
-// Claim: nodes go over from one secret to the next one by way of both, one by one, and can
-// always call each other. Then who has the first one alone is refused, also over a
-// connection that it had opened before.
+// Claim: nodes can rotate the secret one by one, through a phase with both secrets, and can always
+// call each other. Afterwards a node with only the old secret is rejected, even on an existing
+// connection.
 func TestPort_SetSecret(t *testing.T) {
 	nodes := []*node{start(t, "a"), start(t, "b"), start(t, "c")}
 	late := start(t, "late").knows(nodes...)
@@ -87,8 +87,8 @@ func TestPort_SetSecret(t *testing.T) {
 	}
 }
 
-// Claim: a node is shown the other secret after the first one, also if it was met by that
-// between both attempts, and so the order has changed.
+// Claim: the second attempt presents the other secret, even if a concurrent handshake changed the
+// preferred secret in between.
 func TestSecrets_ToShow(t *testing.T) {
 	s := &secrets{}
 	s.set(testSecret, nextSecret)

@@ -103,7 +103,7 @@ func (n *node) resolve(id string) (string, bool) {
 	return a, ok
 }
 
-// knows puts the address of others into n's book.
+// knows adds the addresses of others to n's address book.
 func (n *node) knows(others ...*node) *node {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -129,7 +129,7 @@ func (n *node) peer(tb testing.TB, id string) peerpb.PeerClient {
 	return peerpb.NewPeerClient(cc)
 }
 
-// service answers with what the test looks at.
+// service is a peer service that returns the values that the tests check.
 type service struct {
 	peerpb.UnimplementedPeerServer
 	node *node

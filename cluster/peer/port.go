@@ -35,18 +35,18 @@ type Port struct {
 	done chan struct{}
 
 	rpc *intake
-	// callOptions are those of calls to members.
+	// callOptions are the dial options for clients of other members.
 	callOptions []grpc.DialOption
 
 	mu    sync.Mutex // guards raft, conns and held
 	raft  *RaftStreams
 	conns map[string]*grpc.ClientConn
-	// held are the lines of others, oldest first.
+	// held contains the inbound liveness connections, oldest first.
 	held []*secured
 }
 
-// Open starts serving the listener. Errors match [hawser.ErrInvalid] when the
-// configuration is at fault.
+// Open starts serving the listener. The error matches [hawser.ErrInvalid] if the configuration is
+// invalid.
 func Open(cfg Config) (*Port, error) {
 	fail := func(err error) (*Port, error) {
 		if cfg.Listener != nil {
@@ -81,14 +81,14 @@ func Open(cfg Config) (*Port, error) {
 // Addr returns the address of the listener.
 func (p *Port) Addr() net.Addr { return p.listener.Addr() }
 
-// RPC returns the listener for the internal gRPC server, which must be made
-// with [Port.ServerOptions]. It is the same at every call. Connections that
-// arrive before anybody accepts wait in a short queue.
+// RPC returns the listener for the internal gRPC server, which must be created with
+// [Port.ServerOptions]. Every call returns the same listener. Connections that arrive before the
+// server accepts them wait in a short queue.
 func (p *Port) RPC() net.Listener { return p.rpc }
 
-// Drop closes every connection from and to a node and the client that
-// [Port.Conn] returned for it, which must no longer be used. Raft streams
-// stay away if AllowRaft refused the node before the call.
+// Drop closes every connection to and from a node. It also closes the client that [Port.Conn]
+// returned for the node, which must no longer be used. To keep Raft streams from reconnecting,
+// AllowRaft must reject the node before the call.
 func (p *Port) Drop(nodeID string) {
 	if nodeID == "" {
 		return

@@ -164,8 +164,8 @@ func TestPort_RefusesOddRaftStreams(t *testing.T) {
 	}
 }
 
-// Claim: a caller without a cluster reaches Promise and Join and nothing else,
-// unary or streaming, even at a node that has one.
+// Claim: a caller without a cluster can reach only Promise and Join, with unary or streaming calls,
+// even on a node that has a cluster.
 func TestPort_FounderMayOnlyPromiseAndJoin(t *testing.T) {
 	for name, theirs := range map[string][16]byte{"with a cluster": testCluster, "without": {}} {
 		t.Run(name, func(t *testing.T) {
@@ -227,8 +227,8 @@ func TestPort_NoticesAnotherNode(t *testing.T) {
 	})
 }
 
-// Claim: a dial to a machine that is gone ends soon after the node is known to be elsewhere, not
-// with its timeout. Method: nothing answers at the old address, and the timeout is a minute.
+// Claim: a dial to a dead machine ends soon after the node's address changes, long before its
+// timeout. Method: nothing answers at the old address, and the timeout is a minute.
 func TestPort_GivesUpAnOldAddress(t *testing.T) {
 	const gone = "gone:1"
 	dialing := make(chan struct{})
@@ -263,9 +263,9 @@ func TestPort_GivesUpAnOldAddress(t *testing.T) {
 	_ = c.Close()
 }
 
-// Claim: calls to a node that was away need not wait for the end of the pause between two
-// attempts, which grows to a second, once a Raft stream has reached it. Method: the pause has
-// just begun; one of five trials is quick on a busy machine, too.
+// Claim: once a Raft stream reaches a node that was down, calls to it skip the reconnect backoff,
+// which grows to a second. Method: start right after a backoff begins. One of five trials is fast
+// even on a busy machine.
 func TestPort_CallsFollowRaft(t *testing.T) {
 	const soon = 400 * time.Millisecond
 	took := time.Minute
@@ -276,7 +276,7 @@ func TestPort_CallsFollowRaft(t *testing.T) {
 		})
 		b := start(t, "b", allow("a"))
 		b.Raft()
-		a.book["b"] = "127.0.0.1:1" // where nobody listens
+		a.book["b"] = "127.0.0.1:1" // nothing listens here
 		calls := a.peer(t, "b")
 		within(t, time.Minute, "the pause grows", func() bool {
 			_, _ = calls.Term(t.Context(), &peerpb.TermRequest{})
@@ -304,8 +304,8 @@ func TestPort_CallsFollowRaft(t *testing.T) {
 	}
 }
 
-// Claim: nodes with different secrets do not talk, both say so, and neither
-// shows the secret.
+// Claim: nodes with different secrets cannot connect, both report that, and neither reveals the
+// secret.
 func TestPort_RefusesAnotherSecret(t *testing.T) {
 	const mine = "another secret of more than thirty-two bytes"
 	a, b := start(t, "a", secret(mine)), start(t, "b", allow("a"))
@@ -325,8 +325,8 @@ func TestPort_RefusesAnotherSecret(t *testing.T) {
 	}
 }
 
-// Claim: no dial outlasts its deadline, whether nobody listens, somebody
-// accepts and stays silent, or an HTTP server answers.
+// Claim: no dial exceeds its deadline, whether the address has no listener, a silent listener or an
+// HTTP server.
 func TestPort_DialsAreBounded(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -356,8 +356,8 @@ func TestPort_DialsAreBounded(t *testing.T) {
 	}
 }
 
-// Claim: Drop closes everything from and to the node, at both ends; a stream
-// that AllowRaft refuses by then does not come back, a call does.
+// Claim: Drop closes all connections to and from the node, at both ends. A stream that AllowRaft
+// now rejects does not reconnect, but a gRPC client does.
 func TestPort_Drop(t *testing.T) {
 	a, b := start(t, "a", allow("b")), start(t, "b", allow("a"))
 	a.knows(b)
@@ -458,9 +458,9 @@ func TestRaftStreams_CloseAndRestart(t *testing.T) {
 	_ = accepted.Close()
 }
 
-// Claim: Close ends every goroutine and connection, whatever is under way:
-// streams that Raft holds or has not accepted, calls, dials and handshakes
-// that hang; afterwards everything fails with a clear error.
+// Claim: Close ends every goroutine and connection, including streams that Raft holds or has not
+// accepted, calls, and hung dials and handshakes. Afterwards every operation fails with a clear
+// error.
 func TestPort_CloseLeavesNothingBehind(t *testing.T) {
 	within(t, 5*time.Second, "earlier tests end", func() bool { return len(goroutines()) == 0 })
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
@@ -592,8 +592,8 @@ func TestOpen_Refuses(t *testing.T) {
 	}
 }
 
-// Claim: the credentials take only connections of the port, so that a server
-// with these options on a plain listener serves nobody.
+// Claim: the credentials accept only the port's connections, so a server with these options rejects
+// all clients on a plain listener.
 func TestServerOptions_RefuseOtherListeners(t *testing.T) {
 	a := start(t, "a")
 	plain, other := net.Pipe()

@@ -11,9 +11,9 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// RaftStreams is Raft's view of the port: a net.Listener and a Dial, which is
-// all that a raft.StreamLayer is but for the type of the address. Addresses
-// are node ids: Dial resolves one at each call, and Addr is the own one.
+// RaftStreams is Raft's view of the port. It has the methods of a raft.StreamLayer, except for the
+// type of the address. Addresses are node IDs: Dial resolves the ID on each call, and Addr returns
+// this node's ID.
 type RaftStreams struct {
 	port *Port
 	in   *intake
@@ -30,11 +30,9 @@ func (nodeAddr) Network() string { return "hawser" }
 // String returns the node id.
 func (a nodeAddr) String() string { return string(a) }
 
-// Raft returns the stream layer for Raft's transport. It is the same one
-// until that is closed; afterwards a new one, so that Raft can be restarted
-// without the port. Before the first call, and between the close of one and
-// the next call, streams of other nodes are refused. After [Port.Close] it
-// returns a closed one.
+// Raft returns the stream layer for Raft's transport. It returns the same layer until that is
+// closed, and a new one afterwards, so that Raft can restart without the port. While there is no
+// open layer, streams from other nodes are rejected. After [Port.Close] it returns a closed layer.
 func (p *Port) Raft() *RaftStreams {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -54,7 +52,7 @@ func (p *Port) Raft() *RaftStreams {
 	return s
 }
 
-// raftIntake returns who takes Raft streams now, or nil.
+// raftQueue returns the queue for inbound Raft streams, or nil.
 func (p *Port) raftIntake() *intake {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,8 +62,8 @@ func (p *Port) raftIntake() *intake {
 	return p.raft.in
 }
 
-// Accept waits for a stream of a node that AllowRaft knows. After Close it
-// returns an error that matches net.ErrClosed.
+// Accept waits for a stream from a node that AllowRaft allows. After Close it returns an error that
+// matches net.ErrClosed.
 func (s *RaftStreams) Accept() (net.Conn, error) { return s.in.Accept() }
 
 // Addr returns the node id of this node.
@@ -93,7 +91,7 @@ func (s *RaftStreams) Dial(nodeID string, timeout time.Duration) (net.Conn, erro
 	if err != nil {
 		return nil, err
 	}
-	if s.in.isClosed() { // meanwhile, and its close may have missed c
+	if s.in.isClosed() { // closed during the dial, possibly without closing c
 		_ = c.NetConn().Close()
 		_ = c.Close()
 		return nil, dialError(hawser.CodeUnavailable, nodeID, "", ErrClosed)

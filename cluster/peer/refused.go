@@ -7,5 +7,5 @@ package peer
 
 import "syscall"
 
-// errRefused is the system's error of a dial where nobody listens.
+// errRefused is the system's "connection refused" error.
 const errRefused = syscall.ECONNREFUSED

@@ -5,6 +5,5 @@ package peer
 
 import "syscall"
 
-// errRefused is WSAECONNREFUSED, the system's error of a dial where nobody
-// listens.
+// errRefused is WSAECONNREFUSED, the system's "connection refused" error.
 const errRefused = syscall.Errno(10061)

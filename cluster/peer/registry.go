@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// registry knows everything that Close and Drop must end: connections, dials
-// under way and cached clients. The zero value is ready.
+// registry tracks the connections and pending dials that Close and Drop must abort. The zero value
+// is ready to use.
 type registry struct {
 	mu      sync.Mutex
 	closed  bool
@@ -17,13 +17,13 @@ type registry struct {
 	running sync.WaitGroup
 }
 
-// entry is one thing to end.
+// entry is a connection or operation that can be aborted.
 type entry struct {
 	nodeID string
 	kind   kind
-	// secret is the one by which a connection was opened, nil for all else.
+	// secret is the secret that authenticated a connection, and nil for other entries.
 	secret []byte
-	// abort ends it at once, from any goroutine, without waiting.
+	// abort stops the entry without blocking. It may be called from any goroutine.
 	abort func()
 }
 
@@ -41,15 +41,15 @@ func (r *registry) add(e *entry, limit int) bool {
 	return true
 }
 
-// remove forgets e.
+// remove unregisters e.
 func (r *registry) remove(e *entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.entries, e)
 }
 
-// begin announces work that Close waits for; done ends it. It returns false
-// once the registry is closed.
+// begin registers work that Close waits for, and done marks it finished. begin returns false once
+// the registry is closed.
 func (r *registry) begin() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -62,7 +62,7 @@ func (r *registry) begin() bool {
 
 func (r *registry) done() { r.running.Done() }
 
-// abort ends every entry that match selects.
+// abort aborts every entry that match selects.
 func (r *registry) abort(match func(*entry) bool) {
 	for _, e := range r.matching(match) {
 		e.abort()
@@ -81,7 +81,7 @@ func (r *registry) matching(match func(*entry) bool) []*entry {
 	return found
 }
 
-// close refuses everything new. It reports whether it was open.
+// close makes the registry reject new entries and work. It reports whether the registry was open.
 func (r *registry) close() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

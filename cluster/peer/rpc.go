@@ -17,12 +17,10 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Conn returns the client for the internal gRPC of a node. It is made at the
-// first call and cached until [Port.Drop] or Close; it connects when it is
-// first used and reconnects with backoff, resolving the address each time.
-// The node at the other end is always nodeID: calls fail with
-// codes.Unavailable, naming both ids, while another answers. Callers do not
-// close it.
+// Conn returns the internal gRPC client for a node. The client is created on the first call and
+// cached until [Port.Drop] or Close. It connects on first use and reconnects with backoff,
+// resolving the address each time. It only ever talks to nodeID: if another node answers, calls
+// fail with codes.Unavailable and name both IDs. Callers must not close it.
 func (p *Port) Conn(nodeID string) (*grpc.ClientConn, error) {
 	if err := checkNodeID(nodeID); err != nil {
 		return nil, err
@@ -49,8 +47,8 @@ func (p *Port) Conn(nodeID string) (*grpc.ClientConn, error) {
 	return cc, nil
 }
 
-// reconnect ends the pause between two attempts to connect for calls, if there is one: the
-// node is known to be there again.
+// reconnect resets the connection backoff of a node's gRPC client, because the node is known to be
+// reachable again.
 func (p *Port) reconnect(nodeID string) {
 	p.mu.Lock()
 	cc := p.conns[nodeID]
@@ -60,12 +58,10 @@ func (p *Port) reconnect(nodeID string) {
 	}
 }
 
-// DialAddress connects to whatever node is at addr, for Promise and Join:
-// asFounder shows no cluster id even if this node has one. It returns when
-// the connection is up, or with the reason of its first failure: errors match
-// [hawser.ErrUnavailable], [hawser.ErrUnauthenticated] (the secrets differ,
-// or no peer port is there) or [ErrWrongCluster]. The caller closes the
-// connection.
+// DialAddress connects to whichever node is at addr, for Promise and Join. If asFounder is set, it
+// presents no cluster ID even if this node has one. It returns when the connection is ready or at
+// the first failure. Errors match [hawser.ErrUnavailable], [hawser.ErrUnauthenticated] (the secrets
+// differ, or addr is not a peer port) or [ErrWrongCluster]. The caller must close the connection.
 func (p *Port) DialAddress(ctx context.Context, addr string, asFounder bool) (*grpc.ClientConn, error) {
 	ours := p.identity()
 	if asFounder {
@@ -98,7 +94,7 @@ func (p *Port) DialAddress(ctx context.Context, addr string, asFounder bool) (*g
 	return cc, nil
 }
 
-// lastError is the newest error of a client's dials.
+// lastError holds a client's most recent dial error.
 type lastError struct {
 	mu  sync.Mutex
 	err error
@@ -119,7 +115,7 @@ func (l *lastError) get(addr string) error {
 	return l.err
 }
 
-// newClient returns a lazy client over connections that dial secures.
+// newClient returns a lazily connecting client that uses the authenticated connections from dial.
 func newClient(dial func(context.Context) (net.Conn, error), more ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///peer", append(more,
 		grpc.WithAuthority("peer"),
@@ -136,9 +132,9 @@ func newClient(dial func(context.Context) (net.Conn, error), more ...grpc.DialOp
 	)...)
 }
 
-// ServerOptions returns the options that the internal gRPC server needs:
-// credentials that know the caller ([RemoteFrom]), interceptors that hold a
-// caller without a cluster to Promise and Join, and bounds.
+// ServerOptions returns the options that the internal gRPC server needs: credentials that identify
+// the caller ([RemoteFrom]), interceptors that restrict a caller without a cluster to Promise and
+// Join, and limits.
 func (p *Port) ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.Creds(passThrough{}),

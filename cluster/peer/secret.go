@@ -38,25 +38,24 @@ func NewSecret() string {
 	return secretPrefix + secretEncoding.EncodeToString(b[:])
 }
 
-// Secret is the content of a file. Nodes must have the same Value to talk to each other.
+// Secret is the parsed content of a secret file. Nodes need the same Value to talk to each other.
 type Secret struct {
-	// Value is the secret without what an editor or a shell has put around it.
+	// Value is the secret, without any text that an editor or shell added around it.
 	Value []byte
-	// Raw is nil, or another secret: nodes of earlier builds make it of the same file,
-	// because they take a byte order mark, leading spaces or quotes for a part of it.
+	// Raw is the different secret that earlier builds derive from the same file, or nil. They treat
+	// a byte order mark, leading spaces or quotes as part of the secret.
 	Raw []byte
-	// Next is nil, or the secret on the second line of the file: the one to which the
-	// cluster changes. Then Raw is nil.
+	// Next is the secret on the file's second line, to which the cluster is rotating, or nil. If
+	// Next is set, Raw is nil.
 	Next []byte
-	// Shared is the mode of a file that its group may access too, else 0.
+	// Shared is the file's mode if its group has access, and 0 otherwise.
 	Shared fs.FileMode
 }
 
-// ReadSecret reads a cluster secret from a file: the output of [NewSecret],
-// or any other single line of at least 32 characters, and maybe a second one. It refuses a file that
-// everybody may read or write (not on Windows) and a secret that is empty,
-// short or cut off. Errors match [hawser.ErrInvalid] and never hold any part
-// of the secret.
+// ReadSecret reads a cluster secret from a file. The file holds the output of [NewSecret] or any
+// other line of at least 32 characters, and optionally a second such line. ReadSecret rejects a
+// world-readable or world-writable file (except on Windows), and a secret that is empty, too short
+// or truncated. Errors match [hawser.ErrInvalid] and never contain any part of the secret.
 func ReadSecret(path string) (Secret, error) { return ReadSecretOn(disk.OS, path) }
 
 // ReadSecretOn is [ReadSecret] on the file system files.
@@ -110,13 +109,13 @@ func secretError(path string, err error) error {
 	return &hawser.Error{Code: hawser.CodeInvalid, Op: "cluster secret file", Key: path, Msg: "unusable", Err: err}
 }
 
-// parseSecret returns the secret of a file's text.
+// parseSecret parses the contents of a file with one secret.
 func parseSecret(text []byte) (Secret, error) {
 	text = config.FromUTF16(text)
 	raw, rawErr := parseLine(bytes.TrimRight(text, " \t\r\n"))
 	value, err := parseLine(tidy(text))
 	if err != nil {
-		return Secret{Value: raw}, rawErr // nodes share it, whatever was meant
+		return Secret{Value: raw}, rawErr // fall back to the raw text, which nodes may already share
 	}
 	if rawErr != nil || bytes.Equal(raw, value) {
 		raw = nil
@@ -124,9 +123,8 @@ func parseSecret(text []byte) (Secret, error) {
 	return Secret{Value: value, Raw: raw}, nil
 }
 
-// tidy returns text without a byte order mark and spaces around it. If the text holds
-// the output of [NewSecret] behind something else, such as a quote or a name, it returns
-// that output alone.
+// trimSecret removes a byte order mark and surrounding spaces from text. If the output of
+// [NewSecret] follows other text, such as a quote or a variable name, it returns only that output.
 func tidy(text []byte) []byte {
 	text = bytes.TrimFunc(text, func(r rune) bool { return r == '\ufeff' || unicode.IsSpace(r) })
 	at := bytes.Index(text, []byte(secretPrefix))
@@ -143,7 +141,7 @@ func tidy(text []byte) []byte {
 	return text
 }
 
-// parseLine returns the secret that a line of text is.
+// parseLine parses one line as a secret.
 func parseLine(text []byte) ([]byte, error) {
 	switch {
 	case len(text) == 0:
@@ -165,8 +163,8 @@ func parseLine(text []byte) ([]byte, error) {
 	return bytes.Clone(text), nil
 }
 
-// checkSecret refuses what cannot hold enough entropy. It does not measure
-// entropy: a long guessable sentence passes.
+// checkSecret rejects a secret that is too short or too repetitive. It does not measure entropy, so
+// a long, guessable sentence passes.
 func checkSecret(secret []byte) error {
 	if len(secret) < secretSize {
 		return fmt.Errorf("is shorter than %d bytes; make one with: hawser secret generate", secretSize)
@@ -181,8 +179,8 @@ func checkSecret(secret []byte) error {
 	return nil
 }
 
-// GossipKey derives the 32-byte key of gossip from the secret. The secret
-// cannot be computed from it.
+// GossipKey derives the 32-byte gossip encryption key from the secret. The secret cannot be
+// recovered from the key.
 func GossipKey(secret []byte) []byte {
 	key, err := hkdf.Key(sha256.New, secret, nil, gossipKeyInfo, 32)
 	if err != nil {

@@ -28,8 +28,8 @@ func secretFile(t *testing.T, text string, mode os.FileMode) string {
 	return path
 }
 
-// Claim: what NewSecret prints ReadSecret reads, however the editor ended the
-// file; two secrets differ; other long texts are secrets too.
+// Claim: ReadSecret reads the output of NewSecret with any line ending. Two generated secrets
+// differ. Other long texts are valid secrets too.
 func TestSecret_RoundTrip(t *testing.T) {
 	s := NewSecret()
 	if s == NewSecret() || !strings.HasPrefix(s, "hawser-secret-1:") {
@@ -54,7 +54,7 @@ func TestSecret_RoundTrip(t *testing.T) {
 	}
 }
 
-// Claim: a file of root that the group of the node may read is a secret, and told of.
+// Claim: a file that root owns and the node's group can read is accepted, and reported as shared.
 func TestReadSecret_OfGroup(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("windows has no such modes")

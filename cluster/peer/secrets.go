@@ -9,19 +9,19 @@ import (
 	"sync"
 )
 
-// secrets are the cluster secret and, at times, another one that some nodes have instead:
-// the next one while the secret is changed, or what earlier builds take for the secret in
+// keyring holds the cluster secret, and optionally a second secret that some nodes use instead. The
+// second one is the next secret during a rotation, or the secret that earlier builds derive from
 // the same file.
 type secrets struct {
 	mu           sync.Mutex // guards all below
 	value, other []byte     // other may be nil
-	// last holds the secret by which the last handshake with a node succeeded.
+	// last holds the secret of the last successful handshake with each node.
 	last map[string][]byte
-	// refusing holds the nodes that refused every secret at the last dial.
+	// refusing holds the nodes that rejected every secret at the last dial.
 	refusing map[string]bool
 }
 
-// set replaces the secrets. It forgets which of them other nodes had.
+// set replaces the secrets, and forgets which secret each node used.
 func (s *secrets) set(value, other []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -36,24 +36,25 @@ func (s *secrets) knows(secret []byte) bool {
 	return bytes.Equal(secret, s.value) || s.other != nil && bytes.Equal(secret, s.other)
 }
 
-// tidyByte is a reserved byte of hellos, and tidyBit says in it that a node makes a secret
-// of its file as this build does.
+// flagsByte is the offset of a reserved byte in the hello. Its trimsSecretBit is set if the node
+// parses its secret file as this build does.
 const (
 	tidyByte = 100
 	tidyBit  = 1
-	// succeedsBit in the same byte says to a node of another cluster that this one has taken its place.
+	// succeedsBit, in the same byte, is set if this node's cluster has replaced the dialer's
+	// cluster.
 	succeedsBit = 2
 )
 
-// refusedSecretError is the error of a node that refused one secret and may take the other.
+// refusedSecretError means that a node rejected one secret but may accept the other.
 type refusedSecretError struct{ secret []byte }
 
 func (refusedSecretError) Error() string { return "the other secret is tried" }
 
-// toShow returns the secret to show to a node that has sent a hello, and whether there is
-// another one that it may take. It is the one of the last time, else the other one to an
-// earlier build, and never the one that the node has refused just now, if that is not nil:
-// another handshake may have changed meanwhile which one was the last.
+// choose returns the secret to present to a node that sent the hello theirs, and whether a second
+// secret is left to try. It prefers the secret that last worked with the node, and for an unknown
+// node of an earlier build the other secret. It never returns refused, the secret that the node has
+// just rejected, even if a concurrent handshake has recorded that as the last one.
 func (s *secrets) toShow(nodeID string, theirs [helloSize]byte, refused []byte) (secret []byte, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,7 +72,7 @@ func (s *secrets) toShow(nodeID string, theirs [helloSize]byte, refused []byte) 
 	return s.value, true
 }
 
-// find returns the secret by which a proof was made.
+// find returns the secret that produced proof.
 func (s *secrets) find(t *transcript, role role, proof []byte) ([]byte, error) {
 	s.mu.Lock()
 	value, other := s.value, s.other
@@ -83,7 +84,7 @@ func (s *secrets) find(t *transcript, role role, proof []byte) ([]byte, error) {
 	return value, err
 }
 
-// note notes by which secret a handshake with a node succeeded.
+// recordSuccess records the secret of a successful handshake with a node.
 func (s *secrets) note(nodeID string, secret []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,7 +92,7 @@ func (s *secrets) note(nodeID string, secret []byte) {
 	delete(s.refusing, nodeID)
 }
 
-// noteRefusal notes whether a dial of a node has failed because of the secret.
+// recordRefusal records whether a dial to a node failed because of the secret.
 func (s *secrets) noteRefusal(nodeID string, refused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,7 +103,7 @@ func (s *secrets) noteRefusal(nodeID string, refused bool) {
 	}
 }
 
-// forget drops what is known of a node.
+// forget drops the recorded state of a node.
 func (s *secrets) forget(nodeID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,15 +114,15 @@ func (s *secrets) forget(nodeID string) {
 // SetSecret replaces Secret and OtherSecret of the configuration for new connections.
 func (p *Port) SetSecret(secret, other []byte) { p.secrets.set(secret, other) }
 
-// DropOutdated closes the connections that were opened by a secret which the port does not
-// take any longer. Their owners open them again, at once if the others have been met since
-// [Port.SetSecret] and know which one to show.
+// DropOutdated closes the connections that were authenticated with a secret that the port no longer
+// accepts. Their owners reconnect, and succeed at the first attempt if a handshake since
+// [Port.SetSecret] has shown which secret to present.
 func (p *Port) DropOutdated() {
 	p.open.abort(func(e *entry) bool { return e.secret != nil && !p.secrets.knows(e.secret) })
 }
 
-// OtherSecretNeeded reports whether a node was met last that has only the other secret. It
-// has a key for gossip that was made of that.
+// OtherSecretNeeded reports whether the last handshake with any node used the other secret. Such a
+// node derives its gossip key from that secret.
 func (p *Port) OtherSecretNeeded() bool {
 	p.secrets.mu.Lock()
 	defer p.secrets.mu.Unlock()
@@ -133,15 +134,15 @@ func (p *Port) OtherSecretNeeded() bool {
 	return false
 }
 
-// RefusesSecret reports whether a node refused the secrets of the port when it was dialed last.
+// RefusesSecret reports whether a node rejected the port's secrets at the last dial.
 func (p *Port) RefusesSecret(nodeID string) bool {
 	p.secrets.mu.Lock()
 	defer p.secrets.mu.Unlock()
 	return p.secrets.refusing[nodeID]
 }
 
-// TrySecret reports whether a node of this cluster proves that it has a secret which the port does
-// not use. It keeps no connection.
+// TrySecret reports whether a node of this cluster accepts secret, which need not be one of the
+// port's secrets. It closes the connection afterwards.
 func (p *Port) TrySecret(ctx context.Context, nodeID string, secret []byte) bool {
 	addr, known := p.resolve(nodeID)
 	if !known {

@@ -15,8 +15,8 @@ var rawSecret = append([]byte("\ufeff"), testSecret...)
 
 func raw(_ *node, c *Config) { c.OtherSecret = rawSecret }
 
-// old answers as a node of an earlier build that has a secret: it closes the connection of
-// who shows another one.
+// old simulates a node of an earlier build with the given secret. It closes any connection that
+// presents a different one.
 func old(t *testing.T, secret []byte) string {
 	t.Helper()
 	return impostor(t, func([helloSize]byte) []byte {
@@ -31,9 +31,9 @@ func old(t *testing.T, secret []byte) string {
 	})
 }
 
-// Claim: a node whose secret file had a byte order mark talks to nodes of earlier builds
-// that have taken the mark for a part of the secret, to those with a good file, and to its
-// like, whoever dials; and it knows whether somebody needs the raw form.
+// Claim: a node whose secret file has a byte order mark can connect, in both directions, with
+// earlier builds that treat the mark as part of the secret, with nodes that have a clean file, and
+// with nodes like itself. It also knows whether any node needs the raw form.
 func TestPort_BothFormsOfTheSecret(t *testing.T) {
 	a := start(t, "a", raw)
 	for _, secret := range [][]byte{testSecret, rawSecret, testSecret} {
@@ -71,8 +71,8 @@ func TestPort_BothFormsOfTheSecret(t *testing.T) {
 	}
 }
 
-// Claim: a file that an editor or a shell has written in its own way holds the same secret,
-// and what an earlier build has made of it is known.
+// Claim: a file yields the same secret however an editor or shell formatted it, along with the
+// secret that an earlier build would derive.
 func TestParseSecret_Forms(t *testing.T) {
 	made := NewSecret()
 	value, err := parseLine([]byte(made))

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// alpn keeps other TLS programs and this port apart before any byte of ours.
+	// alpn separates this port from other TLS services before any application data is sent.
 	alpn     = "hawser-peer"
 	ekmLabel = "EXPORTER-hawser-peer-1"
 	ekmSize  = 32
@@ -34,8 +34,8 @@ const (
 	roleAcceptor role = "hawser peer 1 acceptor\x00"
 )
 
-// ephemeralCertificate returns a certificate that lives as long as the
-// process. TLS needs one; nobody verifies it.
+// ephemeralCertificate generates a certificate for the lifetime of the process. TLS requires one,
+// but it is never verified.
 func ephemeralCertificate() (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -72,7 +72,7 @@ func tlsConfigs() (server, client *tls.Config, err error) {
 		MinVersion:             tls.VersionTLS13,
 		NextProtos:             []string{alpn},
 		SessionTicketsDisabled: true,
-		InsecureSkipVerify:     true, // the proofs authenticate both sides and this very session
+		InsecureSkipVerify:     true, // the proofs authenticate both sides and this session
 	}
 	return server, client, nil
 }
@@ -90,11 +90,11 @@ func sessionKey(c *tls.Conn) ([]byte, error) {
 	return ekm, nil
 }
 
-// transcript has the messages that both sides prove to have seen.
+// transcript holds the handshake data that both proofs cover.
 type transcript struct {
 	ekm              []byte
 	dialer, acceptor [helloSize]byte
-	// secret is the one that both sides have.
+	// secret is the secret that both sides share.
 	secret []byte
 }
 

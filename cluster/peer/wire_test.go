@@ -30,14 +30,14 @@ func (c *counted) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// probe is a client that speaks the handshake by hand.
+// probe is a client that performs the handshake manually.
 type probe struct {
 	wire *counted
 	*tls.Conn
 	t transcript
 }
 
-// dialTLS gets as far as TLS.
+// dialTLS connects and completes only the TLS handshake.
 func dialTLS(t *testing.T, addr string) *probe {
 	t.Helper()
 	raw, err := net.Dial("tcp", addr)
@@ -69,8 +69,8 @@ func (p *probe) greet(t *testing.T, h hello) {
 	}
 }
 
-// rest sends b and returns what the other side still says, with the number of
-// bytes on the wire, until it closes.
+// rest sends b and reads until the other side closes. It returns the data and the number of bytes
+// on the wire.
 func (p *probe) rest(b []byte) (said []byte, wire int) {
 	p.wire.n = 0
 	_, _ = p.Write(b)
@@ -103,8 +103,8 @@ func TestHandshake_AcceptsTheSecret(t *testing.T) {
 	}
 }
 
-// Claim: whoever does not prove the secret, in whatever way, gets not one
-// byte on the wire after the acceptor's hello.
+// Claim: a client that fails to prove the secret, in any way, receives no byte after the acceptor's
+// hello.
 func TestHandshake_NoByteWithoutProof(t *testing.T) {
 	b := start(t, "b", allow("probe"))
 	b.Raft()
@@ -241,8 +241,8 @@ func TestHandshake_RefusesOtherProtocols(t *testing.T) {
 	}
 }
 
-// impostor is an acceptor that speaks by hand: answer gets the dialer's hello
-// and returns the bytes to say, then gets the proof and returns the rest, nil to close.
+// impostor runs a scripted acceptor. first receives the dialer's hello and returns the reply.
+// second receives the proof and returns the rest, or nil to close.
 func impostor(t *testing.T, first func(theirs [helloSize]byte) []byte, second func(x *transcript, proof []byte) []byte) (addr string) {
 	t.Helper()
 	server, _, err := tlsConfigs()
@@ -292,9 +292,9 @@ func serveImpostor(c *tls.Conn, first func([helloSize]byte) []byte, second func(
 	_, _ = io.Copy(io.Discard, c)
 }
 
-// Claim: the dialer takes only the acceptor's proof of this session: not its
-// own reflected, not one of another role, session or secret. The reflected
-// hello makes both transcripts equal, so that only the role tells them apart.
+// Claim: the dialer accepts only the acceptor's proof for this session. It rejects its own
+// reflected proof, and a proof for another role, session or secret. The reflected hello makes both
+// transcripts equal, so that only the role distinguishes them.
 func TestHandshake_DialerRefusesImpostors(t *testing.T) {
 	reflect := func(theirs [helloSize]byte) []byte { return theirs[:] }
 	asB := func([helloSize]byte) []byte {
@@ -341,9 +341,8 @@ func TestHandshake_DialerRefusesImpostors(t *testing.T) {
 	}
 }
 
-// Claim: connections that stall in the handshake, in TLS or after it, do not
-// keep good ones out, though many times more than the bound; and they are
-// closed in the end.
+// Claim: connections that stall during or after the TLS handshake do not block valid ones, even far
+// above the limit, and are eventually closed.
 func TestHandshake_SlowOnesDoNotBlock(t *testing.T) {
 	b := start(t, "b", func(_ *node, c *Config) { c.maxHandshakes, c.handshakeTimeout = 4, 3*time.Second })
 	a := start(t, "a").knows(b)
@@ -380,8 +379,8 @@ func TestHandshake_SlowOnesDoNotBlock(t *testing.T) {
 	}
 }
 
-// Claim: a flood of bad handshakes makes about one log line a second, which
-// counts the others; silent clients make none.
+// Claim: a flood of bad handshakes produces about one log line per second, with a count of the
+// suppressed ones. Silent clients produce none.
 func TestHandshake_LogsAreLimited(t *testing.T) {
 	b := start(t, "b")
 	begin := time.Now()

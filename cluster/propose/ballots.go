@@ -12,20 +12,21 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// patience is how long a vote that decides nothing waits for company.
+// voteDelay is the longest time that a non-deciding vote waits to share an entry.
 const patience = time.Millisecond
 
-// maxBallots bounds the transactions whose votes are counted. Votes in others do not wait.
+// maxTrackedTxns limits the transactions whose votes are counted. Votes in other transactions do
+// not wait.
 const maxBallots = 4096
 
-// ballots counts the votes that are missing in transactions that were begun here. While others
-// are missing, a yes decides nothing, and is worth no entry of its own.
+// voteTracker counts the outstanding votes of transactions that began on this leader. While other
+// votes are outstanding, a yes vote decides nothing and does not need its own entry.
 type ballots struct {
 	mu      sync.Mutex
 	missing map[hawser.TxnID]int // guarded by mu
 }
 
-// patient takes note of a command, and reports whether it may wait for others.
+// canDelay records a command, and reports whether it may wait for other commands.
 func (b *ballots) patient(c fsm.Command) bool {
 	switch c := c.(type) {
 	case *twophase.BeginTxn:

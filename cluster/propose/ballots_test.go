@@ -23,8 +23,8 @@ func votes(names ...string) (begin *twophase.BeginTxn, votes []*twophase.VoteTxn
 	return begin, votes
 }
 
-// Claim: the votes of a transaction take one entry if they come within a moment, and a vote that
-// decides goes at once. Nobody waits longer than that moment, or for one who does not wait.
+// Claim: a transaction's votes share one entry if they arrive within voteDelay, and a deciding vote
+// is proposed immediately. No vote waits longer than that, or delays another kind of command.
 func TestProposer_VotesGoTogether(t *testing.T) {
 	begin, both := votes("a", "b")
 	_, alone := votes("a")
@@ -32,7 +32,8 @@ func TestProposer_VotesGoTogether(t *testing.T) {
 	no.Yes = false
 	for name, tt := range map[string]struct {
 		commands []fsm.Command
-		// want is how many commands the entry has after each of them, 0 for no entry yet.
+		// want is the number of commands in the entry after each submit, or 0 if there is no entry
+		// yet.
 		want []int
 	}{
 		"the last vote takes the others along": {[]fsm.Command{begin, both[0], both[1]}, []int{1, 0, 2}},
@@ -66,8 +67,8 @@ func TestProposer_VotesGoTogether(t *testing.T) {
 	}
 }
 
-// Claim: a vote whose company does not come goes by itself after a moment, also when it came while
-// an entry was under way.
+// Claim: if no other command arrives, a vote is proposed alone after voteDelay, even if it arrived
+// while an entry was in flight.
 func TestProposer_VoteWaitsAMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.fullCommands = 64 })

@@ -26,8 +26,8 @@ func (q *quickRaft) Term() uint64   { return 1 }
 func (q *quickRaft) IsLeader() bool { return true }
 func (q *quickRaft) Info() fsm.Info { return fsm.Info{Level: table.Level1} }
 
-// Propose reads id and number of commands as fsm.AppendBatch writes them; to
-// decode the batch would be the machine's cost.
+// Propose reads only the ID and the command count from the batch, because decoding it is a cost of
+// the state machine.
 func (q *quickRaft) Propose(data []byte) error {
 	n := int(data[25])
 	if n >= 128 {

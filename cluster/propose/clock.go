@@ -10,57 +10,56 @@ import (
 )
 
 const (
-	// maxSampleAge is how long a voter's answer about its clock counts.
+	// maxSampleAge is the age after which a voter's clock sample is ignored.
 	maxSampleAge = time.Minute
-	// slewDivisor bounds the slew: at most a tenth of the elapsed time.
+	// slewDivisor limits the slew to a tenth of the elapsed time.
 	slewDivisor = 10
-	// maxWall bounds what is believed of a wall clock (the year 2116), so that
-	// sums with elapsed time cannot overflow.
+	// maxWall caps wall clock readings (at the year 2116), so that adding elapsed time cannot
+	// overflow.
 	maxWall = int64(1) << 62
 )
 
 // ClockConfig configures a [Clock].
 type ClockConfig struct {
-	// Self is the node's own id. Its wall clock needs no Observe.
+	// Self is this node's ID. Its wall clock is read directly, without Observe.
 	Self string
-	// Voters returns the ids of the voters of the latest configuration. It is
-	// called often and must be quick.
+	// Voters returns the IDs of the voters in the latest configuration. It is called often and must
+	// return quickly.
 	Voters func() []string
-	// Wall reads the own wall clock. Default: time.Now.
+	// Wall reads this node's wall clock. The default is time.Now.
 	Wall func() time.Time
-	// monotonic reads a clock that runs evenly and never goes back, from any
-	// origin. Default: the runtime's monotonic clock.
+	// monotonic reads a steady clock with an arbitrary origin. The default is the runtime's
+	// monotonic clock.
 	monotonic func() time.Duration
 }
 
-// Clock makes machine time, the only time that the state machine knows, for
-// the node that leads.
+// Clock generates machine time on the leader. Machine time is the only time that the state machine
+// sees.
 //
-// Machine time goes on with the monotonic clock of the leader, slewed by at
-// most a tenth toward the lower median of the voters' wall clocks. Only Reset,
-// for the entry with which a leader starts, steps further, and only forward.
-// The median is taken over the newest answer of each voter, none older than a
-// minute, the own clock included; without answers of a majority there is
-// neither slew nor step. So one wrong wall clock of three, the leader's own
-// too, changes nothing, while a single voter depends on its own clock.
+// It advances with the leader's monotonic clock, slewed by at most 10% toward the lower median of
+// the voters' wall clocks. Only Reset, which stamps a new leader's first entry, makes a larger
+// step, and only forward. The median covers this node's clock and each voter's newest sample from
+// the last minute. Without samples from a majority, the clock neither slews nor steps. So one wrong
+// wall clock out of three has no effect, even if it is the leader's. A single voter depends on its
+// own clock.
 //
-// Safe for concurrent use. The zero value is not usable.
+// A Clock is safe for concurrent use. The zero value is not usable.
 type Clock struct {
 	cfg ClockConfig
 
 	mu      sync.Mutex
-	now     int64         // machine time at the reading at, unix ns
-	at      time.Duration // monotonic reading that belongs to now
+	now     int64         // machine time at the last reading, in Unix ns
+	at      time.Duration // monotonic reading that corresponds to now
 	samples map[string]sample
 }
 
-// sample is a voter's answer: its wall clock at a monotonic reading of ours.
+// sample is a voter's wall clock, with the local monotonic time at which it was received.
 type sample struct {
 	wall int64
 	at   time.Duration
 }
 
-// NewClock returns a clock that stands at zero until Reset.
+// NewClock returns a clock that starts at zero. Call Reset to set it.
 func NewClock(cfg ClockConfig) *Clock {
 	if cfg.Wall == nil {
 		cfg.Wall = time.Now
@@ -72,9 +71,8 @@ func NewClock(cfg ClockConfig) *Clock {
 	return &Clock{cfg: cfg, at: cfg.monotonic(), samples: make(map[string]sample)}
 }
 
-// Observe takes the wall clock that a voter answered just now. Answers of
-// nodes that are not voters are dropped, as is the node's own, which is read
-// directly.
+// Observe records a wall clock reading just received from a voter. It ignores non-voters and this
+// node, whose clock is read directly.
 func (c *Clock) Observe(voter string, wall time.Time) {
 	voters := c.cfg.Voters()
 	if voter == c.cfg.Self || !slices.Contains(voters, voter) {
@@ -82,7 +80,7 @@ func (c *Clock) Observe(voter string, wall time.Time) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.advanceLocked(voters) // what has passed was governed by the older answers
+	c.advanceLocked(voters) // the older samples apply to the elapsed time
 	for id := range c.samples {
 		if !slices.Contains(voters, id) {
 			delete(c.samples, id)
@@ -91,8 +89,8 @@ func (c *Clock) Observe(voter string, wall time.Time) {
 	c.samples[voter] = sample{wall: unixNano(wall), at: c.cfg.monotonic()}
 }
 
-// Stamp returns the machine time now, in unix nanoseconds. It never returns
-// less than it or Reset returned before, except after a Reset.
+// Stamp returns the current machine time in Unix nanoseconds. The result never decreases between
+// calls of Reset.
 func (c *Clock) Stamp() int64 {
 	voters := c.cfg.Voters()
 	c.mu.Lock()
@@ -101,9 +99,9 @@ func (c *Clock) Stamp() int64 {
 	return c.now
 }
 
-// Reset starts the clock anew, for the entry with which this node starts to
-// lead, and returns the stamp for that entry: the machine time previous, or
-// the median of the voters' wall clocks if that is known and later.
+// Reset restarts the clock when this node becomes the leader, and returns the timestamp for its
+// first entry. That is the machine time previous, or the median of the voters' wall clocks if it is
+// known and later.
 func (c *Clock) Reset(previous time.Time) int64 {
 	voters := c.cfg.Voters()
 	c.mu.Lock()
@@ -115,9 +113,8 @@ func (c *Clock) Reset(previous time.Time) int64 {
 	return c.now
 }
 
-// Raise moves the clock up to the machine time reached, and does nothing when
-// it is past it. A new leader calls it once its first entry is applied: until
-// then its own machine may not know how far its predecessor got.
+// Raise advances the clock to at least reached. A new leader calls it after its first entry is
+// applied, because until then its state machine may lack the previous leader's last timestamps.
 func (c *Clock) Raise(reached time.Time) {
 	voters := c.cfg.Voters()
 	c.mu.Lock()
@@ -126,7 +123,7 @@ func (c *Clock) Raise(reached time.Time) {
 	c.now = max(c.now, unixNano(reached))
 }
 
-// advanceLocked moves the clock on by the time elapsed, slewed.
+// advanceLocked advances the clock by the elapsed time plus the slew.
 func (c *Clock) advanceLocked(voters []string) {
 	at := c.cfg.monotonic()
 	elapsed := int64(at - c.at)
@@ -141,10 +138,10 @@ func (c *Clock) advanceLocked(voters []string) {
 	c.now, c.at = next, at
 }
 
-// medianLocked returns the lower median of the voters' wall clocks as they
-// should stand at the reading at, if a majority is known.
+// medianLocked returns the lower median of the voters' wall clocks, extrapolated to the monotonic
+// time at. ok is false without samples from a majority.
 func (c *Clock) medianLocked(voters []string, at time.Duration) (median int64, ok bool) {
-	var array [9]int64 // room for usual clusters without an allocation
+	var array [9]int64 // avoids an allocation for typical clusters
 	walls := array[:0]
 	for _, voter := range voters {
 		if voter == c.cfg.Self {

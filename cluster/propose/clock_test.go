@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// bench is a clock with its surroundings under control: true time, and for each
-// voter how far its wall clock is off.
+// bench is a Clock in a controlled environment, with a true time and a wall clock offset for each
+// voter.
 type bench struct {
 	clock  *Clock
 	voters []string
@@ -39,8 +39,8 @@ func (b *bench) observe(voters ...string) {
 	}
 }
 
-// pass lets time go by with a term round each second, and checks that machine
-// time never goes back and keeps to the limits of the slew.
+// pass advances time with one round of samples per second, and checks that machine time never
+// decreases and stays within the slew limits.
 func (b *bench) pass(t *testing.T, d time.Duration, answering ...string) {
 	t.Helper()
 	for range d / time.Second {
@@ -54,12 +54,11 @@ func (b *bench) pass(t *testing.T, d time.Duration, answering ...string) {
 	}
 }
 
-// error is how far machine time is ahead of the truth.
+// error returns how far machine time is ahead of the true time.
 func (b *bench) error() time.Duration { return time.Duration(b.clock.Stamp() - b.truth().UnixNano()) }
 
-// Claim (DESIGN 7.7): with three voters no single wrong wall clock, whoever's
-// it is and however wrong, moves machine time at the start of a leader or in
-// the hour after it.
+// Claim: with three voters, no single wrong wall clock affects machine time when a leader starts or
+// in the following hour, whichever clock it is and however wrong.
 func TestClock_OneWrongClockOfThreeChangesNothing(t *testing.T) {
 	for name, off := range map[string]time.Duration{
 		"an hour ahead": time.Hour, "an hour behind": -time.Hour,
@@ -81,8 +80,8 @@ func TestClock_OneWrongClockOfThreeChangesNothing(t *testing.T) {
 	}
 }
 
-// Claim: with one voter silent the lower of two clocks governs, so that a clock
-// which is ahead still moves nothing forward.
+// Claim: with one voter silent, the lower of the other two clocks applies, so a fast clock still
+// has no effect.
 func TestClock_WrongClockAheadWithOneVoterSilentChangesNothing(t *testing.T) {
 	b := newBench("a", "b", "c")
 	b.off["b"] = 24 * time.Hour
@@ -94,8 +93,8 @@ func TestClock_WrongClockAheadWithOneVoterSilentChangesNothing(t *testing.T) {
 	}
 }
 
-// Claim: what two of three agree on is followed, at a tenth of the time that
-// passes, in both directions, and then held.
+// Claim: the clock slews toward the time that two of three voters agree on, at 10% in either
+// direction, and then stays there.
 func TestClock_SlewsTowardTheMedianByATenth(t *testing.T) {
 	for _, off := range []time.Duration{30 * time.Second, -30 * time.Second} {
 		b := newBench("a", "b", "c")
@@ -114,8 +113,8 @@ func TestClock_SlewsTowardTheMedianByATenth(t *testing.T) {
 	}
 }
 
-// Claim: an answer counts for one minute; without answers of a majority there
-// is no slew, and Reset does not step.
+// Claim: a sample is valid for one minute. Without samples from a majority there is no slew, and
+// Reset does not step.
 func TestClock_StaleAnswersDoNotCount(t *testing.T) {
 	b := newBench("a", "b", "c")
 	b.clock.Reset(b.truth())
@@ -162,8 +161,8 @@ func TestClock_ResetStepsForwardOnly(t *testing.T) {
 	}
 }
 
-// Claim: a leader whose machine was behind when it started goes on from where
-// its predecessor got, and a lower Raise moves nothing.
+// Claim: a leader whose state machine was behind at its start continues from the previous leader's
+// time, and Raise to an earlier time has no effect.
 func TestClock_RaiseContinuesThePredecessor(t *testing.T) {
 	b := newBench("a", "b", "c")
 	b.clock.Reset(b.truth())
@@ -179,8 +178,8 @@ func TestClock_RaiseContinuesThePredecessor(t *testing.T) {
 	}
 }
 
-// Claim: a change of leader, each with its own monotonic clock and one of them
-// with a wrong wall clock, never takes machine time back and never off the truth.
+// Claim: across leader changes, with separate monotonic clocks and one wrong wall clock, machine
+// time never decreases and never drifts from the true time.
 func TestClock_LeaderChange(t *testing.T) {
 	machine := time.Time{}
 	off := map[string]time.Duration{"b": -9 * time.Hour}
@@ -221,7 +220,7 @@ func TestClock_SingleVoterFollowsItsOwnClock(t *testing.T) {
 	}
 }
 
-// Claim: only voters count, by the configuration of the moment.
+// Claim: only voters in the current configuration count.
 func TestClock_OnlyVotersCount(t *testing.T) {
 	b := newBench("a", "b", "c")
 	b.off["x"], b.off["b"], b.off["c"] = time.Hour, time.Minute, time.Minute
@@ -239,8 +238,8 @@ func TestClock_OnlyVotersCount(t *testing.T) {
 	}
 }
 
-// Claim: a monotonic clock that stands still, and one voter's answer per
-// stamp, never move machine time back.
+// Claim: machine time never decreases, even with a stalled monotonic clock and one voter's sample
+// per stamp.
 func FuzzClock_NeverGoesBack(f *testing.F) {
 	f.Add([]byte{0, 1, 2, 250, 17, 3, 99, 200, 1, 1})
 	f.Fuzz(func(t *testing.T, script []byte) {
@@ -260,8 +259,7 @@ func FuzzClock_NeverGoesBack(f *testing.F) {
 	})
 }
 
-// Claim: an answer governs only the time after it, however long no stamp was
-// needed before.
+// Claim: a sample affects only the time after it, however long ago the last stamp was.
 func TestClock_AnswersGovernOnlyWhatFollows(t *testing.T) {
 	b := newBench("a", "b", "c")
 	b.observe("b", "c")

@@ -24,102 +24,99 @@ const (
 )
 
 const (
-	// applyTimeout bounds how long a batch waits to be applied.
+	// applyTimeout limits how long a batch waits to be applied.
 	applyTimeout = 10 * time.Second
 
-	// maxEntry is the largest entry of several commands. Entries of up to that size keep
-	// the leader's loop, the followers' fsync and heartbeats even.
+	// maxEntry is the maximum size of an entry with several commands. It keeps the latency of the
+	// leader's loop, the followers' fsyncs and the heartbeats steady.
 	maxEntry = 256 << 10
-	// maxCommand is the largest command, which is an entry by itself if it is longer than
-	// others: a save may bring a state of 128 KiB, messages of 96 KiB and results of
-	// effects of 64 KiB. Longer contents travel in parts.
+	// maxCommand is the maximum size of a command. A command larger than maxEntry gets its own
+	// entry. A save can carry 128 KiB of state, 96 KiB of messages and 64 KiB of effect results.
+	// Longer contents are sent in parts.
 	maxCommand = 384 << 10
-	// fullBytes is the length from which an entry does not wait for more commands.
+	// fullBytes is the size at which an entry stops waiting for more commands.
 	fullBytes       = 64 << 10
 	maxCommandBytes = maxCommand - entryOverhead
 )
 
-// Raft is the part of consensus that a Proposer uses. Term and IsLeader are
-// called under a mutex: they must be quick and call nothing of ours.
+// Raft is the part of consensus that a Proposer uses. Term and IsLeader are called with a mutex
+// held, so they must return quickly and must not call the Proposer.
 type Raft interface {
-	// Propose hands one entry to raft and keeps data. Nil means handed over,
-	// nothing more. An error means that raft did not take it, unless it
-	// matches hawser.ErrOutcomeUnknown.
+	// Propose submits one entry to raft and retains data. A nil error means only that raft accepted
+	// the entry. Any other error means that raft rejected it, unless the error matches
+	// hawser.ErrOutcomeUnknown.
 	Propose(data []byte) error
-	// Term is the current term.
+	// Term returns the current term.
 	Term() uint64
-	// IsLeader reports whether the node leads in the current term.
+	// IsLeader reports whether the node is the leader in the current term.
 	IsLeader() bool
 }
 
 // Machine is the part of the state machine that a Proposer uses.
 type Machine interface {
-	// Info describes the state after the last applied batch. It must be quick.
+	// Info describes the state after the last applied batch. It must return quickly.
 	Info() fsm.Info
 }
 
-// Leadership says that the node began to lead in Term, or stopped.
+// Leadership reports that the node won or lost the leadership in Term.
 type Leadership struct {
 	Term   uint64
 	Leader bool
 }
 
-// Times are those of a command: when it began to wait, and when it was handed to raft.
+// Times records when a command was queued and when it was passed to raft.
 type Times struct{ Submitted, Proposed time.Time }
 
-// Config configures a [Proposer]. Zero values mean the defaults where there is
-// one.
+// Config configures a [Proposer]. Zero fields take their defaults, if they have any.
 type Config struct {
 	Raft    Raft
 	Machine Machine
-	// Clock makes the stamps. The Proposer is the only one to Reset it.
+	// Clock provides the timestamps. Only the Proposer may Reset it.
 	Clock *Clock
-	// Node is the own id; ClusterID and Generation are those with which the
-	// cluster begins, for the first LeaderStart of all.
+	// Node is this node's ID. ClusterID and Generation return the initial values for the cluster's
+	// very first LeaderStart.
 	Node       string
 	ClusterID  func() [16]byte
 	Generation func() uint64
-	// Sample asks the voters for their wall clocks, which reach the Clock by
-	// Observe, and returns once a majority answered. A new leader calls it
-	// before its first entry. Nil for none, as with a single voter.
+	// Sample requests the voters' wall clocks, which reach the Clock through Observe, and returns
+	// once a majority has responded. A new leader calls it before its first entry. It may be nil,
+	// for example with a single voter.
 	Sample func(ctx context.Context, term uint64) error
-	// StorageFull reports that no majority of the voters has room to grow.
-	// Nil for never. It must be quick.
+	// StorageFull reports whether fewer than a majority of the voters have free disk space. It must
+	// return quickly. May be nil.
 	StorageFull func() bool
-	// Held returns why no command except fsm.CheckDigest is taken at the moment, nil if one
-	// is. Nil for never. It must be quick.
+	// Held returns an error while commands other than fsm.CheckDigest must be rejected. It must
+	// return quickly. May be nil.
 	Held func() error
-	// Note returns what the audit trail says of a command, nil for nothing. It is asked
-	// once the cluster has reached [table.Level2]. Nil for never. It must be quick.
+	// Note returns the audit note for a command, or nil if it has none. It is called only once the
+	// cluster has reached [table.Level2], and must return quickly. May be nil.
 	Note func(ctx context.Context, c fsm.Command) *audit.Note
-	// Why says why the node stood for election, "" if that is not known. It is asked as Note is. Nil for
-	// never.
+	// Why returns the reason that the node started an election, or "" if it is unknown. Like Note,
+	// it is called only from [table.Level2] on. May be nil.
 	Why func() string
-	// OnEntry is told of each entry that was applied: how long its first command had
-	// waited to be handed to raft, and how long ago that was. Nil for nobody. It must be
-	// quick.
+	// OnEntry is called for each applied entry, with the time that its first command was queued and
+	// the time from proposal to application. It must return quickly. May be nil.
 	OnEntry func(queued, took time.Duration)
-	// OnCommand is told of each command that was applied, in the context of who submitted it.
-	// Nil for nobody. It must be quick.
+	// OnCommand is called for each applied command, with the submitter's context. It must return
+	// quickly. May be nil.
 	OnCommand func(ctx context.Context, times Times)
 	Logger    *slog.Logger
 
-	// What follows is smaller in tests.
+	// Tests lower the following limits.
 
-	// maxBatchBytes bounds the commands of one entry; a larger command goes
-	// alone. Larger batches delay whoever waits behind them.
+	// maxBatchBytes limits the size of the commands in one entry. A larger command gets its own
+	// entry. Larger batches delay the commands behind them.
 	maxBatchBytes int
-	// maxInFlight bounds the entries of each lane that are handed over and not
-	// applied.
+	// maxInFlight limits the proposed but unapplied entries of each lane.
 	maxInFlight int
-	// fullCommands is with how many an entry goes although another one is under way;
-	// with fullBytes it goes, too. Fewer wait for more: an entry costs much more than
-	// what is in it.
+	// fullCommands is the number of commands at which an entry is proposed even though another is
+	// in flight. fullBytes has the same effect. Smaller batches wait for more commands, because an
+	// entry costs much more than a command.
 	fullCommands int
-	// maxBulk bounds the commands of the bulk lane that wait or are under way,
-	// of 128 KiB each. Further ones are not refused but wait in Submit.
+	// maxBulk limits the queued and in-flight commands of the bulk lane, which have 128 KiB each.
+	// Further commands block in Submit instead of being rejected.
 	maxBulk int
-	// maxQueueBytes and maxQueue bound what waits to be handed over.
+	// maxQueueBytes and maxQueue limit the commands that wait to be proposed.
 	maxQueueBytes, maxQueue int
 }
 

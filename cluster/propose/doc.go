@@ -1,83 +1,82 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package propose carries commands to the raft log and their results back to
-// those who wait for them.
+// Package propose batches commands into raft log entries, and returns the results to their callers.
 //
-// A [Proposer] gathers the commands that wait together into one log entry, a batch, stamps it with
-// machine time (see [Clock]) and hands it to raft. A few batches are in flight at a time, and new
-// commands collect in the next batch. A caller gets its result, matched by the batch's id, when the
-// local machine has applied the batch. Nobody waits for raft's futures: some are never answered.
+// A [Proposer] collects the queued commands into one log entry, called a batch, stamps it with
+// machine time (see [Clock]) and passes it to raft. A few batches are in flight at a time, while
+// new commands collect in the next batch. A caller gets its result, matched by batch ID, when the
+// local state machine has applied the batch. The Proposer never waits for raft's futures, because
+// some never complete.
 //
 // If a transaction still lacks other votes, a vote waits briefly to share an entry with those votes
 // or with any other command.
 //
 // # Pacing
 //
-// An entry costs the cluster much more than a command in it. Callers that were answered together
-// mostly write again at once. If the next entry left without them, two groups of callers would take
-// turns, each with entries of half the size. So an entry waits until the callers of the previous
-// entry have sent again, for at most as long as that entry took. A full entry does not wait, and a
-// lone caller never does. Waiting is useless if callers do not return, or send without waiting for
-// their answers. In that case the next 96 entries leave at once, and then the proposer tries
-// waiting again.
+// An entry costs the cluster much more than a command in it. Callers that get their results
+// together usually write again immediately. If the next entry were proposed without them, two
+// groups of callers would alternate, each with entries of half the size. So an entry waits until
+// the callers of the previous entry have submitted again, for at most as long as that entry took. A
+// full entry does not wait, and a single caller never does. Waiting is useless if callers do not
+// return, or submit without waiting for results. In that case the next 96 entries are proposed
+// immediately, and then the Proposer tries waiting again.
 //
 // # Lanes
 //
-// Parts of large contents use a separate lane, with one part in each entry. When that lane is full,
-// a part waits instead of being refused. Other commands always go first and have their own
-// in-flight slots. While a command waits for such a slot, at most one part is handed to raft;
+// Parts of large contents use a separate bulk lane, with one part per entry. When that lane is
+// full, a part waits instead of being rejected. Other commands always go first and have their own
+// in-flight slots. While a command waits for such a slot, at most one part is in flight, and
 // otherwise at most maxInFlight parts are. So parts put only a few entries of 128 KiB ahead of a
-// command, and parts still make progress under any load of saves.
+// command, and still make progress under any load of saves.
 //
-// # What a caller learns
+// # Outcomes
 //
-// A command is in one of three places, and leaves each under Proposer.mu, so
-// that exactly one party ends it:
+// A command is in one of three states. It leaves each under Proposer.mu, so exactly one goroutine
+// completes it:
 //
-//   - a queue. It has not been executed and, once taken out, never will be:
-//     CodeNotLeader, CodeUnavailable, CodeDeadline, CodeCanceled.
-//   - a registered batch, under an id that no other batch ever has. The party that removes the
-//     batch ends it. OnApplied ends it with results. Loss of leadership, a new term, Close or the
-//     wait limit ends it with CodeOutcomeUnknown. If raft refused the entry, the loop ends the
-//     batch with CodeNotLeader or CodeUnavailable. Only such a refusal proves that the batch was
-//     not executed.
-//   - a caller that has left. The batch's end is told to nobody.
+//   - Queued. It has not been executed, and never will be once it is withdrawn. It fails with
+//     CodeNotLeader, CodeUnavailable, CodeDeadline or CodeCanceled.
+//   - In a registered batch, which has a unique ID. The goroutine that unregisters the batch
+//     completes it. OnApplied completes it with results. Loss of leadership, a new term, Close or
+//     the timeout completes it with CodeOutcomeUnknown. If raft rejects the entry, the loop
+//     completes the batch with CodeNotLeader or CodeUnavailable. Only such a rejection proves that
+//     the batch was not executed.
+//   - Abandoned by its caller. The result is discarded.
 //
 // # Races with leadership and application
 //
-// The loop takes commands from a queue, checks that raft leads in the ready
-// term and registers the batch in one critical section, and hands the entry to
-// raft after it, since that may block.
+// In one critical section, the loop dequeues commands, checks that raft is the leader in the ready
+// term, and registers the batch. It then proposes the entry outside the mutex, because that may
+// block.
 //
-//   - Applied before Propose returns: the batch is registered by then.
-//   - Leadership lost after registration: OnLeadership ends the batch as
-//     unknown, though it may not have been handed over; the loop then finds it
-//     gone and drops it. Between this look and Propose it can slip into the
-//     log, even into that of a later term of this node; it was reported
-//     unknown, which stays true.
-//   - Leadership lost and regained before anybody told us: the entry lands in
-//     the later term, and its results are true results. Its stamp is older
-//     than that term's start, and the machine never lets time go back. Commands
-//     that depend on the leader's memory name the LeaderStart they rely on.
-//   - Applied after step-down, or twice: the id is no longer registered.
-//   - Propose refuses a batch that has already been ended as unknown: the loop
-//     finds it gone and tells nobody; unknown stays true.
-//   - Submit against step-down: Submit sees the ready term and queues the command in one critical
-//     section. OnLeadership clears the term and empties the queues in one critical section. No
-//     command stays behind in the queues of a node that does not lead.
-//   - OnApplied sets the ready term, under the same mutex, and only while raft agrees. The
-//     LeaderStart must be the one that this process proposed for the term that OnLeadership last
-//     reported. If raft has lost that term without reporting it yet, the ready term is briefly
-//     wrong. Raft then refuses entries, and a read compares the ready term with raft's term and
-//     asks a majority.
+//   - Applied before Propose returns: the batch is already registered.
+//   - Leadership lost after registration: OnLeadership completes the batch as unknown, although it
+//     may not have been proposed. The loop then finds it unregistered and drops it. If the loss
+//     falls between that check and Propose, the entry can still reach the log, even in a later term
+//     of this node. The reported outcome, unknown, remains correct.
+//   - Leadership lost and regained before OnLeadership is called: the entry lands in the later
+//     term, and its results are valid. Its timestamp predates that term, but the state machine
+//     never lets time go backward. Commands that depend on the leader's in-memory state name the
+//     LeaderStart that they rely on.
+//   - Applied after step-down, or twice: the ID is no longer registered.
+//   - Propose rejects a batch that was already completed as unknown: the loop finds it unregistered
+//     and does nothing. Unknown remains correct.
+//   - Submit racing with step-down: Submit checks the ready term and queues the command in one
+//     critical section. OnLeadership clears the term and drains the queues in one critical section.
+//     So no command stays queued on a non-leader.
+//   - OnApplied sets the ready term under the same mutex, and only if raft agrees. The LeaderStart
+//     must be the one that this process proposed for the term that OnLeadership last reported. If
+//     raft has lost that term but not yet reported it, the ready term is briefly wrong. Raft then
+//     rejects entries, and a read compares the ready term with raft's term and confirms it with a
+//     quorum.
 //
-// A command's buffer is copied into the entry outside the mutex, while others
-// may end the batch. So a buffer is used again only after a result from the
-// machine, which implies that the copy was made.
+// A command's buffer is copied into the entry outside the mutex, while other goroutines may
+// complete the batch. So a buffer is reused only after a result from the state machine, which
+// implies that the copy is finished.
 //
 // # Goroutines
 //
-// One loop, ended and joined by Close. OnApplied and OnLeadership run on raft's
+// There is one loop, which Close stops and joins. OnApplied and OnLeadership run on raft's
 // goroutines and never block.
 package propose

@@ -29,7 +29,7 @@ func tooLarge(size int) error {
 	return newError(hawser.CodeTooLarge, fmt.Sprintf("the command takes %d bytes, at most %d fit", size, maxCommandBytes))
 }
 
-// ended makes the error of a command that was withdrawn before hand-over.
+// withdrawnError returns the error for a command that was withdrawn before it was proposed.
 func ended(cause error) error {
 	code := hawser.CodeDeadline
 	if errors.Is(cause, context.Canceled) {
@@ -38,7 +38,7 @@ func ended(cause error) error {
 	return &hawser.Error{Code: code, Op: op, Msg: "not executed", Err: cause}
 }
 
-// refused makes the error of a batch that raft did not take.
+// rejectedError returns the error for a batch that raft did not accept.
 func refused(err error, leads bool) error {
 	switch {
 	case errors.Is(err, hawser.ErrOutcomeUnknown):

@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// rig is a Proposer on a raft and a machine that a test moves by hand.
+// rig is a Proposer with a fake raft and state machine that the test drives.
 type rig struct {
 	*Proposer
 	t    *testing.T
@@ -29,10 +29,10 @@ type rig struct {
 	mu     sync.Mutex
 	term   uint64
 	leads  bool
-	log    []entry                  // what raft took, in order
-	refuse func(fsm.Batch) error    // asked before an entry is taken
-	took   func(index int, e entry) // told after
-	next   int                      // for applies: applied by it last
+	log    []entry                  // entries that raft accepted, in order
+	refuse func(fsm.Batch) error    // called before an entry is accepted
+	took   func(index int, e entry) // called after an entry is accepted
+	next   int                      // the position last returned by applies
 }
 
 type entry struct {
@@ -104,7 +104,7 @@ func (r *rig) Propose(data []byte) error {
 	return nil
 }
 
-// entries returns a copy of what raft took.
+// entries returns a copy of the entries that raft accepted.
 func (r *rig) entries() []entry {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -145,7 +145,7 @@ func (r *rig) apply(index int) {
 	r.OnApplied([]fsm.Applied{r.applied(index, e)})
 }
 
-// applied is the machine: the result's number tells which command it is of.
+// applied simulates the state machine. Each result's number identifies its command.
 func (r *rig) applied(index int, e entry) fsm.Applied {
 	a := fsm.Applied{Index: uint64(index + 1), Term: e.term, ID: e.batch.ID, Commands: e.batch.Commands}
 	r.time.Store(max(r.time.Load(), e.batch.Time))
@@ -179,7 +179,7 @@ func number(c fsm.Command) int {
 	return 0
 }
 
-// pending is a Submit under way in its own goroutine.
+// pending is a Submit running in its own goroutine.
 type pending struct {
 	done   chan struct{}
 	result fsm.Result

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 )
 
-// kinds says of what each entry after the first one is made.
+// kinds returns the kind of each entry after the first.
 func (r *rig) kinds() []string {
 	var kinds []string
 	for _, e := range r.entries()[1:] {
@@ -38,9 +38,8 @@ func (r *rig) wantKinds(want ...string) {
 	}
 }
 
-// Claim: parts fill the log while nothing else wants in; a save that comes
-// then is handed over at once, before all parts that wait, and as long as saves
-// wait one part at a time is under way.
+// Claim: parts fill the log while there are no other commands. A save is then proposed immediately,
+// ahead of all queued parts, and only one part is in flight while saves are queued.
 func TestLanes_SavesComeFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -62,10 +61,10 @@ func TestLanes_SavesComeFirst(t *testing.T) {
 			synctest.Wait()
 		}
 		next()
-		r.wantKinds("part", "part", "normal", "normal") // one part is still under way
+		r.wantKinds("part", "part", "normal", "normal") // one part is still in flight
 		next()
 		r.wantKinds("part", "part", "normal", "normal", "part")
-		next() // the first save: the others follow, nothing waits any more
+		next() // the first save: the others follow, and the queue is empty
 		r.wantKinds("part", "part", "normal", "normal", "part", "normal", "part")
 		first.want(t, hawser.CodeOK)
 		second.waits(t)
@@ -94,9 +93,9 @@ func (r *rig) applies() int {
 	return r.next
 }
 
-// Claim: what does not fit into the bulk lane waits outside, unrefused, until
-// there is room or its caller leaves; loss of leadership and Close end all of
-// it; nothing of it counts against the other commands.
+// Claim: parts that exceed the bulk lane's limit block until a slot is free or their caller gives
+// up. Loss of leadership and Close fail them all. They do not count against the limits of other
+// commands.
 func TestLanes_BulkWaitsForAPlace(t *testing.T) {
 	for name, tt := range map[string]struct {
 		end        func(*rig)
@@ -140,7 +139,7 @@ func TestLanes_BulkWaitsForAPlace(t *testing.T) {
 	}
 }
 
-// Claim: Pause waits for the bulk lane too, and what comes meanwhile is refused.
+// Claim: Pause also waits for the bulk lane, and new commands are rejected meanwhile.
 func TestLanes_PauseWaitsForBulk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.maxInFlight = 1 })

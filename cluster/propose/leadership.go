@@ -12,31 +12,31 @@ import (
 )
 
 const (
-	// sampleTimeout bounds one attempt to learn the voters' clocks.
+	// sampleTimeout limits one attempt to sample the voters' clocks.
 	sampleTimeout = 500 * time.Millisecond
-	// samplingTime bounds the attempts, unless machine time has never begun.
+	// samplingTime limits the total time of those attempts, unless machine time has never been set.
 	samplingTime = 3 * time.Second
-	// startPause is the pause after a failed attempt to start.
+	// startPause is the delay after a failed attempt to start a term.
 	startPause = 50 * time.Millisecond
-	// startTimeout is how long a LeaderStart may take before it is proposed
-	// again: raft drops entries silently while it transfers leadership.
+	// startTimeout is the time after which an unapplied LeaderStart is proposed again. Raft drops
+	// entries silently during a leadership transfer.
 	startTimeout = time.Second
 )
 
-// start is how far a leader is with the first entry of its term.
+// termStart tracks a leader's progress with the first entry of its term.
 type start struct {
-	id      fsm.BatchID // of every attempt in this term
+	id      fsm.BatchID // shared by all attempts in this term
 	began   time.Time
-	due     time.Time // of the next attempt
-	samples int       // failed attempts to learn the voters' clocks
+	due     time.Time // time of the next attempt
+	samples int       // failed attempts to sample the voters' clocks
 }
 
-// ReadyTerm returns the term in which this node leads and whose LeaderStart its
-// own machine has applied, else 0.
+// ReadyTerm returns the term in which this node is the leader and has applied its LeaderStart, or 0
+// if there is none.
 func (p *Proposer) ReadyTerm() uint64 { return p.ready.Load() }
 
-// AwaitTerm returns the ready term as soon as that is another than known, and 0 when
-// ctx has ended.
+// AwaitTerm waits until the ready term differs from known, and returns it. It returns 0 if ctx is
+// done first.
 func (p *Proposer) AwaitTerm(ctx context.Context, known uint64) uint64 {
 	for {
 		p.mu.Lock()
@@ -60,8 +60,7 @@ func (p *Proposer) setReadyLocked(term uint64) {
 	}
 }
 
-// OnLeadership takes a change of leadership. It must be called in order. It
-// does not block.
+// OnLeadership handles a leadership change. Calls must be made in order. It does not block.
 func (p *Proposer) OnLeadership(l Leadership) {
 	p.mu.Lock()
 	if p.mu.closed || l.Leader && l.Term == p.mu.term {
@@ -80,8 +79,8 @@ func (p *Proposer) OnLeadership(l Leadership) {
 	fail(handed, unknown("leadership changed before the command was applied"))
 }
 
-// stepDownLocked ends the term and returns the proposals that the caller must
-// fail: those that wait and those of registered batches.
+// stepDownLocked ends the term, and returns the queued and the in-flight proposals, which the
+// caller must fail.
 func (p *Proposer) stepDownLocked() (queued, handed []*proposal) {
 	p.setReadyLocked(0)
 	p.mu.term = 0
@@ -98,7 +97,7 @@ func (p *Proposer) stepDownLocked() (queued, handed []*proposal) {
 
 func (p *Proposer) startingLocked() bool { return p.mu.term != 0 && p.ready.Load() == 0 }
 
-// startTerm proposes the first entry of a term when that is due.
+// startTerm proposes the first entry of a term if an attempt is due.
 func (p *Proposer) startTerm(ctx context.Context) {
 	p.mu.Lock()
 	term, begin := p.mu.term, p.mu.start
@@ -108,7 +107,7 @@ func (p *Proposer) startTerm(ctx context.Context) {
 		return
 	}
 	if p.cfg.Raft.Term() != term {
-		p.postpone(term, startPause, begin.samples) // OnLeadership is about to come
+		p.postpone(term, startPause, begin.samples) // OnLeadership will be called soon
 		return
 	}
 	next := startTimeout
@@ -119,8 +118,8 @@ func (p *Proposer) startTerm(ctx context.Context) {
 	p.postpone(term, next, begin.samples)
 }
 
-// firstEntry returns a batch with the term's LeaderStart, under whose stamp
-// machine time may step forward.
+// firstEntry returns a batch with the term's LeaderStart. Its timestamp may step machine time
+// forward.
 func (p *Proposer) firstEntry(term uint64, id fsm.BatchID) []byte {
 	begin := &fsm.LeaderStart{Term: term, Node: p.cfg.Node, ClusterID: p.cfg.ClusterID(), Generation: p.cfg.Generation()}
 	if p.cfg.Why != nil && p.cfg.Machine.Info().Level >= table.Level2 {
@@ -131,10 +130,11 @@ func (p *Proposer) firstEntry(term uint64, id fsm.BatchID) []byte {
 	return fsm.AppendBatch(make([]byte, 0, len(command)+entryOverhead), id, stamp, [][]byte{command})
 }
 
-// clocksKnown asks the voters for their clocks and reports whether to go on.
-// After [samplingTime] it goes on without, except where machine time would begin at
-// nothing. It then goes on from where it was, however long nobody led, and catches up
-// slowly. So failures that come at once, from voters that have just started, do not count.
+// sampleClocks samples the voters' clocks and reports whether the term may start. After
+// [samplingTime] the term starts without samples, unless machine time has never been set. Machine
+// time then resumes from its last value, however long the cluster had no leader, and catches up
+// slowly. The limit is therefore a duration, so that quick failures from voters that have just
+// started do not use it up.
 func (p *Proposer) clocksKnown(ctx context.Context, term uint64, begin start) bool {
 	if p.cfg.Sample == nil {
 		return true
@@ -164,8 +164,8 @@ func (p *Proposer) postpone(term uint64, by time.Duration, samples int) {
 	}
 }
 
-// startedLocked sets the ready term if a is the LeaderStart that this process
-// proposed for the term in which it leads.
+// startedLocked sets the ready term if a is the LeaderStart that this process proposed for its
+// current term. It reports whether it did.
 func (p *Proposer) startedLocked(a *fsm.Applied) bool {
 	if !p.startingLocked() || a.ID != p.mu.start.id || a.Term != p.mu.term {
 		return false
@@ -182,10 +182,9 @@ func (p *Proposer) startedLocked(a *fsm.Applied) bool {
 	return true
 }
 
-// Pause refuses further commands with CodeUnavailable and waits until nothing
-// is queued or under way, for a transfer of leadership. If ctx ends first it
-// returns CodeDeadline or CodeCanceled. In either case commands are refused
-// until Resume.
+// Pause prepares for a leadership transfer. It rejects new commands with CodeUnavailable, and waits
+// until none is queued or in flight. If ctx is done first, it returns CodeDeadline or CodeCanceled.
+// In either case commands are rejected until Resume.
 func (p *Proposer) Pause(ctx context.Context) error {
 	p.mu.Lock()
 	p.mu.pauses++
@@ -193,7 +192,7 @@ func (p *Proposer) Pause(ctx context.Context) error {
 		p.mu.idle = make(chan struct{})
 	}
 	idle := p.mu.idle
-	p.nudgeLocked(time.Now()) // the callers that an entry waits for would be refused
+	p.nudgeLocked(time.Now()) // stop waiting for callers that would be rejected
 	p.settleLocked()
 	p.mu.Unlock()
 	select {
@@ -204,14 +203,14 @@ func (p *Proposer) Pause(ctx context.Context) error {
 	}
 }
 
-// Resume ends a Pause. Commands are taken again when each Pause has been ended.
+// Resume undoes one Pause. Commands are accepted again once every Pause is undone.
 func (p *Proposer) Resume() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.pauses--
 }
 
-// settleLocked tells who waits in Pause when nothing is left to wait for.
+// signalIdleLocked wakes the callers of Pause if no command is queued or in flight.
 func (p *Proposer) settleLocked() {
 	if p.mu.idle != nil && p.mu.normal.count+p.mu.bulk.count == 0 && len(p.mu.registered) == 0 {
 		close(p.mu.idle)

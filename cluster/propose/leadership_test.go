@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// Claim: the node is ready only by the LeaderStart of its own process and term,
-// applied with success while raft still leads in that term.
+// Claim: a node becomes ready only when the LeaderStart of its own process and term is applied
+// successfully while raft is still the leader in that term.
 func TestProposer_ReadyOnlyByItsOwnLeaderStart(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*rig, *fsm.Applied)
@@ -59,9 +59,9 @@ func TestProposer_ReadyOnlyByItsOwnLeaderStart(t *testing.T) {
 	}
 }
 
-// Claim: when leadership is lost the ready term is gone before any waiter hears
-// of it; what was handed over is unknown, what was not is not executed; entries
-// applied later, or twice, reach nobody.
+// Claim: on loss of leadership, the ready term is cleared before any caller is notified. Commands
+// in flight have an unknown outcome, and queued ones are not executed. Entries that are applied
+// later, or twice, are ignored.
 func TestProposer_LosesLeadership(t *testing.T) {
 	for name, lose := range map[string]func(*rig){
 		"told":                (*rig).depose,
@@ -104,9 +104,8 @@ func TestProposer_LosesLeadership(t *testing.T) {
 	}
 }
 
-// Claim: leadership lost between taking commands from the queue and handing
-// them over: the callers hear unknown and the entry is dropped, also if the
-// node leads again, in another term, by the time it would be handed over.
+// Claim: if leadership is lost between dequeuing commands and proposing them, the callers get an
+// unknown outcome and the entry is dropped, even if the node is the leader again in another term.
 func TestProposer_LosesLeadershipBeforeHandOver(t *testing.T) {
 	for name, regain := range map[string]bool{"lost": false, "lost and regained": true} {
 		t.Run(name, func(t *testing.T) {
@@ -141,8 +140,8 @@ func TestProposer_LosesLeadershipBeforeHandOver(t *testing.T) {
 	}
 }
 
-// Claim: raft lost its leadership and has not told yet: a command that waits is
-// not handed over, and its caller hears that it was not executed.
+// Claim: if raft has lost the leadership but not yet reported it, a queued command is not proposed,
+// and fails as not executed.
 func TestProposer_AsksRaftBeforeHandOver(t *testing.T) {
 	for name, c := range map[string]struct {
 		term  uint64
@@ -182,8 +181,8 @@ func TestProposer_AppliedBeforeProposeReturns(t *testing.T) {
 	})
 }
 
-// Claim: a LeaderStart that raft refuses or drops without a word is proposed
-// again, under the same id, until it is applied, and not after.
+// Claim: a LeaderStart that raft rejects or silently drops is proposed again with the same ID,
+// until it is applied.
 func TestProposer_RepeatsLeaderStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -215,8 +214,8 @@ func TestProposer_RepeatsLeaderStart(t *testing.T) {
 	})
 }
 
-// Claim: OnLeadership ahead of what raft says of itself makes no entry until
-// both agree, and then one.
+// Claim: if OnLeadership is ahead of raft's own state, no entry is proposed until both agree, and
+// then exactly one.
 func TestProposer_LeaderStartWaitsForRaft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -237,9 +236,8 @@ func TestProposer_LeaderStartWaitsForRaft(t *testing.T) {
 	})
 }
 
-// Claim: a new leader learns the voters' clocks before its first entry, also if they
-// cannot be asked at first. If it cannot learn them it goes on after three seconds, but
-// never where machine time would begin at 1970.
+// Claim: a new leader samples the voters' clocks before its first entry, and retries if that fails.
+// After three seconds it starts without samples, unless machine time would start at 1970.
 func TestProposer_SamplesClocksBeforeLeaderStart(t *testing.T) {
 	for name, c := range map[string]struct {
 		machine  int64
@@ -281,7 +279,7 @@ func TestProposer_SamplesClocksBeforeLeaderStart(t *testing.T) {
 				if got := len(r.entries()) > 0; got != c.starts {
 					t.Errorf("started: %v, want %v", got, c.starts)
 				}
-				// Unapplied, LeaderStart is repeated with a new look at the clocks.
+				// An unapplied LeaderStart is repeated with new clock samples.
 				if got := asked.Load(); got < c.attempts || !c.starts && got != c.attempts {
 					t.Errorf("asked %d times, want %d", got, c.attempts)
 				}
@@ -290,8 +288,8 @@ func TestProposer_SamplesClocksBeforeLeaderStart(t *testing.T) {
 	}
 }
 
-// Claim: the LeaderStart carries the step to the voters' median; later entries
-// go on from what the machine has reached, with the monotonic clock.
+// Claim: the LeaderStart carries the step to the voters' median. Later entries continue from the
+// state machine's time, using the monotonic clock.
 func TestProposer_Stamps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -319,8 +317,8 @@ func TestProposer_Stamps(t *testing.T) {
 	})
 }
 
-// Claim: Pause refuses what is new, waits for what is under way and queued, and
-// as many calls of Resume end it; a caller of Pause that leaves leaves it paused.
+// Claim: Pause rejects new commands and waits for queued and in-flight ones. Each Pause needs its
+// own Resume, even if its caller gave up.
 func TestProposer_Pause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.maxInFlight = 1 })
@@ -354,7 +352,7 @@ func TestProposer_Pause(t *testing.T) {
 		}
 		r.Resume()
 		r.Resume()
-		r.submit(t.Context(), save(5, 10)).want(t, hawser.CodeUnavailable) // two transfers overlap: the other goes on
+		r.submit(t.Context(), save(5, 10)).want(t, hawser.CodeUnavailable) // two transfers overlap: the other is still active
 		r.Resume()
 		after := r.submit(t.Context(), save(4, 10))
 		r.apply(3)
@@ -363,8 +361,8 @@ func TestProposer_Pause(t *testing.T) {
 	})
 }
 
-// Claim: who waits for the ready term hears of each change: when the node is ready, when it
-// steps down, when it is ready in another term, when it closes; and of the end of its context.
+// Claim: AwaitTerm returns when the node becomes ready, steps down, becomes ready in another term
+// or closes, and when its context is done.
 func TestProposer_AwaitTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)

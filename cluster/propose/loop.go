@@ -11,13 +11,13 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// entryOverhead is the most bytes of an entry beside its commands.
+// entryOverhead is the maximum size of an entry excluding its commands.
 const entryOverhead = 64
 
-// maxIdle is how long the loop sleeps when nothing has a deadline.
+// maxIdle is the loop's sleep time when nothing has a deadline.
 const maxIdle = time.Minute
 
-// run is the loop: the only one that hands entries to raft.
+// run is the main loop, and the only goroutine that passes entries to raft.
 func (p *Proposer) run(ctx context.Context) {
 	timer := time.NewTimer(maxIdle)
 	defer timer.Stop()
@@ -36,18 +36,18 @@ func (p *Proposer) run(ctx context.Context) {
 	}
 }
 
-// proposeNext makes an entry of what waits and hands it over. It returns false
-// when nothing waits or enough is under way.
+// proposeNext builds an entry from queued commands and passes it to raft. It returns false if no
+// entry is due or too many are in flight.
 func (p *Proposer) proposeNext() bool {
 	id, size, ok := p.register(time.Now())
 	if !ok {
 		return false
 	}
-	// Raft keeps the entry, so its memory is never used again.
+	// Raft retains the entry, so its memory is never reused.
 	entry := fsm.AppendBatch(make([]byte, 0, size+entryOverhead), id, p.cfg.Clock.Stamp(), p.encoded)
 	clear(p.encoded)
 	if !p.isRegistered(id) {
-		return true // leadership was lost meanwhile; reported unknown
+		return true // leadership was lost; already reported as unknown
 	}
 	if err := p.cfg.Raft.Propose(entry); err != nil {
 		p.refuse(id, err)
@@ -55,8 +55,8 @@ func (p *Proposer) proposeNext() bool {
 	return true
 }
 
-// register moves proposals from the queue to a new batch, and their encoded
-// commands, size bytes in all, to p.encoded.
+// register moves proposals from a queue to a new batch. It stores their encoded commands in
+// p.encoded, and returns their total size.
 func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,7 +65,7 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 		return id, 0, false
 	}
 	if ready := p.ready.Load(); p.cfg.Raft.Term() != ready || !p.cfg.Raft.IsLeader() {
-		// OnLeadership is about to come.
+		// OnLeadership will be called soon.
 		fail(p.drainLocked(), notLeader())
 		p.settleLocked()
 		return id, 0, false
@@ -96,8 +96,8 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 	return id, size, true
 }
 
-// nextLaneLocked returns the lane that the next entry is made of, nil when
-// nothing waits or enough is under way.
+// nextLaneLocked returns the lane for the next entry, or nil if no entry is due or too many are in
+// flight.
 func (p *Proposer) nextLaneLocked(now time.Time) *queue {
 	if due, ok := p.dueLocked(now); ok && !due.After(now) {
 		return &p.mu.normal
@@ -112,8 +112,8 @@ func (p *Proposer) nextLaneLocked(now time.Time) *queue {
 	return nil
 }
 
-// dueLocked returns when the commands of the normal lane leave, unless more arrive. It returns
-// false if there are none, or if they wait for an entry that is under way.
+// dueLocked returns when the normal lane's commands are due to be proposed, unless more arrive. It
+// returns false if there are none, or if they must wait for an entry in flight.
 func (p *Proposer) dueLocked(now time.Time) (due time.Time, ok bool) {
 	q, out := &p.mu.normal, len(p.mu.registered)-p.mu.bulkOut
 	full := q.count >= p.cfg.fullCommands || q.bytes >= min(fullBytes, p.cfg.maxBatchBytes)
@@ -128,7 +128,7 @@ func (p *Proposer) dueLocked(now time.Time) (due time.Time, ok bool) {
 	return now, true
 }
 
-// nudgeLocked wakes the loop if it has an entry to make, or a moment to wait for that is new to it.
+// maybeWakeLocked wakes the loop if an entry is due or the next due time has changed.
 func (p *Proposer) nudgeLocked(now time.Time) {
 	if due, ok := p.dueLocked(now); ok && !due.Equal(p.mu.alarm) || p.nextLaneLocked(now) != nil {
 		p.wakeLoop()
@@ -152,8 +152,8 @@ func (p *Proposer) isRegistered(id fsm.BatchID) bool {
 	return p.mu.registered[id] != nil
 }
 
-// takeLocked takes a batch out; it then belongs to the caller. Nil if it is
-// not registered.
+// takeLocked unregisters a batch and returns it to the caller, which then owns it. It returns nil
+// if the batch is not registered.
 func (p *Proposer) takeLocked(id fsm.BatchID) *batch {
 	b := p.mu.registered[id]
 	if b != nil {
@@ -166,7 +166,7 @@ func (p *Proposer) takeLocked(id fsm.BatchID) *batch {
 	return b
 }
 
-// refuse ends a batch that raft did not take.
+// refuse fails a batch that raft did not accept.
 func (p *Proposer) refuse(id fsm.BatchID, err error) {
 	p.mu.Lock()
 	b := p.takeLocked(id)
@@ -176,7 +176,7 @@ func (p *Proposer) refuse(id fsm.BatchID, err error) {
 	}
 }
 
-// expire ends batches that were not applied in time.
+// expire fails the batches that were not applied in time.
 func (p *Proposer) expire(now time.Time) {
 	var late []*proposal
 	p.mu.Lock()
@@ -214,8 +214,8 @@ func (p *Proposer) untilDeadline(now time.Time) time.Duration {
 	return max(next.Sub(now), 0)
 }
 
-// OnApplied takes what the own machine has applied, in order, and ends the
-// proposals that wait for it. It does not block and keeps nothing of applied.
+// OnApplied receives the entries that the local state machine applied, in order, and completes
+// their proposals. It does not block and does not retain applied.
 func (p *Proposer) OnApplied(applied []fsm.Applied) {
 	for i := range applied {
 		a := &applied[i]
@@ -242,7 +242,7 @@ func (p *Proposer) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// finish hands the results to those who wait for them.
+// finish delivers the results to the waiting callers.
 func (p *Proposer) finish(b *batch, results []fsm.Result) {
 	if len(results) != len(b.proposals) {
 		fail(b.proposals, unknown("the state machine skipped the command"))

@@ -10,35 +10,37 @@ import (
 )
 
 const (
-	// maxPace bounds the wait of an entry for callers, however long the last entry took.
+	// maxPace limits how long an entry waits for callers, however long the last entry took.
 	maxPace = 25 * time.Millisecond
-	// A wait in vain costs one credit, and a wait that is worth it earns gain: on a busy machine
-	// callers are often late, and one good wait in five pays. Pacing begins with firstCredit.
+	// A useless wait costs one credit, and a useful wait earns gain credits. Callers on a busy
+	// machine are often late, and one useful wait in five pays off. Pacing starts with firstCredit.
 	gain, firstCredit, maxCredit = 4, 6, 32
-	// restEntries is how many entries leave without waiting when the credit is used up.
+	// unpacedEntries is the number of entries proposed without waiting after the credit is used up.
 	restEntries = 96
 )
 
-// pace makes an entry wait for the callers that the last entry answered; see the package
-// comment. Guarded by Proposer.mu.
+// pacer delays an entry until the callers of the previous entry have submitted again; see the
+// package comment. It is guarded by Proposer.mu.
 type pace struct {
-	// answered is how many callers the next entry waits for, 0 for none. came counts the commands
-	// that have arrived since, and until is when the wait ends.
+	// answered is the number of callers that the next entry waits for. arrived counts the commands
+	// that have arrived since, and until is the end of the wait.
 	answered, came int
 	until          time.Time
-	// probe is the agent of one of those callers, if it has one. isProbeBack says that it came.
+	// probe is the agent of one of those callers, if it has one. isProbeBack is set when a command
+	// for that agent arrives.
 	probe       hawser.AgentID
 	isProbeBack bool
-	// earned is the credit beyond firstCredit. rest is how many entries still leave without waiting.
+	// earned is the credit relative to firstCredit. skip is the number of remaining entries that do
+	// not wait.
 	earned, rest int
 }
 
-// answer notes that an entry which took so long has answered its callers now.
+// answer records that an entry with latency took has just delivered its results.
 func (p *pace) answer(proposals []*proposal, took time.Duration, now time.Time) {
 	switch {
 	case p.rest > 0:
 		p.rest--
-	case len(proposals) > 1: // a lone caller never waits, and nobody waits for it
+	case len(proposals) > 1: // a single caller never waits and is never waited for
 		p.answered, p.probe = p.answered+len(proposals), proposals[0].agent
 		p.until = now.Add(min(took, maxPace))
 	}
@@ -55,18 +57,19 @@ func (p *pace) arrive(c *proposal) {
 // waits reports whether the next entry waits for callers.
 func (p *pace) waits(now time.Time) bool { return !p.areBack() && now.Before(p.until) }
 
-// areBack reports whether the callers have sent again, except the slowest eighth.
+// areBack reports whether at least seven eighths of the callers have submitted again.
 func (p *pace) areBack() bool { return p.came >= p.answered*7/8 }
 
-// leave ends the wait, because an entry leaves while so many commands are queued.
+// leave ends the wait and updates the credit when an entry is proposed. queued is the number of
+// queued commands.
 //
-// The wait was worth it if the probe came back, however late the others are. It was also worth it
-// if enough commands came, and few had arrived before the answers. Commands that do not depend on
-// answers arrive at an even rate: as many of them arrive during an entry as during the wait.
+// The wait was useful if the probe returned, however late the others are. It was also useful if
+// enough commands arrived during the wait and few before it. Commands that do not depend on results
+// arrive at a steady rate, so as many of them arrive during an entry as during the wait.
 func (p *pace) leave(queued int, now time.Time) {
 	switch {
 	case p.answered == 0, p.waits(now): // there was no wait, or the entry is full
-	case queued == 1: // a command may have waited for nobody
+	case queued == 1: // a single command may have waited in vain
 		p.earned -= gain
 	case p.isProbeBack, p.areBack() && queued-p.came <= p.answered/4:
 		p.earned = min(p.earned+gain, maxCredit-firstCredit)

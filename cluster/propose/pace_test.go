@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// entryTime is how long raft takes for an entry in these tests.
+// entryTime is the latency of an entry in these tests.
 const entryTime = 4 * time.Millisecond
 
 // paced runs test in virtual time, with a leader whose entries are applied after took.
@@ -49,7 +49,7 @@ func together(callers int, run func(caller int)) {
 	all.Wait()
 }
 
-// crowd returns when one entry has answered so many callers.
+// crowd returns after one entry has answered the given number of callers.
 func (r *rig) crowd(callers int) {
 	together(callers+1, func(i int) {
 		time.Sleep(time.Duration(min(i, 1))) // the others gather behind the first
@@ -89,8 +89,8 @@ func TestPace_ClosedLoopSharesEntries(t *testing.T) {
 	}
 }
 
-// Saves that arrive by chance take as long as without pacing: the rest of the entry under way, and
-// their own entry. An entry that always waited would make that 2 x entryTime.
+// Saves that arrive at random take as long as without pacing: the rest of the entry in flight, plus
+// their own entry. If an entry always waited, they would take 2 x entryTime.
 func TestPace_IndependentArrivalsHardlyWait(t *testing.T) {
 	for _, perEntry := range []float64{0.5, 2, 5, 10} {
 		paced(t, entryTime, func(t *testing.T, r *rig) {
@@ -145,7 +145,7 @@ func TestPace_CallersThatDoNotReturn(t *testing.T) {
 	}
 }
 
-// A leader that hands over does not wait for callers that it would refuse.
+// A leader that is transferring the leadership does not wait for callers that it would reject.
 func TestPace_PauseEndsTheWait(t *testing.T) {
 	paced(t, entryTime, func(t *testing.T, r *rig) {
 		r.crowd(20)

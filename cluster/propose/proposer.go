@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// keepBytes is the largest buffer of a command that is kept for the next.
+// keepBytes is the size of the largest command buffer that is reused.
 const keepBytes = 64 << 10
 
 // Proposer proposes commands on the leader. See the package comment for its
@@ -28,56 +28,56 @@ type Proposer struct {
 	instance  [8]byte // random: the first half of all batch ids
 	tasks     async.Group
 	proposals sync.Pool // of *proposal
-	// wake has capacity 1; a full channel means that the loop will look.
+	// wake has capacity 1. A pending value makes the loop run again.
 	wake chan struct{}
-	// ready is the ready term. Written under mu, read without.
+	// ready is the ready term. It is written under mu and read without it.
 	ready atomic.Uint64
-	// encoded is the loop's own list of the commands of the entry it makes.
+	// encoded holds the commands of the entry being built. Only the loop uses it.
 	encoded [][]byte
 	ballots ballots
-	// places holds one token for each bulk command that is in Submit.
+	// bulkSlots holds one token for each bulk command that is in Submit.
 	places chan struct{}
 
 	mu struct {
 		sync.Mutex
-		// term in which the node leads by the last OnLeadership, else 0.
-		// Invariant: ready is term or 0; the queues are empty while ready is 0.
+		// term is the term in which the node is the leader according to the last OnLeadership, or
+		// 0. Invariant: ready is term or 0, and the queues are empty while ready is 0.
 		term  uint64
 		start start
-		// readyChanged is closed when the ready term changes, and replaced.
+		// readyChanged is closed and replaced when the ready term changes.
 		readyChanged chan struct{}
 		// normal and bulk are the lanes; see [table.Traits].
 		normal, bulk queue
-		// registered are the batches that are not applied, by id: maxInFlight
-		// at most of each lane. bulkOut of them are bulk.
+		// registered holds the unapplied batches by ID, at most maxInFlight per lane. bulkOut of
+		// them are bulk batches.
 		registered map[fsm.BatchID]*batch
 		bulkOut    int
 		lastID     uint64
 		pauses     int // calls of Pause without their Resume
 		closed     bool
 		pace       pace
-		// alarm is when the loop looks next, unless it is woken.
+		// alarm is the time of the loop's next scheduled wakeup.
 		alarm time.Time
-		// idle is closed once nothing is queued or registered; nil while
-		// nobody waits for that.
+		// idle is closed once nothing is queued or registered. It is nil unless Pause is waiting.
 		idle  chan struct{}
 		stats Stats
 	}
 }
 
-// Stats counts what a Proposer did since it was made, and what waits now.
+// Stats holds a Proposer's cumulative counters and current queue sizes.
 type Stats struct {
-	// Batches and Commands were handed to raft, EntryBytes long in all.
+	// Batches and Commands count what was passed to raft, and EntryBytes is their total size.
 	Batches, Commands, EntryBytes uint64
 	// Unknown is the number of commands whose outcome stayed unknown.
 	Unknown uint64
-	// Queued commands wait, QueuedBytes in all; InFlight batches are with raft.
+	// Queued and QueuedBytes describe the queued commands, and InFlight counts the proposed but
+	// unapplied batches.
 	Queued, QueuedBytes, InFlight int
-	// Waiting is how long the oldest of those batches has been with raft.
+	// Waiting is the age of the oldest batch in flight.
 	Waiting time.Duration
 }
 
-// New starts a Proposer that is not leader. Close ends it.
+// New starts a Proposer in the non-leader state. The caller must call Close.
 func New(cfg Config) (*Proposer, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -90,15 +90,14 @@ func New(cfg Config) (*Proposer, error) {
 	return p, nil
 }
 
-// Submit proposes c and waits until the own machine has applied it. It does
-// not keep c. The result may hold the machine's refusal in Result.Err. A part
-// of something large waits for a place among the others first.
+// Submit proposes c and waits until the local state machine has applied it. It does not retain c.
+// If the state machine rejects the command, the error is in Result.Err. A bulk command first waits
+// for a slot in the bulk lane.
 //
-// The error is a *hawser.Error. [hawser.CodeOutcomeUnknown]: c was or may have
-// been handed to raft and may be executed still; it wraps ctx.Err() if ctx
-// ended. All others mean that c was not and will not be executed:
-// [hawser.CodeNotLeader], [hawser.CodeUnavailable] (starting, handing over,
-// stopping), [hawser.CodeOverloaded], [hawser.CodeStorageFull],
+// The returned error is a *hawser.Error. [hawser.CodeOutcomeUnknown] means that c may have been
+// passed to raft and may still be executed; it wraps ctx.Err() if ctx is done. All other codes mean
+// that c was not and will not be executed: [hawser.CodeNotLeader], [hawser.CodeUnavailable]
+// (starting, transferring leadership, stopping), [hawser.CodeOverloaded], [hawser.CodeStorageFull],
 // [hawser.CodeTooLarge], [hawser.CodeDeadline] and [hawser.CodeCanceled].
 func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	traits := fsm.TraitsOf(c)
@@ -148,7 +147,7 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 	return result, nil
 }
 
-// admit refuses what can be refused before the command is encoded.
+// admit performs the checks that do not need the encoded command.
 func (p *Proposer) admit(ctx context.Context, size int, grows bool) error {
 	if err := ctx.Err(); err != nil {
 		return ended(err)
@@ -170,7 +169,7 @@ func (p *Proposer) admit(ctx context.Context, size int, grows bool) error {
 	return nil
 }
 
-// held returns why c is not taken at the moment, nil if it is.
+// held returns the error from Config.Held if it applies to c.
 func (p *Proposer) held(c fsm.Command) error {
 	if _, isCheck := c.(*fsm.CheckDigest); isCheck || p.cfg.Held == nil {
 		return nil
@@ -192,7 +191,7 @@ func (p *Proposer) encode(c fsm.Command, note *audit.Note, size int) *proposal {
 	return waiting
 }
 
-// reuse keeps a proposal that nobody else refers to for the next command.
+// reuse returns a proposal to the pool. There must be no other references to it.
 func (p *Proposer) reuse(c *proposal) {
 	if cap(c.encoded) > keepBytes {
 		c.encoded = nil
@@ -224,7 +223,7 @@ func (p *Proposer) enqueue(c *proposal, bulk bool) error {
 	return nil
 }
 
-// refusalLocked returns why no command is taken now, nil if one is.
+// refusalLocked returns an error if commands are not currently accepted.
 func (p *Proposer) refusalLocked() error {
 	switch {
 	case p.mu.closed:
@@ -239,8 +238,8 @@ func (p *Proposer) refusalLocked() error {
 	return nil
 }
 
-// abandon lets go of a proposal whose caller's context ended. It returns nil if
-// the proposal has just ended.
+// abandon gives up on a proposal whose caller's context is done. It returns nil if the proposal has
+// just completed.
 func (p *Proposer) abandon(c *proposal, cause error) error {
 	p.mu.Lock()
 	withdrawn := c.in != nil
@@ -282,9 +281,9 @@ func (p *Proposer) Stats() Stats {
 	return s
 }
 
-// Close refuses further commands, ends those that wait, with CodeUnavailable
-// if they were not handed to raft and CodeOutcomeUnknown otherwise, and joins
-// the loop. It may be called more than once.
+// Close rejects new commands, fails the pending ones, and joins the loop. Queued commands fail with
+// CodeUnavailable, and commands in flight with CodeOutcomeUnknown. Close may be called more than
+// once.
 func (p *Proposer) Close() {
 	p.mu.Lock()
 	p.mu.closed = true

@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// Claim: what waits together becomes one entry, in order of arrival, and each
-// caller gets the result of its own command.
+// Claim: commands that are queued together form one entry, in order of arrival, and each caller
+// gets the result of its own command.
 func TestProposer_GathersWhatWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.maxInFlight = 1 })
@@ -55,8 +55,8 @@ func TestProposer_GathersWhatWaits(t *testing.T) {
 	})
 }
 
-// Claim: an entry holds at most maxBatchBytes of commands; a larger command
-// goes alone and in its place; at most maxInFlight entries are under way.
+// Claim: an entry holds at most maxBatchBytes of commands. A larger command gets its own entry, in
+// order. At most maxInFlight entries are in flight.
 func TestProposer_BatchLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.maxInFlight, c.maxBatchBytes = 2, 4096 })
@@ -89,8 +89,7 @@ func TestProposer_BatchLimits(t *testing.T) {
 	})
 }
 
-// Claim: while an entry is under way the next one waits until it is worth its cost, or
-// nothing is under way any more.
+// Claim: while an entry is in flight, the next one waits until it is full or no entry is in flight.
 func TestProposer_WaitsForCompany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.maxInFlight, c.fullCommands = 2, 8 })
@@ -108,7 +107,7 @@ func TestProposer_WaitsForCompany(t *testing.T) {
 		submit(1, 1, 1)
 		submit(7, 1, 1)
 		submit(1, 1, 2)
-		submit(8, 1, 2) // two are the most
+		submit(8, 1, 2) // at most two are in flight
 		r.apply(1)
 		synctest.Wait()
 		submit(1, 1, 3)
@@ -120,13 +119,13 @@ func TestProposer_WaitsForCompany(t *testing.T) {
 		r.apply(3)
 		r.apply(4)
 		synctest.Wait()
-		submit(0, 1, 5) // nothing is under way
+		submit(0, 1, 5) // nothing is in flight
 		r.apply(5)
 	})
 }
 
-// Claim: each limit has its own error, at once, and nothing refused reaches
-// raft. What frees space passes when storage is full.
+// Claim: each limit fails immediately with its own error, and no rejected command reaches raft.
+// Commands that free space are accepted when storage is full.
 func TestProposer_Refuses(t *testing.T) {
 	full := func(c *Config) { c.StorageFull = func() bool { return true } }
 	few := func(c *Config) { c.maxInFlight, c.maxQueue = 1, 2 }
@@ -198,9 +197,8 @@ func (r *rig) fill(n, size int) {
 	}
 }
 
-// Claim: a caller that leaves before hand-over withdraws its command, which
-// never reaches raft; one that leaves later hears that the outcome is unknown,
-// with its own reason inside.
+// Claim: a caller that gives up before the proposal withdraws its command, which never reaches
+// raft. A caller that gives up later gets an unknown outcome that wraps its context's error.
 func TestProposer_CallerLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.maxInFlight = 1 })
@@ -239,8 +237,8 @@ func TestProposer_CallerLeaves(t *testing.T) {
 	})
 }
 
-// Claim: a batch that is not applied in time ends as unknown after Timeout, and
-// frees its place; applying it later harms nothing.
+// Claim: a batch that is not applied within applyTimeout fails as unknown and frees its slot.
+// Applying it later is harmless.
 func TestProposer_BoundsTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.maxInFlight = 1 })
@@ -264,8 +262,8 @@ func TestProposer_BoundsTheWait(t *testing.T) {
 	})
 }
 
-// Claim: only a refusal of raft itself is reported as not executed; an error
-// that leaves it open is reported as unknown.
+// Claim: only a definite rejection by raft is reported as not executed. An ambiguous error is
+// reported as unknown.
 func TestProposer_RaftRefuses(t *testing.T) {
 	for name, c := range map[string]struct {
 		err  error
@@ -292,7 +290,7 @@ func TestProposer_RaftRefuses(t *testing.T) {
 	}
 }
 
-// Claim: an entry that the machine skipped tells nothing about the outcome.
+// Claim: an entry that the state machine skipped has an unknown outcome.
 func TestProposer_SkippedEntryIsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -305,8 +303,8 @@ func TestProposer_SkippedEntryIsUnknown(t *testing.T) {
 	})
 }
 
-// Claim: Close ends what waits, saying of each what is true, joins the loop
-// (the bubble would not end otherwise) and may be repeated.
+// Claim: Close fails each pending command with the correct code, joins the loop (or the synctest
+// bubble would not end), and is idempotent.
 func TestProposer_Close(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.maxInFlight = 1 })
@@ -326,7 +324,7 @@ func TestProposer_Close(t *testing.T) {
 	})
 }
 
-// Claim: a configuration that cannot work is refused by name.
+// Claim: New rejects an invalid configuration and names the field.
 func TestNew_ChecksConfig(t *testing.T) {
 	if _, err := New(Config{}); err == nil {
 		t.Error("an empty configuration is taken")

@@ -10,20 +10,21 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// proposal is one command on its way and the caller that waits for it.
+// proposal is a pending command and its waiting caller.
 type proposal struct {
 	encoded []byte
-	// done has room for one signal, sent once by whoever ends the proposal, after
-	// result and err are written.
+	// done has capacity 1. The goroutine that completes the proposal sends on it once, after
+	// writing result and err.
 	done   chan struct{}
 	result fsm.Result
 	err    error
-	// patient: it may wait for others to go with; see ballots.
+	// delayable is set if the command may wait to share an entry; see voteTracker.
 	patient bool
-	// agent is the one that the command saves, zero for none; see pace.
+	// agent is the agent that the command saves, or zero; see pacer.
 	agent hawser.AgentID
 
-	// Guarded by Proposer.mu. in is the queue that the proposal waits in, else nil; since when.
+	// in is the queue that holds the proposal, or nil, and since is when it was queued. Both are
+	// guarded by Proposer.mu.
 	in    *queue
 	since time.Time
 	// proposed is when it was taken from its queue.
@@ -31,17 +32,15 @@ type proposal struct {
 	prev, next *proposal
 }
 
-// end tells the waiter, if it is still there. The sender must not touch the
-// proposal afterwards.
+// end notifies the caller, if it is still waiting. The proposal must not be used afterwards.
 func (c *proposal) end() { c.done <- struct{}{} }
 
-// queue is a list of proposals in order of arrival, from which each can be taken
-// at once. Guarded by Proposer.mu.
+// queue is a FIFO list of proposals with constant-time removal. It is guarded by Proposer.mu.
 type queue struct {
 	first, last *proposal
 	count       int
 	bytes       int
-	// patient is how many of them are.
+	// delayable counts the delayable proposals.
 	patient int
 }
 
@@ -79,7 +78,7 @@ func (q *queue) remove(c *proposal) {
 	q.bytes -= len(c.encoded)
 }
 
-// drain takes all proposals out.
+// drain removes and returns all proposals.
 func (q *queue) drain() []*proposal {
 	proposals := make([]*proposal, 0, q.count)
 	for q.first != nil {
@@ -89,22 +88,22 @@ func (q *queue) drain() []*proposal {
 	return proposals
 }
 
-// batch is the proposals of one entry, from registration until somebody takes it
-// out of Proposer.mu.registered. From then on it belongs to the taker.
+// batch holds the proposals of one entry. The goroutine that removes it from Proposer.mu.registered
+// owns it from then on.
 type batch struct {
 	proposals []*proposal
-	// bulk says that they came from the bulk lane.
+	// bulk is set if the proposals came from the bulk lane.
 	bulk     bool
 	deadline time.Time
-	// queued is how long the first of the proposals had waited.
+	// queued is the time that the first proposal spent in the queue.
 	queued time.Duration
 }
 
-// age returns for how long the batch has been with raft.
+// age returns how long the batch has been in flight.
 func (b *batch) age(now time.Time) time.Duration { return now.Sub(b.deadline) + applyTimeout }
 
-// fail ends all proposals with one error. They are not used again: the loop may still be
-// reading their buffers.
+// fail completes all proposals with err. They are not reused, because the loop may still be reading
+// their buffers.
 func fail(proposals []*proposal, err error) {
 	for _, c := range proposals {
 		c.err = err

@@ -17,9 +17,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// storm moves a rig's raft at random: elections that the Proposer hears of
-// late or not at all, refusals, entries lost with their term, applied late,
-// applied twice.
+// storm drives a rig's raft randomly, with elections that are reported late or never, rejections,
+// and entries that are lost, applied late or applied twice.
 type storm struct {
 	*rig
 	mu      sync.Mutex
@@ -42,7 +41,7 @@ func (s *storm) upTo(d time.Duration) time.Duration {
 	return time.Duration(s.rand.Int64N(int64(d)))
 }
 
-// accept is what raft says to an entry; it may take its time.
+// accept decides whether raft accepts an entry, possibly after a delay.
 func (s *storm) accept(b fsm.Batch) error {
 	if s.chance(30) {
 		time.Sleep(s.upTo(20 * time.Millisecond))
@@ -81,7 +80,7 @@ func (s *storm) applyNext() {
 	}
 }
 
-// elect changes raft's state and tells the Proposer, mostly.
+// elect changes raft's state, and usually notifies the Proposer.
 func (s *storm) elect() {
 	leads := s.chance(70)
 	s.setRaft(s.Term()+1, leads)
@@ -122,7 +121,7 @@ func (s *storm) caller(t *testing.T, caller int, stop <-chan struct{}) {
 	}
 }
 
-// checkIDs checks that no two batches share an id, but the LeaderStarts of a term.
+// checkIDs checks that no two batches share an ID, except the LeaderStarts of one term.
 func (s *storm) checkIDs(t *testing.T) {
 	t.Helper()
 	seen := make(map[fsm.BatchID]uint64)
@@ -139,9 +138,9 @@ func (s *storm) checkIDs(t *testing.T) {
 	}
 }
 
-// Claim: whatever raft, elections and callers do, every Submit returns; success
-// means executed, with the command's own result; every other error than unknown
-// means that raft never got it. Nothing is left behind afterwards.
+// Claim: under any schedule of raft, elections and callers, every Submit returns. Success means
+// that the command was executed, with its own result. Any error except unknown means that raft
+// never got it. Nothing leaks.
 func TestProposer_RandomSchedules(t *testing.T) {
 	seeds := 8
 	if testing.Short() {

@@ -13,7 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// Count is the [leader.Job] that has the machine count what is stored where that is limited.
+// Count is the [leader.Job] that makes the state machine count the stored data of namespaces with
+// storage limits.
 func Count(ctx context.Context, t leader.Term) {
 	var done struct{ limits, counts uint64 }
 	async.Every(ctx, time.Second, func() {

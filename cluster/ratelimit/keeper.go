@@ -30,19 +30,19 @@ type Machine interface {
 // subject is an identity or a namespace.
 type subject struct{ identity, namespace string }
 
-// Keeper holds the callers of a node to their limits. Safe for concurrent use.
+// Keeper enforces the rate limits of a node's callers. It is safe for concurrent use.
 type Keeper struct {
 	*ledger
 	// onlySaves is set by [Keeper.Forwarded].
 	onlySaves bool
 }
 
-// ledger has the meters of a node.
+// meterSet holds a node's meters.
 type ledger struct {
 	machine Machine
 
 	mu sync.Mutex
-	// stamp is that of the limits that meters were made for. Guarded by mu.
+	// stamp is the version of the limits for which meters was built. It is guarded by mu.
 	stamp  uint64
 	meters map[subject]*meter
 }
@@ -54,7 +54,7 @@ func New(m Machine) *Keeper { return &Keeper{ledger: &ledger{machine: m}} }
 // of k, so that the leader counts every save of an agent.
 func (k *Keeper) Forwarded() *Keeper { return &Keeper{ledger: k.ledger, onlySaves: true} }
 
-// of returns the meters for a call, none where there are no limits.
+// metersFor returns the meters that apply to a call, if any.
 func (k *Keeper) of(ctx context.Context, method string, req any) ([]*meter, error) {
 	if k == nil || k.onlySaves && len(savesOf(req)) == 0 {
 		return nil, nil
@@ -79,7 +79,7 @@ func (k *Keeper) of(ctx context.Context, method string, req any) ([]*meter, erro
 	return found, nil
 }
 
-// loadLocked reads the limits. Who has the same as before keeps what was measured.
+// loadLocked reloads the limits. A subject whose limits are unchanged keeps its meter.
 func (k *Keeper) loadLocked(stamp uint64) error {
 	v, err := k.machine.View()
 	if err != nil {
@@ -131,7 +131,7 @@ func size(message any) int {
 	return proto.Size(m)
 }
 
-// Taken is a call that the limits of its caller have counted.
+// Taken records a call that was counted against its caller's limits.
 type Taken struct {
 	// meters have counted the call, and savers have counted the saves in req.
 	meters, savers []*meter
@@ -144,7 +144,7 @@ func (k *Keeper) Take(ctx context.Context, method string, req any) (Taken, error
 	if len(meters) == 0 {
 		return Taken{}, err
 	}
-	if err := takeSaves(meters, req); err != nil { // first, so that an agent in a loop uses no requests of its crew
+	if err := takeSaves(meters, req); err != nil { // first, so that a looping agent cannot use up the shared request limit
 		return Taken{}, err
 	}
 	if k.onlySaves {
@@ -157,21 +157,21 @@ func (k *Keeper) Take(ctx context.Context, method string, req any) (Taken, error
 	return Taken{meters: meters, savers: meters, req: req}, nil
 }
 
-// Answer counts the answer to the call.
+// Answer charges the size of the call's response.
 func (t Taken) Answer(resp any) {
 	if len(t.meters) > 0 {
 		charge(t.meters, size(resp))
 	}
 }
 
-// Undo has the call not count, because the client repeats it in another way.
+// Undo refunds the call, for example because the client will repeat it in another way.
 func (t Taken) Undo() {
 	giveBack(t.meters)
 	giveBackSaves(t.savers, t.req)
 }
 
-// Stream makes a streaming call within the limits. Its first message says what it is about. A
-// stream that carries calls is free, because each call in it is counted.
+// Stream runs a streaming call within the limits. The first message determines which limits apply.
+// A stream that multiplexes calls is exempt, because each call in it is counted.
 func (k *Keeper) Stream(stream grpc.ServerStream, method string, handle func(grpc.ServerStream) error) error {
 	if k == nil || k.onlySaves && method != hawserv1.State_SaveParts_FullMethodName ||
 		k.machine.Info().Limits == 0 || method == hawserv1.Calls_Exchange_FullMethodName {
@@ -186,8 +186,8 @@ func (k *Keeper) Stream(stream grpc.ServerStream, method string, handle func(grp
 	return handle(s)
 }
 
-// limitedStream counts what a stream moves. One goroutine receives. Another one may send, also before
-// the first message has come.
+// limitedStream counts the traffic of a stream. One goroutine may receive while another sends, even
+// before the first message has arrived.
 type limitedStream struct {
 	grpc.ServerStream
 	keeper *Keeper
@@ -200,7 +200,7 @@ type limitedStream struct {
 // RecvMsg implements grpc.ServerStream.
 func (s *limitedStream) RecvMsg(m any) error {
 	if err := s.ServerStream.RecvMsg(m); err != nil {
-		return err //nolint:wrapcheck // gRPC reads it
+		return err //nolint:wrapcheck // gRPC inspects the error
 	}
 	if s.begun {
 		return s.pay(m)
@@ -220,7 +220,7 @@ func (s *limitedStream) RecvMsg(m any) error {
 	return nil
 }
 
-// pay charges a message, and waits for as long as that is over the limits.
+// pay charges for a message, and waits until the traffic is within the limits.
 func (s *limitedStream) pay(m any) error {
 	meters := s.meters.Load()
 	if meters == nil {
@@ -237,5 +237,5 @@ func (s *limitedStream) SendMsg(m any) error {
 	if err := s.pay(m); err != nil {
 		return err
 	}
-	return s.ServerStream.SendMsg(m) //nolint:wrapcheck // gRPC reads it
+	return s.ServerStream.SendMsg(m) //nolint:wrapcheck // gRPC inspects the error
 }

@@ -14,20 +14,22 @@ import (
 	"github.com/hawserdb/hawser/fsm/quota"
 )
 
-// minBurst is how many bytes may come at once whatever the limit: more than a message has.
+// minBurst is the minimum burst of a traffic limit in bytes. It exceeds the size of any message.
 const minBurst = 8 << 20
 
-// meter measures what an identity or the callers of a namespace use. Safe for concurrent use.
+// meter tracks the usage of an identity, or of the callers of a namespace. It is safe for
+// concurrent use.
 type meter struct {
-	// name says whose limits these are.
+	// name identifies the subject in errors.
 	name              string
 	limits            hawser.Limits
 	requests, traffic *rate.Limiter
 
 	mu      sync.Mutex
 	streams uint64 // open now
-	// rested has the time at which each agent may again use all saves of a second. Past times are removed
-	// when the map has more than sweepAt entries, so it holds about the agents that saved in the last second.
+	// refilledAt holds the time at which each agent has its full burst of saves again. Past times
+	// are removed when the map has more than sweepAt entries, so it holds roughly the agents that
+	// saved in the last second.
 	rested  map[hawser.AgentID]time.Time
 	sweepAt int
 }
@@ -48,7 +50,7 @@ func newMeter(l quota.Limited) *meter {
 	return m
 }
 
-// take counts a call with so many bytes in all meters, or refuses it and counts nothing.
+// take counts a call of the given size in all meters, or rejects it and counts nothing.
 func take(meters []*meter, bytes int) error {
 	now := time.Now()
 	var taken []*rate.Reservation
@@ -76,7 +78,7 @@ func take(meters []*meter, bytes int) error {
 	return nil
 }
 
-// giveBack has a call that was taken not count.
+// refund undoes the request count of take.
 func giveBack(meters []*meter) {
 	for _, m := range meters {
 		if m.requests != nil {
@@ -89,7 +91,8 @@ func refuse(m *meter, format string, args ...any) error {
 	return &hawser.Error{Code: hawser.CodeOverloaded, Op: "call", Msg: m.name + " " + fmt.Sprintf(format, args...)}
 }
 
-// charge counts bytes that have been moved already, and returns how long to wait for the next.
+// charge counts bytes that were already transferred, and returns the delay before the next
+// transfer.
 func charge(meters []*meter, bytes int) (wait time.Duration) {
 	now := time.Now()
 	for _, m := range meters {
@@ -100,7 +103,7 @@ func charge(meters []*meter, bytes int) (wait time.Duration) {
 	return wait
 }
 
-// open counts a stream in all meters until close is called, or refuses it.
+// open counts a stream in all meters until closed is called, or rejects it.
 func open(meters []*meter) (closed func(), err error) {
 	for i, m := range meters {
 		if !m.begin() {

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/quota"
 )
 
-// Claim: over a minute a caller gets what its limits allow and one second's worth more, whoever else
-// it shares them with, and a refusal by one limit uses up nothing of the others.
+// Claim: over a minute, a caller gets its limit plus one second's burst, even if it shares the
+// limit with others. A rejection by one limit uses up none of the others.
 func TestMeter_TakesWhatIsAllowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		namespace := newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Requests: 100}})
@@ -37,8 +37,8 @@ func TestMeter_TakesWhatIsAllowed(t *testing.T) {
 	})
 }
 
-// Claim: bytes that were moved already are paid for by those who come next, and streams are
-// given back.
+// Claim: bytes that were already transferred delay later transfers, and closed streams are
+// released.
 func TestMeter_TrafficAndStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := []*meter{newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Traffic: 1 << 20, Streams: 1}})}

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// leastSwept is how many agents a meter remembers before it looks for agents to forget.
+// minSweepSize is the number of tracked agents above which a meter removes idle ones.
 const leastSwept = 1024
 
 // savesOf returns the saves of a request.
@@ -47,8 +47,8 @@ func giveBackSaves(meters []*meter, req any) {
 	}
 }
 
-// countSaves counts n saves for each agent of a request, or for none of them. An agent may use the saves
-// of one second at once. Votes are free, because a late vote holds up other agents.
+// countSaves counts n saves for each agent of a request, or for none of them. An agent may burst up
+// to one second's worth of saves. Votes are exempt, because a late vote blocks other agents.
 func (m *meter) countSaves(req any, n int) error {
 	if m.limits.Saves == 0 {
 		return nil

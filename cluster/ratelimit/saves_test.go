@@ -23,8 +23,8 @@ func saveOf(name string) *hawserv1.SaveRequest {
 	return &hawserv1.SaveRequest{Agent: &hawserv1.Agent{Namespace: "n", Name: name}}
 }
 
-// Claim: an agent in a loop gets its limit and one second's worth more, in whichever way it saves. Other agents
-// are never refused, and the meter forgets the agents that rest.
+// Claim: a looping agent gets its limit plus one second's burst, with any kind of save. Other
+// agents are never rejected, and the meter forgets idle agents.
 func TestMeter_LimitsTheSavesOfEachAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 10}})
@@ -59,7 +59,7 @@ type sameLimits struct{ Machine }
 
 func (sameLimits) Info() fsm.Info { return fsm.Info{Limits: 1} }
 
-// filledStream leaves each message as its receiver has filled it.
+// filledStream leaves each message as the receiver prefilled it.
 type filledStream struct{ grpc.ServerStream }
 
 func (filledStream) Context() context.Context { return context.Background() }

@@ -1,23 +1,23 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package watch tells subscribers on one node what the state machine does.
+// Package watch delivers the state machine's events to subscribers on one node.
 //
-// A [Hub] sees every entry that the local machine applies, in order, and keeps the newest events in
-// a ring in memory. A [Subscription] is a place in that order and a [Filter]; [Subscription.Next]
-// returns what comes after the place.
+// A [Hub] receives every entry that the local state machine applies, in order, and keeps the newest
+// events in an in-memory ring. A [Subscription] is a position in that order with a [Filter].
+// [Subscription.Next] returns the events after the position.
 //
-// # Promises
+// # Guarantees
 //
-// A subscription delivers the events that match its filter in the order of their revisions: none is
-// left out, none comes twice, and those of one revision come together. If a subscriber is slow or
-// starts in the past, the ring may no longer hold its events. The subscription then reads them in
-// batches from the machine's event log. If that log has dropped them too, the error is a
-// *hawser.CompactedError. A subscriber that had caught up and then falls too far behind ends with
+// A subscription delivers the events that match its filter in revision order, without gaps or
+// duplicates. The events of one revision are delivered together. If a subscriber is slow or starts
+// in the past, the ring may no longer hold its events. The subscription then reads them in batches
+// from the state machine's event log. If that log has dropped them too, the error is a
+// *hawser.CompactedError. A subscriber that had caught up and then falls too far behind fails with
 // hawser.ErrOverloaded.
 //
-// When the machine's state is replaced ([Hub.Reset]), or is ahead of the entries that the hub has
-// seen, the hub empties the ring. All subscribers then resume from the event log.
+// When the state is replaced ([Hub.Reset]), or is ahead of the entries that the hub has seen, the
+// hub empties the ring. All subscribers then resume from the event log.
 //
 // # Cost
 //

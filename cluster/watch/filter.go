@@ -10,28 +10,26 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Filter says which events a subscription is about: those that all of its
-// fields allow.
+// Filter selects the events of a subscription. An event must match all fields.
 type Filter struct {
 	Namespace string
-	// Name is one agent or lock. Else names start with Prefix, at a
-	// segment boundary, as in [hawser.NewPrefix]; "" is all of the namespace.
+	// Name selects one agent or lock. If it is empty, Prefix selects the names that start with it
+	// at a segment boundary, as in [hawser.NewPrefix]. An empty Prefix selects the whole namespace.
 	Name, Prefix string
-	// Kinds are the kinds wanted, all when it is empty. It is not retained.
+	// Kinds selects event kinds. If it is empty, all kinds match. The slice is not retained.
 	Kinds []hawser.EventKind
-	// Lease is the holder's of grants and ends; zero for all.
+	// Lease selects the grant and end events of one holder's lease. Zero matches all events.
 	Lease hawser.LeaseID
 }
 
-// matcher is a filter as it is applied: the scope says which list an event is
-// looked for in.
+// matcher is a compiled Filter. Its scope determines the subscription's wait list.
 type matcher struct {
 	scope scope
 	kinds uint64 // a bit for each kind
 	lease hawser.LeaseID
 }
 
-// scope is the part of the names that a filter is about.
+// scope is the set of names that a filter selects.
 type scope struct {
 	breadth   breadth
 	namespace string
@@ -71,7 +69,7 @@ func (m *matcher) matches(e *hawser.Event) bool {
 	return m.scope.holds(e.Name) && m.wants(e)
 }
 
-// wants is matches for an event of the scope.
+// wants is like matches, for an event that is known to be in the scope.
 func (m *matcher) wants(e *hawser.Event) bool {
 	return m.kinds&bit(e.Kind) != 0 && (m.lease.IsZero() || m.lease == e.Lease)
 }
@@ -91,8 +89,8 @@ func (s *scope) holds(id hawser.AgentID) bool {
 	return true
 }
 
-// scopes calls f with every scope that an agent belongs to. Prefixes are left
-// out unless they are wanted: there is one for each segment.
+// scopes calls f with every scope that contains the agent. It includes prefix scopes only if
+// prefixes is set, because there are some for each segment.
 func scopes(id hawser.AgentID, prefixes bool, f func(scope)) {
 	f(scope{oneName, id.Namespace, id.Name})
 	f(scope{wholeNamespace, id.Namespace, ""})
@@ -108,7 +106,7 @@ func scopes(id hawser.AgentID, prefixes bool, f func(scope)) {
 	f(scope{onePrefix, id.Namespace, id.Name})
 }
 
-// filter returns the events of list that m matches, which may be list itself.
+// filter removes the events that m does not match from list, in place, and returns the result.
 func (m *matcher) filter(list []hawser.Event) []hawser.Event {
 	return slices.DeleteFunc(list, func(e hawser.Event) bool { return !m.matches(&e) })
 }

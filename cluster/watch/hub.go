@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	// ringEvents is how many events are kept in memory, about 20 MiB.
+	// ringEvents is the number of events kept in memory, about 20 MiB.
 	ringEvents = 1 << 16
-	// maxSubscriptions bounds those of one node.
+	// maxSubscriptions limits the subscriptions on one node.
 	maxSubscriptions = 20_000
-	// maxBehind is how far a subscriber that had caught up may fall behind.
+	// maxBehind is the number of events that a subscriber may fall behind after it has caught up.
 	maxBehind = 100_000
-	// maxReading bounds the subscribers that read the log at a time.
+	// maxReading limits the subscribers that read the event log concurrently.
 	maxReading = 4
 )
 
-// View is a moment of the event log: an *fsm.View.
+// View is a snapshot of the event log. *fsm.View implements it.
 type View interface {
-	// Events returns the events after a revision, about limit of them: those of
-	// one revision are all there.
+	// Events returns about limit events after a revision. It never splits the events of one
+	// revision.
 	Events(after hawser.Revision, limit int) ([]hawser.Event, error)
-	// EventBounds returns the newest revision whose events are gone, the
-	// newest of all, and the number of events that are there.
+	// EventBounds returns the newest trimmed revision, the newest revision, and the number of
+	// stored events.
 	EventBounds() (trimmed, newest hawser.Revision, count uint64)
 	Info() fsm.Info
 	Close() error
@@ -36,14 +36,13 @@ type View interface {
 
 // Config configures a [Hub].
 type Config struct {
-	// View returns the newest moment of the machine. It is required.
+	// View returns a current snapshot of the state machine. It is required.
 	View func() (View, error)
-	// Events, Subscriptions and Behind replace the limits, for tests; 0 keeps
-	// them.
+	// Events, Subscriptions and Behind override the limits in tests. Zero means the default.
 	Events, Subscriptions, Behind int
 }
 
-// Hub tells subscribers what is applied. Make one with [New].
+// Hub delivers applied events to subscribers. Create one with [New].
 type Hub struct {
 	cfg     Config
 	done    chan struct{}
@@ -54,15 +53,15 @@ type Hub struct {
 	ring   ring
 	// head is the newest revision that was seen.
 	head hawser.Revision
-	// waiting holds the subscriptions that have caught up, by scope, as lists;
-	// prefixes counts those for prefixes.
+	// waiting holds a list of caught-up subscriptions for each scope. prefixes counts those with a
+	// prefix scope.
 	waiting  map[scope]*Subscription
 	prefixes int
 	open     int
 }
 
-// New returns a Hub for a machine to which nothing is applied before it
-// returns. It reads the newest events; errors are the machine's.
+// New returns a Hub that is loaded with the newest events. The state machine must not apply entries
+// until New returns. Any error comes from the state machine.
 func New(cfg Config) (*Hub, error) {
 	for limit, standard := range map[*int]int{&cfg.Events: ringEvents, &cfg.Subscriptions: maxSubscriptions, &cfg.Behind: maxBehind} {
 		if *limit == 0 {
@@ -76,8 +75,8 @@ func New(cfg Config) (*Hub, error) {
 	return h, h.load()
 }
 
-// load fills the ring with what a restart would otherwise have every
-// subscriber read from the log.
+// load fills the ring with the newest events, so that subscribers need not all read the log after a
+// restart.
 func (h *Hub) load() error {
 	view, err := h.cfg.View()
 	if err != nil {
@@ -102,7 +101,7 @@ func (h *Hub) load() error {
 	}
 }
 
-// OnApplied takes what the machine has applied. It waits for nobody.
+// OnApplied receives the entries that the state machine applied. It never waits for subscribers.
 func (h *Hub) OnApplied(applied []fsm.Applied) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -115,7 +114,7 @@ func (h *Hub) OnApplied(applied []fsm.Applied) {
 
 func (h *Hub) takeLocked(res *fsm.Result) {
 	if res.Revision > h.head+1 {
-		// The machine was replaced, or filled: a command makes one revision.
+		// A command creates at most one revision, so the state was replaced or imported.
 		h.restartLocked(res.Revision - 1)
 	}
 	h.head = max(h.head, res.Revision)
@@ -125,8 +124,7 @@ func (h *Hub) takeLocked(res *fsm.Result) {
 	}
 }
 
-// Reset is for a machine whose state was replaced: all subscribers look at the
-// log again.
+// Reset makes all subscribers reread the log. Call it after the state was replaced.
 func (h *Hub) Reset() error {
 	view, err := h.cfg.View()
 	if err != nil {
@@ -142,7 +140,8 @@ func (h *Hub) Reset() error {
 	return nil
 }
 
-// restartLocked begins anew above a revision that the machine has reached.
+// restartLocked empties the ring, moves the head to the given revision, and wakes all
+// subscriptions.
 func (h *Hub) restartLocked(head hawser.Revision) {
 	h.ring.clear(head)
 	h.head = head
@@ -155,7 +154,7 @@ func (h *Hub) restartLocked(head hawser.Revision) {
 	}
 }
 
-// wakeLocked wakes who waits for an event of a scope.
+// wakeLocked wakes the subscriptions of a scope that match e.
 func (h *Hub) wakeLocked(of scope, e *hawser.Event) {
 	for s := h.waiting[of]; s != nil; {
 		next := s.next
@@ -166,8 +165,7 @@ func (h *Hub) wakeLocked(of scope, e *hawser.Event) {
 	}
 }
 
-// Close ends all subscriptions with hawser.ErrUnavailable. It may be called
-// again.
+// Close ends all subscriptions with hawser.ErrUnavailable. It may be called more than once.
 func (h *Hub) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

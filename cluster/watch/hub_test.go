@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// log stands for the machine: all events, of which the oldest may be trimmed.
+// log is a fake event log, whose oldest events can be trimmed.
 type log struct {
 	mu      sync.Mutex
 	events  []hawser.Event
@@ -92,10 +92,9 @@ func subscribe(t *testing.T, h *Hub, f Filter, after hawser.Revision) *Subscript
 	return s
 }
 
-// Whatever the limits of the ring, whoever subscribes where, and however slowly
-// it reads: every event that matches comes once, in order, none is left out, and
-// those of one revision come together. Method: random commits beside readers of
-// every kind of filter, compared with the log.
+// For any ring size, starting position and reader speed, every matching event is delivered exactly
+// once and in order, and the events of one revision arrive together. Method: run random commits
+// concurrently with readers of every kind of filter, and compare with the log.
 func TestHub_EveryEventOnce(t *testing.T) {
 	l, rng := &log{}, rand.New(rand.NewPCG(testutil.Seed(t), 0))
 	names := []string{"a", "b", "crew", "crew/a", "crew/b", "crewman"}
@@ -151,7 +150,7 @@ func read(ctx context.Context, s *Subscription, until hawser.Revision, slowly bo
 	return all, nil
 }
 
-// A place of which the events are gone is refused, with the oldest that is not.
+// A position whose events were trimmed fails with the oldest available cursor.
 func TestHub_Compacted(t *testing.T) {
 	l := &log{}
 	for range 100 {
@@ -170,8 +169,8 @@ func TestHub_Compacted(t *testing.T) {
 	}
 }
 
-// A watcher that had caught up and falls too far behind is cut off with an
-// error that says so; nothing piles up for it.
+// A watcher that had caught up and falls too far behind fails with a clear error, and nothing is
+// buffered for it.
 func TestHub_SlowWatcher(t *testing.T) {
 	l := &log{}
 	h := start(t, l, Config{Events: 10, Behind: 100})
@@ -188,8 +187,7 @@ func TestHub_SlowWatcher(t *testing.T) {
 	}
 }
 
-// The number of watchers is bounded, one that ends makes room, and the end of
-// the hub ends them all.
+// The number of watchers is limited, closing one frees a slot, and closing the hub ends them all.
 func TestHub_Bounds(t *testing.T) {
 	l := &log{}
 	h := start(t, l, Config{Subscriptions: 2})
@@ -216,8 +214,8 @@ func TestHub_Bounds(t *testing.T) {
 	}
 }
 
-// After the machine was replaced by a newer one, of which the hub saw nothing,
-// watchers go on from the log of the new one.
+// After the state is replaced by a newer one that the hub never saw, watchers continue from the new
+// event log.
 func TestHub_MachineIsReplaced(t *testing.T) {
 	l := &log{}
 	h := start(t, l, Config{})

@@ -14,8 +14,8 @@ import (
 type ring struct {
 	limit  int
 	events []hawser.Event
-	start  int // of the oldest, once it is full
-	// floor: all events of revisions above it, up to what was added, are here.
+	start  int // index of the oldest event, once the ring is full
+	// floor is the revision above which the ring holds every added event.
 	floor hawser.Revision
 	// added counts the events ever added.
 	added uint64
@@ -26,7 +26,7 @@ func (r *ring) len() int { return len(r.events) }
 // at returns the i-th oldest event.
 func (r *ring) at(i int) *hawser.Event { return &r.events[(r.start+i)%len(r.events)] }
 
-// add adds an event, for which the oldest one goes when the ring is full.
+// add appends an event, and evicts the oldest one if the ring is full.
 func (r *ring) add(e hawser.Event) {
 	r.added++
 	if len(r.events) < r.limit {
@@ -41,7 +41,7 @@ func (r *ring) add(e hawser.Event) {
 	r.start = (r.start + 1) % len(r.events)
 }
 
-// clear empties the ring: what comes is above floor.
+// clear empties the ring. Later events must have revisions above floor.
 func (r *ring) clear(floor hawser.Revision) {
 	clear(r.events)
 	r.events, r.start, r.floor = r.events[:0], 0, floor

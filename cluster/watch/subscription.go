@@ -11,40 +11,39 @@ import (
 )
 
 const (
-	// maxBatch is about how many events Next returns at once.
+	// maxBatch is the approximate maximum number of events that Next returns at once.
 	maxBatch = 256
-	// maxScan is about how many events are looked at without a break.
+	// maxScan is the approximate maximum number of events examined in one step.
 	maxScan = 1024
 )
 
-// Subscription is a place in the order of events. It is used by one goroutine
-// at a time.
+// Subscription is a position in the event stream. It is not safe for concurrent use.
 type Subscription struct {
 	hub *Hub
 	matcher
 
-	// wake has capacity 1; a full channel means that there is something to see.
+	// wake has capacity 1. A pending value means that there may be new events.
 	wake chan struct{}
 
-	// What follows is guarded by the hub's mutex.
+	// The remaining fields are guarded by the hub's mutex.
 
-	// at: all up to this revision was delivered, or does not match.
+	// at is the revision up to which all matching events were delivered.
 	at hawser.Revision
-	// found is the first revision above at with a match, as far as is known.
+	// found is the first revision above at that has a match, or 0 if unknown.
 	found hawser.Revision
-	// seen is the ring's count of events at that place, while live is set.
+	// seen is the ring's event count at the subscription's position. It is valid while live is set.
 	seen uint64
 	live bool
-	// listed: it has caught up and is in its list, between previous and next.
+	// listed is set while the subscription is caught up and linked into its wait list by previous
+	// and next.
 	listed         bool
 	previous, next *Subscription
 	closed         bool
 }
 
-// Subscribe opens a subscription to what comes after a revision, which may be
-// one that the node has not reached. It must be closed. It fails with
-// hawser.ErrOverloaded when too many are open, and with
-// hawser.ErrUnavailable after [Hub.Close].
+// Subscribe opens a subscription to the events after a revision, which the node need not have
+// reached yet. The caller must close it. Subscribe fails with hawser.ErrOverloaded if too many are
+// open, and with hawser.ErrUnavailable after [Hub.Close].
 func (h *Hub) Subscribe(f Filter, after hawser.Revision) (*Subscription, error) {
 	s := &Subscription{hub: h, matcher: newMatcher(f), wake: make(chan struct{}, 1), at: after}
 	h.mu.Lock()
@@ -59,7 +58,7 @@ func (h *Hub) Subscribe(f Filter, after hawser.Revision) (*Subscription, error) 
 	return s, nil
 }
 
-// Close ends the subscription. It may be called again.
+// Close ends the subscription. It may be called more than once.
 func (s *Subscription) Close() {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
@@ -71,12 +70,11 @@ func (s *Subscription) Close() {
 	s.unlistLocked()
 }
 
-// Next waits for events that match, and returns them with the revision up to
-// which they are all: those of one revision are always together. When ctx ends
-// first it returns none, the revision up to which there was none, and
-// ctx.Err(). Other errors end the subscription: *hawser.CompactedError,
-// hawser.ErrOverloaded for a subscriber that is too slow,
-// hawser.ErrUnavailable when the hub is closed, and those of the machine.
+// Next waits for matching events, and returns them with the revision up to which delivery is
+// complete. It never splits the events of one revision. If ctx is done first, it returns no events,
+// the revision reached, and ctx.Err(). Any other error ends the subscription:
+// *hawser.CompactedError, hawser.ErrOverloaded if the subscriber is too slow, hawser.ErrUnavailable
+// if the hub is closed, or an error from the state machine.
 func (s *Subscription) Next(ctx context.Context) (events []hawser.Event, upTo hawser.Revision, err error) {
 	for {
 		events, step, err := s.poll()
@@ -99,7 +97,7 @@ func (s *Subscription) Next(ctx context.Context) (events []hawser.Event, upTo ha
 	}
 }
 
-// UpTo returns the revision up to which all that matches was returned.
+// UpTo returns the revision up to which all matching events were returned.
 func (s *Subscription) UpTo() hawser.Revision {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
@@ -109,7 +107,7 @@ func (s *Subscription) UpTo() hawser.Revision {
 	return s.at
 }
 
-// step is the next step of Next after a look at the ring.
+// step is the action that Next takes after polling the ring.
 type step uint8
 
 const (
@@ -118,7 +116,7 @@ const (
 	readLog
 )
 
-// poll looks at a part of the ring.
+// poll scans the next part of the ring.
 func (s *Subscription) poll() ([]hawser.Event, step, error) {
 	h := s.hub
 	h.mu.Lock()
@@ -143,7 +141,8 @@ func (s *Subscription) poll() ([]hawser.Event, step, error) {
 	return nil, readLog, nil
 }
 
-// scanLocked returns what matches after from, and lists s when that is all.
+// scanLocked returns the matching events after from. If it reaches the end of the ring, it adds s
+// to its wait list.
 func (s *Subscription) scanLocked(from hawser.Revision) (events []hawser.Event, next step) {
 	r := &s.hub.ring
 	i := r.after(from)
@@ -164,7 +163,7 @@ func (s *Subscription) scanLocked(from hawser.Revision) (events []hawser.Event, 
 	return events, wait
 }
 
-// read returns what matches in a part of the log.
+// read returns the matching events in the next batch of the event log.
 func (s *Subscription) read(ctx context.Context) ([]hawser.Event, error) {
 	select {
 	case s.hub.reading <- struct{}{}:
@@ -199,7 +198,7 @@ func (s *Subscription) read(ctx context.Context) ([]hawser.Event, error) {
 	return s.filter(events), nil
 }
 
-// wakeLocked takes s off its list and has it look at the ring.
+// wakeLocked removes s from its wait list and signals it to poll the ring.
 func (s *Subscription) wakeLocked(found hawser.Revision) {
 	if found > 0 {
 		s.at = max(s.at, found-1)
