@@ -25,10 +25,10 @@ const (
 	// maxKinds is the maximum number of distinct kinds of denial and read between flushes.
 	maxKinds = 64
 	// minFlushInterval and maxFlushInterval bound the time between flushes.
-	firstPause = time.Second
-	lastPause  = time.Minute
+	minFlushInterval = time.Second
+	maxFlushInterval = time.Minute
 	// sendTimeout limits one attempt to send.
-	sendTime = 5 * time.Second
+	sendTimeout = 5 * time.Second
 )
 
 // Config configures a [Gatherer]. All fields are required.
@@ -43,7 +43,7 @@ type Config struct {
 }
 
 // callKey groups calls that are counted together.
-type kind struct {
+type callKey struct {
 	identity, proof, address, instance, action string
 	subject                                    hawser.AgentID
 	code                                       hawser.Code
@@ -60,8 +60,8 @@ type Gatherer struct {
 	mu sync.Mutex
 	// counts has at most maxKinds entries, and order lists their keys in order of arrival. more
 	// counts all other calls. They are guarded by mu.
-	counts map[kind]uint64
-	order  []kind
+	counts map[callKey]uint64
+	order  []callKey
 	more   uint64
 	// facts queues at most maxFacts facts, and drops the oldest. It is guarded by mu.
 	facts []audit.Fact
@@ -69,7 +69,7 @@ type Gatherer struct {
 
 // Start starts a Gatherer. The caller must call Close.
 func Start(cfg Config) *Gatherer {
-	g := &Gatherer{cfg: cfg, counts: map[kind]uint64{}}
+	g := &Gatherer{cfg: cfg, counts: map[callKey]uint64{}}
 	g.tasks.Go(g.run)
 	return g
 }
@@ -80,10 +80,10 @@ func (g *Gatherer) Close() { g.tasks.Close() }
 // run sends facts every second, and notes at an interval that doubles while every flush has notes
 // to send.
 func (g *Gatherer) run(ctx context.Context) {
-	facts, notes := time.NewTicker(firstPause), time.NewTimer(firstPause)
+	facts, notes := time.NewTicker(minFlushInterval), time.NewTimer(minFlushInterval)
 	defer facts.Stop()
 	defer notes.Stop()
-	for pause := firstPause; ; {
+	for pause := minFlushInterval; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -93,8 +93,8 @@ func (g *Gatherer) run(ctx context.Context) {
 			if settings, err := g.cfg.Settings(); err == nil {
 				g.reads.Store(settings.Reads)
 			}
-			if pause = min(2*pause, lastPause); !g.flush(ctx) {
-				pause = firstPause
+			if pause = min(2*pause, maxFlushInterval); !g.flush(ctx) {
+				pause = minFlushInterval
 			}
 			notes.Reset(pause)
 		}
@@ -122,7 +122,7 @@ func (g *Gatherer) sendFacts(ctx context.Context) {
 	if len(facts) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, sendTime)
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	if err := g.cfg.Send(ctx, &audit.Record{Facts: facts}); err != nil {
 		g.cfg.Logger.DebugContext(ctx, "the history of the cluster does not take what happened; it is tried again", "error", err)
@@ -148,7 +148,7 @@ func (g *Gatherer) flush(ctx context.Context) bool {
 	if more > 0 {
 		r.Notes = append(r.Notes, audit.Note{Address: unknownAddress, Node: g.cfg.Node, Action: "other calls", Count: more, Aside: true})
 	}
-	ctx, cancel := context.WithTimeout(ctx, sendTime)
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	if err := g.cfg.Send(ctx, r); err != nil {
 		g.cfg.Logger.WarnContext(ctx, "the audit trail does not take what was gathered; it is tried again", "error", err)
@@ -162,15 +162,15 @@ func (g *Gatherer) flush(ctx context.Context) bool {
 	return true
 }
 
-func (g *Gatherer) take() (order []kind, counts map[kind]uint64, more uint64) {
+func (g *Gatherer) take() (order []callKey, counts map[callKey]uint64, more uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	order, counts, more = g.order, g.counts, g.more
-	g.order, g.counts, g.more = nil, map[kind]uint64{}, 0
+	g.order, g.counts, g.more = nil, map[callKey]uint64{}, 0
 	return order, counts, more
 }
 
-func (g *Gatherer) add(k kind, n uint64) {
+func (g *Gatherer) add(k callKey, n uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if _, known := g.counts[k]; !known {
@@ -186,16 +186,16 @@ func (g *Gatherer) add(k kind, n uint64) {
 // Ended counts a finished call if it was denied or is an audited read. req is its first request. A
 // nil Gatherer counts nothing.
 func (g *Gatherer) Ended(ctx context.Context, method string, req any, err error) {
-	if g != nil && (isDenied(err) || g.notes(method)) {
+	if g != nil && (isDenied(err) || g.isAudited(method)) {
 		n := &audit.Note{}
-		sign(withSource(ctx), n)
-		g.add(kind{n.Identity, n.Proof, n.Address, n.Instance, path.Base(method), subjectOf(req), hawser.CodeOf(err)}, 1)
+		setCaller(withSource(ctx), n)
+		g.add(callKey{n.Identity, n.Proof, n.Address, n.Instance, path.Base(method), subjectOf(req), hawser.CodeOf(err)}, 1)
 	}
 }
 
 // isAudited reports whether a call is audited even if it is allowed. Exports always are, and
 // restores are if reads are audited.
-func (g *Gatherer) notes(method string) bool {
+func (g *Gatherer) isAudited(method string) bool {
 	return method == hawserv1.Archive_Export_FullMethodName || method == hawserv1.State_Restore_FullMethodName && g.reads.Load()
 }
 

@@ -61,7 +61,7 @@ func TestGatherer_BoundsWhatIsRefused(t *testing.T) {
 			g.Ended(ctx, "/hawser.v1.State/Restore", nil, denied)
 			time.Sleep(10 * time.Millisecond)
 		}
-		time.Sleep(2 * lastPause)
+		time.Sleep(2 * maxFlushInterval)
 		g.Close()
 		counted := uint64(0)
 		for _, n := range b.notes {
@@ -75,7 +75,7 @@ func TestGatherer_BoundsWhatIsRefused(t *testing.T) {
 
 // Claim: if reads are audited, a restore is recorded whether it succeeds or fails.
 func TestGatherer_NotesARestore(t *testing.T) {
-	g := &Gatherer{counts: map[kind]uint64{}} // nothing is sent
+	g := &Gatherer{counts: map[callKey]uint64{}} // nothing is sent
 	g.reads.Store(true)
 	for _, err := range []error{nil, &hawser.Error{Code: hawser.CodeNotFound}} {
 		g.Ended(t.Context(), hawserv1.State_Restore_FullMethodName, &hawserv1.RestoreRequest{}, err)

@@ -19,13 +19,13 @@ import (
 // Sentence describes a history event for users, with its evidence. members are the IDs of the
 // current nodes, which it uses to distinguish nodes with the same name.
 func Sentence(m *audit.Moment, members ...string) string {
-	node := roster(members).name
+	node := memberIDs(members).name
 	if m.Kind.IsOfAgent() {
-		return ofAgent(m)
+		return describeAgentEvent(m)
 	}
 	switch m.Kind { //nolint:exhaustive // the others concern agents, or come from a later version
 	case hawser.MomentLeaderElected:
-		return elected(m, node)
+		return describeElection(m, node)
 	case hawser.MomentNodeStarted:
 		return node(m.Node) + " started with version " + cmp.Or(m.Name, "unknown")
 	case hawser.MomentNodeJoined:
@@ -51,11 +51,11 @@ func Sentence(m *audit.Moment, members ...string) string {
 }
 
 // memberIDs holds the IDs of the current members.
-type roster []string
+type memberIDs []string
 
 // name returns the display name of a node. If another member has the same name, it uses the ID
 // instead or in addition.
-func (r roster) name(id string) string {
+func (r memberIDs) name(id string) string {
 	name := membership.NodeName(id)
 	switch {
 	case name == "":
@@ -70,7 +70,7 @@ func (r roster) name(id string) string {
 
 // describeElection describes which node replaced which leader, and why. The reason may start with
 // the ID of the previous leader, as the failure detector reported it.
-func elected(m *audit.Moment, node func(id string) string) string {
+func describeElection(m *audit.Moment, node func(id string) string) string {
 	now, before := node(m.Node), node(m.Other)
 	if now == before && m.Node != m.Other {
 		now, before = m.Node, m.Other // only their IDs distinguish them
@@ -87,7 +87,7 @@ func elected(m *audit.Moment, node func(id string) string) string {
 	}
 }
 
-func ofAgent(m *audit.Moment) string {
+func describeAgentEvent(m *audit.Moment) string {
 	agent := m.Agent.Name
 	if m.Agent.Namespace != hawser.DefaultNamespace {
 		agent = m.Agent.String()
@@ -99,7 +99,7 @@ func ofAgent(m *audit.Moment) string {
 		if why == claim.ReasonExpired {
 			why = "it gave no sign of life"
 			if m.Since > 0 {
-				why += " for " + short(m.Time-m.Since)
+				why += " for " + formatDuration(m.Time-m.Since)
 			}
 		}
 		text := audit.Because(who+" lost "+agent, why)
@@ -109,13 +109,13 @@ func ofAgent(m *audit.Moment) string {
 		return text
 	case hawser.MomentTakenOver:
 		if m.Other == m.Instance {
-			return fmt.Sprintf("%s owns %s again, which had no owner for %s", who, agent, short(m.Time-m.Since))
+			return fmt.Sprintf("%s owns %s again, which had no owner for %s", who, agent, formatDuration(m.Time-m.Since))
 		}
-		return fmt.Sprintf("%s took over %s from %s, after %s without an owner", who, agent, cmp.Or(m.Other, "somebody"), short(m.Time-m.Since))
+		return fmt.Sprintf("%s took over %s from %s, after %s without an owner", who, agent, cmp.Or(m.Other, "somebody"), formatDuration(m.Time-m.Since))
 	case hawser.MomentWriteRefused:
 		text := fmt.Sprintf("%s was refused a %s of %s", who, m.Name, agent)
 		if m.Count > 1 {
-			text += fmt.Sprintf(", %d times in %s", m.Count, short(m.Until-m.Time))
+			text += fmt.Sprintf(", %d times in %s", m.Count, formatDuration(m.Until-m.Time))
 		}
 		if m.Other == "" {
 			return text + ": it does not own the agent, and nobody does"
@@ -126,7 +126,7 @@ func ofAgent(m *audit.Moment) string {
 	case hawser.MomentHealthy:
 		return agent + " is healthy again" + after(m)
 	case hawser.MomentDecision:
-		return decided(agent, m.Reason)
+		return describeDecision(agent, m.Reason)
 	}
 	if m.Reason == "" {
 		return fmt.Sprintf("version %d of %s is corrupt", m.Number, agent)
@@ -136,7 +136,7 @@ func ofAgent(m *audit.Moment) string {
 
 // describeDecision describes a decision by an agent's supervisor or operator. reason starts with
 // the kind of decision.
-func decided(agent, reason string) string {
+func describeDecision(agent, reason string) string {
 	if why, is := strings.CutPrefix(reason, "quarantine"); is {
 		return agent + " was put in quarantine" + why
 	}
@@ -160,11 +160,11 @@ func after(m *audit.Moment) string {
 	if m.Since == 0 {
 		return ""
 	}
-	return ", after " + short(m.Time-m.Since)
+	return ", after " + formatDuration(m.Time-m.Since)
 }
 
 // formatDuration rounds and formats a duration in nanoseconds.
-func short(ns int64) string {
+func formatDuration(ns int64) string {
 	d := max(time.Duration(ns), 0)
 	if d < 10*time.Second {
 		return d.Round(100 * time.Millisecond).String()

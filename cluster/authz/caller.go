@@ -58,12 +58,12 @@ func (g *Guard) identify(ctx context.Context, behalf bool) context.Context {
 	}
 	if b, handedOn := wire.BehalfOf(ctx); behalf && handedOn {
 		c.Address, c.authorization = b.Address, b.Authorization
-		c.named(b.Name)
+		c.setCertificateIdentity(b.Name)
 	} else {
 		c.authorization = wire.Authorization(ctx)
 		if ok {
 			c.Address = hostOf(from.Addr)
-			c.named(certified(from.AuthInfo))
+			c.setCertificateIdentity(certificateIdentity(from.AuthInfo))
 		}
 	}
 	g.readToken(ctx, c)
@@ -73,7 +73,7 @@ func (g *Guard) identify(ctx context.Context, behalf bool) context.Context {
 // reuseCaller returns the context for a call that is multiplexed on a stream, reusing the stream's
 // authenticated caller. It returns false if ctx belongs to no such stream, or the credentials are
 // no longer valid.
-func (g *Guard) again(ctx context.Context) (context.Context, bool) {
+func (g *Guard) reuseCaller(ctx context.Context) (context.Context, bool) {
 	c := callerOf(ctx)
 	if c == nil || c.fault != "" {
 		return ctx, false
@@ -87,7 +87,7 @@ func (g *Guard) again(ctx context.Context) (context.Context, bool) {
 }
 
 // setCertificateIdentity sets the identity from a client certificate, unless it is empty.
-func (c *caller) named(identity string) {
+func (c *caller) setCertificateIdentity(identity string) {
 	if identity != "" {
 		c.Identity, c.Proof = identity, auth.Certificate
 	}
@@ -123,7 +123,7 @@ func (g *Guard) readToken(ctx context.Context, c *caller) {
 
 // certificateIdentity returns the identity of a verified client certificate, or "" if there is
 // none.
-func certified(info credentials.AuthInfo) string {
+func certificateIdentity(info credentials.AuthInfo) string {
 	secure, ok := info.(credentials.TLSInfo)
 	if !ok || len(secure.State.VerifiedChains) == 0 {
 		return ""
@@ -147,17 +147,17 @@ func hostOf(addr net.Addr) string {
 // where a node's internal calls have no caller.
 func (g *Guard) Identify(ctx context.Context, method string, fromPeer bool) context.Context {
 	if fromPeer {
-		if _, handedOn := wire.BehalfOf(ctx); !handedOn || !strings.HasPrefix(method, ofClients) {
+		if _, handedOn := wire.BehalfOf(ctx); !handedOn || !strings.HasPrefix(method, publicMethodPrefix) {
 			return ctx
 		}
-	} else if found, ok := g.again(ctx); ok {
+	} else if found, ok := g.reuseCaller(ctx); ok {
 		return found
 	}
 	return g.identify(ctx, fromPeer)
 }
 
 // publicMethodPrefix is the common prefix of the methods that clients may call.
-var ofClients = strings.TrimSuffix("/"+hawserv1.State_ServiceDesc.ServiceName, "State")
+var publicMethodPrefix = strings.TrimSuffix("/"+hawserv1.State_ServiceDesc.ServiceName, "State")
 
 // Forward is a client interceptor for calls to other nodes. It propagates the caller's credentials.
 func Forward(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
@@ -191,12 +191,12 @@ func (g *Guard) Who(ctx context.Context, authorization []string, certificate str
 		return "", false, nil
 	}
 	c := &caller{authorization: authorization}
-	c.named(certificate)
+	c.setCertificateIdentity(certificate)
 	g.readToken(ctx, c)
 	p := g.current.Load()
 	if err := p.checkProof(c, g.cfg.Now()); err != nil {
 		if c.isUnsure {
-			err = unsure(&Row{Action: "call"}, err)
+			err = staleRulesError(&Row{Action: "call"}, err)
 		}
 		return "", false, err
 	}

@@ -63,7 +63,7 @@ func (g *Guard) CheckAdmin(ctx context.Context) error {
 	if err := p.checkProof(c, g.cfg.Now()); err != nil {
 		return err
 	}
-	q := question{rules: p.rules, identity: c.Identity, row: actions["enforce"]}
+	q := permissionCheck{rules: p.rules, identity: c.Identity, row: actions["enforce"]}
 	q.need(auth.Admin, "", "")
 	return q.err
 }

@@ -22,7 +22,7 @@ import (
 const maxBehind = 2 * time.Second
 
 // refreshTimeout limits the wait for the latest rules.
-const refusalTimeout = time.Second
+const refreshTimeout = time.Second
 
 // Config configures a [Guard]. All fields are required.
 type Config struct {
@@ -41,31 +41,31 @@ type Config struct {
 
 // Guard authorizes the calls that a node receives. Create one with [New].
 type Guard struct {
-	cfg     Config
-	current atomic.Pointer[policy]
-	contact contact
-	known   strangers
+	cfg       Config
+	current   atomic.Pointer[policy]
+	freshness freshness
+	denied    deniedCallers
 	// required is set if the node must not serve without access control.
 	required atomic.Bool
 
-	learning sync.Mutex
-	learned  time.Time // start of the latest load; guarded by loadMu
+	loadMu   sync.Mutex
+	loadedAt time.Time // start of the latest load; guarded by loadMu
 
 	mu sync.Mutex
 	// streams holds the open, authorized streams. It is guarded by mu.
-	streams map[*guarded]struct{}
+	streams map[*guardedStream]struct{}
 }
 
 // New returns a Guard with the state machine's current rules.
 func New(cfg Config) (*Guard, error) {
-	g := &Guard{cfg: cfg, contact: contact{hasLeader: cfg.HasLeader}, streams: map[*guarded]struct{}{}}
+	g := &Guard{cfg: cfg, freshness: freshness{hasLeader: cfg.HasLeader}, streams: map[*guardedStream]struct{}{}}
 	g.current.Store(newPolicy(&access.Record{}))
 	return g, g.Reload()
 }
 
 // Reload reloads the rules. Call it after the state was replaced.
 func (g *Guard) Reload() error {
-	if err := g.learn(time.Now()); err != nil {
+	if err := g.load(time.Now()); err != nil {
 		return err
 	}
 	g.endForbiddenStreams(false)
@@ -73,10 +73,10 @@ func (g *Guard) Reload() error {
 }
 
 // load loads the rules as of time at, or newer ones. Concurrent callers share one load.
-func (g *Guard) learn(at time.Time) error {
-	g.learning.Lock()
-	defer g.learning.Unlock()
-	if g.learned.After(at) {
+func (g *Guard) load(at time.Time) error {
+	g.loadMu.Lock()
+	defer g.loadMu.Unlock()
+	if g.loadedAt.After(at) {
 		return nil
 	}
 	begun := time.Now()
@@ -90,7 +90,7 @@ func (g *Guard) learn(at time.Time) error {
 		return err
 	}
 	g.current.Store(newPolicy(record))
-	g.learned = begun
+	g.loadedAt = begun
 	return nil
 }
 
@@ -112,8 +112,8 @@ func (g *Guard) OnApplied(applied []fsm.Applied) {
 // CaughtUp records that the node has everything that the leader had at time at, which is zero if
 // unknown. It must be called at least once per second.
 func (g *Guard) CaughtUp(at time.Time) {
-	g.contact.catchUp(at)
-	g.endForbiddenStreams(g.contact.look()) // also catches expired tokens
+	g.freshness.catchUp(at)
+	g.endForbiddenStreams(g.freshness.check()) // also catches expired tokens
 }
 
 // Require sets whether the node serves only administrators while access control is off.
@@ -159,10 +159,10 @@ func (g *Guard) Enforced() bool { return g.current.Load().enforced }
 // admit authorizes one request of a call.
 func (g *Guard) admit(ctx context.Context, c *caller, method string, req any) (*policy, error) {
 	p, row := g.current.Load(), rows[method]
-	if !p.enforced && row != nil && row.Role == auth.Read && g.contact.isNew() {
+	if !p.enforced && row != nil && row.Role == auth.Read && g.freshness.isNew() {
 		var isNewest bool
 		if p, isNewest = g.newest(ctx); !isNewest {
-			return p, unsure(row, nil)
+			return p, staleRulesError(row, nil)
 		}
 	}
 	if c.policy == nil { // the call's first request
@@ -171,19 +171,19 @@ func (g *Guard) admit(ctx context.Context, c *caller, method string, req any) (*
 	switch {
 	case !p.enforced:
 		if row != nil {
-			g.known.note(p, c, row, req)
+			g.denied.record(p, c, row, req)
 		}
 		return p, g.checkOff(p, c, row)
 	case row == nil:
 		return p, &hawser.Error{Code: hawser.CodePermissionDenied, Op: "call", Key: method, Msg: "no rule is about this call"}
 	}
 	err, isNewest := p.decide(c, row, req, g.cfg.Now()), !c.isUnsure
-	if err != nil && c.Proof != auth.Nothing || err == nil && row.Role == auth.Read && g.contact.isBehind() {
+	if err != nil && c.Proof != auth.Nothing || err == nil && row.Role == auth.Read && g.freshness.isBehind() {
 		p, isNewest = g.newest(ctx)
 		err = p.decide(c, row, req, g.cfg.Now())
 	}
 	if !isNewest {
-		err = unsure(row, err)
+		err = staleRulesError(row, err)
 	}
 	return p, err
 }
@@ -192,19 +192,19 @@ func (g *Guard) admit(ctx context.Context, c *caller, method string, req any) (*
 // that has just received a token or role may reach a node that has not applied it yet. If the
 // cluster does not respond, newest returns the known rules and false.
 func (g *Guard) newest(ctx context.Context) (*policy, bool) {
-	ctx, cancel := context.WithTimeout(ctx, refusalTimeout)
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	begun := time.Now()
-	if g.cfg.Newest(ctx) != nil || g.learn(time.Now()) != nil { // the state machine wakes waiters before it calls OnApplied
+	if g.cfg.Newest(ctx) != nil || g.load(time.Now()) != nil { // the state machine wakes waiters before it calls OnApplied
 		return g.current.Load(), false
 	}
-	g.contact.catchUp(begun)
+	g.freshness.catchUp(begun)
 	return g.current.Load(), true
 }
 
 // staleRulesError returns the error for a decision made with possibly stale rules. Reads and
 // denials are sent to another node. An allowed write proceeds, because the leader checks it again.
-func unsure(row *Row, decided error) error {
+func staleRulesError(row *Row, decided error) error {
 	msg := "this node cannot ask the others who may do that now; ask another one"
 	switch {
 	case decided == nil && row.Role != auth.Read:

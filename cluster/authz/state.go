@@ -47,7 +47,7 @@ func (g *Guard) checkTraits(p *policy, c *caller, t table.Traits) (err error) {
 }
 
 // withView calls f with a current snapshot of the state machine.
-func (g *Guard) look(f func(*fsm.View) error) error {
+func (g *Guard) withView(f func(*fsm.View) error) error {
 	view, err := g.cfg.View()
 	if err != nil {
 		return err
@@ -62,12 +62,12 @@ func (c *caller) isOwn(owner string) bool { return owner == "" || owner == c.Ide
 
 // checkForce requires the operate role if a forced write would end another identity's claim.
 func (g *Guard) checkForce(p *policy, c *caller, agent hawser.AgentID) error {
-	return g.look(func(view *fsm.View) error {
+	return g.withView(func(view *fsm.View) error {
 		holding, _, err := view.Claims().Holding(hawser.Resource{Kind: hawser.ResourceClaim, Name: agent})
 		if err != nil {
 			return err
 		}
-		q := question{rules: p.rules, identity: c.Identity, row: c.row}
+		q := permissionCheck{rules: p.rules, identity: c.Identity, row: c.row}
 		for _, holder := range holding.Holders {
 			lease, _, err := view.Claims().Lease(holder.Lease)
 			if err != nil {
@@ -82,7 +82,7 @@ func (g *Guard) checkForce(p *policy, c *caller, agent hawser.AgentID) error {
 }
 
 func (g *Guard) checkLease(c *caller, id hawser.LeaseID) error {
-	return g.look(func(view *fsm.View) error {
+	return g.withView(func(view *fsm.View) error {
 		lease, _, err := view.Claims().Lease(id)
 		if err == nil && !c.isOwn(lease.Owner) {
 			err = &hawser.Error{Code: hawser.CodeLeaseExpired, Op: "lease", Key: id.String(), Msg: "it is not open; open another one"}
@@ -92,7 +92,7 @@ func (g *Guard) checkLease(c *caller, id hawser.LeaseID) error {
 }
 
 func (g *Guard) checkSession(c *caller, namespace string, id hawser.SessionID) error {
-	return g.look(func(view *fsm.View) error {
+	return g.withView(func(view *fsm.View) error {
 		owner, err := view.Inboxes().OwnerOf(namespace, id)
 		if err == nil && !c.isOwn(owner) {
 			err = &hawser.Error{Code: hawser.CodeRequestExpired, Op: "session", Key: id.String(), Msg: "there is no such session, or not any more"}
@@ -104,7 +104,7 @@ func (g *Guard) checkSession(c *caller, namespace string, id hawser.SessionID) e
 // participants returns a transaction's participants, or nil if it does not exist. If the caller may
 // read none of them, it returns the error for a missing transaction.
 func (g *Guard) participants(p *policy, c *caller, id hawser.TxnID) (all []hawser.TxnParticipant, err error) {
-	err = g.look(func(view *fsm.View) error {
+	err = g.withView(func(view *fsm.View) error {
 		t, err := view.Txns().Info(id)
 		all = t.Participants
 		return err
@@ -131,7 +131,7 @@ func (g *Guard) checkSeen(p *policy, c *caller, id hawser.TxnID) error {
 // that the caller may read.
 func (g *Guard) checkTransaction(p *policy, c *caller, id hawser.TxnID) error {
 	all, err := g.participants(p, c, id)
-	q := question{rules: p.rules, identity: c.Identity, row: c.row, err: err}
+	q := permissionCheck{rules: p.rules, identity: c.Identity, row: c.row, err: err}
 	for _, x := range all {
 		if !p.reads(c.Identity, x.Agent.Namespace, x.Agent.Name) {
 			return &hawser.Error{
@@ -146,12 +146,12 @@ func (g *Guard) checkTransaction(p *policy, c *caller, id hawser.TxnID) error {
 
 // checkCut requires the call's role for each agent of a cut.
 func (g *Guard) checkCut(p *policy, c *caller, name hawser.AgentID) error {
-	return g.look(func(view *fsm.View) error {
+	return g.withView(func(view *fsm.View) error {
 		found, err := view.Cuts().Info(name)
 		if errors.Is(err, hawser.ErrNotFound) {
 			return nil // the state machine reports it
 		}
-		q := question{rules: p.rules, identity: c.Identity, row: c.row, err: err}
+		q := permissionCheck{rules: p.rules, identity: c.Identity, row: c.row, err: err}
 		for _, a := range found.Agents {
 			q.need(c.row.Role, a.Agent.Namespace, a.Agent.Name)
 		}
@@ -187,7 +187,7 @@ func (g *Guard) Foreign(ctx context.Context, leases []hawser.LeaseID) (map[hawse
 		return nil, nil //nolint:nilnil // nil is the empty set
 	}
 	var foreign map[hawser.LeaseID]bool
-	err := g.look(func(view *fsm.View) error {
+	err := g.withView(func(view *fsm.View) error {
 		for _, id := range leases {
 			lease, _, err := view.Claims().Lease(id)
 			if err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // guardedStream authorizes each request of a stream, and ends when the rules no longer allow it.
-type guarded struct {
+type guardedStream struct {
 	grpc.ServerStream
 
 	guard  *Guard
@@ -31,8 +31,8 @@ func (g *Guard) Stream(stream grpc.ServerStream, method string, handle func(grpc
 	}
 	ctx, end := context.WithCancelCause(stream.Context())
 	defer end(nil)
-	s := &guarded{ServerStream: wire.Within(ctx, stream), guard: g, caller: c, method: method, end: end}
-	defer g.forget(s)
+	s := &guardedStream{ServerStream: wire.Within(ctx, stream), guard: g, caller: c, method: method, end: end}
+	defer g.removeStream(s)
 	err := handle(s)
 	if refusal := s.refusal(); refusal != nil {
 		return refusal
@@ -44,7 +44,7 @@ func (g *Guard) Stream(stream grpc.ServerStream, method string, handle func(grpc
 }
 
 // refusal returns the error with which the Guard ended the stream, or nil.
-func (s *guarded) refusal() error {
+func (s *guardedStream) refusal() error {
 	if ended, ok := context.Cause(s.Context()).(refused); ok { //nolint:errorlint // it is the cause itself
 		return ended.error
 	}
@@ -55,7 +55,7 @@ func (s *guarded) refusal() error {
 type refused struct{ error }
 
 // RecvMsg implements grpc.ServerStream.
-func (s *guarded) RecvMsg(m any) error {
+func (s *guardedStream) RecvMsg(m any) error {
 	if err := s.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (s *guarded) RecvMsg(m any) error {
 	}
 	if !s.begun {
 		s.begun = true
-		if s.guard.remember(s); s.guard.current.Load() != p { // the rules changed before the stream was registered
+		if s.guard.addStream(s); s.guard.current.Load() != p { // the rules changed before the stream was registered
 			s.guard.endForbiddenStreams(false)
 		}
 	}
@@ -77,23 +77,23 @@ func (s *guarded) RecvMsg(m any) error {
 }
 
 // SendMsg implements grpc.ServerStream.
-func (s *guarded) SendMsg(m any) error {
+func (s *guardedStream) SendMsg(m any) error {
 	if err := s.refusal(); err != nil {
 		return err
 	}
 	if p := s.guard.current.Load(); p.enforced {
-		m = p.hide(s.caller, m)
+		m = p.redact(s.caller, m)
 	}
 	return s.ServerStream.SendMsg(m)
 }
 
-func (g *Guard) remember(s *guarded) {
+func (g *Guard) addStream(s *guardedStream) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.streams[s] = struct{}{}
 }
 
-func (g *Guard) forget(s *guarded) {
+func (g *Guard) removeStream(s *guardedStream) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.streams, s)
@@ -112,7 +112,7 @@ func (g *Guard) endForbiddenStreams(lags bool) {
 	for s := range g.streams {
 		err := p.decide(s.caller, s.caller.row, s.caller.request, now)
 		if err == nil && lags && s.caller.row.Role == auth.Read {
-			err = unsure(s.caller.row, nil)
+			err = staleRulesError(s.caller.row, nil)
 		}
 		if err != nil {
 			s.end(refused{err})

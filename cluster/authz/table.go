@@ -29,7 +29,7 @@ type Row struct {
 
 	// some is the set of agents of which one suffices, if the call names no agent.
 	some scope
-	ask  func(*question, any)
+	ask  func(*permissionCheck, any)
 }
 
 // scope is a set of agents. Having the role for one of them is enough.
@@ -54,8 +54,8 @@ func (r Row) forSome(s scope) Row {
 func (r *Row) isOpen() bool { return r.Role == auth.None }
 
 // on returns a row for a method with requests of type R.
-func on[R any](method string, role auth.Role, about string, ask func(*question, R)) Row {
-	return Row{Method: method, Action: actionOf(method), Role: role, On: about, ask: func(q *question, req any) {
+func on[R any](method string, role auth.Role, about string, ask func(*permissionCheck, R)) Row {
+	return Row{Method: method, Action: actionOf(method), Role: role, On: about, ask: func(q *permissionCheck, req any) {
 		r, ok := req.(R)
 		if !ok { // a bug: fail closed
 			q.need(auth.Admin+1, "", "")
@@ -67,7 +67,7 @@ func on[R any](method string, role auth.Role, about string, ask func(*question, 
 
 // whole returns a row for a method that concerns the whole cluster.
 func whole(method string, role auth.Role, about string) Row {
-	return Row{Method: method, Action: actionOf(method), Role: role, Whole: true, On: about, ask: func(q *question, _ any) { q.need(role, "", "") }}
+	return Row{Method: method, Action: actionOf(method), Role: role, Whole: true, On: about, ask: func(q *permissionCheck, _ any) { q.need(role, "", "") }}
 }
 
 // open returns a row for a method that needs no identity.
@@ -99,7 +99,7 @@ const (
 
 // agentRow returns a row for a method that concerns one agent.
 func agentRow[R interface{ GetAgent() *hawserv1.Agent }](method string, role auth.Role) Row {
-	return on(method, role, ofAgent, func(q *question, r R) { q.agent(role, r.GetAgent()) })
+	return on(method, role, ofAgent, func(q *permissionCheck, r R) { q.agent(role, r.GetAgent()) })
 }
 
 // prefixed is a request about the agents below a prefix.
@@ -109,13 +109,13 @@ type prefixed interface {
 }
 
 func prefixRow[R prefixed](method string, role auth.Role) Row {
-	return on(method, role, ofPrefix, func(q *question, r R) { q.within(role, r.GetNamespace(), r.GetPrefix()) })
+	return on(method, role, ofPrefix, func(q *permissionCheck, r R) { q.within(role, r.GetNamespace(), r.GetPrefix()) })
 }
 
 // listRow returns a row for a method that lists or watches the agents under a prefix, or one named
 // agent. Its handler must filter by [Guard.Parts] or [Guard.Sees].
 func listRow[R prefixed](method string) Row {
-	return on(method, auth.Read, ofPart, func(q *question, r R) {
+	return on(method, auth.Read, ofPart, func(q *permissionCheck, r R) {
 		if one, ok := any(r).(interface{ GetName() string }); ok && one.GetName() != "" {
 			q.agent(auth.Read, &hawserv1.Agent{Namespace: r.GetNamespace(), Name: one.GetName()})
 			return
@@ -126,37 +126,37 @@ func listRow[R prefixed](method string) Row {
 
 // Table lists every method that a node accepts from clients. Any other method is rejected.
 var Table = []Row{
-	on(hawserv1.State_Save_FullMethodName, auth.Write, "the agent and those that get messages; read for what it is derived from; "+ofClaim, saves),
-	on(hawserv1.State_SaveParts_FullMethodName, auth.Write, "as for save", func(q *question, r *hawserv1.SavePartsRequest) {
+	on(hawserv1.State_Save_FullMethodName, auth.Write, "the agent and those that get messages; read for what it is derived from; "+ofClaim, checkSave),
+	on(hawserv1.State_SaveParts_FullMethodName, auth.Write, "as for save", func(q *permissionCheck, r *hawserv1.SavePartsRequest) {
 		if r.GetSave() != nil {
-			saves(q, r.GetSave())
+			checkSave(q, r.GetSave())
 		}
 	}),
-	on(hawserv1.State_SaveAll_FullMethodName, auth.Write, "as for save, each agent by itself", func(q *question, r *hawserv1.SaveAllRequest) {
+	on(hawserv1.State_SaveAll_FullMethodName, auth.Write, "as for save, each agent by itself", func(q *permissionCheck, r *hawserv1.SaveAllRequest) {
 		for _, save := range r.GetSaves() {
-			saves(q, save)
+			checkSave(q, save)
 		}
 	}),
 	agentRow[*hawserv1.RestoreRequest](hawserv1.State_Restore_FullMethodName, auth.Read),
 	listRow[*hawserv1.AgentsRequest](hawserv1.State_Agents_FullMethodName),
-	on(hawserv1.State_Namespaces_FullMethodName, auth.Read, "any agent; shows the namespaces of the caller's rules", func(q *question, _ *hawserv1.NamespacesRequest) {
+	on(hawserv1.State_Namespaces_FullMethodName, auth.Read, "any agent; shows the namespaces of the caller's rules", func(q *permissionCheck, _ *hawserv1.NamespacesRequest) {
 		q.somewhere(auth.Read, "")
 	}).forSome(ofAll),
 	agentRow[*hawserv1.VersionsRequest](hawserv1.State_Versions_FullMethodName, auth.Read),
-	on(hawserv1.State_Heads_FullMethodName, auth.Read, "each agent", func(q *question, r *hawserv1.HeadsRequest) {
+	on(hawserv1.State_Heads_FullMethodName, auth.Read, "each agent", func(q *permissionCheck, r *hawserv1.HeadsRequest) {
 		for _, agent := range r.GetAgents() {
 			q.agent(auth.Read, agent)
 		}
 	}),
-	on(hawserv1.State_Show_FullMethodName, auth.Read, ofAgent, func(q *question, r *hawserv1.ShowRequest) { q.look(r.GetAgent()) }),
+	on(hawserv1.State_Show_FullMethodName, auth.Read, ofAgent, func(q *permissionCheck, r *hawserv1.ShowRequest) { q.readBeforeWrite(r.GetAgent()) }),
 	agentRow[*hawserv1.DeleteRequest](hawserv1.State_Delete_FullMethodName, auth.Write),
 	agentRow[*hawserv1.UndeleteRequest](hawserv1.State_Undelete_FullMethodName, auth.Write),
 	listRow[*hawserv1.DeletedAgentsRequest](hawserv1.State_DeletedAgents_FullMethodName),
 	agentRow[*hawserv1.OutcomeRequest](hawserv1.State_Outcome_FullMethodName, auth.Read),
-	on(hawserv1.State_Rollback_FullMethodName, auth.Write, "the agent; "+ofClaim, func(q *question, r *hawserv1.RollbackRequest) {
+	on(hawserv1.State_Rollback_FullMethodName, auth.Write, "the agent; "+ofClaim, func(q *permissionCheck, r *hawserv1.RollbackRequest) {
 		q.agent(auth.Write, r.GetAgent())
 	}),
-	on(hawserv1.State_Fork_FullMethodName, auth.Write, "the new agent; read for its source", func(q *question, r *hawserv1.ForkRequest) {
+	on(hawserv1.State_Fork_FullMethodName, auth.Write, "the new agent; read for its source", func(q *permissionCheck, r *hawserv1.ForkRequest) {
 		q.agent(auth.Write, r.GetAgent())
 		q.agent(auth.Read, r.GetSource())
 	}),
@@ -167,26 +167,26 @@ var Table = []Row{
 	prefixRow[*hawserv1.SetRetentionRequest](hawserv1.State_SetRetention_FullMethodName, auth.Operate),
 	prefixRow[*hawserv1.RetentionRequest](hawserv1.State_Retention_FullMethodName, auth.Read),
 
-	on(hawserv1.Coordination_OpenLease_FullMethodName, auth.Write, "any agent", func(q *question, _ *hawserv1.OpenLeaseRequest) { q.somewhere(auth.Write, "") }).forSome(ofAll),
-	on(hawserv1.Coordination_EndLease_FullMethodName, auth.Write, "any agent; only whoever opened the lease", func(q *question, _ *hawserv1.EndLeaseRequest) {
+	on(hawserv1.Coordination_OpenLease_FullMethodName, auth.Write, "any agent", func(q *permissionCheck, _ *hawserv1.OpenLeaseRequest) { q.somewhere(auth.Write, "") }).forSome(ofAll),
+	on(hawserv1.Coordination_EndLease_FullMethodName, auth.Write, "any agent; only whoever opened the lease", func(q *permissionCheck, _ *hawserv1.EndLeaseRequest) {
 		q.somewhere(auth.Write, "")
 	}).forSome(ofAll),
-	on(hawserv1.Coordination_KeepAlive_FullMethodName, auth.Write, "each agent that it reports on; only whoever opened the lease", keeps).forSome(ofAll),
-	on(hawserv1.Coordination_Acquire_FullMethodName, auth.Write, "the agent or lock; only whoever opened the lease", func(q *question, r *hawserv1.AcquireRequest) {
+	on(hawserv1.Coordination_KeepAlive_FullMethodName, auth.Write, "each agent that it reports on; only whoever opened the lease", checkKeepAlive).forSome(ofAll),
+	on(hawserv1.Coordination_Acquire_FullMethodName, auth.Write, "the agent or lock; only whoever opened the lease", func(q *permissionCheck, r *hawserv1.AcquireRequest) {
 		q.agent(auth.Write, r.GetResource().GetName())
 	}),
-	on(hawserv1.Coordination_Release_FullMethodName, auth.Write, "the agent or lock; only whoever opened the lease", func(q *question, r *hawserv1.ReleaseRequest) {
+	on(hawserv1.Coordination_Release_FullMethodName, auth.Write, "the agent or lock; only whoever opened the lease", func(q *permissionCheck, r *hawserv1.ReleaseRequest) {
 		q.agent(auth.Write, r.GetResource().GetName())
 	}),
-	on(hawserv1.Coordination_Observe_FullMethodName, auth.Read, "the agent or lock", func(q *question, r *hawserv1.ObserveRequest) {
-		q.look(r.GetResource().GetName())
+	on(hawserv1.Coordination_Observe_FullMethodName, auth.Read, "the agent or lock", func(q *permissionCheck, r *hawserv1.ObserveRequest) {
+		q.readBeforeWrite(r.GetResource().GetName())
 	}),
 	agentRow[*hawserv1.HandoverRequest](hawserv1.Coordination_Handover_FullMethodName, auth.Write),
 	agentRow[*hawserv1.UnclaimRequest](hawserv1.Coordination_Unclaim_FullMethodName, auth.Operate),
 	listRow[*hawserv1.HoldingsRequest](hawserv1.Coordination_Holdings_FullMethodName),
 	prefixRow[*hawserv1.ClaimAnyRequest](hawserv1.Coordination_ClaimAny_FullMethodName, auth.Write),
 
-	on(hawserv1.Transactions_Transact_FullMethodName, auth.Write, "each participant", func(q *question, r *hawserv1.TransactRequest) {
+	on(hawserv1.Transactions_Transact_FullMethodName, auth.Write, "each participant", func(q *permissionCheck, r *hawserv1.TransactRequest) {
 		q.somewhere(auth.Write, inNamespace(r.GetId().GetNamespace()))
 		for _, task := range r.GetParticipants() {
 			q.agent(auth.Write, task.GetAgent())
@@ -199,18 +199,18 @@ var Table = []Row{
 	agentRow[*hawserv1.ResolveRequest](hawserv1.Transactions_Resolve_FullMethodName, auth.Operate),
 	transactionRow[*hawserv1.ForgetRequest](hawserv1.Transactions_Forget_FullMethodName, auth.Operate, "each participant"),
 	transactionRow[*hawserv1.ShowTransactionRequest](hawserv1.Transactions_ShowTransaction_FullMethodName, auth.Read, "a participant; shows those that the caller may read"),
-	on(hawserv1.Transactions_ListTransactions_FullMethodName, auth.Read, "some agents of the namespace; shows those with a participant that the caller may read", func(q *question, r *hawserv1.ListTransactionsRequest) {
+	on(hawserv1.Transactions_ListTransactions_FullMethodName, auth.Read, "some agents of the namespace; shows those with a participant that the caller may read", func(q *permissionCheck, r *hawserv1.ListTransactionsRequest) {
 		q.partly(r.GetNamespace(), "")
 	}).forSome(ofNamespace),
 
-	on(hawserv1.Messages_OpenSession_FullMethodName, auth.Write, "any agent of the namespace", func(q *question, r *hawserv1.OpenSessionRequest) {
+	on(hawserv1.Messages_OpenSession_FullMethodName, auth.Write, "any agent of the namespace", func(q *permissionCheck, r *hawserv1.OpenSessionRequest) {
 		q.somewhere(auth.Write, inNamespace(r.GetNamespace()))
 	}).forSome(ofNamespace),
-	on(hawserv1.Messages_CloseSession_FullMethodName, auth.Write, "any agent of the namespace; only whoever opened the session, or an administrator", func(q *question, r *hawserv1.CloseSessionRequest) {
+	on(hawserv1.Messages_CloseSession_FullMethodName, auth.Write, "any agent of the namespace; only whoever opened the session, or an administrator", func(q *permissionCheck, r *hawserv1.CloseSessionRequest) {
 		q.somewhere(auth.Write, inNamespace(r.GetNamespace()))
 	}).forSome(ofNamespace),
 	whole(hawserv1.Messages_EndSessions_FullMethodName, auth.Admin, ofCluster),
-	on(hawserv1.Messages_Send_FullMethodName, auth.Write, "the agent that gets it, and the one that sends it", func(q *question, r *hawserv1.SendRequest) {
+	on(hawserv1.Messages_Send_FullMethodName, auth.Write, "the agent that gets it, and the one that sends it", func(q *permissionCheck, r *hawserv1.SendRequest) {
 		q.agent(auth.Write, r.GetAgent())
 		if r.GetFrom() != "" {
 			q.agent(auth.Write, &hawserv1.Agent{Namespace: r.GetAgent().GetNamespace(), Name: r.GetFrom()})
@@ -220,7 +220,7 @@ var Table = []Row{
 	agentRow[*hawserv1.ListMessagesRequest](hawserv1.Messages_ListMessages_FullMethodName, auth.Read),
 	agentRow[*hawserv1.DropMessageRequest](hawserv1.Messages_DropMessage_FullMethodName, auth.Operate),
 
-	on(hawserv1.Cuts_MakeCut_FullMethodName, auth.Write, "the cut's name and each agent", func(q *question, r *hawserv1.MakeCutRequest) {
+	on(hawserv1.Cuts_MakeCut_FullMethodName, auth.Write, "the cut's name and each agent", func(q *permissionCheck, r *hawserv1.MakeCutRequest) {
 		q.agent(auth.Write, r.GetName())
 		if r.GetByPrefix() {
 			q.within(auth.Write, r.GetName().GetNamespace(), r.GetPrefix())
@@ -229,7 +229,7 @@ var Table = []Row{
 			q.agent(auth.Write, &hawserv1.Agent{Namespace: r.GetName().GetNamespace(), Name: name})
 		}
 	}),
-	on(hawserv1.Cuts_ListCuts_FullMethodName, auth.Read, "some agents of the namespace; shows the cuts whose names the caller may read", func(q *question, r *hawserv1.ListCutsRequest) {
+	on(hawserv1.Cuts_ListCuts_FullMethodName, auth.Read, "some agents of the namespace; shows the cuts whose names the caller may read", func(q *permissionCheck, r *hawserv1.ListCutsRequest) {
 		q.partly(r.GetNamespace(), "")
 	}).forSome(ofNamespace),
 	cutRow[*hawserv1.ShowCutRequest](hawserv1.Cuts_ShowCut_FullMethodName, auth.Read, "the cut's name; shows the agents that the caller may read"),
@@ -252,7 +252,7 @@ var Table = []Row{
 	agentRow[*hawserv1.UsualMetricsRequest](hawserv1.Health_UsualMetrics_FullMethodName, auth.Read),
 	listRow[*hawserv1.WatchRequest](hawserv1.Watch_Watch_FullMethodName),
 
-	on(hawserv1.Archive_Export_FullMethodName, auth.Operate, "all agents of the archive", func(q *question, r *hawserv1.ExportRequest) {
+	on(hawserv1.Archive_Export_FullMethodName, auth.Operate, "all agents of the archive", func(q *permissionCheck, r *hawserv1.ExportRequest) {
 		if r.GetNamespace() == "" {
 			q.need(auth.Operate, "", "")
 			return
@@ -263,14 +263,14 @@ var Table = []Row{
 	whole(hawserv1.Archive_Continue_FullMethodName, auth.Admin, ofCluster),
 
 	open(hawserv1.Cluster_Status_FullMethodName, "open; without an identity it tells only how to reach the leader"),
-	on(hawserv1.Cluster_Members_FullMethodName, auth.Read, "any agent", func(q *question, _ *hawserv1.MembersRequest) { q.somewhere(auth.Read, "") }).forSome(ofAll),
+	on(hawserv1.Cluster_Members_FullMethodName, auth.Read, "any agent", func(q *permissionCheck, _ *hawserv1.MembersRequest) { q.somewhere(auth.Read, "") }).forSome(ofAll),
 	whole(hawserv1.Cluster_Promote_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Cluster_Remove_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Cluster_TransferLeadership_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Cluster_FinishUpgrade_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Cluster_Compact_FullMethodName, auth.Operate, ofCluster),
 	whole(hawserv1.Cluster_Audit_FullMethodName, auth.Admin, ofCluster),
-	on(hawserv1.Cluster_History_FullMethodName, auth.Read, "the agent that it names, else any agent; shows the agents that the caller may read", func(q *question, r *hawserv1.HistoryRequest) {
+	on(hawserv1.Cluster_History_FullMethodName, auth.Read, "the agent that it names, else any agent; shows the agents that the caller may read", func(q *permissionCheck, r *hawserv1.HistoryRequest) {
 		if r.GetName() != "" {
 			q.partly(r.GetNamespace(), r.GetName())
 			return
@@ -285,13 +285,13 @@ var Table = []Row{
 	whole(hawserv1.Access_CreateToken_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Access_RevokeTokens_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Access_SetRule_FullMethodName, auth.Admin, ofCluster),
-	on(hawserv1.Access_ShowAccess_FullMethodName, auth.Admin, "the whole cluster; everybody may see the own identity", func(q *question, r *hawserv1.ShowAccessRequest) {
+	on(hawserv1.Access_ShowAccess_FullMethodName, auth.Admin, "the whole cluster; everybody may see the own identity", func(q *permissionCheck, r *hawserv1.ShowAccessRequest) {
 		if r.GetIdentity() != q.identity {
 			q.need(auth.Admin, "", "")
 			q.advise(hawser.Suggest("hawser access list", []string{q.identity}).InText() + " shows your own roles")
 		}
 	}),
-	on(hawserv1.Access_Explain_FullMethodName, auth.Admin, "the whole cluster; everybody may ask about the own identity", func(q *question, r *hawserv1.ExplainRequest) {
+	on(hawserv1.Access_Explain_FullMethodName, auth.Admin, "the whole cluster; everybody may ask about the own identity", func(q *permissionCheck, r *hawserv1.ExplainRequest) {
 		if r.GetIdentity() != "" && r.GetIdentity() != q.identity {
 			q.need(auth.Admin, "", "")
 		}
@@ -318,7 +318,7 @@ var rows, actions = func() (byMethod, byAction map[string]*Row) {
 	return byMethod, byAction
 }()
 
-func saves(q *question, r *hawserv1.SaveRequest) {
+func checkSave(q *permissionCheck, r *hawserv1.SaveRequest) {
 	q.agent(auth.Write, r.GetAgent())
 	for _, ref := range r.GetDerivedFrom() {
 		q.agent(auth.Read, ref.GetAgent())
@@ -328,7 +328,7 @@ func saves(q *question, r *hawserv1.SaveRequest) {
 	}
 }
 
-func keeps(q *question, r *hawserv1.KeepAliveRequest) {
+func checkKeepAlive(q *permissionCheck, r *hawserv1.KeepAliveRequest) {
 	q.somewhere(auth.Write, "")
 	for _, f := range r.GetFollowed() {
 		q.agent(auth.Write, f.GetAgent())
@@ -343,10 +343,10 @@ func keeps(q *question, r *hawserv1.KeepAliveRequest) {
 func transactionRow[R interface {
 	GetId() *hawserv1.TransactionID
 }](method string, role auth.Role, about string) Row {
-	return on(method, role, about, func(q *question, r R) { q.somewhere(role, inNamespace(r.GetId().GetNamespace())) })
+	return on(method, role, about, func(q *permissionCheck, r R) { q.somewhere(role, inNamespace(r.GetId().GetNamespace())) })
 }
 
 // cutRow returns a row for a method that names a cut.
 func cutRow[R interface{ GetName() *hawserv1.Agent }](method string, role auth.Role, about string) Row {
-	return on(method, role, about, func(q *question, r R) { q.agent(role, r.GetName()) })
+	return on(method, role, about, func(q *permissionCheck, r R) { q.agent(role, r.GetName()) })
 }

@@ -4,11 +4,14 @@
 package peer
 
 import (
+	"container/list"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
+	"sync"
 	"time"
 )
 
@@ -80,18 +83,18 @@ func (p *Port) admit(ctx context.Context, raw net.Conn) {
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	setKeepAlive(raw)
-	below := &gathered{Conn: raw}
+	below := &bufferedConn{Conn: raw}
 	c := tls.Server(below, p.server)
 	t, theirs, ours, err := p.receive(ctx, c)
 	if err != nil {
 		_ = raw.Close()
-		p.refused(ctx, raw.RemoteAddr(), err)
+		p.logFailedHandshake(ctx, raw.RemoteAddr(), err)
 		return
 	}
 	remote := theirs.identity
 	// Register before authorizing. A later Drop then finds the connection, and an earlier Drop is
 	// reflected in the verdict.
-	conn := p.keep(below, c, remote, theirs.kind, t.secret)
+	conn := p.register(below, c, remote, theirs.kind, t.secret)
 	if conn == nil {
 		return
 	}
@@ -103,7 +106,7 @@ func (p *Port) admit(ctx context.Context, raw net.Conn) {
 		_ = conn.Close()
 		if err == nil && v != verdictOK {
 			reason := v.reason(ours, remote)
-			if t.acceptor[tidyByte]&succeedsBit != 0 {
+			if t.acceptor[flagsByte]&succeedsBit != 0 {
 				reason = fmt.Sprintf("node %s comes back, whose place this cluster has taken: start it with an empty data directory", remote)
 			}
 			p.failures.warn(ctx, raw.RemoteAddr().String(), reason)
@@ -116,26 +119,26 @@ func (p *Port) admit(ctx context.Context, raw net.Conn) {
 }
 
 // target returns the queue for connections of kind k, or nil if there is none.
-func (p *Port) target(k kind) *intake {
+func (p *Port) target(k kind) *connQueue {
 	if k == kindRaft {
-		return p.raftIntake()
+		return p.raftQueue()
 	}
 	return p.rpc
 }
 
 // ready reports whether a connection of kind k would be accepted now.
-func (p *Port) ready(k kind) bool { return k == kindLine || p.target(k).ready() }
+func (p *Port) ready(k kind) bool { return k == kindLiveness || p.target(k).ready() }
 
-func (p *Port) deliver(k kind, c *secured) bool {
-	if k == kindLine {
-		return p.holdLine(c)
+func (p *Port) deliver(k kind, c *authConn) bool {
+	if k == kindLiveness {
+		return p.holdLivenessConn(c)
 	}
 	return p.target(k).deliver(c)
 }
 
 // logFailedHandshake logs why a handshake from remote failed. It ignores clients that sent nothing,
 // such as health checks and port scanners.
-func (p *Port) refused(ctx context.Context, remote net.Addr, err error) {
+func (p *Port) logFailedHandshake(ctx context.Context, remote net.Addr, err error) {
 	reason := err.Error()
 	switch {
 	case errors.Is(err, errSilent), errors.Is(ctx.Err(), context.Canceled):
@@ -146,4 +149,168 @@ func (p *Port) refused(ctx context.Context, remote net.Addr, err error) {
 		reason = "given up as the oldest of too many"
 	}
 	p.failures.warn(ctx, remote.String(), reason)
+}
+
+// handshakeLimiter limits concurrent handshakes. When it is full, it aborts the oldest one, which
+// must be stalled because a healthy handshake takes milliseconds.
+type handshakeLimiter struct {
+	// slots holds one value per handshake in progress. Its capacity is the limit.
+	slots chan struct{}
+
+	mu      sync.Mutex
+	pending list.List // of net.Conn, oldest first
+}
+
+func newHandshakeLimiter(limit int) *handshakeLimiter {
+	return &handshakeLimiter{slots: make(chan struct{}, limit)}
+}
+
+// enter acquires a slot for c. If none is free, it aborts the oldest handshake and waits for its
+// slot. The caller must call leave when done. enter returns false if ctx is done first.
+func (g *handshakeLimiter) enter(ctx context.Context, c net.Conn) (leave func(), ok bool) {
+	select {
+	case g.slots <- struct{}{}:
+	default:
+		g.evict()
+		select {
+		case g.slots <- struct{}{}:
+		case <-ctx.Done():
+			return nil, false
+		}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	e := g.pending.PushBack(c)
+	return func() {
+		g.mu.Lock()
+		g.pending.Remove(e)
+		g.mu.Unlock()
+		<-g.slots
+	}, true
+}
+
+func (g *handshakeLimiter) evict() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if e := g.pending.Front(); e != nil {
+		g.pending.Remove(e)
+		_ = e.Value.(net.Conn).Close()
+	}
+}
+
+// connQueue is a net.Listener that returns connections that have passed the handshake.
+type connQueue struct {
+	addr net.Addr
+	// onClose runs once, when the queue is closed. It may be nil.
+	onClose func()
+	done    chan struct{}
+
+	mu     sync.Mutex // guards closed, and sends on queue against Close
+	closed bool
+	// queue holds the connections that have not been accepted yet. It is never closed.
+	queue chan *authConn
+}
+
+func newConnQueue(addr net.Addr, onClose func()) *connQueue {
+	return &connQueue{addr: addr, onClose: onClose, done: make(chan struct{}), queue: make(chan *authConn, maxWaiting)}
+}
+
+// isClosed reports whether Close was called.
+func (in *connQueue) isClosed() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.closed
+}
+
+// ready reports whether deliver would accept a connection now. It returns false for a nil queue.
+func (in *connQueue) ready() bool {
+	if in == nil {
+		return false
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return !in.closed && len(in.queue) < cap(in.queue)
+}
+
+// deliver queues c, or returns false if the queue is closed or full.
+func (in *connQueue) deliver(c *authConn) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.closed {
+		return false
+	}
+	select {
+	case in.queue <- c:
+		return true
+	default:
+		return false
+	}
+}
+
+// Accept implements net.Listener.
+func (in *connQueue) Accept() (net.Conn, error) {
+	select {
+	case c := <-in.queue:
+		return c, nil
+	case <-in.done:
+		return nil, &net.OpError{Op: "accept", Net: in.addr.Network(), Addr: in.addr, Err: net.ErrClosed}
+	}
+}
+
+// Close implements net.Listener. It closes the connections that were not accepted.
+func (in *connQueue) Close() error {
+	in.mu.Lock()
+	if in.closed {
+		in.mu.Unlock()
+		return nil
+	}
+	in.closed = true
+	close(in.done)
+	in.mu.Unlock()
+	for {
+		select {
+		case c := <-in.queue:
+			_ = c.NetConn().Close()
+			_ = c.Close()
+			continue
+		default:
+		}
+		break
+	}
+	if in.onClose != nil {
+		in.onClose()
+	}
+	return nil
+}
+
+// Addr implements net.Listener.
+func (in *connQueue) Addr() net.Addr { return in.addr }
+
+// logLimiter logs at most one message per interval, and counts the suppressed ones.
+type logLimiter struct {
+	log      *slog.Logger
+	interval time.Duration
+
+	mu         sync.Mutex
+	next       time.Time
+	suppressed int
+}
+
+func newLogLimiter(log *slog.Logger, interval time.Duration) *logLimiter {
+	return &logLimiter{log: log, interval: interval}
+}
+
+// warn logs a rejected connection with the reason and the number of suppressed messages.
+func (l *logLimiter) warn(ctx context.Context, remote, reason string) {
+	now := time.Now()
+	l.mu.Lock()
+	if now.Before(l.next) {
+		l.suppressed++
+		l.mu.Unlock()
+		return
+	}
+	suppressed := l.suppressed
+	l.suppressed, l.next = 0, now.Add(l.interval)
+	l.mu.Unlock()
+	l.log.WarnContext(ctx, "peer connection refused", "remote", remote, "reason", reason, "suppressed", suppressed)
 }

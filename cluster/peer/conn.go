@@ -5,6 +5,7 @@ package peer
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
 	"sync"
 	"time"
@@ -12,18 +13,18 @@ import (
 
 // authConn is an authenticated connection. Raft and gRPC use it as a net.Conn, and it stays in the
 // port's registry until it is closed.
-type secured struct {
+type authConn struct {
 	*tls.Conn
-	below   *gathered
+	below   *bufferedConn
 	remote  Identity
 	release func()
 }
 
 // Write implements net.Conn.
-func (s *secured) Write(b []byte) (int, error) { return s.below.together(s.Conn, b) }
+func (s *authConn) Write(b []byte) (int, error) { return s.below.writeBatch(s.Conn, b) }
 
 // Close closes the connection and takes it out of the registry.
-func (s *secured) Close() error {
+func (s *authConn) Close() error {
 	s.release()
 	return s.Conn.Close()
 }
@@ -31,7 +32,7 @@ func (s *secured) Close() error {
 // register adds an authenticated connection over raw to the registry. It closes raw and returns nil
 // if the port is closed or full, or no longer accepts secret. secret is nil for a connection made
 // by [Port.TrySecret].
-func (p *Port) keep(raw *gathered, c *tls.Conn, remote Identity, k kind, secret []byte) *secured {
+func (p *Port) register(raw *bufferedConn, c *tls.Conn, remote Identity, k kind, secret []byte) *authConn {
 	e := &entry{nodeID: remote.NodeID, kind: k, secret: secret}
 	e.abort = func() {
 		p.open.remove(e)
@@ -45,11 +46,11 @@ func (p *Port) keep(raw *gathered, c *tls.Conn, remote Identity, k kind, secret 
 		e.abort()
 		return nil
 	}
-	if k != kindLine { // a liveness connection carries no data
-		raw.memory = make([]byte, readAhead)
+	if k != kindLiveness { // a liveness connection carries no data
+		raw.readBuf = make([]byte, readAhead)
 	}
 	release := sync.OnceFunc(func() { p.open.remove(e) })
-	return &secured{Conn: c, below: raw, remote: remote, release: release}
+	return &authConn{Conn: c, below: raw, remote: remote, release: release}
 }
 
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}
@@ -59,4 +60,83 @@ func setKeepAlive(c net.Conn) {
 		_ = t.SetKeepAliveConfig(keepAlive) // on failure, higher layers still detect a dead peer
 		_ = t.SetNoDelay(true)
 	}
+}
+
+const (
+	// readAhead is the size of the read buffer. Without it, TLS reads the header and the body of
+	// each record separately, which costs two system calls for at most 16 KiB.
+	readAhead = 64 << 10
+	// maxBuffered is the amount of buffered output that triggers a flush.
+	maxBuffered = 256 << 10
+)
+
+// bufferedConn is the connection underneath TLS. It combines the TLS records of a message into one
+// write, and buffers reads.
+type bufferedConn struct {
+	net.Conn
+
+	// unread is the unconsumed part of readBuf, which is nil until the remote side is
+	// authenticated. Only the reader uses them.
+	unread, readBuf []byte
+
+	mu sync.Mutex // guards the fields below, and orders writes
+	// pending holds the unflushed records of the current message.
+	pending  []byte
+	batching bool
+	// failed is the first write error. TLS cannot continue after it, because an unknown part of its
+	// records was sent.
+	failed error
+}
+
+// Read implements net.Conn.
+func (g *bufferedConn) Read(b []byte) (int, error) {
+	if len(g.unread) == 0 {
+		if len(b) >= len(g.readBuf) {
+			return g.Conn.Read(b)
+		}
+		n, err := g.Conn.Read(g.readBuf)
+		if n == 0 {
+			return 0, err
+		}
+		g.unread = g.readBuf[:n] // the next read returns the error again
+	}
+	n := copy(b, g.unread)
+	g.unread = g.unread[n:]
+	return n, nil
+}
+
+// Write implements net.Conn.
+func (g *bufferedConn) Write(b []byte) (int, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.pending = append(g.pending, b...)
+	if !g.batching || len(g.pending) >= maxBuffered {
+		if err := g.flushLocked(); err != nil {
+			return 0, err
+		}
+	}
+	return len(b), nil
+}
+
+// writeBatch writes b to w, which writes to g, and flushes the resulting records together.
+func (g *bufferedConn) writeBatch(w io.Writer, b []byte) (int, error) {
+	g.mu.Lock()
+	g.batching = true
+	g.mu.Unlock()
+	n, err := w.Write(b)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.batching = false
+	if flushErr := g.flushLocked(); err == nil && flushErr != nil {
+		return 0, flushErr
+	}
+	return n, err
+}
+
+func (g *bufferedConn) flushLocked() error {
+	if len(g.pending) > 0 && g.failed == nil {
+		_, g.failed = g.Conn.Write(g.pending)
+	}
+	g.pending = g.pending[:0]
+	return g.failed
 }

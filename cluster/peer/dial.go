@@ -16,11 +16,11 @@ import (
 
 // resolveInterval is the interval at which a pending dial checks whether the node's address has
 // changed.
-const movedEvery = 100 * time.Millisecond
+const resolveInterval = 100 * time.Millisecond
 
 // dialNode connects to a node at the address from Resolve. It gives up if the address changes,
 // because the old one may no longer belong to any machine and would be silent until the timeout.
-func (p *Port) dialNode(ctx context.Context, nodeID string, k kind) (*secured, error) {
+func (p *Port) dialNode(ctx context.Context, nodeID string, k kind) (*authConn, error) {
 	addr, ok := p.resolve(nodeID)
 	if !ok {
 		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "dial peer", Key: nodeID, Msg: "its peer address is not known"}
@@ -38,8 +38,8 @@ func (p *Port) dialNode(ctx context.Context, nodeID string, k kind) (*secured, e
 	})
 	defer watching.Wait()
 	defer cancel(nil)
-	c, err := p.dial(ctx, dialing{addr: addr, want: nodeID, ours: ours, kind: k})
-	p.secrets.noteRefusal(nodeID, errors.Is(err, errBadProof))
+	c, err := p.dial(ctx, dialParams{addr: addr, want: nodeID, ours: ours, kind: k})
+	p.secrets.recordRefusal(nodeID, errors.Is(err, errBadProof))
 	if err != nil && errors.Is(context.Cause(ctx), errMoved) {
 		return nil, dialError(hawser.CodeUnavailable, addr, "", errMoved) // report the move, not the cancellation
 	}
@@ -51,7 +51,7 @@ var errMoved = errors.New("the node has left this address; the next dial goes wh
 // awaitMove waits until Resolve returns an address other than addr. It returns false if ctx is done
 // first.
 func (p *Port) awaitMove(ctx context.Context, nodeID, addr string) bool {
-	tick := time.NewTicker(movedEvery)
+	tick := time.NewTicker(resolveInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -66,7 +66,7 @@ func (p *Port) awaitMove(ctx context.Context, nodeID, addr string) bool {
 }
 
 // dialParams describes one dial.
-type dialing struct {
+type dialParams struct {
 	addr string
 	// want is the expected node ID, or empty to accept any.
 	want string
@@ -81,7 +81,7 @@ type dialing struct {
 
 // dial opens and authenticates a connection within ctx and the port's
 // handshake timeout.
-func (p *Port) dial(ctx context.Context, d dialing) (*secured, error) {
+func (p *Port) dial(ctx context.Context, d dialParams) (*authConn, error) {
 	if err := checkNodeID(d.ours.NodeID); err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func (p *Port) dial(ctx context.Context, d dialing) (*secured, error) {
 }
 
 // connect makes one attempt to open and authenticate a connection.
-func (p *Port) connect(ctx context.Context, d dialing) (*secured, error) {
+func (p *Port) connect(ctx context.Context, d dialParams) (*authConn, error) {
 	raw, err := p.dialTCP(ctx, "tcp", d.addr)
 	if err != nil {
 		return nil, dialError(hawser.CodeUnavailable, d.addr, "", err)
@@ -127,8 +127,8 @@ func (p *Port) connect(ctx context.Context, d dialing) (*secured, error) {
 }
 
 // secure runs the handshake over raw and checks the remote identity.
-func (p *Port) secure(ctx context.Context, raw net.Conn, d dialing) (*secured, error) {
-	below := &gathered{Conn: raw}
+func (p *Port) secure(ctx context.Context, raw net.Conn, d dialParams) (*authConn, error) {
+	below := &bufferedConn{Conn: raw}
 	c, theirs, secret, err := p.greet(ctx, below, d)
 	if err != nil {
 		return nil, err
@@ -143,7 +143,7 @@ func (p *Port) secure(ctx context.Context, raw net.Conn, d dialing) (*secured, e
 	if d.trial != nil {
 		secret = nil
 	}
-	conn := p.keep(below, c, theirs, d.kind, secret)
+	conn := p.register(below, c, theirs, d.kind, secret)
 	if conn == nil {
 		return nil, dialError(hawser.CodeUnavailable, d.addr, "closing, or too many connections are open", nil)
 	}

@@ -4,25 +4,28 @@
 package peer
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"strings"
 
 	"github.com/hawserdb/hawser"
 )
 
 // greet runs the dialer's side of a handshake over raw, limited by ctx and raw's deadline. It
 // returns the TLS connection, the remote identity and the shared secret.
-func (p *Port) greet(ctx context.Context, raw net.Conn, d dialing) (*tls.Conn, Identity, []byte, error) {
+func (p *Port) greet(ctx context.Context, raw net.Conn, d dialParams) (*tls.Conn, Identity, []byte, error) {
 	c, addr, ours := tls.Client(raw, p.client), d.addr, hello{kind: d.kind, identity: d.ours}
-	t, theirs, v, err := p.converse(ctx, c, ours, d)
+	t, theirs, v, err := p.exchangeProofs(ctx, c, ours, d)
 	if err != nil {
 		return nil, Identity{}, nil, greetError(addr, err)
 	}
-	if v == verdictWrongCluster && t.acceptor[tidyByte]&succeedsBit != 0 {
+	if v == verdictWrongCluster && t.acceptor[flagsByte]&succeedsBit != 0 {
 		p.succeeded(theirs.identity)
 		return nil, Identity{}, nil, dialError(hawser.CodePermissionDenied, addr,
 			fmt.Sprintf("the cluster of node %s has taken the place of that of node %s", theirs.identity, ours.identity), ErrWrongCluster)
@@ -33,7 +36,7 @@ func (p *Port) greet(ctx context.Context, raw net.Conn, d dialing) (*tls.Conn, I
 	return c, theirs.identity, t.secret, nil
 }
 
-func (p *Port) converse(ctx context.Context, c *tls.Conn, ours hello, d dialing) (t transcript, theirs hello, v verdict, err error) {
+func (p *Port) exchangeProofs(ctx context.Context, c *tls.Conn, ours hello, d dialParams) (t transcript, theirs hello, v verdict, err error) {
 	fail := func(err error) (transcript, hello, verdict, error) { return transcript{}, hello{}, 0, err }
 	if err := c.HandshakeContext(ctx); err != nil {
 		return fail(fmt.Errorf("tls: %w", err))
@@ -57,7 +60,7 @@ func (p *Port) converse(ctx context.Context, c *tls.Conn, ours hello, d dialing)
 	}
 	var more bool
 	if t.secret = d.trial; d.trial == nil {
-		t.secret, more = p.secrets.toShow(theirs.identity.NodeID, t.acceptor, d.refused)
+		t.secret, more = p.secrets.choose(theirs.identity.NodeID, t.acceptor, d.refused)
 	}
 	proof := t.prove(t.secret, roleDialer)
 	if _, err := c.Write(proof[:]); err != nil {
@@ -77,7 +80,7 @@ func (p *Port) converse(ctx context.Context, c *tls.Conn, ours hello, d dialing)
 		return fail(err)
 	}
 	if d.trial == nil {
-		p.secrets.note(theirs.identity.NodeID, t.secret)
+		p.secrets.recordSuccess(theirs.identity.NodeID, t.secret)
 	}
 	return t, theirs, verdict(answer[proofSize]), nil
 }
@@ -120,9 +123,9 @@ func (p *Port) receive(ctx context.Context, c *tls.Conn) (t transcript, theirs h
 	}
 	// A dialer that uses another format learns this node's format from the hello.
 	t.acceptor = hello{kind: theirs.kind, identity: ours}.encode()
-	t.acceptor[tidyByte] |= tidyBit
+	t.acceptor[flagsByte] |= trimsSecretBit
 	if theirs.identity.HasCluster() && p.succeeds(theirs.identity.ClusterID) {
-		t.acceptor[tidyByte] |= succeedsBit
+		t.acceptor[flagsByte] |= succeedsBit
 	}
 	if _, err := c.Write(t.acceptor[:]); err != nil {
 		return fail(fmt.Errorf("send hello: %w", err))
@@ -137,7 +140,7 @@ func (p *Port) receive(ctx context.Context, c *tls.Conn) (t transcript, theirs h
 	if t.secret, err = p.secrets.find(&t, roleDialer, proof[:]); err != nil {
 		return fail(err)
 	}
-	p.secrets.note(theirs.identity.NodeID, t.secret)
+	p.secrets.recordSuccess(theirs.identity.NodeID, t.secret)
 	return t, theirs, ours, nil
 }
 
@@ -164,8 +167,87 @@ func (p *Port) verdictOn(theirs hello, ours Identity) verdict {
 		}
 		return verdictOK
 	}
-	if (remote.HasCluster() || theirs.kind == kindLine) && remote.ClusterID != ours.ClusterID {
+	if (remote.HasCluster() || theirs.kind == kindLiveness) && remote.ClusterID != ours.ClusterID {
 		return verdictWrongCluster
 	}
 	return verdictOK
+}
+
+// kind is the purpose of a connection. The values are part of the wire protocol, so only append new
+// ones.
+type kind uint8
+
+const (
+	kindRaft     kind = 1
+	kindRPC      kind = 2
+	kindLiveness kind = 3
+)
+
+// String returns the name of the kind.
+func (k kind) String() string {
+	switch k {
+	case kindRaft:
+		return "raft"
+	case kindRPC:
+		return "rpc"
+	case kindLiveness:
+		return "line"
+	}
+	return fmt.Sprintf("kind %d", uint8(k))
+}
+
+// helloSize is the length of a hello in every format, so each side can read a whole hello before it
+// knows whether it supports the format.
+const (
+	helloSize   = 108
+	helloFormat = 1
+	helloMagic  = "HAWSERpp"
+)
+
+// hello is the first message of each side, inside TLS.
+type hello struct {
+	kind     kind
+	identity Identity
+}
+
+// encode returns the wire form. The identity's node id must be valid.
+func (h hello) encode() [helloSize]byte {
+	var b [helloSize]byte
+	copy(b[0:8], helloMagic)
+	binary.BigEndian.PutUint16(b[8:10], helloFormat)
+	b[10] = byte(h.kind)
+	copy(b[12:28], h.identity.ClusterID[:])
+	copy(b[28:92], h.identity.NodeID)
+	binary.BigEndian.PutUint64(b[92:100], h.identity.BootID)
+	return b
+}
+
+// decodeHello decodes a hello. It ignores the reserved bytes, which later versions may use. The
+// proof covers them like all other bytes.
+func decodeHello(b [helloSize]byte) (hello, error) {
+	if string(b[0:8]) != helloMagic {
+		return hello{}, errNotHawser
+	}
+	if format := binary.BigEndian.Uint16(b[8:10]); format != helloFormat {
+		return hello{}, fmt.Errorf("the other side speaks peer format %d, this binary format %d; run versions that understand each other", format, helloFormat)
+	}
+	h := hello{kind: kind(b[10])}
+	if h.kind != kindRaft && h.kind != kindRPC && h.kind != kindLiveness {
+		return hello{}, fmt.Errorf("unknown stream %s", h.kind)
+	}
+	copy(h.identity.ClusterID[:], b[12:28])
+	name := b[28:92]
+	end := bytes.IndexByte(name, 0)
+	if end < 0 {
+		end = len(name)
+	}
+	if strings.Trim(string(name[end:]), "\x00") != "" {
+		return hello{}, fmt.Errorf("node id is not padded with zeros")
+	}
+	h.identity.NodeID = string(name[:end])
+	h.identity.BootID = binary.BigEndian.Uint64(b[92:100])
+	if err := checkNodeID(h.identity.NodeID); err != nil {
+		return hello{}, err
+	}
+	return h, nil
 }

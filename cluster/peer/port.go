@@ -17,7 +17,7 @@ import (
 // Port is a node's peer port. Its methods may be called from any goroutine.
 type Port struct {
 	listener  net.Listener
-	secrets   *secrets
+	secrets   *keyring
 	identity  func() Identity
 	allowRaft func(string) bool
 	succeeds  func([16]byte) bool
@@ -25,16 +25,16 @@ type Port struct {
 	resolve   func(string) (string, bool)
 	dialTCP   func(ctx context.Context, network, address string) (net.Conn, error)
 	log       *slog.Logger
-	failures  *limiter
+	failures  *logLimiter
 	timeout   time.Duration
 
 	server, client *tls.Config
-	handshakes     *gate
+	handshakes     *handshakeLimiter
 	open           registry
 	// done is closed by Close.
 	done chan struct{}
 
-	rpc *intake
+	rpc *connQueue
 	// callOptions are the dial options for clients of other members.
 	callOptions []grpc.DialOption
 
@@ -42,7 +42,7 @@ type Port struct {
 	raft  *RaftStreams
 	conns map[string]*grpc.ClientConn
 	// held contains the inbound liveness connections, oldest first.
-	held []*secured
+	held []*authConn
 }
 
 // Open starts serving the listener. The error matches [hawser.ErrInvalid] if the configuration is
@@ -62,14 +62,14 @@ func Open(cfg Config) (*Port, error) {
 		return fail(err)
 	}
 	p := &Port{
-		listener: cfg.Listener, secrets: &secrets{},
+		listener: cfg.Listener, secrets: &keyring{},
 		callOptions: cfg.CallOptions,
 		identity:    cfg.Identity, allowRaft: cfg.AllowRaft, succeeds: cfg.Succeeds, succeeded: cfg.OnSucceeded, resolve: cfg.Resolve, dialTCP: cfg.Dial,
-		log: cfg.Logger, failures: newLimiter(cfg.Logger, time.Second),
+		log: cfg.Logger, failures: newLogLimiter(cfg.Logger, time.Second),
 		timeout: cfg.handshakeTimeout, server: server, client: client,
-		handshakes: newGate(cfg.maxHandshakes),
+		handshakes: newHandshakeLimiter(cfg.maxHandshakes),
 		done:       make(chan struct{}),
-		rpc:        newIntake(cfg.Listener.Addr(), nil),
+		rpc:        newConnQueue(cfg.Listener.Addr(), nil),
 		conns:      map[string]*grpc.ClientConn{},
 	}
 	p.secrets.set(cfg.Secret, cfg.OtherSecret)
@@ -129,4 +129,87 @@ func (p *Port) Close() error {
 	}
 	p.open.running.Wait()
 	return err
+}
+
+// registry tracks the connections and pending dials that Close and Drop must abort. The zero value
+// is ready to use.
+type registry struct {
+	mu      sync.Mutex
+	closed  bool
+	entries map[*entry]struct{}
+	// running counts the goroutines and dials that Close waits for.
+	running sync.WaitGroup
+}
+
+// entry is a connection or operation that can be aborted.
+type entry struct {
+	nodeID string
+	kind   kind
+	// secret is the secret that authenticated a connection, and nil for other entries.
+	secret []byte
+	// abort stops the entry without blocking. It may be called from any goroutine.
+	abort func()
+}
+
+// add registers e, unless the registry is closed or holds limit entries.
+func (r *registry) add(e *entry, limit int) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed || len(r.entries) >= limit {
+		return false
+	}
+	if r.entries == nil {
+		r.entries = map[*entry]struct{}{}
+	}
+	r.entries[e] = struct{}{}
+	return true
+}
+
+// remove unregisters e.
+func (r *registry) remove(e *entry) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.entries, e)
+}
+
+// begin registers work that Close waits for, and done marks it finished. begin returns false once
+// the registry is closed.
+func (r *registry) begin() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed {
+		return false
+	}
+	r.running.Add(1)
+	return true
+}
+
+func (r *registry) done() { r.running.Done() }
+
+// abort aborts every entry that match selects.
+func (r *registry) abort(match func(*entry) bool) {
+	for _, e := range r.matching(match) {
+		e.abort()
+	}
+}
+
+func (r *registry) matching(match func(*entry) bool) []*entry {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var found []*entry
+	for e := range r.entries {
+		if match(e) {
+			found = append(found, e)
+		}
+	}
+	return found
+}
+
+// close makes the registry reject new entries and work. It reports whether the registry was open.
+func (r *registry) close() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	was := r.closed
+	r.closed = true
+	return !was
 }

@@ -142,13 +142,13 @@ func TestPort_AppliesTheRules(t *testing.T) {
 // Claim: a node without a cluster dials no Raft streams and no members; a
 // node does not take a Raft stream under its own id, nor before anybody asked
 // for Raft().
-func TestPort_RefusesOddRaftStreams(t *testing.T) {
+func TestPort_RejectsInvalidRaftStreams(t *testing.T) {
 	b := start(t, "b", allow("a", "b", "new"))
 	fresh := start(t, "new", cluster([16]byte{})).knows(b)
 	if _, err := fresh.Raft().Dial("b", time.Second); !errors.Is(err, hawser.ErrUnavailable) || !strings.Contains(err.Error(), "belongs to no cluster") {
 		t.Errorf("a node without a cluster: %v", err)
 	}
-	if _, err := fresh.dial(t.Context(), dialing{addr: b.address, ours: fresh.identity(), kind: kindRaft}); !errors.Is(err, ErrWrongCluster) {
+	if _, err := fresh.dial(t.Context(), dialParams{addr: b.address, ours: fresh.identity(), kind: kindRaft}); !errors.Is(err, ErrWrongCluster) {
 		t.Errorf("a zero cluster id dialing raft: %v", err)
 	}
 	twin := start(t, "b").knows(b)
@@ -166,7 +166,7 @@ func TestPort_RefusesOddRaftStreams(t *testing.T) {
 
 // Claim: a caller without a cluster can reach only Promise and Join, with unary or streaming calls,
 // even on a node that has a cluster.
-func TestPort_FounderMayOnlyPromiseAndJoin(t *testing.T) {
+func TestPort_BootstrapperMayOnlyPromiseAndJoin(t *testing.T) {
 	for name, theirs := range map[string][16]byte{"with a cluster": testCluster, "without": {}} {
 		t.Run(name, func(t *testing.T) {
 			b := start(t, "b", cluster(theirs))

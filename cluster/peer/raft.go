@@ -16,7 +16,7 @@ import (
 // this node's ID.
 type RaftStreams struct {
 	port *Port
-	in   *intake
+	in   *connQueue
 }
 
 var _ net.Listener = (*RaftStreams)(nil)
@@ -40,7 +40,7 @@ func (p *Port) Raft() *RaftStreams {
 		return p.raft
 	}
 	s := &RaftStreams{port: p}
-	s.in = newIntake(nodeAddr(p.identity().NodeID), func() {
+	s.in = newConnQueue(nodeAddr(p.identity().NodeID), func() {
 		p.open.abort(func(e *entry) bool { return e.kind == kindRaft })
 	})
 	select {
@@ -53,7 +53,7 @@ func (p *Port) Raft() *RaftStreams {
 }
 
 // raftQueue returns the queue for inbound Raft streams, or nil.
-func (p *Port) raftIntake() *intake {
+func (p *Port) raftQueue() *connQueue {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.raft == nil {

@@ -113,7 +113,7 @@ func secretError(path string, err error) error {
 func parseSecret(text []byte) (Secret, error) {
 	text = config.FromUTF16(text)
 	raw, rawErr := parseLine(bytes.TrimRight(text, " \t\r\n"))
-	value, err := parseLine(tidy(text))
+	value, err := parseLine(trimSecret(text))
 	if err != nil {
 		return Secret{Value: raw}, rawErr // fall back to the raw text, which nodes may already share
 	}
@@ -125,7 +125,7 @@ func parseSecret(text []byte) (Secret, error) {
 
 // trimSecret removes a byte order mark and surrounding spaces from text. If the output of
 // [NewSecret] follows other text, such as a quote or a variable name, it returns only that output.
-func tidy(text []byte) []byte {
+func trimSecret(text []byte) []byte {
 	text = bytes.TrimFunc(text, func(r rune) bool { return r == '\ufeff' || unicode.IsSpace(r) })
 	at := bytes.Index(text, []byte(secretPrefix))
 	if at <= 0 || bytes.ContainsAny(text, "\r\n") {
@@ -187,4 +187,48 @@ func GossipKey(secret []byte) []byte {
 		panic("hkdf refuses 32 bytes of SHA-256: " + err.Error()) // not possible for this length
 	}
 	return key
+}
+
+// parseSecrets parses the contents of a secret file. During a rotation the file has two lines: the
+// current secret and the next one.
+func parseSecrets(text []byte) (Secret, error) {
+	lines := bytes.FieldsFunc(config.FromUTF16(text), func(r rune) bool { return r == '\r' || r == '\n' })
+	if len(lines) != 2 || len(trimSecret(lines[0])) == 0 || len(trimSecret(lines[1])) == 0 {
+		return parseSecret(text)
+	}
+	value, err := parseLine(trimSecret(lines[0]))
+	if err != nil {
+		return Secret{}, fmt.Errorf("line 1 %w", err)
+	}
+	next, err := parseLine(trimSecret(lines[1]))
+	if err != nil {
+		return Secret{}, fmt.Errorf("line 2 %w", err)
+	}
+	if bytes.Equal(value, next) {
+		return Secret{}, errors.New("holds more than one line of text, and both are the same secret")
+	}
+	return Secret{Value: value, Next: next}, nil
+}
+
+// Other returns the secret that some nodes may use instead of Value, or nil if there is none.
+func (s Secret) Other() []byte {
+	if s.Next != nil {
+		return s.Next
+	}
+	return s.Raw
+}
+
+// Equal reports whether s and t contain the same secrets.
+func (s Secret) Equal(t Secret) bool {
+	return bytes.Equal(s.Value, t.Value) && bytes.Equal(s.Other(), t.Other())
+}
+
+// Meets reports whether s and t share a secret, so that their nodes can authenticate each other.
+func (s Secret) Meets(t Secret) bool {
+	for _, own := range [][]byte{s.Value, s.Other()} {
+		if own != nil && (bytes.Equal(own, t.Value) || bytes.Equal(own, t.Other())) {
+			return true
+		}
+	}
+	return false
 }

@@ -30,7 +30,7 @@ func tooLarge(size int) error {
 }
 
 // withdrawnError returns the error for a command that was withdrawn before it was proposed.
-func ended(cause error) error {
+func withdrawnError(cause error) error {
 	code := hawser.CodeDeadline
 	if errors.Is(cause, context.Canceled) {
 		code = hawser.CodeCanceled
@@ -39,7 +39,7 @@ func ended(cause error) error {
 }
 
 // rejectedError returns the error for a batch that raft did not accept.
-func refused(err error, leads bool) error {
+func rejectedError(err error, leads bool) error {
 	switch {
 	case errors.Is(err, hawser.ErrOutcomeUnknown):
 		return err

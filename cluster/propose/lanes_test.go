@@ -96,7 +96,7 @@ func (r *rig) applies() int {
 // Claim: parts that exceed the bulk lane's limit block until a slot is free or their caller gives
 // up. Loss of leadership and Close fail them all. They do not count against the limits of other
 // commands.
-func TestLanes_BulkWaitsForAPlace(t *testing.T) {
+func TestLanes_BulkWaitsForSlot(t *testing.T) {
 	for name, tt := range map[string]struct {
 		end        func(*rig)
 		in, beyond hawser.Code

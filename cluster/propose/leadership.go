@@ -24,7 +24,7 @@ const (
 )
 
 // termStart tracks a leader's progress with the first entry of its term.
-type start struct {
+type termStart struct {
 	id      fsm.BatchID // shared by all attempts in this term
 	began   time.Time
 	due     time.Time // time of the next attempt
@@ -71,7 +71,7 @@ func (p *Proposer) OnLeadership(l Leadership) {
 	if l.Leader {
 		p.mu.term = l.Term
 		now := time.Now()
-		p.mu.start = start{id: p.nextIDLocked(), began: now, due: now}
+		p.mu.start = termStart{id: p.nextIDLocked(), began: now, due: now}
 	}
 	p.wakeLoop()
 	p.mu.Unlock()
@@ -91,7 +91,7 @@ func (p *Proposer) stepDownLocked() (queued, handed []*proposal) {
 	}
 	p.mu.bulkOut = 0
 	p.mu.stats.Unknown += uint64(len(handed))
-	p.settleLocked()
+	p.signalIdleLocked()
 	return queued, handed
 }
 
@@ -103,7 +103,7 @@ func (p *Proposer) startTerm(ctx context.Context) {
 	term, begin := p.mu.term, p.mu.start
 	due := p.startingLocked() && !time.Now().Before(begin.due)
 	p.mu.Unlock()
-	if !due || !p.clocksKnown(ctx, term, begin) {
+	if !due || !p.sampleClocks(ctx, term, begin) {
 		return
 	}
 	if p.cfg.Raft.Term() != term {
@@ -135,7 +135,7 @@ func (p *Proposer) firstEntry(term uint64, id fsm.BatchID) []byte {
 // time then resumes from its last value, however long the cluster had no leader, and catches up
 // slowly. The limit is therefore a duration, so that quick failures from voters that have just
 // started do not use it up.
-func (p *Proposer) clocksKnown(ctx context.Context, term uint64, begin start) bool {
+func (p *Proposer) sampleClocks(ctx context.Context, term uint64, begin termStart) bool {
 	if p.cfg.Sample == nil {
 		return true
 	}
@@ -192,14 +192,14 @@ func (p *Proposer) Pause(ctx context.Context) error {
 		p.mu.idle = make(chan struct{})
 	}
 	idle := p.mu.idle
-	p.nudgeLocked(time.Now()) // stop waiting for callers that would be rejected
-	p.settleLocked()
+	p.maybeWakeLocked(time.Now()) // stop waiting for callers that would be rejected
+	p.signalIdleLocked()
 	p.mu.Unlock()
 	select {
 	case <-idle:
 		return nil
 	case <-ctx.Done():
-		return ended(ctx.Err())
+		return withdrawnError(ctx.Err())
 	}
 }
 
@@ -211,7 +211,7 @@ func (p *Proposer) Resume() {
 }
 
 // signalIdleLocked wakes the callers of Pause if no command is queued or in flight.
-func (p *Proposer) settleLocked() {
+func (p *Proposer) signalIdleLocked() {
 	if p.mu.idle != nil && p.mu.normal.count+p.mu.bulk.count == 0 && len(p.mu.registered) == 0 {
 		close(p.mu.idle)
 		p.mu.idle = nil

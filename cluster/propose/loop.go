@@ -67,7 +67,7 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 	if ready := p.ready.Load(); p.cfg.Raft.Term() != ready || !p.cfg.Raft.IsLeader() {
 		// OnLeadership will be called soon.
 		fail(p.drainLocked(), notLeader())
-		p.settleLocked()
+		p.signalIdleLocked()
 		return id, 0, false
 	}
 	b := &batch{bulk: lane == &p.mu.bulk, queued: now.Sub(lane.first.since), deadline: now.Add(applyTimeout)}
@@ -102,11 +102,11 @@ func (p *Proposer) nextLaneLocked(now time.Time) *queue {
 	if due, ok := p.dueLocked(now); ok && !due.After(now) {
 		return &p.mu.normal
 	}
-	most := p.cfg.maxInFlight
+	limit := p.cfg.maxInFlight
 	if p.mu.normal.first != nil {
-		most = 1
+		limit = 1
 	}
-	if p.mu.bulk.first != nil && p.mu.bulkOut < most {
+	if p.mu.bulk.first != nil && p.mu.bulkOut < limit {
 		return &p.mu.bulk
 	}
 	return nil
@@ -122,14 +122,14 @@ func (p *Proposer) dueLocked(now time.Time) (due time.Time, ok bool) {
 		return due, false
 	case p.mu.pace.waits(now) && q.bytes < p.cfg.maxBatchBytes && p.mu.pauses == 0:
 		return p.mu.pace.until, true
-	case q.patient == q.count && !full:
-		return q.first.since.Add(patience), true
+	case q.delayable == q.count && !full:
+		return q.first.since.Add(voteDelay), true
 	}
 	return now, true
 }
 
 // maybeWakeLocked wakes the loop if an entry is due or the next due time has changed.
-func (p *Proposer) nudgeLocked(now time.Time) {
+func (p *Proposer) maybeWakeLocked(now time.Time) {
 	if due, ok := p.dueLocked(now); ok && !due.Equal(p.mu.alarm) || p.nextLaneLocked(now) != nil {
 		p.wakeLoop()
 	}
@@ -161,7 +161,7 @@ func (p *Proposer) takeLocked(id fsm.BatchID) *batch {
 		if b.bulk {
 			p.mu.bulkOut--
 		}
-		p.settleLocked()
+		p.signalIdleLocked()
 	}
 	return b
 }
@@ -172,7 +172,7 @@ func (p *Proposer) refuse(id fsm.BatchID, err error) {
 	b := p.takeLocked(id)
 	p.mu.Unlock()
 	if b != nil {
-		fail(b.proposals, refused(err, p.cfg.Raft.IsLeader()))
+		fail(b.proposals, rejectedError(err, p.cfg.Raft.IsLeader()))
 	}
 }
 
@@ -227,7 +227,7 @@ func (p *Proposer) OnApplied(applied []fsm.Applied) {
 			if !b.bulk {
 				p.mu.pace.answer(b.proposals, b.age(now), now)
 			}
-			p.nudgeLocked(now)
+			p.maybeWakeLocked(now)
 		}
 		p.mu.Unlock()
 		if b != nil {

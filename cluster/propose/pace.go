@@ -16,30 +16,30 @@ const (
 	// machine are often late, and one useful wait in five pays off. Pacing starts with firstCredit.
 	gain, firstCredit, maxCredit = 4, 6, 32
 	// unpacedEntries is the number of entries proposed without waiting after the credit is used up.
-	restEntries = 96
+	unpacedEntries = 96
 )
 
 // pacer delays an entry until the callers of the previous entry have submitted again; see the
 // package comment. It is guarded by Proposer.mu.
-type pace struct {
+type pacer struct {
 	// answered is the number of callers that the next entry waits for. arrived counts the commands
 	// that have arrived since, and until is the end of the wait.
-	answered, came int
-	until          time.Time
+	answered, arrived int
+	until             time.Time
 	// probe is the agent of one of those callers, if it has one. isProbeBack is set when a command
 	// for that agent arrives.
 	probe       hawser.AgentID
 	isProbeBack bool
 	// earned is the credit relative to firstCredit. skip is the number of remaining entries that do
 	// not wait.
-	earned, rest int
+	earned, skip int
 }
 
 // answer records that an entry with latency took has just delivered its results.
-func (p *pace) answer(proposals []*proposal, took time.Duration, now time.Time) {
+func (p *pacer) answer(proposals []*proposal, took time.Duration, now time.Time) {
 	switch {
-	case p.rest > 0:
-		p.rest--
+	case p.skip > 0:
+		p.skip--
 	case len(proposals) > 1: // a single caller never waits and is never waited for
 		p.answered, p.probe = p.answered+len(proposals), proposals[0].agent
 		p.until = now.Add(min(took, maxPace))
@@ -47,18 +47,18 @@ func (p *pace) answer(proposals []*proposal, took time.Duration, now time.Time) 
 }
 
 // arrive counts a command.
-func (p *pace) arrive(c *proposal) {
+func (p *pacer) arrive(c *proposal) {
 	if p.answered > 0 && c.since.Before(p.until) {
-		p.came++
+		p.arrived++
 		p.isProbeBack = p.isProbeBack || c.agent == p.probe && !c.agent.IsZero()
 	}
 }
 
 // waits reports whether the next entry waits for callers.
-func (p *pace) waits(now time.Time) bool { return !p.areBack() && now.Before(p.until) }
+func (p *pacer) waits(now time.Time) bool { return !p.areBack() && now.Before(p.until) }
 
 // areBack reports whether at least seven eighths of the callers have submitted again.
-func (p *pace) areBack() bool { return p.came >= p.answered*7/8 }
+func (p *pacer) areBack() bool { return p.arrived >= p.answered*7/8 }
 
 // leave ends the wait and updates the credit when an entry is proposed. queued is the number of
 // queued commands.
@@ -66,18 +66,18 @@ func (p *pace) areBack() bool { return p.came >= p.answered*7/8 }
 // The wait was useful if the probe returned, however late the others are. It was also useful if
 // enough commands arrived during the wait and few before it. Commands that do not depend on results
 // arrive at a steady rate, so as many of them arrive during an entry as during the wait.
-func (p *pace) leave(queued int, now time.Time) {
+func (p *pacer) leave(queued int, now time.Time) {
 	switch {
 	case p.answered == 0, p.waits(now): // there was no wait, or the entry is full
 	case queued == 1: // a single command may have waited in vain
 		p.earned -= gain
-	case p.isProbeBack, p.areBack() && queued-p.came <= p.answered/4:
+	case p.isProbeBack, p.areBack() && queued-p.arrived <= p.answered/4:
 		p.earned = min(p.earned+gain, maxCredit-firstCredit)
 	default:
 		p.earned--
 	}
 	if p.earned <= -firstCredit {
-		p.earned, p.rest = 0, restEntries
+		p.earned, p.skip = 0, unpacedEntries
 	}
-	p.answered, p.came, p.isProbeBack = 0, 0, false
+	p.answered, p.arrived, p.isProbeBack = 0, 0, false
 }

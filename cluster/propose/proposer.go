@@ -34,16 +34,16 @@ type Proposer struct {
 	ready atomic.Uint64
 	// encoded holds the commands of the entry being built. Only the loop uses it.
 	encoded [][]byte
-	ballots ballots
+	votes   voteTracker
 	// bulkSlots holds one token for each bulk command that is in Submit.
-	places chan struct{}
+	bulkSlots chan struct{}
 
 	mu struct {
 		sync.Mutex
 		// term is the term in which the node is the leader according to the last OnLeadership, or
 		// 0. Invariant: ready is term or 0, and the queues are empty while ready is 0.
 		term  uint64
-		start start
+		start termStart
 		// readyChanged is closed and replaced when the ready term changes.
 		readyChanged chan struct{}
 		// normal and bulk are the lanes; see [table.Traits].
@@ -55,7 +55,7 @@ type Proposer struct {
 		lastID     uint64
 		pauses     int // calls of Pause without their Resume
 		closed     bool
-		pace       pace
+		pace       pacer
 		// alarm is the time of the loop's next scheduled wakeup.
 		alarm time.Time
 		// idle is closed once nothing is queued or registered. It is nil unless Pause is waiting.
@@ -82,7 +82,7 @@ func New(cfg Config) (*Proposer, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	p := &Proposer{cfg: cfg, wake: make(chan struct{}, 1), places: make(chan struct{}, cfg.maxBulk)}
+	p := &Proposer{cfg: cfg, wake: make(chan struct{}, 1), bulkSlots: make(chan struct{}, cfg.maxBulk)}
 	p.proposals.New = func() any { return &proposal{done: make(chan struct{}, 1)} }
 	p.mu.registered, p.mu.readyChanged = make(map[fsm.BatchID]*batch), make(chan struct{})
 	_, _ = rand.Read(p.instance[:]) // documented never to fail
@@ -106,10 +106,10 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 	}
 	if traits.Bulk {
 		select {
-		case p.places <- struct{}{}:
-			defer func() { <-p.places }()
+		case p.bulkSlots <- struct{}{}:
+			defer func() { <-p.bulkSlots }()
 		case <-ctx.Done():
-			return fsm.Result{}, ended(ctx.Err())
+			return fsm.Result{}, withdrawnError(ctx.Err())
 		}
 	}
 	if err := p.held(c); err != nil {
@@ -124,7 +124,7 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 		note = p.cfg.Note(ctx, c)
 	}
 	waiting := p.encode(c, note, traits.Bytes)
-	waiting.patient, waiting.agent = p.ballots.patient(c), traits.New.ID
+	waiting.delayable, waiting.agent = p.votes.canDelay(c), traits.New.ID
 	if err := p.enqueue(waiting, traits.Bulk); err != nil {
 		p.reuse(waiting)
 		return fsm.Result{}, err
@@ -150,7 +150,7 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 // admit performs the checks that do not need the encoded command.
 func (p *Proposer) admit(ctx context.Context, size int, grows bool) error {
 	if err := ctx.Err(); err != nil {
-		return ended(err)
+		return withdrawnError(err)
 	}
 	if p.ready.Load() == 0 {
 		p.mu.Lock()
@@ -219,7 +219,7 @@ func (p *Proposer) enqueue(c *proposal, bulk bool) error {
 	if !bulk {
 		p.mu.pace.arrive(c)
 	}
-	p.nudgeLocked(c.since)
+	p.maybeWakeLocked(c.since)
 	return nil
 }
 
@@ -245,12 +245,12 @@ func (p *Proposer) abandon(c *proposal, cause error) error {
 	withdrawn := c.in != nil
 	if withdrawn {
 		c.in.remove(c)
-		p.settleLocked()
+		p.signalIdleLocked()
 	}
 	p.mu.Unlock()
 	if withdrawn {
 		p.reuse(c)
-		return ended(cause)
+		return withdrawnError(cause)
 	}
 	select {
 	case <-c.done:

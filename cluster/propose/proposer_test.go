@@ -18,7 +18,7 @@ import (
 
 // Claim: commands that are queued together form one entry, in order of arrival, and each caller
 // gets the result of its own command.
-func TestProposer_GathersWhatWaits(t *testing.T) {
+func TestProposer_BatchesQueuedCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.maxInFlight = 1 })
 		defer r.Close()
@@ -90,7 +90,7 @@ func TestProposer_BatchLimits(t *testing.T) {
 }
 
 // Claim: while an entry is in flight, the next one waits until it is full or no entry is in flight.
-func TestProposer_WaitsForCompany(t *testing.T) {
+func TestProposer_WaitsForFullBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.maxInFlight, c.fullCommands = 2, 8 })
 		defer r.Close()

@@ -19,7 +19,7 @@ type proposal struct {
 	result fsm.Result
 	err    error
 	// delayable is set if the command may wait to share an entry; see voteTracker.
-	patient bool
+	delayable bool
 	// agent is the agent that the command saves, or zero; see pacer.
 	agent hawser.AgentID
 
@@ -41,7 +41,7 @@ type queue struct {
 	count       int
 	bytes       int
 	// delayable counts the delayable proposals.
-	patient int
+	delayable int
 }
 
 func (q *queue) push(c *proposal) {
@@ -53,8 +53,8 @@ func (q *queue) push(c *proposal) {
 	}
 	q.last = c
 	q.count++
-	if c.patient {
-		q.patient++
+	if c.delayable {
+		q.delayable++
 	}
 	q.bytes += len(c.encoded)
 }
@@ -72,8 +72,8 @@ func (q *queue) remove(c *proposal) {
 	}
 	c.in, c.prev, c.next = nil, nil, nil
 	q.count--
-	if c.patient {
-		q.patient--
+	if c.delayable {
+		q.delayable--
 	}
 	q.bytes -= len(c.encoded)
 }

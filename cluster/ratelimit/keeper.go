@@ -32,13 +32,13 @@ type subject struct{ identity, namespace string }
 
 // Keeper enforces the rate limits of a node's callers. It is safe for concurrent use.
 type Keeper struct {
-	*ledger
+	*meterSet
 	// onlySaves is set by [Keeper.Forwarded].
 	onlySaves bool
 }
 
 // meterSet holds a node's meters.
-type ledger struct {
+type meterSet struct {
 	machine Machine
 
 	mu sync.Mutex
@@ -48,14 +48,14 @@ type ledger struct {
 }
 
 // New returns a Keeper.
-func New(m Machine) *Keeper { return &Keeper{ledger: &ledger{machine: m}} }
+func New(m Machine) *Keeper { return &Keeper{meterSet: &meterSet{machine: m}} }
 
 // Forwarded returns the Keeper for calls that other nodes forward. It counts only saves, in the meters
 // of k, so that the leader counts every save of an agent.
-func (k *Keeper) Forwarded() *Keeper { return &Keeper{ledger: k.ledger, onlySaves: true} }
+func (k *Keeper) Forwarded() *Keeper { return &Keeper{meterSet: k.meterSet, onlySaves: true} }
 
 // metersFor returns the meters that apply to a call, if any.
-func (k *Keeper) of(ctx context.Context, method string, req any) ([]*meter, error) {
+func (k *Keeper) metersFor(ctx context.Context, method string, req any) ([]*meter, error) {
 	if k == nil || k.onlySaves && len(savesOf(req)) == 0 {
 		return nil, nil
 	}
@@ -140,7 +140,7 @@ type Taken struct {
 
 // Take counts a call, or refuses it. A nil Keeper has no limits.
 func (k *Keeper) Take(ctx context.Context, method string, req any) (Taken, error) {
-	meters, err := k.of(ctx, method, req)
+	meters, err := k.metersFor(ctx, method, req)
 	if len(meters) == 0 {
 		return Taken{}, err
 	}
@@ -151,7 +151,7 @@ func (k *Keeper) Take(ctx context.Context, method string, req any) (Taken, error
 		return Taken{savers: meters, req: req}, nil
 	}
 	if err := take(meters, size(req)); err != nil {
-		giveBackSaves(meters, req)
+		refundSaves(meters, req)
 		return Taken{}, err
 	}
 	return Taken{meters: meters, savers: meters, req: req}, nil
@@ -166,8 +166,8 @@ func (t Taken) Answer(resp any) {
 
 // Undo refunds the call, for example because the client will repeat it in another way.
 func (t Taken) Undo() {
-	giveBack(t.meters)
-	giveBackSaves(t.savers, t.req)
+	refund(t.meters)
+	refundSaves(t.savers, t.req)
 }
 
 // Stream runs a streaming call within the limits. The first message determines which limits apply.

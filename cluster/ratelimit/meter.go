@@ -5,13 +5,16 @@ package ratelimit
 
 import (
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
 	"golang.org/x/time/rate"
 
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm/quota"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // minBurst is the minimum burst of a traffic limit in bytes. It exceeds the size of any message.
@@ -30,12 +33,12 @@ type meter struct {
 	// refilledAt holds the time at which each agent has its full burst of saves again. Past times
 	// are removed when the map has more than sweepAt entries, so it holds roughly the agents that
 	// saved in the last second.
-	rested  map[hawser.AgentID]time.Time
-	sweepAt int
+	refilledAt map[hawser.AgentID]time.Time
+	sweepAt    int
 }
 
 func newMeter(l quota.Limited) *meter {
-	m := &meter{name: fmt.Sprintf("namespace %q", l.Namespace), limits: l.Limits, rested: map[hawser.AgentID]time.Time{}, sweepAt: leastSwept}
+	m := &meter{name: fmt.Sprintf("namespace %q", l.Namespace), limits: l.Limits, refilledAt: map[hawser.AgentID]time.Time{}, sweepAt: minSweepSize}
 	if l.Identity != "" {
 		m.name = fmt.Sprintf("identity %q", l.Identity)
 	}
@@ -79,7 +82,7 @@ func take(meters []*meter, bytes int) error {
 }
 
 // refund undoes the request count of take.
-func giveBack(meters []*meter) {
+func refund(meters []*meter) {
 	for _, m := range meters {
 		if m.requests != nil {
 			m.requests.ReserveN(time.Now(), -1)
@@ -130,4 +133,69 @@ func end(meters []*meter) {
 		m.streams--
 		m.mu.Unlock()
 	}
+}
+
+// minSweepSize is the number of tracked agents above which a meter removes idle ones.
+const minSweepSize = 1024
+
+// savesOf returns the saves of a request.
+func savesOf(req any) []*hawserv1.SaveRequest {
+	switch r := req.(type) {
+	case *hawserv1.SaveRequest:
+		return []*hawserv1.SaveRequest{r}
+	case *hawserv1.SavePartsRequest:
+		return []*hawserv1.SaveRequest{r.GetSave()}
+	case *hawserv1.SaveAllRequest:
+		return r.GetSaves()
+	}
+	return nil
+}
+
+// takeSaves counts the saves of a request, or refuses the request.
+func takeSaves(meters []*meter, req any) error {
+	for i, m := range meters {
+		if err := m.countSaves(req, 1); err != nil {
+			refundSaves(meters[:i], req)
+			return err
+		}
+	}
+	return nil
+}
+
+// refundSaves undoes takeSaves.
+func refundSaves(meters []*meter, req any) {
+	for _, m := range meters {
+		_ = m.countSaves(req, -1) // only a positive count is refused
+	}
+}
+
+// countSaves counts n saves for each agent of a request, or for none of them. An agent may burst up
+// to one second's worth of saves. Votes are exempt, because a late vote blocks other agents.
+func (m *meter) countSaves(req any, n int) error {
+	if m.limits.Saves == 0 {
+		return nil
+	}
+	var agents []hawser.AgentID
+	for _, save := range savesOf(req) {
+		if id, err := wire.AgentFromProto(save.GetAgent()); err == nil && save.GetVote() == nil { // the handler refuses a bad name
+			agents = append(agents, id)
+		}
+	}
+	now, cost := time.Now(), time.Second/time.Duration(min(m.limits.Saves, uint64(time.Second)))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, id := range agents {
+		if wait := m.refilledAt[id].Sub(now.Add(time.Second - cost)); n > 0 && wait > 0 {
+			return &hawser.Error{Code: hawser.CodeOverloaded, Op: wire.OpLimitSaves, Key: id.String(), Msg: fmt.Sprintf(
+				"%s limits the saves of each agent to %d a second; try again in %s", m.name, m.limits.Saves, max(wait.Round(time.Millisecond), time.Millisecond))}
+		}
+	}
+	for _, id := range agents {
+		m.refilledAt[id] = now.Add(max(m.refilledAt[id].Sub(now), 0) + time.Duration(n)*cost)
+	}
+	if len(m.refilledAt) > m.sweepAt {
+		maps.DeleteFunc(m.refilledAt, func(_ hawser.AgentID, at time.Time) bool { return !at.After(now) })
+		m.sweepAt = max(2*len(m.refilledAt), minSweepSize)
+	}
+	return nil
 }

@@ -4,12 +4,18 @@
 package ratelimit
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/quota"
 )
 
@@ -63,6 +69,77 @@ func TestMeter_TrafficAndStreams(t *testing.T) {
 		closed()
 		if _, err := open(m); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func saveOf(name string) *hawserv1.SaveRequest {
+	return &hawserv1.SaveRequest{Agent: &hawserv1.Agent{Namespace: "n", Name: name}}
+}
+
+// Claim: a looping agent gets its limit plus one second's burst, with any kind of save. Other
+// agents are never rejected, and the meter forgets idle agents.
+func TestMeter_LimitsTheSavesOfEachAgent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 10}})
+		ways := []any{
+			saveOf("loop"), &hawserv1.SavePartsRequest{Message: &hawserv1.SavePartsRequest_Save{Save: saveOf("loop")}},
+			&hawserv1.SaveAllRequest{Saves: []*hawserv1.SaveRequest{saveOf("partner"), saveOf("loop")}},
+		}
+		taken := 0
+		for i := range 10_000 {
+			if err := takeSaves([]*meter{m}, ways[i%len(ways)]); err == nil {
+				taken++
+			} else if !errors.Is(err, hawser.ErrOverloaded) {
+				t.Fatal(err)
+			}
+			others := []*hawserv1.SaveRequest{saveOf(fmt.Sprint("once-", i))}
+			if i%250 == 0 { // the refusals of "loop" have used up nothing of its partner
+				others = append(others, saveOf("partner"))
+			}
+			if err := takeSaves([]*meter{m}, &hawserv1.SaveAllRequest{Saves: others}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Millisecond)
+		}
+		if taken < 100 || taken > 110 || len(m.refilledAt) > minSweepSize {
+			t.Errorf("%d saves in 10 s, and %d agents in memory", taken, len(m.refilledAt))
+		}
+	})
+}
+
+// sameLimits is a machine whose limits never change.
+type sameLimits struct{ Machine }
+
+func (sameLimits) Info() fsm.Info { return fsm.Info{Limits: 1} }
+
+// filledStream leaves each message as the receiver prefilled it.
+type filledStream struct{ grpc.ServerStream }
+
+func (filledStream) Context() context.Context { return context.Background() }
+func (filledStream) RecvMsg(any) error        { return nil }
+
+// Claim: a large save that the limit of streams refuses uses up no save and no request.
+func TestKeeper_RefusedStreamCountsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 1, Requests: 1, Streams: 1}})
+		k := New(sameLimits{})
+		k.stamp, k.meters = 1, map[subject]*meter{{namespace: "n"}: m}
+		save := func() error {
+			return k.Stream(filledStream{}, hawserv1.State_SaveParts_FullMethodName, func(s grpc.ServerStream) error {
+				return s.RecvMsg(&hawserv1.SavePartsRequest{Message: &hawserv1.SavePartsRequest_Save{Save: saveOf("a")}})
+			})
+		}
+		closed, err := open([]*meter{m})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := save(); !errors.Is(err, hawser.ErrOverloaded) {
+			t.Errorf("beside another stream: %v", err)
+		}
+		closed()
+		if err := save(); err != nil {
+			t.Errorf("after the other stream: %v", err)
 		}
 	})
 }

@@ -16,10 +16,10 @@ import (
 const (
 	// maxDenied is the maximum number of recorded callers, and deniedTTL is the time for which each
 	// is reported.
-	maxStrangers = 1_000
-	strangerTime = time.Hour
+	maxDenied = 1_000
+	deniedTTL = time.Hour
 	// recordInterval is the minimum time between updates for the same caller.
-	noteEvery = time.Second
+	recordInterval = time.Second
 )
 
 // Stranger is a caller that the rules would reject if they were enforced.
@@ -31,17 +31,17 @@ type Stranger struct {
 	At     time.Time
 }
 
-type strangerKey struct{ address, instance, identity string }
+type deniedKey struct{ address, instance, identity string }
 
 // deniedCallers records the callers that the rules would reject, while the rules are not enforced.
-type strangers struct {
+type deniedCallers struct {
 	mu sync.Mutex
 	// noted has at most maxDenied entries, and evicts the oldest. It is guarded by mu.
-	noted map[strangerKey]*stranger
+	noted map[deniedKey]*deniedCaller
 }
 
 // deniedCaller is a [Stranger] that can be checked again under newer rules.
-type stranger struct {
+type deniedCaller struct {
 	Stranger
 
 	// lacks is nil for an unauthenticated caller, which is rejected under any rules.
@@ -49,41 +49,41 @@ type stranger struct {
 }
 
 // record records the caller if it would be rejected.
-func (s *strangers) note(p *policy, c *caller, row *Row, req any) {
+func (s *deniedCallers) record(p *policy, c *caller, row *Row, req any) {
 	if row.isOpen() || strings.HasPrefix(row.Method, "/"+hawserv1.Access_ServiceDesc.ServiceName+"/") { // ignore the caller that is setting up access control
 		return
 	}
 	now := time.Now()
-	key := strangerKey{address: c.Address, identity: c.Identity}
+	key := deniedKey{address: c.Address, identity: c.Identity}
 	if r, ok := req.(interface{ GetInstance() string }); ok {
 		key.instance = r.GetInstance()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := s.noted[key]
-	if known != nil && now.Sub(known.At) < noteEvery {
+	if known != nil && now.Sub(known.At) < recordInterval {
 		return
 	}
-	q := question{rules: p.rules, identity: c.Identity, row: row}
+	q := permissionCheck{rules: p.rules, identity: c.Identity, row: row}
 	if c.Identity != "" {
 		if row.ask(&q, req); q.lacks == nil {
 			return
 		}
 	}
-	if known == nil && len(s.noted) >= maxStrangers {
+	if known == nil && len(s.noted) >= maxDenied {
 		s.dropOldestLocked()
 	}
 	if s.noted == nil {
-		s.noted = map[strangerKey]*stranger{}
+		s.noted = map[deniedKey]*deniedCaller{}
 	}
-	s.noted[key] = &stranger{
+	s.noted[key] = &deniedCaller{
 		Stranger: Stranger{Address: c.Address, Instance: key.instance, Identity: c.Identity, Action: row.Action, Needed: row.Role, At: now},
 		lacks:    q.lacks,
 	}
 }
 
-func (s *strangers) dropOldestLocked() {
-	var oldest strangerKey
+func (s *deniedCallers) dropOldestLocked() {
+	var oldest deniedKey
 	var at time.Time
 	for key, known := range s.noted {
 		if at.IsZero() || known.At.Before(at) {
@@ -96,11 +96,11 @@ func (s *strangers) dropOldestLocked() {
 // Strangers returns the callers of the last hour that the current rules would reject, newest first.
 func (g *Guard) Strangers() []Stranger {
 	p, now := g.current.Load(), time.Now()
-	g.known.mu.Lock()
-	defer g.known.mu.Unlock()
+	g.denied.mu.Lock()
+	defer g.denied.mu.Unlock()
 	var list []Stranger
-	for _, s := range g.known.noted {
-		if now.Sub(s.At) < strangerTime && (s.lacks == nil || s.lacks(p.rules)) {
+	for _, s := range g.denied.noted {
+		if now.Sub(s.At) < deniedTTL && (s.lacks == nil || s.lacks(p.rules)) {
 			list = append(list, s.Stranger)
 		}
 	}

@@ -91,12 +91,12 @@ func TestLine_Ends(t *testing.T) {
 }
 
 // Claim: a node of another cluster, or of none, cannot open a liveness connection.
-func TestLine_NotForStrangers(t *testing.T) {
+func TestLine_RejectsForeignNodes(t *testing.T) {
 	b := start(t, "b")
 	for _, id := range [][16]byte{{0xee}, {}} {
 		a := start(t, "a", cluster(id))
 		a.knows(b)
-		if _, err := a.dial(t.Context(), dialing{addr: b.address, want: "b", ours: a.identity(), kind: kindLine}); !errors.Is(err, ErrWrongCluster) {
+		if _, err := a.dial(t.Context(), dialParams{addr: b.address, want: "b", ours: a.identity(), kind: kindLiveness}); !errors.Is(err, ErrWrongCluster) {
 			t.Errorf("cluster %x: %v", id, err)
 		}
 	}
@@ -106,7 +106,7 @@ func TestLine_NotForStrangers(t *testing.T) {
 func TestLine_Bounded(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	a.knows(b)
-	lines := make([]*Line, maxLines+1)
+	lines := make([]*Line, maxLivenessConns+1)
 	for i := range lines {
 		l, err := a.DialLine(t.Context(), "b")
 		if err != nil {
@@ -115,7 +115,7 @@ func TestLine_Bounded(t *testing.T) {
 		defer l.Close()
 		lines[i] = l
 		// The remote side determines the order, after the dial has returned here.
-		heldBy(t, b, min(i+1, maxLines))
+		heldBy(t, b, min(i+1, maxLivenessConns))
 	}
 	ended(t, lines[0])
 	select {
@@ -123,7 +123,7 @@ func TestLine_Bounded(t *testing.T) {
 		t.Error("the second line ended too")
 	case <-time.After(20 * time.Millisecond):
 	}
-	heldBy(t, b, maxLines)
+	heldBy(t, b, maxLivenessConns)
 }
 
 // heldBy waits until a node holds n lines.

@@ -12,7 +12,7 @@ import (
 // keyring holds the cluster secret, and optionally a second secret that some nodes use instead. The
 // second one is the next secret during a rotation, or the secret that earlier builds derive from
 // the same file.
-type secrets struct {
+type keyring struct {
 	mu           sync.Mutex // guards all below
 	value, other []byte     // other may be nil
 	// last holds the secret of the last successful handshake with each node.
@@ -22,7 +22,7 @@ type secrets struct {
 }
 
 // set replaces the secrets, and forgets which secret each node used.
-func (s *secrets) set(value, other []byte) {
+func (s *keyring) set(value, other []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.value, s.other, s.last = bytes.Clone(value), bytes.Clone(other), map[string][]byte{}
@@ -30,7 +30,7 @@ func (s *secrets) set(value, other []byte) {
 }
 
 // knows reports whether a secret is one of the two.
-func (s *secrets) knows(secret []byte) bool {
+func (s *keyring) knows(secret []byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return bytes.Equal(secret, s.value) || s.other != nil && bytes.Equal(secret, s.other)
@@ -39,8 +39,8 @@ func (s *secrets) knows(secret []byte) bool {
 // flagsByte is the offset of a reserved byte in the hello. Its trimsSecretBit is set if the node
 // parses its secret file as this build does.
 const (
-	tidyByte = 100
-	tidyBit  = 1
+	flagsByte      = 100
+	trimsSecretBit = 1
 	// succeedsBit, in the same byte, is set if this node's cluster has replaced the dialer's
 	// cluster.
 	succeedsBit = 2
@@ -55,7 +55,7 @@ func (refusedSecretError) Error() string { return "the other secret is tried" }
 // secret is left to try. It prefers the secret that last worked with the node, and for an unknown
 // node of an earlier build the other secret. It never returns refused, the secret that the node has
 // just rejected, even if a concurrent handshake has recorded that as the last one.
-func (s *secrets) toShow(nodeID string, theirs [helloSize]byte, refused []byte) (secret []byte, more bool) {
+func (s *keyring) choose(nodeID string, theirs [helloSize]byte, refused []byte) (secret []byte, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last, met := s.last[nodeID]
@@ -66,14 +66,14 @@ func (s *secrets) toShow(nodeID string, theirs [helloSize]byte, refused []byte) 
 		return s.other, false
 	case refused != nil:
 		return s.value, false
-	case met && bytes.Equal(last, s.other), !met && theirs[tidyByte]&tidyBit == 0:
+	case met && bytes.Equal(last, s.other), !met && theirs[flagsByte]&trimsSecretBit == 0:
 		return s.other, true
 	}
 	return s.value, true
 }
 
 // find returns the secret that produced proof.
-func (s *secrets) find(t *transcript, role role, proof []byte) ([]byte, error) {
+func (s *keyring) find(t *transcript, role role, proof []byte) ([]byte, error) {
 	s.mu.Lock()
 	value, other := s.value, s.other
 	s.mu.Unlock()
@@ -85,7 +85,7 @@ func (s *secrets) find(t *transcript, role role, proof []byte) ([]byte, error) {
 }
 
 // recordSuccess records the secret of a successful handshake with a node.
-func (s *secrets) note(nodeID string, secret []byte) {
+func (s *keyring) recordSuccess(nodeID string, secret []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last[nodeID] = secret
@@ -93,7 +93,7 @@ func (s *secrets) note(nodeID string, secret []byte) {
 }
 
 // recordRefusal records whether a dial to a node failed because of the secret.
-func (s *secrets) noteRefusal(nodeID string, refused bool) {
+func (s *keyring) recordRefusal(nodeID string, refused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if refused {
@@ -104,7 +104,7 @@ func (s *secrets) noteRefusal(nodeID string, refused bool) {
 }
 
 // forget drops the recorded state of a node.
-func (s *secrets) forget(nodeID string) {
+func (s *keyring) forget(nodeID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.last, nodeID)
@@ -148,7 +148,7 @@ func (p *Port) TrySecret(ctx context.Context, nodeID string, secret []byte) bool
 	if !known {
 		return false
 	}
-	c, err := p.dial(ctx, dialing{addr: addr, want: nodeID, ours: p.identity(), kind: kindLine, trial: secret})
+	c, err := p.dial(ctx, dialParams{addr: addr, want: nodeID, ours: p.identity(), kind: kindLiveness, trial: secret})
 	if err == nil {
 		c.abandon()
 	}

@@ -10,7 +10,7 @@ import (
 
 // freshness tracks whether the cluster may have newer rules than this node. A process that was
 // paused or has just started knows neither that nor whether it is partitioned, and must find out.
-type contact struct {
+type freshness struct {
 	hasLeader func() bool
 
 	mu sync.Mutex // guards what follows
@@ -18,11 +18,11 @@ type contact struct {
 	caughtUp time.Time
 	// lastCheck is when the node last checked for a leader. leaderlessSince is when it first found
 	// none, or zero while there is one.
-	looked, alone time.Time
+	lastCheck, leaderlessSince time.Time
 }
 
 // catchUp records that the node was up to date at the given time.
-func (c *contact) catchUp(at time.Time) {
+func (c *freshness) catchUp(at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if at.After(c.caughtUp) {
@@ -32,39 +32,39 @@ func (c *contact) catchUp(at time.Time) {
 
 // check checks for a leader, and reports whether there is one and the node has been behind it for
 // longer than maxBehind.
-func (c *contact) look() (lags bool) {
+func (c *freshness) check() (lags bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.lookLocked() && time.Since(c.caughtUp) > maxBehind
+	return c.checkLocked() && time.Since(c.caughtUp) > maxBehind
 }
 
-func (c *contact) lookLocked() (hasLeader bool) {
+func (c *freshness) checkLocked() (hasLeader bool) {
 	now := time.Now()
 	hasLeader = c.hasLeader()
 	switch {
 	case hasLeader:
-		c.alone = time.Time{}
-	case c.alone.IsZero(), now.Sub(c.looked) > maxBehind: // the process was paused meanwhile
-		c.alone = now
+		c.leaderlessSince = time.Time{}
+	case c.leaderlessSince.IsZero(), now.Sub(c.lastCheck) > maxBehind: // the process was paused meanwhile
+		c.leaderlessSince = now
 	}
-	c.looked = now
+	c.lastCheck = now
 	return hasLeader
 }
 
 // isBehind reports whether the node must confirm its rules before using them. That is the case if
 // it has not confirmed them for maxBehind, unless it has also found no leader for that long.
-func (c *contact) isBehind() bool {
+func (c *freshness) isBehind() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.caughtUp) <= maxBehind {
 		return false
 	}
-	return c.lookLocked() || time.Since(c.alone) < maxBehind
+	return c.checkLocked() || time.Since(c.leaderlessSince) < maxBehind
 }
 
 // isNew reports whether the node knows a leader but has not caught up since it started. Such a node
 // may not even know that rules are enforced.
-func (c *contact) isNew() bool {
+func (c *freshness) isNew() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.caughtUp.IsZero() && c.hasLeader()

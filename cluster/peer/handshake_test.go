@@ -412,3 +412,66 @@ func TestHandshake_LogsAreLimited(t *testing.T) {
 		t.Errorf("silent clients are logged: %s", s)
 	}
 }
+
+// Claim: every valid hello survives the wire, at the limits too.
+func TestHello_RoundTrip(t *testing.T) {
+	for _, h := range []hello{
+		{kind: kindRaft, identity: Identity{NodeID: "a"}},
+		{kind: kindRPC, identity: Identity{ClusterID: [16]byte{15: 1}, NodeID: strings.Repeat("~", MaxNodeID)}},
+		{kind: kindLiveness, identity: Identity{NodeID: "a", BootID: 1<<64 - 1}},
+	} {
+		if got, err := decodeHello(h.encode()); err != nil || got != h {
+			t.Errorf("%+v became %+v, %v", h, got, err)
+		}
+	}
+}
+
+// Claim: a later version may fill the reserved bytes.
+func TestHello_IgnoresReservedBytes(t *testing.T) {
+	b := goodHello.encode()
+	b[11], b[100], b[107] = 1, 2, 3
+	if got, err := decodeHello(b); err != nil || got != goodHello {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+// Claim: no input makes the decoder panic or accept an id that is not safe to
+// print, and what it accepts encodes to the same meaning.
+func FuzzHello(f *testing.F) {
+	good := goodHello.encode()
+	f.Add(good[:])
+	f.Add(good[:50])
+	f.Add([]byte(helloMagic))
+	long := hello{kind: kindRaft, identity: Identity{NodeID: strings.Repeat("x", MaxNodeID)}}.encode()
+	f.Add(long[:])
+	f.Fuzz(func(t *testing.T, in []byte) {
+		var b [helloSize]byte
+		copy(b[:], in)
+		h, err := decodeHello(b)
+		if err != nil {
+			return
+		}
+		if err := checkNodeID(h.identity.NodeID); err != nil {
+			t.Fatal(err)
+		}
+		if again, err := decodeHello(h.encode()); err != nil || again != h {
+			t.Fatalf("%+v became %+v, %v", h, again, err)
+		}
+	})
+}
+
+// Claim: a dial to another port of a node, such as the client port, fails with an error that names
+// the right port.
+func TestGreetError_OfAnotherPort(t *testing.T) {
+	ours, theirs := net.Pipe()
+	go func() {
+		defer func() { _ = theirs.Close() }()
+		go func() { _, _ = io.Copy(io.Discard, theirs) }()
+		_, _ = io.WriteString(theirs, "HTTP/1.1 400 Bad Request\r\n\r\n")
+	}()
+	err := tls.Client(ours, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(t.Context()) //nolint:gosec // the test verifies no certificate
+	_ = ours.Close()
+	if err = greetError("127.0.0.1:7420", err); !errors.Is(err, hawser.ErrUnavailable) || !strings.Contains(err.Error(), "--peer-addr") {
+		t.Errorf("got %v", err)
+	}
+}

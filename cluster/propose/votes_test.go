@@ -69,7 +69,7 @@ func TestProposer_VotesGoTogether(t *testing.T) {
 
 // Claim: if no other command arrives, a vote is proposed alone after voteDelay, even if it arrived
 // while an entry was in flight.
-func TestProposer_VoteWaitsAMoment(t *testing.T) {
+func TestProposer_VoteDelayExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.fullCommands = 64 })
 		defer r.Close()
@@ -78,7 +78,7 @@ func TestProposer_VoteWaitsAMoment(t *testing.T) {
 		r.submit(t.Context(), begin)
 		r.apply(1)
 		first := r.submit(t.Context(), cast[0])
-		time.Sleep(patience)
+		time.Sleep(voteDelay)
 		synctest.Wait()
 		if n := len(r.entries()); n != 3 {
 			t.Fatalf("%d entries after the moment, want 3", n)
@@ -90,7 +90,7 @@ func TestProposer_VoteWaitsAMoment(t *testing.T) {
 		if n := len(r.entries()); n != 3 {
 			t.Fatalf("%d entries: the second vote did not wait", n)
 		}
-		time.Sleep(patience)
+		time.Sleep(voteDelay)
 		synctest.Wait()
 		if n := len(r.entries()); n != 4 {
 			t.Fatalf("%d entries after the second moment, want 4", n)

@@ -24,9 +24,9 @@ import (
 // answer redacts a response or error for the caller.
 func (p *policy) answer(c *caller, resp any, err error) (any, error) {
 	if err != nil {
-		return resp, p.hideInError(c, err)
+		return resp, p.redactError(c, err)
 	}
-	resp = p.hide(c, resp)
+	resp = p.redact(c, resp)
 	if show, ok := resp.(*hawserv1.ShowTransactionResponse); ok && len(show.GetTransaction().GetParticipants()) == 0 {
 		id, err := wire.TxnIDFromProto(show.GetTransaction().GetId())
 		if err == nil {
@@ -40,13 +40,13 @@ func (p *policy) answer(c *caller, resp any, err error) (any, error) {
 // redactError removes the names of unreadable agents from the version in a conflict error and from
 // a transaction's abort reason. It removes other callers' usage from a quota error, and makes the
 // error for a missing transaction identical to that for a hidden one.
-func (p *policy) hideInError(c *caller, err error) error {
+func (p *policy) redactError(c *caller, err error) error {
 	if p.seesAll(c.Identity) {
 		return err
 	}
 	if conflict, ok := errors.AsType[*hawser.ConflictError](err); ok {
 		shown := *conflict
-		p.hideSources(c.Identity, &shown.Head)
+		p.redactSources(c.Identity, &shown.Head)
 		return &shown
 	}
 	if refusal, ok := errors.AsType[*hawser.Error](err); ok {
@@ -69,7 +69,7 @@ func (p *policy) hideInError(c *caller, err error) error {
 
 // redactSources removes the unreadable agents from which a version was derived, forked or rolled
 // back.
-func (p *policy) hideSources(identity string, v *hawser.Version) {
+func (p *policy) redactSources(identity string, v *hawser.Version) {
 	v.DerivedFrom = slices.DeleteFunc(slices.Clone(v.DerivedFrom), func(ref hawser.VersionRef) bool {
 		return !p.reads(identity, ref.Agent.Namespace, ref.Agent.Name)
 	})
@@ -97,7 +97,7 @@ func (g *Guard) Exported(ctx context.Context, item snapshot.Item) snapshot.Item 
 		return item
 	}
 	shown := *v
-	p.hideSources(c.Identity, &shown.Version)
+	p.redactSources(c.Identity, &shown.Version)
 	return &shown
 }
 
@@ -123,12 +123,12 @@ func (g *Guard) Parts(ctx context.Context, namespace, prefix string) []string {
 
 // redact returns a response without the data that the caller may not see. It does not modify m,
 // because handlers compare responses with earlier ones.
-func (p *policy) hide(c *caller, m any) any {
+func (p *policy) redact(c *caller, m any) any {
 	message, ok := m.(proto.Message)
 	if !ok || p.seesAll(c.Identity) {
 		return m
 	}
-	e := eraser{policy: p, identity: c.Identity}
+	e := redactor{policy: p, identity: c.Identity}
 	if e.walk(message); !e.found {
 		return m
 	}
@@ -139,13 +139,13 @@ func (p *policy) hide(c *caller, m any) any {
 }
 
 // redactor finds the data that an identity may not see, and removes it if erase is set.
-type eraser struct {
+type redactor struct {
 	policy       *policy
 	identity     string
 	erase, found bool
 }
 
-func (e *eraser) walk(m proto.Message) {
+func (e *redactor) walk(m proto.Message) {
 	switch m := m.(type) {
 	case *hawserv1.StatusResponse:
 		e.status(m)
@@ -204,15 +204,15 @@ func (e *eraser) walk(m proto.Message) {
 	}
 }
 
-func (e *eraser) reads(namespace, prefix string) bool {
+func (e *redactor) reads(namespace, prefix string) bool {
 	return e.policy.reads(e.identity, namespace, prefix)
 }
 
-func (e *eraser) readsAgent(a *hawserv1.Agent) bool { return e.reads(a.GetNamespace(), a.GetName()) }
+func (e *redactor) readsAgent(a *hawserv1.Agent) bool { return e.reads(a.GetNamespace(), a.GetName()) }
 
 // strip returns the visible items. If erase is not set, it returns all items and only records
 // whether any is hidden.
-func strip[T any](e *eraser, items []T, visible func(T) bool) []T {
+func strip[T any](e *redactor, items []T, visible func(T) bool) []T {
 	if !e.erase {
 		e.found = e.found || slices.ContainsFunc(items, func(x T) bool { return !visible(x) })
 		return items
@@ -221,7 +221,7 @@ func strip[T any](e *eraser, items []T, visible func(T) bool) []T {
 }
 
 // versions removes the unreadable agents from which versions were derived, forked or rolled back.
-func (e *eraser) versions(versions ...*hawserv1.Version) {
+func (e *redactor) versions(versions ...*hawserv1.Version) {
 	for _, v := range versions {
 		if v == nil {
 			continue
@@ -236,7 +236,7 @@ func (e *eraser) versions(versions ...*hawserv1.Version) {
 }
 
 // cut removes the unreadable agents from a cut and from its counts.
-func (e *eraser) cut(c *hawserv1.Cut) {
+func (e *redactor) cut(c *hawserv1.Cut) {
 	if c.GetByPrefix() && !e.reads(c.GetName().GetNamespace(), c.GetPrefix()) {
 		if e.found = true; e.erase { // present it as a cut of named agents
 			c.ByPrefix, c.Prefix = false, ""
@@ -251,7 +251,7 @@ func (e *eraser) cut(c *hawserv1.Cut) {
 }
 
 // text removes the participant that voted no from a transaction's message, if it is unreadable.
-func (e *eraser) text(namespace string, text *string) {
+func (e *redactor) text(namespace string, text *string) {
 	if shown := e.policy.withoutVote(e.identity, namespace, *text); shown != *text {
 		if e.found = true; e.erase {
 			*text = shown
@@ -260,7 +260,7 @@ func (e *eraser) text(namespace string, text *string) {
 }
 
 // transactions removes the unreadable participants.
-func (e *eraser) transactions(transactions ...*hawserv1.Transaction) {
+func (e *redactor) transactions(transactions ...*hawserv1.Transaction) {
 	for _, t := range transactions {
 		if t != nil {
 			e.text(t.GetId().GetNamespace(), &t.Reason)
@@ -271,7 +271,7 @@ func (e *eraser) transactions(transactions ...*hawserv1.Transaction) {
 
 // status keeps the fields that a client needs to find the leader. It keeps the members only for an
 // identity that has a rule.
-func (e *eraser) status(m *hawserv1.StatusResponse) {
+func (e *redactor) status(m *hawserv1.StatusResponse) {
 	if e.found = true; !e.erase {
 		return
 	}
@@ -283,7 +283,7 @@ func (e *eraser) status(m *hawserv1.StatusResponse) {
 }
 
 // namespaces lists only the namespaces of the caller's rules, on one page.
-func (e *eraser) namespaces(m *hawserv1.NamespacesResponse) {
+func (e *redactor) namespaces(m *hawserv1.NamespacesResponse) {
 	if e.found = true; !e.erase {
 		return
 	}

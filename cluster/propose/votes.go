@@ -13,26 +13,26 @@ import (
 )
 
 // voteDelay is the longest time that a non-deciding vote waits to share an entry.
-const patience = time.Millisecond
+const voteDelay = time.Millisecond
 
 // maxTrackedTxns limits the transactions whose votes are counted. Votes in other transactions do
 // not wait.
-const maxBallots = 4096
+const maxTrackedTxns = 4096
 
 // voteTracker counts the outstanding votes of transactions that began on this leader. While other
 // votes are outstanding, a yes vote decides nothing and does not need its own entry.
-type ballots struct {
+type voteTracker struct {
 	mu      sync.Mutex
 	missing map[hawser.TxnID]int // guarded by mu
 }
 
 // canDelay records a command, and reports whether it may wait for other commands.
-func (b *ballots) patient(c fsm.Command) bool {
+func (b *voteTracker) canDelay(c fsm.Command) bool {
 	switch c := c.(type) {
 	case *twophase.BeginTxn:
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if b.missing == nil || len(b.missing) >= maxBallots {
+		if b.missing == nil || len(b.missing) >= maxTrackedTxns {
 			b.missing = make(map[hawser.TxnID]int)
 		}
 		b.missing[c.ID] = len(c.Participants)

@@ -11,7 +11,7 @@ import (
 
 // Claim: a node uses its rules for two seconds after confirming them, and again after it has found
 // no leader for two seconds without being paused.
-func TestContact_WhoHasToAsk(t *testing.T) {
+func TestFreshness_IsBehind(t *testing.T) {
 	const often = 100 * time.Millisecond
 	for name, tt := range map[string]struct {
 		run  func(look func(leader bool, during time.Duration), catchUp func())
@@ -50,11 +50,11 @@ func TestContact_WhoHasToAsk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				hasLeader := false
-				c := contact{hasLeader: func() bool { return hasLeader }}
+				c := freshness{hasLeader: func() bool { return hasLeader }}
 				look := func(leader bool, during time.Duration) {
 					hasLeader = leader
 					for end := time.Now().Add(during); ; time.Sleep(often) {
-						if c.look(); !time.Now().Before(end) {
+						if c.check(); !time.Now().Before(end) {
 							return
 						}
 					}

@@ -52,44 +52,44 @@ func (w records) Write(b []byte) (int, error) {
 
 // Claim: the records of a message are written together, and each handshake record is written
 // immediately.
-func TestGathered_WritesTogether(t *testing.T) {
+func TestBufferedConn_BatchesWrites(t *testing.T) {
 	under := &fakeConn{}
-	g := &gathered{Conn: under}
+	g := &bufferedConn{Conn: under}
 	message := bytes.Repeat([]byte("0123456789abcdef"), 64)
 	if _, err := (records{g}).Write(message[:30]); err != nil || len(under.writes) != 3 {
 		t.Fatalf("before: %v, %d writes, want 3", err, len(under.writes))
 	}
-	if n, err := g.together(records{g}, message); err != nil || n != len(message) {
+	if n, err := g.writeBatch(records{g}, message); err != nil || n != len(message) {
 		t.Fatalf("%d, %v", n, err)
 	}
 	if len(under.writes) != 4 || !bytes.Equal(under.writes[3], message) {
 		t.Errorf("%d writes, want one of the whole message", len(under.writes)-3)
 	}
-	long := make([]byte, 2*maxGathered+100)
-	if _, err := g.together(records{g}, long); err != nil || len(under.writes) != 7 {
+	long := make([]byte, 2*maxBuffered+100)
+	if _, err := g.writeBatch(records{g}, long); err != nil || len(under.writes) != 7 {
 		t.Errorf("a long message: %v, %d writes, want 3", err, len(under.writes)-4)
 	}
 }
 
 // Claim: a failed write returns its error, and nothing is written afterwards.
-func TestGathered_StopsAfterAnError(t *testing.T) {
+func TestBufferedConn_StopsAfterAnError(t *testing.T) {
 	under := &fakeConn{failed: errors.New("cut off")}
-	g := &gathered{Conn: under}
-	if _, err := g.together(records{g}, make([]byte, 30)); !errors.Is(err, under.failed) {
+	g := &bufferedConn{Conn: under}
+	if _, err := g.writeBatch(records{g}, make([]byte, 30)); !errors.Is(err, under.failed) {
 		t.Errorf("%v, want %v", err, under.failed)
 	}
 	want := under.failed
 	under.failed = nil
-	if _, err := g.together(records{g}, make([]byte, 30)); !errors.Is(err, want) || len(under.writes) > 0 {
+	if _, err := g.writeBatch(records{g}, make([]byte, 30)); !errors.Is(err, want) || len(under.writes) > 0 {
 		t.Errorf("%v and %d writes after an error", err, len(under.writes))
 	}
 }
 
 // Claim: all available data is read at once, and returned in pieces of any requested size.
-func TestGathered_ReadsAhead(t *testing.T) {
+func TestBufferedConn_ReadsAhead(t *testing.T) {
 	input := bytes.Repeat([]byte("0123456789abcdef"), 64)
 	under := &fakeConn{input: bytes.Clone(input)}
-	g := &gathered{Conn: under, memory: make([]byte, readAhead)}
+	g := &bufferedConn{Conn: under, readBuf: make([]byte, readAhead)}
 	got := make([]byte, len(input))
 	for i := 0; i < len(got); i += 16 {
 		if _, err := io.ReadFull(g, got[i:i+16]); err != nil {

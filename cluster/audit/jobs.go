@@ -6,19 +6,43 @@ package audit
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/leader"
 	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/async"
 )
 
+// membersInterval is the interval at which the leader checks for membership changes.
+const membersInterval = time.Second
+
+// TellMembers returns the [leader.Job] that records the current members in the cluster's history.
+// The state machine computes the changes, including those since the previous leader.
+func TellMembers(members func() []audit.Member, level func() uint32) leader.Job {
+	return func(ctx context.Context, t leader.Term) {
+		var recorded []audit.Member
+		async.Every(ctx, membersInterval, func() {
+			now := members()
+			if len(now) == 0 || slices.Equal(now, recorded) || level() < table.Level2 {
+				return
+			}
+			if _, err := t.Submit(ctx, &audit.Record{Members: now}); err != nil {
+				t.Logger.DebugContext(ctx, "the members were not noted; they are in a moment", "error", err)
+				return
+			}
+			recorded = now
+		})
+	}
+}
+
 // expiryInterval is the interval at which the leader checks for expired entries.
-const tidyEvery = time.Minute
+const expiryInterval = time.Minute
 
 // Tidy is the [leader.Job] that removes expired entries, even if no new ones are written.
 func Tidy(ctx context.Context, t leader.Term) {
-	async.Every(ctx, tidyEvery, func() {
+	async.Every(ctx, expiryInterval, func() {
 		stale, err := isStale(t)
 		if err != nil || !stale {
 			return // an error of the engine stops the node by itself

@@ -12,12 +12,12 @@ import (
 )
 
 // maxLivenessConns is the maximum number of inbound liveness connections.
-const maxLines = 64
+const maxLivenessConns = 64
 
 // Line is a liveness connection to a node. It carries no data, and its closing signals that
 // something happened to the remote process.
 type Line struct {
-	conn *secured
+	conn *authConn
 	done chan struct{}
 	once sync.Once
 }
@@ -26,7 +26,7 @@ type Line struct {
 // caller must close it; [Port.Drop] and [Port.Close] also do. It returns the same errors as
 // [RaftStreams.Dial]. Use [Refused] to detect a dead process.
 func (p *Port) DialLine(ctx context.Context, nodeID string) (*Line, error) {
-	c, err := p.dialNode(ctx, nodeID, kindLine)
+	c, err := p.dialNode(ctx, nodeID, kindLiveness)
 	if err != nil {
 		return nil, err
 	}
@@ -60,26 +60,26 @@ func (l *Line) Close() {
 func Refused(err error) bool { return errors.Is(err, errRefused) }
 
 // watch blocks until a liveness connection closes. A peer that sends data on it is disconnected.
-func (s *secured) watch() {
+func (s *authConn) watch() {
 	var b [1]byte
 	_, _ = io.ReadFull(s, b[:])
 	s.abandon()
 }
 
 // abandon closes the connection without a TLS close alert, which tls.Conn.Close may block on.
-func (s *secured) abandon() {
+func (s *authConn) abandon() {
 	s.release()
 	_ = s.NetConn().Close()
 }
 
 // holdLivenessConn keeps an inbound liveness connection open until either side closes it. It
 // returns false if the port is closed.
-func (p *Port) holdLine(c *secured) bool {
+func (p *Port) holdLivenessConn(c *authConn) bool {
 	if !p.open.begin() {
 		return false
 	}
 	p.mu.Lock()
-	if len(p.held) >= maxLines {
+	if len(p.held) >= maxLivenessConns {
 		p.held[0].abandon()
 		p.held = slices.Delete(p.held, 0, 1)
 	}
@@ -90,7 +90,7 @@ func (p *Port) holdLine(c *secured) bool {
 		c.watch()
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.held = slices.DeleteFunc(p.held, func(h *secured) bool { return h == c })
+		p.held = slices.DeleteFunc(p.held, func(h *authConn) bool { return h == c })
 	}()
 	return true
 }
