@@ -255,7 +255,7 @@ func All() []Mutant {
 			Name: "restore-corrupt", Defect: "a restore says now and then that what is there is corrupt",
 			By:     []string{"nothing is corrupt"},
 			File:   "cluster/service/restore.go",
-			Change: []string{"\terr = restore.all(path.Places[held:], held == 0, first)\n", "\terr = restore.all(path.Places[held:], held == 0, first)\n\tif info.Revision%20 == 0 {\n\t\terr = hawser.ErrCorrupt\n\t}\n"},
+			Change: []string{"\terr = restore.all(path.Places[held:], held == 0, first)\n", "\terr = restore.all(path.Places[held:], held == 0, first)\n\tif first.GetHeader().GetRevision()%20 == 0 {\n\t\terr = hawser.ErrCorrupt\n\t}\n"},
 		},
 		{
 			Name: "save-denied", Defect: "a save is told now and then that there is no such agent",
