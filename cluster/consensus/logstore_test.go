@@ -23,7 +23,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// fakeProgress is what a test says of the replica around a log.
+// fakeProgress is a logProgress that the test controls.
 type fakeProgress struct {
 	applied, durable, commit uint64
 	leader                   bool
@@ -34,7 +34,7 @@ func (p *fakeProgress) Durable() (uint64, error) { return p.durable, nil }
 func (p *fakeProgress) Commit() uint64           { return p.commit }
 func (p *fakeProgress) IsLeader() bool           { return p.leader }
 
-// halts collects what a latch reports.
+// halts records the error that a failStop reports.
 type halts struct{ atomic.Pointer[error] }
 
 func (h *halts) halt(err error) { h.CompareAndSwap(nil, &err) }
@@ -82,7 +82,7 @@ func mustOpenLog(t testing.TB, c Config) *testLog {
 	return l
 }
 
-// entries returns [from, to] of a term; their data tells which they are.
+// entries returns the entries [from, to] of a term, each with data that identifies it.
 func entries(from, to, term uint64, size int) []*raft.Log {
 	var logs []*raft.Log
 	for i := from; i <= to; i++ {
@@ -104,8 +104,8 @@ func (l *testLog) store(t testing.TB, logs []*raft.Log) {
 
 var logKinds = []string{LogWAL, LogBoltDB}
 
-// What is stored is read back, before and after a restart, with a checksum; a
-// missing entry is exactly raft.ErrLogNotFound.
+// Stored entries are read back with a checksum, before and after a restart. A missing entry returns
+// raft.ErrLogNotFound unwrapped.
 func TestLogStore_RoundTrip(t *testing.T) {
 	for _, kind := range logKinds {
 		t.Run(kind, func(t *testing.T) {
@@ -147,8 +147,8 @@ func TestLogStore_RoundTrip(t *testing.T) {
 	}
 }
 
-// After a conflict the log goes on from the cut, also after a restart: raft-wal
-// alone cannot read the segment that a suffix was cut from ("no index block").
+// After a conflict the log continues from the truncation point, even after a restart. Plain
+// raft-wal cannot read the truncated segment ("no index block").
 func TestLogStore_ReadableAfterSuffixDeletionAndRestart(t *testing.T) {
 	for _, kind := range logKinds {
 		t.Run(kind, func(t *testing.T) {
@@ -172,7 +172,7 @@ func TestLogStore_ReadableAfterSuffixDeletionAndRestart(t *testing.T) {
 			_ = l.Close()
 		})
 	}
-	// The trap itself: if raft-wal is ever cured, walFiler can go.
+	// Reproduce the raft-wal bug. If it is ever fixed, walFiler can be removed.
 	dir := t.TempDir()
 	w, err := wal.Open(dir)
 	if err != nil {
@@ -200,8 +200,8 @@ func TestLogStore_ReadableAfterSuffixDeletionAndRestart(t *testing.T) {
 	_ = w.Close()
 }
 
-// A suffix that holds anything committed, applied or in a snapshot stays, and
-// so does a prefix that the machine would not have after a power cut.
+// The log refuses to delete a suffix with committed, applied or snapshotted entries, or a prefix
+// that the state machine has not made durable.
 func TestLogStore_RefusesToDeleteRequiredEntries(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -240,8 +240,7 @@ func TestLogStore_RefusesToDeleteRequiredEntries(t *testing.T) {
 	}
 }
 
-// An entry that changed on its way is not stored, and the node stops: raft
-// verified it before.
+// An entry that was corrupted after it was verified on arrival is not stored, and the node stops.
 func TestLogStore_VerifiesBeforeStoring(t *testing.T) {
 	l := mustOpenLog(t, logConfig(t, t.TempDir(), LogWAL))
 	defer func() { _ = l.Close() }()
@@ -255,7 +254,7 @@ func TestLogStore_VerifiesBeforeStoring(t *testing.T) {
 	}
 }
 
-// failingFS fails fsyncs from a moment on and counts writes.
+// failingFS counts writes, and fails fsyncs on demand.
 type failingFS struct {
 	sick   atomic.Bool
 	writes atomic.Int64
@@ -337,7 +336,7 @@ func TestLogStore_HangHalts(t *testing.T) {
 	})
 }
 
-// wrongBackend answers with other entries than it is asked for, or panics.
+// wrongBackend returns the wrong entries, or panics.
 type wrongBackend struct {
 	backend
 	answer func(index uint64, out *raft.Log) error
@@ -345,8 +344,8 @@ type wrongBackend struct {
 
 func (w wrongBackend) GetLog(index uint64, out *raft.Log) error { return w.answer(index, out) }
 
-// Whatever a store answers, wrong bytes never get out: the node stops as
-// damaged, and its directory is closed.
+// Wrong bytes from a backend are never returned. The node stops with halt.Damaged, and its
+// directory is quarantined.
 func TestLogStore_NeverAnswersWrongBytes(t *testing.T) {
 	good := func(index uint64) raft.Log {
 		l := raft.Log{Index: index, Term: 1, Data: []byte("data")}
@@ -380,9 +379,9 @@ func TestLogStore_NeverAnswersWrongBytes(t *testing.T) {
 	}
 }
 
-// The entry of an installed snapshot is answered where the log has none or
-// another one, but not on a leader and never with a checksum: so it can be
-// compared with, but not be sent.
+// GetLog returns a placeholder for an installed snapshot's last entry if the log lacks it or has a
+// different entry. It never does so on a leader, and the placeholder has no checksum, so it can be
+// compared but not sent.
 func TestLogStore_AnswersForTheInstalledSnapshot(t *testing.T) {
 	l := mustOpenLog(t, logConfig(t, t.TempDir(), LogWAL))
 	defer func() { _ = l.Close() }()
@@ -409,7 +408,8 @@ func TestLogStore_AnswersForTheInstalledSnapshot(t *testing.T) {
 	}
 }
 
-// Entries that waited for raft while a snapshot emptied the log are refused, and the log goes on.
+// Entries that were queued while a snapshot emptied the log are rejected, and the log remains
+// usable.
 func TestLogStore_RefusesWhatTheSnapshotHas(t *testing.T) {
 	l := mustOpenLog(t, logConfig(t, t.TempDir(), LogWAL))
 	defer func() { _ = l.Close() }()
@@ -423,7 +423,7 @@ func TestLogStore_RefusesWhatTheSnapshotHas(t *testing.T) {
 	l.store(t, entries(6, 7, 3, 10))
 }
 
-// What is left behind by a failed open can be opened again at once.
+// After a failed open, the log can be reopened immediately.
 func TestLogStore_FailedOpenLeaksNothing(t *testing.T) {
 	c := logConfig(t, t.TempDir(), LogWAL)
 	l := mustOpenLog(t, c)
