@@ -283,14 +283,14 @@ func All() []Mutant {
 			Name: "revocation-ignored", Defect: "a token stays good after it was revoked",
 			By:   []string{"identities"},
 			File: "cluster/authz/guard.go", Change: []string{
-				"\tg.current.Store(newPolicy(record))\n\tg.learned", "\tnext := newPolicy(record)\n\tfor hash, token := range g.current.Load().tokens {\n\t\tnext.tokens[hash] = token\n\t}\n\tg.current.Store(next)\n\tg.learned",
+				"\tg.current.Store(newPolicy(record))\n\tg.loadedAt", "\tnext := newPolicy(record)\n\tfor hash, token := range g.current.Load().tokens {\n\t\tnext.tokens[hash] = token\n\t}\n\tg.current.Store(next)\n\tg.loadedAt",
 			},
 			Workloads: []string{"identities"},
 		},
 		{
 			Name: "rules-may-be-old", Defect: "a node that stood still, or has just begun, lets read by the rules that it had",
 			By:   []string{"identities"},
-			File: "cluster/authz/contact.go", Change: []string{"return c.lookLocked() || time.Since(c.alone) < maxBehind", "return c.lookLocked() && c.alone.After(c.looked)"},
+			File: "cluster/authz/freshness.go", Change: []string{"return c.checkLocked() || time.Since(c.leaderlessSince) < maxBehind", "return c.checkLocked() && c.leaderlessSince.After(c.lastCheck)"},
 			Faults: []string{"pause-one", "kill-one"}, Workloads: []string{"identities"},
 		},
 		{
