@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package configfile reads settings from a flat YAML file, "NAME: VALUE" a line, as editors
-// save it. It knows neither the names nor what values mean.
+// Package configfile parses a flat YAML file with one "NAME: VALUE" per line, in any encoding that
+// editors write. It does not interpret names or values.
 package configfile
 
 import (
@@ -20,26 +20,27 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// maxBytes is far more than a file with every setting and a comment on each.
+// maxBytes limits the file size. It is far larger than a file with every setting and a comment on
+// each.
 const maxBytes = 64 << 10
 
 // Setting is one entry of a file.
 type Setting struct {
 	Name string
-	// Values has one value, those of a list, or none if nothing stands behind the name.
-	// They are as they were written, without quotes.
+	// Values holds a single value, the items of a list, or nothing if the value is empty. Each is
+	// the literal text, without quotes.
 	Values []string
 	IsList bool
-	Line   int // from 1
+	Line   int // 1-based
 }
 
-// LineError says what is wrong in a line. Its text has no value of a setting.
+// LineError is an error in one line of a file. Its text never contains the value of a setting.
 type LineError struct {
-	Line int // from 1; 0 if it is not known
+	Line int // 1-based, or 0 if unknown
 	Text string
 }
 
-// Error returns the line and the text.
+// Error implements error.
 func (f LineError) Error() string {
 	if f.Line == 0 {
 		return f.Text
@@ -47,8 +48,8 @@ func (f LineError) Error() string {
 	return fmt.Sprintf("line %d: %s", f.Line, f.Text)
 }
 
-// Read returns the settings of a file in their order, and all its faults. Settings without a
-// fault are returned beside an error, too.
+// Read returns the settings of a file in order, and all its errors. It returns the valid settings
+// even if others have errors.
 func Read(path string) ([]Setting, []error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -71,8 +72,8 @@ func parse(text []byte) ([]Setting, []error) {
 	if err == nil {
 		return settings(nodes)
 	}
-	// The library stops at the first fault and is vague about its line. Entries by themselves
-	// tell every fault.
+	// The YAML library stops at the first error and reports its line imprecisely. Parsing each
+	// entry separately finds every error.
 	nodes = nil
 	var faults []error
 	for line, entry := range entries(text) {
@@ -93,7 +94,7 @@ func parse(text []byte) ([]Setting, []error) {
 	return all, append(faults, others...)
 }
 
-// decode returns the names and values of a document in turn.
+// decode returns the nodes of a document as alternating names and values.
 func decode(text []byte) ([]*yaml.Node, error) {
 	var document yaml.Node
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
@@ -121,8 +122,7 @@ func decode(text []byte) ([]*yaml.Node, error) {
 
 var yamlPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
 
-// entries returns each line that begins with a name, with those that belong to it, by its
-// number.
+// entries yields each top-level entry, including its continuation lines, with its line number.
 func entries(text []byte) iter.Seq2[int, []byte] {
 	return func(yield func(int, []byte) bool) {
 		begin, entry := 1, []byte(nil)
@@ -146,7 +146,7 @@ func entries(text []byte) iter.Seq2[int, []byte] {
 	}
 }
 
-// settings takes names and values in turn.
+// settings converts alternating name and value nodes to settings.
 func settings(nodes []*yaml.Node) (all []Setting, faults []error) {
 	lines := map[string]int{}
 	for i := 0; i+1 < len(nodes); i += 2 {
@@ -191,8 +191,7 @@ func isEmpty(n *yaml.Node) bool {
 	return n.Kind == yaml.ScalarNode && (n.Tag == "!!null" || strings.TrimSpace(n.Value) == "")
 }
 
-// withoutTabs puts spaces in the place of tabs before the text of a line, where YAML refuses
-// them.
+// withoutTabs replaces tabs in indentation with spaces, because YAML rejects them there.
 func withoutTabs(text []byte) []byte {
 	lines := bytes.SplitAfter(text, []byte("\n"))
 	for i, line := range lines {

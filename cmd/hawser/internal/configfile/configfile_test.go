@@ -13,7 +13,7 @@ import (
 	"unicode/utf16"
 )
 
-// shown writes settings as "line:name=values", with brackets around a list.
+// shown formats settings as "line:name=values", with brackets around a list.
 func shown(all []Setting) string {
 	var texts []string
 	for _, s := range all {
@@ -26,7 +26,7 @@ func shown(all []Setting) string {
 	return strings.Join(texts, " ")
 }
 
-// Claim: a file means the same however an editor saved it.
+// Claim: a file parses the same in every form in which an editor saves it.
 func TestRead_AsPeopleSaveFiles(t *testing.T) {
 	const plain = "# node\nname: n1\n\njoin:\n  - a:1\n  - b:2 # second\nempty:\n"
 	const want = "2:name=n1 4:join=[a:1|b:2] 7:empty="
@@ -51,7 +51,7 @@ func TestRead_AsPeopleSaveFiles(t *testing.T) {
 	}
 }
 
-// Claim: values are what is written, not what YAML makes of them.
+// Claim: values are the literal text, without YAML's type conversions.
 func TestParse_Values(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "", "# nothing\n": "", "---\n": "", "a: 007": "1:a=007", "a: yes": "1:a=yes", "a: null": "1:a=", "a: ~": "1:a=", "a: ~/d": "1:a=~/d",
@@ -63,7 +63,8 @@ func TestParse_Values(t *testing.T) {
 	}
 }
 
-// Claim: every fault is told with its line, the rest of the file is read, and no value is shown.
+// Claim: every error is reported with its line, the rest of the file is parsed, and no value is
+// shown.
 func TestParse_Faults(t *testing.T) {
 	for text, want := range map[string]string{
 		"a: b\nc:hunter2\ne=hunter2\nf: g": "line 2: is not NAME: VALUE|line 3: is not NAME: VALUE",
